@@ -149,7 +149,7 @@ func (l *Log) describeAborted(offset int64) error {
 			c.Digests[s.base] = digest
 		}
 	}
-	files.offset, l.maint.renamed = max(files.offset, c.Offset), true // after an error either file may be there
+	files.offset, l.maint.renamed = max(files.offset, c.Offset), true // after an error, either the old or the new file may exist
 	if err := l.dir.replaceFile(l.file(txnCheckpointName), c.Encode()); err != nil {
 		return err
 	}

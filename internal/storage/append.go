@@ -18,24 +18,24 @@ import (
 
 // Append is one batch to be appended, and the result.
 type Append struct {
-	// Batch has been checked (record.Batch.CheckProduced), and is the caller's again when Append returns. Base offset, leader
-	// epoch and, with LogAppendTime, the timestamp are written into it.
+	// Batch must have passed record.Batch.CheckProduced. The log writes the base offset, the leader epoch and,
+	// with LogAppendTime, the timestamp into it. The caller owns it again when Append returns.
 	Batch record.Batch
 	// Rules apply to a transactional batch or a marker.
 	Rules producers.Rules
 
-	BaseOffset    int64 // of the batch in the log; of a duplicate, that of the earlier batch
+	BaseOffset    int64 // assigned to the batch; for a duplicate, the offset of the original
 	LogStart      int64 // the log's start offset at the append
 	LogAppendTime int64 // record.NoTimestamp unless the topic has LogAppendTime
-	Duplicate     bool  // the batch was in the log already, nothing was appended
-	Err           error // this batch was refused
+	Duplicate     bool  // the batch was already in the log, so nothing was appended
+	Err           error // why this batch was rejected
 }
 
-// writeBuffers holds the batches of an append that are checked but not written.
+// writeBuffers holds the batches of an append that are validated but not yet written.
 type writeBuffers struct {
 	bufs    [][]byte
 	metas   []appended
-	changes []producers.Change // of the producer state
+	changes []producers.Change // changes to the producer state
 	bytes   int64
 	records int64
 }
@@ -45,9 +45,10 @@ func (w *writeBuffers) reset() {
 	w.bufs, w.metas, w.changes, w.bytes, w.records = w.bufs[:0], w.metas[:0], w.changes[:0], 0, 0
 }
 
-// Append appends batches as the leader of epoch, in one write. Each batch has its own result: Err if it was refused, Duplicate
-// if the log has it already; the others were appended. The error returned concerns the whole call: nothing was appended, and
-// every batch without a result of its own has it as Err too. Append does not wait for a flush: see Flushed and OnFlush.
+// Append appends batches as the leader of epoch, in one write. Each batch gets its own result: Err if it was
+// rejected, or Duplicate if the log already has it. The other batches were appended. If Append returns an
+// error, nothing was appended, and every batch without its own result has that error as Err. Append does not
+// wait for a flush; see Flushed and OnFlush.
 func (l *Log) Append(epoch int32, batches []Append) error {
 	defer l.dir.StartRound()
 	return l.AppendQueued(epoch, batches)
@@ -62,7 +63,7 @@ func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 		}
 	}
 	l.mu.Lock()
-	err := l.leaderAppendLocked(epoch, batches, l.dir.clock.NowMillis()) // under the lock, so that LogAppendTime does not fall
+	err := l.leaderAppendLocked(epoch, batches, l.dir.clock.NowMillis()) // read under the lock, so that LogAppendTime does not decrease
 	flush := l.flushRequestLocked(cachingBytes)
 	l.mu.Unlock()
 	if flush == flushNow {
@@ -70,11 +71,11 @@ func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 	} else {
 		l.requestFlush(flush)
 	}
-	l.announce() // also without an error: the failure may have come after a part of the call
+	l.announce() // even without an error: the log may have failed after some batches were written
 	return err
 }
 
-// refuse gives err to every batch.
+// reject sets err as the result of every batch, and returns it.
 func refuse(batches []Append, err error) error {
 	for i := range batches {
 		batches[i].Duplicate, batches[i].Err = false, err
@@ -82,7 +83,7 @@ func refuse(batches []Append, err error) error {
 	return err
 }
 
-// writableLocked returns why the log takes no append, nil if it does.
+// writableLocked returns why the log accepts no appends, or nil.
 func (l *Log) writableLocked() error {
 	if err := l.Err(); err != nil {
 		return err
@@ -134,8 +135,8 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 	return nil
 }
 
-// failLocked sets the results after a write that failed. Batches that this call wrote before a roll stay appended. The others
-// fail, and so do duplicates of batches that failed.
+// failLocked sets the results after a failed write. Batches that this call wrote before a roll stay appended.
+// The others fail, and so do their duplicates.
 func (l *Log) failLocked(seen, unseen []Append, begin int64, err error) error {
 	l.abandonLocked()
 	end := l.offsets.end.Load()
@@ -160,9 +161,10 @@ func (l *Log) abandonLocked() {
 	w.reset()
 }
 
-// decideLocked reports whether a batch is to be appended, at offset next. If not, it has set the result of the batch.
+// decideLocked reports whether a batch should be appended at offset next. If not, it sets the batch's result.
 func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
-	if len(a.Batch) > int(o.SegmentBytes) && !o.Internal && !a.Batch.IsControl() { // the broker's own batches have bounds of their own, and it cannot go on without them
+	// The broker's own batches are exempt: they have other size limits, and it cannot work without them.
+	if len(a.Batch) > int(o.SegmentBytes) && !o.Internal && !a.Batch.IsControl() {
 		a.Err = fmt.Errorf("%w: %d bytes, segment.bytes=%d", ErrRecordTooLarge, len(a.Batch), o.SegmentBytes)
 		return false
 	}
@@ -186,9 +188,9 @@ func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
 	return true
 }
 
-// stageLocked adds a batch, which has its offsets, to those to be written. If the segment has no room for it, the ones before
-// are written and a new segment begins. The producer state changes at once, so that the next batch of the same call is checked
-// against it; a write that fails undoes that.
+// stageLocked adds a batch, whose offsets are set, to the pending write. If the segment has no room for it, the
+// earlier batches are written and the log rolls. The producer state is updated immediately, so that the next
+// batch of the same call is checked against it. A failed write undoes that update.
 func (l *Log) stageLocked(b record.Batch, rules producers.Rules, o *LogOptions, now int64) error {
 	w := &l.mu.write
 	if l.mustRollLocked(b, o, now) {
@@ -201,13 +203,13 @@ func (l *Log) stageLocked(b record.Batch, rules producers.Rules, o *LogOptions, 
 	}
 	s := l.active()
 	if s.size+w.bytes == 0 {
-		l.mu.active.begun, l.mu.active.firstTime = now, timeOf(b) // the file does not tell them before the batch is written
+		l.mu.active.begun, l.mu.active.firstTime = now, timeOf(b) // they cannot be read from the file until the batch is written
 		s.headerTimes.Store(timesLookedAt | timesIndexed)
 	}
 	if b.Count() > 0 && !b.Dated() {
 		s.headerTimes.Or(timesMissing)
 	}
-	if misdated(b) { // a leader has it from an earlier version
+	if misdated(b) { // replicated from a leader whose earlier version stored it uncorrected
 		s.headerTimes.Or(timesLookedAt | timesDoubted)
 		s.headerTimes.And(^(timesIndexed | timesUnread))
 	}
@@ -225,7 +227,7 @@ func (l *Log) stageLocked(b record.Batch, rules producers.Rules, o *LogOptions, 
 	return nil
 }
 
-// mustRollLocked reports whether b has to begin a new segment.
+// mustRollLocked reports whether b must start a new segment.
 func (l *Log) mustRollLocked(b record.Batch, o *LogOptions, now int64) bool {
 	s := l.active()
 	size := s.size + l.mu.write.bytes
@@ -236,15 +238,16 @@ func (l *Log) mustRollLocked(b record.Batch, o *LogOptions, now int64) bool {
 		l.tooOldLocked(s, b, o, now)
 }
 
-// tooOldLocked reports whether segment.ms has passed since the active segment began. By the wall clock, so that retention can
-// delete it; or by the timestamps, so that old records which are loaded today do not stay until the newest expires.
+// tooOldLocked reports whether segment.ms has passed since the active segment started. It checks the wall
+// clock, so that retention can delete the segment. It also checks the timestamps, so that old records that are
+// backfilled today do not stay until the newest one expires.
 func (l *Log) tooOldLocked(s *logSegment, b record.Batch, o *LogOptions, now int64) bool {
 	most := o.SegmentMillis - int64(l.mu.active.jitter*float64(min(o.SegmentJitter, o.SegmentMillis)))
 	return now-l.begunLocked(s, now) >= most || l.mu.active.firstTime > 0 && timeOf(b)-l.mu.active.firstTime > most
 }
 
-// begunLocked returns when the active segment began. After a start that is not known. Then the timestamp of the first batch is
-// taken, if it is not in the future, and without a timestamp the time of the last write.
+// begunLocked returns when the active segment started. After a restart that is unknown, so it uses the
+// timestamp of the first batch, capped at now, or without a timestamp the time of the last write.
 func (l *Log) begunLocked(s *logSegment, now int64) int64 {
 	if l.mu.active.begun > 0 {
 		return l.mu.active.begun
@@ -263,8 +266,9 @@ func (l *Log) begunLocked(s *logSegment, now int64) int64 {
 	return l.mu.active.begun
 }
 
-// writeLocked writes the staged batches and makes them part of the log. If the write fails the file is cut back to its old
-// length. Lack of space leaves the log as it was; any other error, or a cut that fails, fences it.
+// writeLocked writes the staged batches and adds them to the log. If the write fails, the file is truncated to
+// its old length. A full disk leaves the log unchanged. Any other write error, or a failed truncation, fences
+// the log.
 func (l *Log) writeLocked(o *LogOptions) error {
 	if len(l.mu.write.bufs) == 0 {
 		return nil
@@ -282,7 +286,7 @@ func (l *Log) writeLocked(o *LogOptions) error {
 	return nil
 }
 
-// openActiveLocked returns the file that appends go to. The file of a new log is made by the first append.
+// openActiveLocked returns the file of the active segment. The first append to a new log creates it.
 func (l *Log) openActiveLocked(s *logSegment) (*handle, error) {
 	if s.noFile {
 		f, err := l.dir.fs.Create(s.path(logSuffix))
@@ -307,7 +311,8 @@ func (l *Log) openActiveLocked(s *logSegment) (*handle, error) {
 	return h, nil
 }
 
-// createFailedLocked returns the error of a segment file that could not be made.
+// createFailedLocked returns the error for a segment file that could not be created. It fences the log unless
+// the cause is temporary.
 func (l *Log) createFailedLocked(err error) error {
 	if vfs.OutOfSpace(err) || tooManyFiles(err) {
 		return l.temporaryFailure("roll segment", err)
@@ -315,7 +320,7 @@ func (l *Log) createFailedLocked(err error) error {
 	return l.fenceLocked("roll segment", err)
 }
 
-// temporaryFailure returns the error of an append that may succeed the next time. The log is as it was before.
+// temporaryFailure returns the error for an append that left the log unchanged and may succeed on a retry.
 func (l *Log) temporaryFailure(op string, err error) error {
 	if vfs.OutOfSpace(err) {
 		l.dir.reserve.ReportFull()
@@ -342,14 +347,14 @@ func (l *Log) writeFileLocked(s *logSegment, h *handle, o *LogOptions) error {
 	}
 	s.cuts++
 	l.mu.flush.writeBack = true
-	l.needsSyncLocked(s) // else a crash could bring back the bytes that were cut, in a segment that is sealed by then
+	l.needsSyncLocked(s) // otherwise a crash could restore the truncated bytes, in a segment that is sealed by then
 	if vfs.OutOfSpace(err) {
 		return l.temporaryFailure("write", err)
 	}
 	return l.fenceLocked("write", err)
 }
 
-// acceptLocked makes written batches part of the log: first they can be read, then the end offset counts them.
+// acceptLocked adds the written batches to the log. They become readable before the end offset includes them.
 func (l *Log) acceptLocked(s *logSegment, o *LogOptions) {
 	w := &l.mu.write
 	l.needsSyncLocked(s)
@@ -384,9 +389,9 @@ func (l *Log) needsSyncLocked(s *logSegment) {
 	}
 }
 
-// rollLocked seals the active segment and begins a new one at base. The name of the new file becomes durable before the flushed
-// offset passes into it. The checkpointer writes the indexes and the producer state of the sealed segment before the recovery
-// point passes its end.
+// rollLocked seals the active segment and starts a new one at base. The new file's directory entry is synced
+// before the flushed offset enters the segment. The checkpointer writes the indexes and the producer state of
+// the sealed segment before the recovery point passes its end.
 func (l *Log) rollLocked(base, now int64) error {
 	old := l.active()
 	if !old.index.known {
@@ -418,7 +423,8 @@ func (l *Log) rollLocked(base, now int64) error {
 	return nil
 }
 
-// retryTooManyFiles repeats a step that fails because too many files are open, until ctx ends. It is for steps after which nothing can be taken back.
+// retryTooManyFiles repeats a step while it fails because too many files are open, until ctx ends. It is for
+// the steps of an operation that can no longer be rolled back.
 func retryTooManyFiles(ctx context.Context, step func() error) error {
 	for {
 		err := step()
@@ -429,8 +435,8 @@ func retryTooManyFiles(ctx context.Context, step func() error) error {
 	}
 }
 
-// tooManyFiles reports whether a file could not be opened because the process, or the system, has too many open. That passes,
-// and is no failure of the disk.
+// tooManyFiles reports whether the process or the system has run out of file descriptors. That is temporary,
+// and not a disk failure.
 func tooManyFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

@@ -2,8 +2,8 @@ package storage
 
 import "github.com/chronik-stream/chronik/internal/storage/producers"
 
-// ProducerBarrier ends the batches that were copied from another topic. Their producer ids may belong to other
-// producers here, whose batches would be rejected, or dropped as duplicates.
+// ProducerBarrier marks the end of the batches that were copied from another topic. Their producer ids may
+// belong to other producers here, whose batches would be rejected, or dropped as duplicates.
 //
 // Recovery and replication need not know of the barrier. They derive the state from all batches, which the index of
 // aborted transactions requires anyway, and the barrier is applied before the state is used.

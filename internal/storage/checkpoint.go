@@ -27,35 +27,37 @@ const (
 	remoteField   = " remote@%d"
 )
 
-// checkpoint is the content of the file. It holds for each log the point below which its data, indexes, epochs and producer
-// state are durable.
+// checkpoint is the content of the recovery-point file. For each log, it holds the point below which the data,
+// the indexes, the epochs and the producer state are durable.
 type checkpoint struct {
-	boot    string // boot id of the machine when it was written
+	boot    string // the machine's boot id when the file was written
 	entries map[string]checkpointEntry
 }
 
-// checkpointEntry is a log's line.
+// checkpointEntry is a log's line in the recovery-point file.
 type checkpointEntry struct {
 	id    LogID
 	start int64 // the local start
 	// remote is the number of offsets below start whose leader epochs the log keeps. The field is left out while it is 0.
 	remote int64
-	point  point // the recovery point and where it is
-	// nOffset and nTime are how many entries of that segment's indexes are durable.
+	point  point // the recovery point
+	// nOffset and nTime are the numbers of durable entries in the indexes of the point's segment.
 	nOffset, nTime int
-	// producers is an offset at or below the point where the producer state is known: there is a snapshot file of this offset, or
-	// there were no producers.
+	// producers is an offset at or below the point at which the producer state is known. If snapshot is set,
+	// there is a snapshot file for that offset; otherwise the state was empty.
 	producers int64
 	snapshot  bool
-	// max is the greatest timestamp of the point's segment; valid after a clean stop only.
+	// max is the greatest timestamp of the point's segment, and maxAt its offset. Both are valid only after a
+	// clean shutdown.
 	max   int64
 	maxAt int64
-	// abortEnd: below the point, no abort marker lies at or above this offset. The field is left out while it is 0.
+	// abortEnd is an upper bound, exclusive, of the abort markers below the point. The file omits it while it
+	// is 0.
 	abortEnd int64
 	epochs   uint32 // see sumEpochs; 0 if unknown
 	cleaned  bool   // the log has a clean point, so it may have offset gaps
-	failed   bool   // the log was fenced by the disk
-	corrupt  bool   // or it is damaged and could not be recovered
+	failed   bool   // a disk failure has fenced the log
+	corrupt  bool   // the log is corrupt and could not be recovered
 }
 
 // line returns the entry of a log, or the zero entry if there is none. c may be nil.
@@ -165,7 +167,7 @@ func decodeCheckpointEntry(line string) (e checkpointEntry, err error) {
 	return e, nil
 }
 
-// loadCheckpoint reads the file; nil if there is none.
+// loadCheckpoint reads the recovery-point file. It returns nil if there is none.
 func loadCheckpoint(fsys vfs.FS, dir string) (*checkpoint, error) {
 	p, err := vfs.ReadFile(fsys, filepath.Join(dir, checkpointName))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,28 +11,29 @@ import (
 	"time"
 )
 
-// checkpointer keeps the recovery points. Once a second it visits the logs that have changed: it writes and syncs what recovery
-// needs beside the data (the indexes and the producer state of sealed segments, the leader epochs), and then moves the recovery
-// point up to the flushed offset. No acknowledgement waits for that.
+// checkpointer maintains the recovery points. Once per second, it visits the logs that have changed. It writes
+// and syncs what recovery needs besides the data: the leader epochs, and the indexes and producer state of
+// sealed segments. It then raises the recovery point to the end of the synced data. No acknowledgment waits for
+// this.
 //
-// The file and its name are synced each time, so that the recovery point is never far behind the flushed offset. A batch below
-// it that cannot be read is damaged; one above it may have been torn by a crash.
+// The file and its directory entry are synced each time, so that the recovery point is never far behind the
+// flushed offset. An unreadable batch below the recovery point is corrupt; one above it may be a torn write.
 type checkpointer struct {
 	dir      *Directory
 	interval time.Duration
 	wake     chan struct{} // capacity 1: changed is not empty
 
-	volumeSync volumeSync // for passes
+	volumeSync volumeSync // used by passes
 
 	writing ioMutex // held while the file is written
 
 	mu        sync.Mutex
 	changed   []*Log
 	requested uint64 // calls of save
-	saved     uint64 // the calls that the file covers
+	saved     uint64 // the calls of save that the file covers
 }
 
-// enqueue has the next pass visit a log.
+// enqueue schedules a log for the next pass.
 func (c *checkpointer) enqueue(l *Log) {
 	if l.checkpointing.queued.Swap(true) {
 		return
@@ -96,7 +97,7 @@ func (c *checkpointer) pass(ctx context.Context) {
 	}
 }
 
-// checkpointLogs visits logs, several at once. It enqueues again those that fail.
+// checkpointLogs checkpoints logs concurrently, and enqueues the failed ones again.
 func (c *checkpointer) checkpointLogs(ctx context.Context, logs []*Log) {
 	forEach(ctx, c.dir.flushThreads, logs, func(l *Log) {
 		if err := l.checkpoint(); err != nil {
@@ -106,10 +107,10 @@ func (c *checkpointer) checkpointLogs(ctx context.Context, logs []*Log) {
 	})
 }
 
-// save writes the file with the recovery points and start offsets of all logs. When it returns the file holds those at the time
-// of the call or later; with durable a crash does not lose them. Concurrent calls share a write.
+// save writes the file with the recovery points and start offsets of all logs. When it returns, the file is at
+// least as new as the call. With durable, it also survives a crash. Concurrent calls share a write.
 func (c *checkpointer) save(durable bool) error {
-	gone := c.dir.deletedLogs() // first: the write that covers this call may still have a log that is deleted later
+	gone := c.dir.deletedLogs() // first: the write that covers this call may still list a log that is deleted later
 	c.mu.Lock()
 	c.requested++
 	mine := c.requested
@@ -201,7 +202,7 @@ func (l *Log) checkpointEntry() checkpointEntry {
 	return e
 }
 
-// checkpoint writes what recovery needs beside the data, and moves the recovery point.
+// checkpoint writes what recovery needs besides the data, and raises the recovery point.
 func (l *Log) checkpoint() error {
 	l.maint.Lock()
 	defer l.maint.Unlock()
@@ -241,8 +242,9 @@ func (l *Log) checkpoint() error {
 	return nil
 }
 
-// checkName returns an error if the file that appends go to has lost its name: somebody has removed it, or the log's directory. Writes and flushes succeed
-// then, and nothing of them is left after a restart. A log without other replicas goes on: its records are nowhere else.
+// checkName returns an error if the active segment's file, or the log's directory, was removed from outside.
+// Writes and flushes would still succeed, but a restart would lose them. A log without other replicas is not
+// checked and stays in service, because the open file is the only copy of its records.
 func (l *Log) checkName() error {
 	if !l.replicated.Load() {
 		return nil
@@ -259,7 +261,8 @@ func (l *Log) checkName() error {
 	return nil
 }
 
-// syncNames syncs the log's directory: indexes and producer snapshots count as durable when their names are.
+// syncNames syncs the log's directory. Indexes and producer snapshots count as durable only once their
+// directory entries are.
 func (l *Log) syncNames() error {
 	if err := l.dir.fs.SyncDir(l.dirPath()); err != nil {
 		return err
@@ -268,7 +271,7 @@ func (l *Log) syncNames() error {
 	return nil
 }
 
-// namesSynced is called when the log's directory has been synced.
+// namesSynced marks the synced indexes and snapshots as durable, after a sync of the log's directory.
 func (l *Log) namesSynced() {
 	l.mu.Lock()
 	l.mu.checkpoint.snapshots = append(l.mu.checkpoint.snapshots, l.maint.snapshots...)
@@ -322,8 +325,8 @@ func (l *Log) saveIndex() error {
 	return err
 }
 
-// moveRecoveryLocked moves the recovery point up to a durable place, but not past the end of a segment whose indexes and
-// producer state are not written.
+// moveRecoveryLocked raises the recovery point to a durable point, but not past the end of a segment whose
+// indexes and producer state are not written yet.
 func (l *Log) moveRecoveryLocked(to point) {
 	if l.Err() != nil || l.mu.truncating {
 		return

@@ -12,13 +12,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// CleanerOptions are the properties log.cleaner.*. A zero value stands for the default.
+// CleanerOptions are the log.cleaner.* settings. A zero value selects the default.
 type CleanerOptions struct {
 	Disabled       bool          // log.cleaner.enable=false: nothing is compacted
-	Backoff        time.Duration // log.cleaner.backoff.ms: between two looks for logs to clean; default 15 s
-	DedupeBytes    int64         // log.cleaner.dedupe.buffer.size: most memory of the offset map; default 128 MiB
-	LoadFactor     float64       // log.cleaner.io.buffer.load.factor: how full that may get; default 0.9
-	BufferBytes    int           // log.cleaner.io.buffer.size: of reads and writes together; default 512 KiB
+	Backoff        time.Duration // log.cleaner.backoff.ms: interval between checks for dirty logs; default 15 s
+	DedupeBytes    int64         // log.cleaner.dedupe.buffer.size: maximum size of the offset map; default 128 MiB
+	LoadFactor     float64       // log.cleaner.io.buffer.load.factor: how full the offset map may get; default 0.9
+	BufferBytes    int           // log.cleaner.io.buffer.size: read and write buffers together; default 512 KiB
 	BytesPerSecond float64       // log.cleaner.io.max.bytes.per.second: reads and writes together; default no limit
 }
 
@@ -30,22 +30,23 @@ func (o CleanerOptions) withDefaults() CleanerOptions {
 	return o
 }
 
-// cleaner compacts the logs whose topics ask for it: of the records of each key the last one stays. One goroutine does that for
-// all logs, the one with the largest dirty share first.
+// cleaner compacts the logs of compacted topics, keeping the last record of each key. One goroutine handles all
+// logs, starting with the highest dirty ratio.
 //
-// A log has a clean part and, from its clean point on, a dirty part. A pass reads the dirty part and notes where the last
-// record of each key is, as far as its offset map has room. Then it rewrites the segments from the beginning of the log up to
-// there, without the records that are superseded (cleaning.go, package compaction), and replaces the old ones (replace.go). It
-// works on segments below the recovery point only, so that recovery never takes a hole that compaction has made for one of a
-// crash.
+// A log has a clean part and, from its clean point on, a dirty part. A pass reads the dirty part and records
+// the last offset of each key, until its offset map is full. It then rewrites the segments from the log start
+// up to there without the superseded records (cleaning.go, package compaction), and replaces the old segments
+// (replace.go). It works only below the recovery point, so that recovery never mistakes an offset gap from
+// compaction for data lost in a crash.
 //
-// The clean points of all logs are in one file, which is written after the segments. A clean point that is too low costs work.
-// One that is too high would leave old records of a key in the log, and they would reappear when the tombstone above them goes.
+// One file holds the clean points of all logs, and is written after the segments. A clean point that is too low
+// only costs work. One that is too high would leave old records of a key in the log, and they would reappear
+// when the key's tombstone is purged.
 type cleaner struct {
 	dir      *Directory
-	o        CleanerOptions // of the pass that runs
+	o        CleanerOptions // fixed for the duration of a pass
 	throttle throttle
-	watch    *clockWatch // nil: the clock is taken to be right
+	watch    *clockWatch // if nil, the clock is trusted
 	points   *offsetFile
 }
 
@@ -65,7 +66,7 @@ func (d *Directory) SetCleaner(o CleanerOptions) {
 	d.cleanerOptions.Store(&o)
 }
 
-// applyOptions takes over the options of SetCleaner. The cleaner's goroutine calls it between passes.
+// applyOptions adopts the options from SetCleaner. The cleaner's goroutine calls it between passes.
 func (c *cleaner) applyOptions() {
 	disabled := c.o.Disabled
 	c.o = *c.dir.cleanerOptions.Load()
@@ -92,11 +93,11 @@ func (c *cleaner) run(ctx context.Context) {
 	}
 }
 
-// cleanAll does passes until no log needs one. A log whose pass has failed, for lack of space or because the log was truncated
-// meanwhile, waits for the next call.
+// cleanAll runs passes until no log needs one. A log whose pass has failed, for example on a full disk or after
+// a truncation, is skipped until the next call.
 //
-// Tombstones go when delete.retention.ms has passed, so no pass begins after a jump of the clock; nor while the disk is full,
-// because a pass writes before it removes.
+// No pass starts after a clock jump, because tombstones expire by the clock. None starts on a full disk either,
+// because a pass writes before it frees space.
 func (c *cleaner) cleanAll(ctx context.Context) {
 	c.seal(ctx)
 	skip := map[*Log]bool{}
@@ -113,7 +114,7 @@ func (c *cleaner) cleanAll(ctx context.Context) {
 	}
 }
 
-// seal ends the active segments that are worth cleaning, and moves the recovery points past them.
+// seal rolls the active segments that are worth cleaning, and moves the recovery points past them.
 func (c *cleaner) seal(ctx context.Context) {
 	var sealed []*Log
 	for _, l := range c.dir.Logs() {
@@ -150,8 +151,9 @@ func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPl
 	return best
 }
 
-// failed logs why a pass has ended early. A full disk, too many open files, and a change of the log are temporary. Any other
-// cause would be met again, so the log is not cleaned until the next start.
+// failed logs why a pass has ended early. A full disk, too many open files, a concurrent change of the log and
+// a repairable corruption are temporary. Any other error would recur, so compaction of the log stops until a
+// repair or restart.
 func (c *cleaner) failed(l *Log, err error) {
 	switch {
 	case errors.Is(err, errLogChanged), errors.Is(err, ErrClosed), errors.Is(err, context.Canceled):
@@ -187,7 +189,7 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	if err := r.prepare(); err != nil {
 		return err
 	}
-	// The recovery point in the file must not name a segment that is about to go.
+	// The recovery point in the file must not refer to a segment that is about to be replaced.
 	if err := c.dir.checkpoints.save(true); err != nil {
 		return fmt.Errorf("%w: %s: write recovery points before compaction: %w", ErrStorage, l.id, err)
 	}
@@ -214,9 +216,9 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 
 // throttle bounds the cleaner's I/O.
 type throttle struct {
-	rate  float64 // bytes a second; 0: no limit
+	rate  float64 // bytes per second; 0 means no limit
 	began time.Time
-	bytes float64 // since then
+	bytes float64 // bytes since began
 }
 
 // take accounts for n bytes and waits until they are allowed. An unused allowance is not saved up.

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
-// errLogChanged: the log was truncated, or lost segments to retention, while it was being cleaned.
+// errLogChanged means that the log was truncated, or lost segments to retention, while it was being cleaned.
 var errLogChanged = errors.New("storage: the log changed during compaction")
 
 // cleaning is one pass over a log: it reads the segments and writes what compaction.Pass leaves of them.
@@ -32,15 +32,16 @@ type cleaning struct {
 	read, wrote, removed int64
 }
 
-// prepare reads the dirty part: first its headers, which give the size of the map and the transactions that were aborted, then its
-// records.
+// prepare reads the dirty part twice: first the headers, to size the offset map and find the aborted
+// transactions, and then the records.
 func (r *cleaning) prepare() error {
 	window, err := r.producersAtEnd()
 	if err != nil {
 		return r.failed(err)
 	}
-	// Who copies the log learns only from batches where leader epochs begin, and a replica that has records of a deposed leader there would keep them. So the
-	// first batch of each epoch stays, but for the one that begins where the log does.
+	// A follower learns where leader epochs start only from the batches. Without that knowledge, a replica with
+	// a deposed leader's records at those offsets would keep them. The first batch of each epoch therefore
+	// stays, except for the epoch at the start of the log.
 	epoch := r.log.EpochAt(r.log.LocalStart())
 	r.pass = compaction.New(compaction.Options{
 		From: r.plan.from, To: r.plan.to, Now: r.plan.now, DeleteRetention: r.plan.options.DeleteRetentionMillis,
@@ -75,11 +76,12 @@ func (r *cleaning) prepare() error {
 	return nil
 }
 
-// errMapFull ends the reading of the dirty part.
+// errMapFull stops reading the dirty part.
 var errMapFull = errors.New("storage: the offset map is full")
 
-// producersAtEnd returns the producer state at the end of the dirty part. The batches that retries are told from must stay, as they were
-// there: what follows may yet be truncated, and then these are the last ones again. Producers that the log has forgotten need none.
+// producersAtEnd returns the producer state at the end of the dirty part. The batches that this state needs for
+// duplicate detection must stay, because a truncation of the later records would make them the producers' last
+// batches again. Producers that the log has forgotten are left out.
 func (r *cleaning) producersAtEnd() (*producers.State, error) {
 	l := r.log
 	l.mu.Lock()
@@ -103,7 +105,8 @@ func (r *cleaning) producersAtEnd() (*producers.State, error) {
 	return state, nil
 }
 
-// scanHeaders shows the pass the headers of the dirty part, and of what follows it until all its transactions have ended.
+// scanHeaders feeds the pass the headers of the dirty part, and later headers until all its transactions have
+// ended.
 func (r *cleaning) scanHeaders() error {
 	for _, s := range *r.log.segments.Load() {
 		if s.base >= r.plan.to && !r.pass.Open() {
@@ -133,7 +136,8 @@ func (r *cleaning) scanHeader(s *logSegment, b *segment.Batch, w *segment.Scanne
 	return nil
 }
 
-// failed returns the cause of an error, which is that the log has changed meanwhile if it has.
+// failed returns errLogChanged if the log has changed, which is then the likely cause of err. Otherwise it
+// returns err.
 func (r *cleaning) failed(err error) error {
 	if r.changed() {
 		return errLogChanged
@@ -146,7 +150,7 @@ func (r *cleaning) changed() bool {
 	return r.log.Err() != nil || r.log.tail.truncations.Load() != r.plan.truncations
 }
 
-// eachBatch calls visit with the batches of a segment, checked, and marks the last one.
+// eachBatch calls visit with each verified batch of a segment, and flags the last one.
 func (r *cleaning) eachBatch(s *logSegment, visit func(b record.Batch, last bool) error) error {
 	v, done, err := s.verifier()
 	if err != nil {
@@ -188,8 +192,8 @@ func (r *cleaning) unreadable(s *logSegment, err error) error {
 	return r.failed(err)
 }
 
-// rewrite writes the segments up to the end of the pass anew, the oldest first, and replaces them group by group. That order
-// keeps a tombstone until all older records of its key have gone.
+// rewrite rewrites the segments up to the end of the pass, oldest first, and replaces them group by group. That
+// order keeps a tombstone until all older records of its key are gone.
 func (r *cleaning) rewrite() error {
 	p := r.plan
 	for i := 0; i < len(p.segments) && p.bases[i] < r.pass.End(); {
@@ -207,8 +211,9 @@ func (r *cleaning) rewrite() error {
 	return nil
 }
 
-// fits reports whether the i-th segment may join those from the first on, of which s holds what is left: the limits of a
-// segment and of its indexes must hold for both together. Their last batch, of so many bytes, is not in s yet.
+// fits reports whether segment i may join the group that starts with segment first. The merged segment and its
+// indexes must stay within their size limits. s holds the group's output so far, except for its last batch,
+// whose size is last.
 func (r *cleaning) fits(s *logSegment, last int64, first, i int) bool {
 	p := r.plan
 	if i == len(p.segments) || p.bases[i] >= r.pass.End() || p.bases[i+1]-p.bases[first] > math.MaxInt32 || r.outlives(first, i) {
@@ -223,12 +228,13 @@ func (r *cleaning) fits(s *logSegment, last int64, first, i int) bool {
 	return s.size+next.size <= int64(p.options.SegmentBytes) && s.size+grown(last+next.size) <= math.MaxInt32 && offsets*segment.OffsetEntrySize <= limit && times*segment.TimeEntrySize <= limit
 }
 
-// grown is how long batches of so many bytes may become, because a delete horizon lengthens the times of all records in its batch. The positions
-// in a segment must fit its index nevertheless.
+// grown returns the size to which batches may grow when a delete horizon lengthens the timestamp deltas of
+// their records. Even then, the positions in a segment must fit its index.
 func grown(size int64) int64 { return size / 2 * 3 }
 
-// outlives reports whether the i-th segment is so much younger than the first that the two must stay apart. Retention deletes a segment when its newest
-// record is old. If it always became one with newer ones, its records would never go.
+// outlives reports whether segment i is so much newer than segment first that they must not be merged.
+// Retention deletes a segment when its newest record expires, so records that are always merged with newer ones
+// would never expire.
 func (r *cleaning) outlives(first, i int) bool {
 	p := r.plan
 	o := &p.options
@@ -238,8 +244,8 @@ func (r *cleaning) outlives(first, i int) bool {
 	return p.segments[i].newest(p.now, math.MaxInt64)-p.segments[first].begun(p.now) > max(o.SegmentMillis, o.RetentionMillis/4)
 }
 
-// writeGroup writes what is left of the i-th segment, and of those after it that fit, into one new file, durably. It returns
-// how many segments that were.
+// writeGroup compacts segment i, and the following segments that fit, into one new, synced file. It returns how
+// many segments it has merged.
 func (r *cleaning) writeGroup(i int) (s *logSegment, n int, err error) {
 	l, p := r.log, r.plan
 	s = newSegment(l, p.bases[i])
@@ -271,7 +277,8 @@ func (r *cleaning) writeGroup(i int) (s *logSegment, n int, err error) {
 	if err == nil {
 		err = f.Datasync()
 	}
-	// Records without a time are as old as the last write of their segment. Some file systems refuse to set that; then they are kept for longer.
+	// Records without a timestamp are dated by their segment's modification time. If the file system cannot set
+	// it, they are retained longer.
 	_ = l.dir.fs.SetModTime(name, time.UnixMilli(p.segments[i+n-1].written()))
 	if err != nil {
 		h.release()
@@ -301,8 +308,8 @@ func (r *cleaning) flush(f io.WriterAt, at *int64) error {
 	return nil
 }
 
-// take adds what is left of a batch of the segment old to the new segment s. The last batch of a group stays even without records. It tells recovery
-// up to where the file reaches, and so which segments it replaces.
+// take adds the surviving records of a batch from segment old to the new segment s. The last batch of a group
+// stays even if it is empty. It shows recovery where the file ends, and thus which segments the file replaces.
 func (r *cleaning) take(s, old *logSegment, b record.Batch, last bool) error {
 	before := len(r.out)
 	var left record.Left

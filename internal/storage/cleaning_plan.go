@@ -11,12 +11,12 @@ type cleaningPlan struct {
 	now         int64
 	truncations uint64
 
-	segments []*logSegment // to be rewritten: the first ones of the log, as far as the dirty part reaches
-	bases    []int64       // of each, and of the one that follows
+	segments []*logSegment // to be rewritten: from the log's first segment to the end of the dirty part
+	bases    []int64       // base offsets of those segments, followed by the end of the dirty part
 	from, to int64         // the dirty part
-	clean    int64         // bytes below it
-	dirty    int64         // bytes in it
-	late     bool          // it holds records older than max.compaction.lag.ms
+	clean    int64         // bytes below the dirty part
+	dirty    int64         // bytes in the dirty part
+	late     bool          // the dirty part has records older than max.compaction.lag.ms
 }
 
 // ratio is the dirty share of the bytes that a pass would read.
@@ -25,9 +25,9 @@ func (p *cleaningPlan) ratio() float64 { return float64(p.dirty) / float64(max(1
 // due reports whether the log is to be cleaned now.
 func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCleanableDirtyRatio }
 
-// planCleaning returns what of the log may be cleaned, nil if nothing is dirty. It leaves out the active segment, what lies
-// above the recovery point or the last stable offset, and segments with a record younger than
-// min.compaction.lag.ms.
+// planCleaning returns the part of the log that may be cleaned, or nil if nothing is dirty. It excludes the
+// active segment, everything above the recovery point or the last stable offset, and segments with a record
+// younger than min.compaction.lag.ms.
 func (l *Log) planCleaning(now int64) *cleaningPlan {
 	if l.Err() != nil || l.Uncleanable() {
 		return nil
@@ -70,9 +70,10 @@ func (l *Log) cleanable(now int64) *cleaningPlan {
 	return p
 }
 
-// sealForCleaning ends the active segment if the cleaner then can clean records that are due: because they are old, or because
-// with CompactActiveFrom they make the log dirty enough. It does not while a sealed segment has to wait, for the end of a
-// transaction perhaps: else the log would fall into many small segments meanwhile.
+// sealForCleaning rolls the active segment if its records are due for cleaning, because they are old or, with
+// CompactActiveFrom, make the log dirty enough. The second reason does not apply while a sealed segment is not
+// cleanable yet, for example during an open transaction. The log would otherwise split into many small
+// segments.
 func (l *Log) sealForCleaning(now int64) (sealed bool) {
 	if l.Err() != nil || l.Uncleanable() {
 		return false
@@ -108,7 +109,8 @@ func (p *cleaningPlan) takeDirty(s *logSegment, first bool) bool {
 	return true
 }
 
-// begun returns the time of the first batch of the segment, and if it has none that of the last write.
+// begun returns the timestamp of the segment's first batch, or the time of the last write if that batch has
+// none.
 func (s *logSegment) begun(now int64) int64 {
 	h, err := s.acquire()
 	if err != nil {

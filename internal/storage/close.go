@@ -7,9 +7,10 @@ import (
 	"sync"
 )
 
-// Close flushes all logs, and writes what the next start needs to open them without reading their data. Run must have returned.
-// After an error, or if ctx ends first, the stop was not clean: the marker (datadir.WriteCleanShutdown) must not be written,
-// and the next start recovers. If Recover has not finished, Close writes nothing and returns ErrNotRecovered.
+// Close flushes all logs, and writes what the next start needs to open them without reading their data. Run
+// must have returned. After an error, or if ctx ends first, the shutdown is not clean: the caller must not
+// write the marker (datadir.WriteCleanShutdown), and the next start runs recovery. If Recover has not finished,
+// Close writes nothing and returns ErrNotRecovered.
 func (d *Directory) Close(ctx context.Context) error {
 	defer d.committer.volumeSync.close()
 	defer d.checkpoints.volumeSync.close()
@@ -22,7 +23,7 @@ func (d *Directory) Close(ctx context.Context) error {
 		}
 		return fmt.Errorf("close %s: %w", d.path, ErrNotRecovered)
 	}
-	defer func() { d.committer.walFailed(d.wal.Close()) }() // if it stays, the next start replays it
+	defer func() { d.committer.walFailed(d.wal.Close()) }() // if the WAL remains, the next start replays it
 	for _, l := range logs {
 		l.mu.Lock()
 		l.mu.stopped, l.mu.flush.writeBack = true, true
@@ -35,7 +36,7 @@ func (d *Directory) Close(ctx context.Context) error {
 	var errs []error
 	forEach(ctx, d.flushThreads, logs, func(l *Log) {
 		err := l.closeClean()
-		if err != nil { // what a disk has lost of an index, perhaps long ago, shows now; the second try makes it anew
+		if err != nil { // an earlier write error of an index may surface only now; the second try rebuilds the index
 			err = l.closeClean()
 		}
 		if err != nil {
@@ -66,7 +67,7 @@ func (l *Log) closeClean() error {
 		return nil
 	}
 	if l.mu.checkpoint.grown == 0 && l.mu.checkpoint.recovery.offset == l.offsets.end.Load() && l.mu.checkpoint.recovery.base == l.active().base && !l.mu.checkpoint.epochsCut && l.active().pendingEntries() == 0 && !l.abortedUnsaved() {
-		return l.active().release() // nothing has happened since it was opened
+		return l.active().release() // the log is unchanged since it was opened
 	}
 	if err := l.checkpoint(); err != nil {
 		return err
@@ -109,9 +110,9 @@ func (l *Log) closeClean() error {
 	return nil
 }
 
-// shut ends the log and closes its files. Slices of readers stay valid.
+// shut marks the log as closed and closes its files. Readers' slices stay valid.
 func (l *Log) shut() {
-	l.mu.Lock() // waits for an append that is under way
+	l.mu.Lock() // waits for an append in progress
 	l.health.closed.Store(true)
 	l.mu.Unlock()
 	for _, s := range *l.segments.Load() {

@@ -9,31 +9,32 @@ import (
 	"time"
 )
 
-// A log with write caching asks for a flush when it has as much that no flush has begun with, or has had some for as long.
+// A log with write caching requests a flush once it has this many bytes that no flush has started on, or has
+// had any for this long.
 //
-// A follower gathers more bytes in the same time. After a loss of power the longest log leads, so the leader's flushes bound the bytes that are lost,
-// and a busy follower that kept step with them would flush without a pause.
+// A follower has a higher byte limit. After a power failure, the longest log leads, so the leader's flushes
+// already bound the loss. A busy follower with the leader's limit would flush continuously.
 const (
 	cachingBytes         = 256 << 10
 	followerCachingBytes = 4 << 20
 	cachingMillis        = 100
 )
 
-// flushEarly is how long before its time a deferred flush joins one that is due, so that they share a round.
+// flushEarly is how much sooner a deferred flush may run to share a round with one that is due.
 const flushEarly = 25 * time.Millisecond
 
-// flushAgain is the pause before another try of a flush for which a file could not be opened.
+// flushAgain is the delay before a flush is retried after a file could not be opened.
 const flushAgain = 100 * time.Millisecond
 
-// committer makes appends durable, in rounds. A round takes all logs that have asked for a flush, syncs their files, several at
-// once, publishes the flushed offsets, and calls OnFlush with the logs whose offsets have moved. Appends made during a round
-// wait for the next one, so that rounds gather batches without a timer.
+// committer makes appends durable, in rounds. A round takes all logs that have requested a flush, syncs their
+// files concurrently, publishes the flushed offsets, and calls OnFlush with the logs whose offsets have moved.
+// Appends during a round wait for the next one, so rounds batch appends without a timer.
 //
-// Two simpler designs were slower when measured: a sync in each append (a half to a fifth of the throughput), and workers
-// without rounds (more syncs with less in each). Small appends share one sync of the write-ahead
-// log instead (wal_commit.go). The committer never delays a round; a leader does that with AppendQueued.
+// Two simpler designs measured slower: a sync in each append (a half to a fifth of the throughput), and workers
+// without rounds (more and smaller syncs). Small appends share one sync of the write-ahead log (wal_commit.go).
+// The committer never delays a round; a leader does that with AppendQueued.
 //
-// A log with write caching asks for a flush when it has much unflushed, or after a while: until then it is in deferred.
+// A log with write caching waits in deferred until it has enough unflushed bytes, or its time is up.
 type committer struct {
 	dir        *Directory
 	threads    int
@@ -42,7 +43,7 @@ type committer struct {
 	walEnabled atomic.Bool
 	wake       chan struct{} // capacity 1: a round is due, or deferred has changed
 
-	// round is held for a round. Run's goroutine, RunRound, Flush and Close do rounds.
+	// round is held during a round. Rounds run in Run's goroutine, RunRound, Flush and Close.
 	round ioMutex
 	jobs  []*flushJob // reused by each round
 	moved []*Log
@@ -51,14 +52,14 @@ type committer struct {
 	timed bool   // run will wake for the next write-back
 
 	mu       sync.Mutex
-	queue    []*Log        // asked for a flush
-	waits    []*flushWait  // for the flushes of several logs
-	spare    []*Log        // the other of two buffers
-	deferred []*Log        // join the queue at flushState.due
-	nextWake time.Duration // when run looks at deferred, since the directory was opened; 0 if it does not
+	queue    []*Log        // logs that have requested a flush
+	waits    []*flushWait  // callers that wait for the flushes of several logs
+	spare    []*Log        // alternates with queue, to avoid allocations
+	deferred []*Log        // logs that join the queue at flushState.due
+	nextWake time.Duration // when run next checks deferred, relative to Directory.opened; 0 for never
 }
 
-// flushState is a log's part in the committer.
+// flushState is the committer's state for one log.
 type flushState struct {
 	queued   atomic.Bool
 	deferred atomic.Bool
@@ -74,8 +75,9 @@ const (
 	flushNow     flushRequest = 1
 )
 
-// flushRequestLocked returns when the log should be flushed; with write caching that is at once if it has gathered maxBytes. Bytes and time count from the
-// begin of the last flush: if what that one covers counted too, any append beside it would be followed by another flush at once.
+// flushRequestLocked returns when the log should be flushed. With write caching, that is immediately once it
+// has gathered maxBytes. Bytes and time count from the start of the last flush. If the bytes that this flush
+// covers counted too, every append during a flush would trigger another one right away.
 func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
 	if l.mu.flush.unflushed == 0 {
 		return flushNothing
@@ -95,7 +97,7 @@ func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
 	return max(flushNow, flushRequest(time.Since(l.dir.opened)+wait))
 }
 
-// requestFlush hands the request to the committer; no lock is held.
+// requestFlush passes a request to the committer. The caller holds no lock.
 func (l *Log) requestFlush(r flushRequest) {
 	switch r {
 	case flushNothing:
@@ -106,8 +108,9 @@ func (l *Log) requestFlush(r flushRequest) {
 	}
 }
 
-// enqueue puts the log into the next round. The flag queued is set together with the entry in the queue. If it were set before,
-// Flush could miss a log whose appender is paused between the two.
+// enqueue adds the log to the next round and starts that round. The queued flag is set under the same lock as
+// the queue entry. If it were set earlier, Flush could miss a log whose appender is paused between the two
+// steps.
 func (c *committer) enqueue(l *Log) {
 	c.add(l)
 	c.signal()
@@ -125,7 +128,8 @@ func (c *committer) add(l *Log) {
 	}
 }
 
-// enqueueAt puts the log into the first round after due, a time since the directory was opened. That replaces the time of an earlier call.
+// enqueueAt adds the log to the first round after due, which is relative to Directory.opened. It replaces the
+// time of an earlier call.
 func (c *committer) enqueueAt(l *Log, due time.Duration) {
 	l.flush.due.Store(int64(due))
 	if l.flush.deferred.Swap(true) {
@@ -258,7 +262,7 @@ func (c *committer) flushAll(logs []*Log) {
 	}
 	jobs := c.jobs[:0]
 	for _, l := range logs {
-		l.flush.queued.Store(false) // before beginFlush: a later append asks again
+		l.flush.queued.Store(false) // before beginFlush, so that a later append queues the log again
 		if l.beginFlush(c.jobs[len(jobs)]) {
 			jobs = c.jobs[:len(jobs)+1]
 		}
@@ -305,9 +309,10 @@ func (c *committer) syncSegments(jobs []*flushJob) {
 	}
 }
 
-// syncVolume makes all jobs durable with one sync of the file system. It reports false if that is not worthwhile, or if the
-// sync has failed: then the syncs of single files show which log has lost data. The files are held open meanwhile, because the
-// kernel reports a failed write for certain only to descriptors that were open at the time.
+// syncVolume makes all jobs durable with one sync of the file system. It reports false if that is not
+// worthwhile, or if the sync fails. Syncing the individual files then shows which log has lost data. The files
+// are kept open during the sync, because the kernel reliably reports a failed write only to descriptors that
+// were open at the time.
 func (c *committer) syncVolume(jobs []*flushJob) bool {
 	began := time.Now()
 	if !c.volumeSync.worthwhile(len(jobs), began) {
@@ -329,7 +334,7 @@ func (c *committer) syncVolume(jobs []*flushJob) bool {
 	return true
 }
 
-// syncParent makes the directories of new logs durable, all with one call.
+// syncParent makes the directory entries of all new logs durable with one sync.
 func (c *committer) syncParent(jobs []*flushJob) error {
 	for i := range jobs {
 		if jobs[i].newLog {
@@ -339,7 +344,7 @@ func (c *committer) syncParent(jobs []*flushJob) error {
 	return nil
 }
 
-// syncFiles makes each job durable by itself, at most threads at once.
+// syncFiles syncs each job's files individually, on at most c.threads goroutines.
 func (c *committer) syncFiles(jobs []*flushJob) {
 	created := c.syncParent(jobs)
 	parallel(c.threads, len(jobs), func(i int) {
@@ -351,8 +356,8 @@ func (c *committer) syncFiles(jobs []*flushJob) {
 	})
 }
 
-// syncBeside makes jobs durable that belong to no round. A sync of the volume waits for its turn between two rounds: its error is
-// reported once, and concerns them all.
+// syncBeside makes jobs durable outside a round. A sync of the volume must still run between two rounds,
+// because its error is reported only once and would concern both.
 func (c *committer) syncBeside(jobs []*flushJob) {
 	if len(jobs) >= c.volumeSync.minLogs {
 		c.round.Lock()

@@ -23,8 +23,9 @@ import (
 
 // Directory is one data directory: its logs, their committer, and the background work.
 //
-// Life: OpenDirectory, Recover once, Run in a goroutine; after Run has returned, Close. Logs may
-// be created, appended to and read between Recover and Close, but nothing is flushed without Run.
+// Call OpenDirectory, then Recover once, then Run in a goroutine, and Close after Run has returned. Between
+// Recover and Close, logs may be created, appended to and read, but nothing is flushed in the background
+// without Run.
 type Directory struct {
 	fs           vfs.FS
 	path         string
@@ -35,24 +36,24 @@ type Directory struct {
 	onFail       func(*Log, error)
 	onCorruption func()
 	needed       func(LogID) bool
-	opened       time.Time // monotonic zero of flushRequest
+	opened       time.Time // the origin of the monotonic times in flushRequest
 
 	clean      bool
 	bootID     string
 	defaults   LogOptions
-	loaded     *checkpoint // as the last run has left it; nil if there was none
+	loaded     *checkpoint // as the previous process left it; nil if there was none
 	pointsLost bool        // there is data, but no readable checkpoint
 
-	// recovered: Recover has finished. Before that this process must not write the recovery points: those of the logs that it has
-	// not opened are in the file only.
+	// recovered is set once Recover has finished. Until then, Close must not write the recovery points, because
+	// those of the logs that are not open yet exist only in the file.
 	recovered bool
 
 	recoveryThreads int
 	flushThreads    int
 	retentionEvery  time.Duration
-	expiration      atomic.Int64 // ms after which silent producers are forgotten
-	maxProducers    int64        // of all logs together
-	producers       atomic.Int64 // how many all logs remember, about
+	expiration      atomic.Int64 // milliseconds after which idle producers are forgotten
+	maxProducers    int64        // limit for all logs together
+	producers       atomic.Int64 // approximate number of producers that all logs track
 	cleanerOptions  atomic.Pointer[CleanerOptions]
 	strayDelay      time.Duration
 
@@ -66,9 +67,9 @@ type Directory struct {
 	clockWatch  clockWatch
 	files       fileCache
 	reserve     *datadir.Reserve
-	lack        atomic.Pointer[lackOfSpace] // nil: there is enough
+	lack        atomic.Pointer[lackOfSpace] // nil while there is enough space
 	flushed     *flushedOffsets
-	retainNow   chan struct{} // capacity 1: retention runs at once, and not at its next turn
+	retainNow   chan struct{} // capacity 1: starts retention before its next interval
 	reclaims    chan int64    // see Reclaim
 	dropCache   func()        // see SetCache
 	trails      trails
@@ -81,9 +82,9 @@ type Directory struct {
 
 	mu        sync.RWMutex
 	logs      map[logKey]*Log
-	sorted    []*Log // cached order of names; nil when it has to be made
+	sorted    []*Log // the logs in name order; nil when it must be rebuilt
 	missing   map[string]checkpointEntry
-	deleted   map[string]uint64 // names that may still be in the recovery-point file, with the number of their deletion
+	deleted   map[string]uint64 // deleted logs that the recovery-point file may still list, with a sequence number
 	deletions uint64
 }
 
@@ -103,8 +104,8 @@ func (d *Directory) SetProducerExpiration(after time.Duration) {
 	d.expiration.Store(after.Milliseconds())
 }
 
-// OpenDirectory reads the recovery points of a data directory, and writes a first file of them in a fresh one. It starts
-// nothing and opens no log. The caller holds the directory (datadir.Lock).
+// OpenDirectory reads the recovery points of a data directory, or creates their file in a new directory. It
+// starts no goroutine and opens no log. The caller must hold the directory's lock (datadir.Lock).
 func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d := &Directory{
 		fs: o.FS, path: o.Path, clock: o.Clock, logger: o.Logger, onFlush: o.OnFlush, onFail: o.OnFail, onCorruption: o.OnCorruption, needed: o.Needed,
@@ -155,8 +156,8 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	return d, d.loadCheckpoint()
 }
 
-// loadCheckpoint reads the recovery points. Without them recovery takes every bad place for damage, even a torn write, so a
-// fresh directory gets the file before its first log.
+// loadCheckpoint reads the recovery points. Without them, recovery treats even a torn write as corruption, so a
+// new directory gets the file before its first log.
 func (d *Directory) loadCheckpoint() error {
 	var err error
 	if d.loaded, err = loadCheckpoint(d.fs, d.path); errors.Is(err, ErrCorrupt) {
@@ -209,7 +210,7 @@ func (d *Directory) Run(ctx context.Context) error {
 	return nil
 }
 
-// Logs returns all logs, in order of their names. The slice is the caller's to read.
+// Logs returns all logs in name order. The slice is shared and must not be changed.
 func (d *Directory) Logs() []*Log {
 	d.mu.RLock()
 	sorted := d.sorted
@@ -242,8 +243,9 @@ func (d *Directory) Path() string { return d.path }
 // Usage returns the total and the free bytes of the file system that holds the directory; zeros where unknown.
 func (d *Directory) Usage() (total, free uint64, err error) { return d.fs.Usage(d.path) }
 
-// Missing returns the logs that had data at the last checkpoint and whose directories were gone at Recover: they were moved, or
-// another disk is mounted. Such a log must not be created again as if it had always been empty.
+// Missing returns the logs that had data at the last checkpoint, but whose directories Recover did not find.
+// They may have been moved, or a different disk may be mounted. Such a log must not be recreated as if it had
+// always been empty.
 func (d *Directory) Missing() []LogID {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -270,7 +272,7 @@ func (d *Directory) lost() map[string]checkpointEntry {
 	return all
 }
 
-// register makes a log known; false if its name is taken.
+// register adds a log to the directory. It reports false if the name is taken.
 func (d *Directory) register(l *Log) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -306,29 +308,29 @@ func (d *Directory) deletedLogs() map[string]uint64 {
 	return maps.Clone(d.deleted)
 }
 
-// forgetDeleted is called when the file is durable without them.
+// forgetDeleted drops the deletions that the durable recovery-point file now reflects.
 func (d *Directory) forgetDeleted(gone map[string]uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.deleted, func(name string, n uint64) bool { return gone[name] == n })
 }
 
-// Create makes an empty log: a directory and its partition.metadata. The first append makes the first segment. The log is
-// durable after SyncCreated, or once a record of it is flushed.
+// Create creates an empty log: a directory with its partition.metadata. The first append creates the first
+// segment. The log is durable after SyncCreated, or once one of its records is flushed.
 func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	if d.reserve.LacksInodes() {
 		return nil, fmt.Errorf("%w: create log %s: out of inodes: %w", ErrStorage, id, errDiskFull)
 	}
 	path := filepath.Join(d.path, id.String())
 	d.mu.Lock()
-	if _, missing := d.missing[id.String()]; missing { // that log is given up
+	if _, missing := d.missing[id.String()]; missing { // abandon the missing log
 		delete(d.missing, id.String())
 		d.deletions++
 		d.deleted[id.String()] = d.deletions
 	}
 	_, again := d.deleted[id.String()]
 	d.mu.Unlock()
-	if again { // else recovery could take the new log for the old one, and find records missing
+	if again { // otherwise recovery could mistake the new log for the old one, and report missing records
 		if err := d.checkpoints.save(true); err != nil {
 			return nil, fmt.Errorf("%w: recreate log %s: %w", ErrStorage, id, err)
 		}
@@ -346,12 +348,12 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	}
 	err := d.flushed.begin(l)
 	if err == nil {
-		err = d.forgetWAL(id) // of an earlier log with this name
+		err = d.forgetWAL(id) // entries of an earlier log with this name
 	}
 	if err == nil {
 		err = d.fs.Mkdir(path)
 	}
-	if errors.Is(err, fs.ErrExist) { // of a log that could not be renamed when it was removed
+	if errors.Is(err, fs.ErrExist) { // left by a removed log whose directory could not be renamed
 		if err = d.setNameFree(id); err == nil {
 			err = d.fs.Mkdir(path)
 		}
@@ -375,7 +377,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	return l, nil
 }
 
-// beginAt makes the log empty, with one segment whose file is not there yet.
+// beginAt resets the log to one empty segment, whose file does not exist yet.
 func (l *Log) beginAt(offset int64) {
 	s := newSegment(l, offset)
 	s.noFile = true
@@ -389,8 +391,8 @@ func (l *Log) beginAt(offset int64) {
 	l.mu.checkpoint.noProducers = offset
 }
 
-// SyncCreated makes all logs durable that were created so far, with two syncs for all of them. The topic ids are in the
-// recovery-point file too, and recovery restores from there a partition.metadata that was lost.
+// SyncCreated makes all logs that were created so far durable, with two syncs in total. The recovery-point file
+// has their topic ids too, so recovery can restore a lost partition.metadata from it.
 func (d *Directory) SyncCreated() error {
 	if err := d.checkpoints.save(true); err != nil {
 		return fmt.Errorf("%w: sync new logs: %w", ErrStorage, err)
@@ -398,8 +400,8 @@ func (d *Directory) SyncCreated() error {
 	return nil
 }
 
-// Flush makes everything durable that was appended to any log before the call. A log that fails is reported as after any flush
-// (Log.Err, OnFail), not here.
+// Flush makes all earlier appends to all logs durable. It does not return the failure of a log, which is
+// reported as after any flush (Log.Err, OnFail).
 func (d *Directory) Flush(ctx context.Context) error {
 	select {
 	case d.committer.round <- struct{}{}:
@@ -414,7 +416,8 @@ func (d *Directory) Flush(ctx context.Context) error {
 	return nil
 }
 
-// forEach calls f for each item, up to threads at once, and returns when all calls have. After ctx has ended it begins no more.
+// forEach calls f for each item, on at most threads goroutines, and waits for all calls. It starts no further
+// call after ctx has ended.
 func forEach[T any](ctx context.Context, threads int, items []T, f func(T)) {
 	parallel(threads, len(items), func(i int) {
 		if ctx.Err() == nil {
@@ -423,7 +426,7 @@ func forEach[T any](ctx context.Context, threads int, items []T, f func(T)) {
 	})
 }
 
-// parallel calls f with 0 to n-1, up to threads at once, and returns when all calls have.
+// parallel calls f with 0 to n-1, on at most threads goroutines, and waits for all calls.
 func parallel(threads, n int, f func(i int)) {
 	var next atomic.Int64
 	work := func() {

@@ -2,15 +2,16 @@ package storage
 
 import "context"
 
-// epochFile is the next leader-epoch-checkpoint of a log.
+// epochFile is a pending rewrite of a log's leader-epoch-checkpoint.
 type epochFile struct {
 	log     *Log
 	newest  int32
-	version int64 // of the log's epochs, as the file has them
+	version int64 // the log's epochsVersion when the content was taken
 	ready   bool  // the last step has succeeded
 }
 
-// epochsToSave returns the leader epochs of durable records if the file lacks one or has others, and the newest of them.
+// epochsToSave returns the leader epochs of the durable records, and the newest of them. needed reports whether
+// the file differs from them.
 func (l *Log) epochsToSave() (all []Epoch, newest int32, version int64, needed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -21,7 +22,7 @@ func (l *Log) epochsToSave() (all []Epoch, newest int32, version int64, needed b
 	return all, newest, l.mu.checkpoint.epochsVersion, l.mu.checkpoint.epochsCut || newest > l.mu.checkpoint.savedEpoch
 }
 
-// replaceEpochs replaces the file at once.
+// replaceEpochs atomically replaces leader-epoch-checkpoint.
 func (l *Log) replaceEpochs(all []Epoch) error {
 	l.mu.Lock()
 	l.mu.checkpoint.epochsVersion++
@@ -45,8 +46,9 @@ func (l *Log) saveEpochs() error {
 	return nil
 }
 
-// saveEpochs writes the leader epochs of many logs with two syncs of the volume in place of two for each log: after an election thousands of logs begin
-// a new epoch at the same time. What it leaves out is written log by log.
+// saveEpochs writes the leader epochs of many logs with two syncs of the volume, instead of two syncs per log.
+// After an election, thousands of logs start a new epoch together. The logs that it skips are saved by their
+// own checkpoints.
 func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 	var files []*epochFile
 	for _, l := range logs {
@@ -76,7 +78,7 @@ func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 	}
 }
 
-// writeEpochs writes the file, which has no name yet.
+// writeEpochs writes the file under a temporary name.
 func (c *checkpointer) writeEpochs(f *epochFile) bool {
 	l := f.log
 	all, newest, version, needed := l.epochsToSave()
@@ -93,7 +95,7 @@ func (c *checkpointer) writeEpochs(f *epochFile) bool {
 	return file.Close() == nil && err == nil && held
 }
 
-// name gives the file its name, unless the epochs have changed or the file was replaced meanwhile.
+// name renames the file into place, unless the epochs have changed or the file was replaced in the meantime.
 func (f *epochFile) name() bool {
 	l := f.log
 	l.mu.Lock()
@@ -105,7 +107,7 @@ func (f *epochFile) name() bool {
 	return current && l.dir.fs.Rename(l.file(epochsName)+tmpSuffix, l.file(epochsName)) == nil
 }
 
-// done notes what the file has, which is durable now.
+// done records that the file is durable.
 func (f *epochFile) done() {
 	l := f.log
 	l.mu.Lock()

@@ -18,14 +18,15 @@ type Epoch struct {
 	Start int64
 }
 
-// The leader epochs of a log rise strictly, and so do their offsets. The last one may begin at the log's end, while its leader has not
-// written yet. The checkpoint file holds the epochs with records: EpochEnd returns the same end without the others. The file need not be
-// newer than the recovery point, because the records above carry their epochs.
+// A log's leader epochs and their start offsets are strictly increasing. The last epoch may start at the log
+// end, if its leader has not written yet. The checkpoint file holds only the epochs with records; EpochEnd
+// returns the same end offset without the others. The file need not be newer than the recovery point, because
+// the batches above it carry their epochs.
 
 // Epochs returns the leader epochs, oldest first.
 func (l *Log) Epochs() []Epoch { return slices.Clone(*l.epochs.Load()) }
 
-// Intact reports whether recovery has found the log as it was closed at a stop in order: nothing was lost then or since.
+// Intact reports whether recovery found the log exactly as a clean shutdown left it, so that nothing was lost.
 func (l *Log) Intact() bool { return l.recovered.intact }
 
 // LatestEpoch returns the newest leader epoch of the log, -1 if there is none.
@@ -36,11 +37,12 @@ func (l *Log) LatestEpoch() int32 {
 	return -1
 }
 
-// EpochEnd returns the largest epoch of the log that is not above epoch, and where it ends: at the start of the next one, or at
-// the end of the log. If all epochs of the log are above it, its records have gone, and it ended where the log begins, or
-// before. It returns -1, -1 if the log has no epochs, or epoch is negative.
+// EpochEnd returns the log's greatest epoch at or below epoch, and its end offset: the start of the next epoch,
+// or the log end. If all the log's epochs are greater, the requested epoch's records were deleted, and EpochEnd
+// returns that epoch with the start of the first one. It returns -1, -1 if the log has no epochs, or epoch is
+// negative.
 func (l *Log) EpochEnd(epoch int32) (int32, int64) {
-	end := l.offsets.end.Load() // first: else an epoch that begins meanwhile could be missed
+	end := l.offsets.end.Load() // read first, so that an epoch that starts concurrently is not missed
 	all := *l.epochs.Load()
 	i := sort.Search(len(all), func(i int) bool { return all[i].Epoch > epoch })
 	switch {
@@ -66,8 +68,8 @@ func epochAt(all []Epoch, offset int64) int32 {
 	return all[i-1].Epoch
 }
 
-// BeginEpoch notes that epoch begins at the end of the log, unless it has begun already: this replica leads in it. Like Follow it fences the
-// leaders of earlier epochs. It does no I/O.
+// BeginEpoch records that this replica leads in epoch, which starts at the log end unless it has already
+// started. Like Follow, it fences earlier epochs. It does no I/O.
 func (l *Log) BeginEpoch(epoch int32) error {
 	l.mu.Lock()
 	resumed, err := l.beginLocked(epoch)
@@ -93,8 +95,8 @@ func (l *Log) beginLocked(epoch int32) (resumed bool, err error) {
 	return resumed, nil
 }
 
-// Follow notes that the log follows the leader of an epoch. What the leaders of earlier epochs have asked for does not change it any more: appends
-// and truncations that are still to come are refused with ErrFencedEpoch. It does no I/O.
+// Follow records that the log follows the leader of an epoch. From then on, appends and truncations for earlier
+// epochs fail with ErrFencedEpoch. It does no I/O.
 func (l *Log) Follow(epoch int32) {
 	l.mu.Lock()
 	resumed := l.enterLocked(epoch)
@@ -104,8 +106,9 @@ func (l *Log) Follow(epoch int32) {
 	}
 }
 
-// enterLocked takes the log into a leader epoch. A truncation for an earlier one that has removed nothing yet is given up; then resumed is true, and the
-// log has to be flushed, because the committer has left it out meanwhile.
+// enterLocked moves the log into a leader epoch. It abandons a truncation for an earlier epoch that has removed
+// nothing yet, and then returns true. The caller must request a flush in that case, because the committer has
+// skipped the log during the truncation.
 func (l *Log) enterLocked(epoch int32) (resumed bool) {
 	if epoch <= l.mu.leaderEpoch {
 		return false
@@ -118,7 +121,7 @@ func (l *Log) enterLocked(epoch int32) (resumed bool) {
 	return true
 }
 
-// fencedLocked returns an error if the log is of a later leader epoch.
+// fencedLocked returns ErrFencedEpoch if the log is in a later leader epoch.
 func (l *Log) fencedLocked(epoch int32) error {
 	if epoch < l.mu.leaderEpoch {
 		return fmt.Errorf("%w: %d is older than the log's current epoch %d", ErrFencedEpoch, epoch, l.mu.leaderEpoch)
@@ -126,13 +129,14 @@ func (l *Log) fencedLocked(epoch int32) error {
 	return nil
 }
 
-// beginEpochLocked adds an epoch in place of those without records.
+// beginEpochLocked adds an epoch, which replaces any trailing epochs without records.
 func (l *Log) beginEpochLocked(epoch int32, start int64) {
 	all := addEpoch(slices.Clone(*l.epochs.Load()), epoch, start)
 	l.epochs.Store(&all)
 }
 
-// addEpoch appends an epoch to a list. Entries that begin at its start or later have no records, and go.
+// addEpoch appends an epoch to a list. It drops the entries that start at or after start, because they have no
+// records.
 func addEpoch(all []Epoch, epoch int32, start int64) []Epoch {
 	for len(all) > 0 && all[len(all)-1].Start >= start {
 		all = all[:len(all)-1]
@@ -191,8 +195,8 @@ func (r *epochRebuild) add(batch Epoch) {
 	}
 }
 
-// cutEpochs returns the epochs of a log that ends at end. An epoch that begins at end goes too: its leader may have been
-// elected without records that this log has lost (KAFKA-10706).
+// cutEpochs returns the epochs of a log that is truncated to end. It also drops an epoch that starts at end,
+// because that epoch's leader may have been elected without records that this log has lost (KAFKA-10706).
 func cutEpochs(all []Epoch, end int64) []Epoch {
 	i := sort.Search(len(all), func(i int) bool { return all[i].Start >= end })
 	return slices.Clone(all[:i])
@@ -219,7 +223,7 @@ func sumEpochs(all []Epoch, start, end int64) uint32 {
 	return crc32.Checksum(p, castagnoli)
 }
 
-// encodeEpochs writes Kafka's checkpoint format: version, count, and a line each.
+// encodeEpochs encodes Kafka's checkpoint format: the version, the count, and one line per epoch.
 func encodeEpochs(all []Epoch) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "0\n%d\n", len(all))

@@ -8,46 +8,51 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
-// The kinds of errors. Those that are returned wrap one of these.
+// The errors that this package returns wrap one of these.
 var (
-	// ErrOutOfRange: an offset below the log's start or above its end; see OutOfRangeError.
+	// ErrOutOfRange means that an offset is below the log's start or above its end. See OutOfRangeError.
 	ErrOutOfRange = errors.New("storage: offset out of range")
-	// ErrStorage: the disk has failed the log, which is fenced: it takes no append until the next start has recovered it. The cause is
-	// wrapped.
+	// ErrStorage means that a disk operation failed. The cause is wrapped. If the error is a FailedError, the
+	// log is fenced and rejects appends until it is recovered.
 	ErrStorage = errors.New("storage: disk failure")
-	// ErrCorrupt: stored bytes are damaged. If that has fenced the log the error is an ErrStorage too.
+	// ErrCorrupt means that stored bytes are corrupt. If that has fenced the log, the error is also an
+	// ErrStorage.
 	ErrCorrupt = errors.New("storage: corrupt log")
-	// ErrClosed: the log was closed, deleted or set aside.
+	// ErrClosed means that the log was closed, deleted or set aside.
 	ErrClosed = errors.New("storage: log is closed")
-	// ErrTruncating: an append ran beside a truncation of the same log, which its caller must not allow.
+	// ErrTruncating means that an append or a read overlapped a truncation of the log. Callers must not append
+	// during a truncation.
 	ErrTruncating = errors.New("storage: log is being truncated")
 
-	// ErrOutOfOrderSequence: a producer's batch does not follow its last one.
+	// ErrOutOfOrderSequence means that a batch's sequence number does not follow the producer's last batch.
 	ErrOutOfOrderSequence = producers.ErrOutOfOrderSequence
-	// ErrFirstBatchMissing: it may be that because the producer's first batch, which was refused, comes again before this one.
+	// ErrFirstBatchMissing means that a batch is out of order, possibly because the producer's first batch was
+	// rejected and has yet to be resent.
 	ErrFirstBatchMissing = producers.ErrFirstBatchMissing
-	// ErrInvalidProducerEpoch: the producer was fenced by a newer epoch of its id.
+	// ErrInvalidProducerEpoch means that a newer epoch of the producer id has fenced the producer.
 	ErrInvalidProducerEpoch = producers.ErrInvalidProducerEpoch
-	// ErrInvalidTxnState: a transactional batch is outside a transaction, or a plain batch is inside one.
+	// ErrInvalidTxnState means that a transactional batch is outside a transaction, or a plain batch is inside
+	// one.
 	ErrInvalidTxnState = producers.ErrInvalidTxnState
-	// ErrCoordinatorFenced: a newer transaction coordinator has written a marker for the producer.
+	// ErrCoordinatorFenced means that a newer transaction coordinator has written a marker for the producer.
 	ErrCoordinatorFenced = producers.ErrCoordinatorFenced
-	// ErrStaleGuard: the log changed during the verification of a transaction, which must be repeated.
+	// ErrStaleGuard means that the log changed during the verification of a transaction, which must be
+	// repeated.
 	ErrStaleGuard = producers.ErrStaleGuard
-	// ErrFencedEpoch: the append carries an older leader epoch than the log has seen.
+	// ErrFencedEpoch means that an operation has an older leader epoch than the log.
 	ErrFencedEpoch = errors.New("storage: fenced leader epoch")
-	// ErrRecordTooLarge: the batch does not fit into a segment.
+	// ErrRecordTooLarge means that a batch is larger than segment.bytes.
 	ErrRecordTooLarge = errors.New("storage: batch is larger than a segment")
-	// ErrNotContiguous: a replicated batch does not continue the log.
+	// ErrNotContiguous means that a replicated batch does not continue the log.
 	ErrNotContiguous = errors.New("storage: batch is not contiguous with the log")
 
-	// ErrNotRecovered: the directory was closed before its logs were recovered; nothing was written.
+	// ErrNotRecovered means that the directory was closed before its logs were recovered. Nothing was written.
 	ErrNotRecovered = errors.New("storage: the logs have not been recovered")
-	// ErrExists: there is a log of that name.
+	// ErrExists means that a log with the same name exists.
 	ErrExists = errors.New("storage: log already exists")
 )
 
-// errDiskFull is why appends are refused while the reserve is given up.
+// errDiskFull rejects appends while the directory's reserve is released.
 var errDiskFull = fmt.Errorf("the disk is full; writes are rejected until you delete topics or add space: %w", syscall.ENOSPC)
 
 // OutOfRangeError is the error of an offset that the log does not hold.
@@ -64,10 +69,10 @@ func (e *OutOfRangeError) Error() string {
 // Is makes it an ErrOutOfRange.
 func (e *OutOfRangeError) Is(target error) bool { return target == ErrOutOfRange }
 
-// FailedError is the error of a log that is fenced: the call that has failed, and why.
+// FailedError is the error of a fenced log. It names the operation that failed, and the cause.
 type FailedError struct {
 	Log string // topic-partition
-	Op  string // the call
+	Op  string
 	Err error
 }
 
@@ -82,12 +87,12 @@ func (e *FailedError) Unwrap() error { return e.Err }
 // Is makes it an ErrStorage.
 func (e *FailedError) Is(target error) bool { return target == ErrStorage }
 
-// CorruptionError is the place where stored bytes are damaged.
+// CorruptionError locates corrupt bytes in a log.
 type CorruptionError struct {
 	Path     string // of the segment file
-	Position int64  // in it
+	Position int64  // byte position in the file
 	Offset   int64  // of the first record that cannot be read
-	Err      error  // the damage
+	Err      error  // what is wrong with the bytes
 }
 
 // Error implements error.

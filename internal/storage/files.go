@@ -8,8 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// handle is an open segment file with a count of its users: its segment while the file is in the cache, and each slice, flush
-// and scan. The last release closes it, so a file may be renamed, unlinked or dropped from the cache while it is read.
+// handle is a reference-counted open segment file. The segment holds one reference while the file is cached,
+// and each slice, flush and scan holds another. The last release closes the file, so it may be renamed,
+// unlinked or evicted from the cache while it is being read.
 type handle struct {
 	vfs.File
 	refs atomic.Int32
@@ -23,13 +24,13 @@ func newHandle(f vfs.File, refs int32) *handle {
 
 func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {
-		_ = h.Close() // its error does not matter: all that counts was synced
+		_ = h.Close() // the error is irrelevant: all data that matters has been synced
 	}
 }
 
-// fileCache bounds the number of segment files that are kept open without users. Beyond max it closes the one that was opened
-// first, unless that has been used since the last look, holds bytes that no flush has covered (the flush needs this descriptor
-// to see an error), or has no name yet.
+// fileCache bounds the number of idle segment files that stay open. Above max, it closes the oldest file. It
+// skips files that were used since the last check, that are pinned, or that have unflushed bytes, because a
+// flush needs the same descriptor to see a write error.
 type fileCache struct {
 	max int
 
@@ -37,8 +38,8 @@ type fileCache struct {
 	open list.List // of *logSegment; guards logSegment.elem too
 }
 
-// filesKeptOpen returns the max for a process that may have limit descriptors; 0 is no limit. Connections may take four fifths
-// of them.
+// filesKeptOpen returns fileCache.max for a process with a limit of file descriptors, where 0 means unlimited.
+// Connections may use four fifths of the limit.
 func filesKeptOpen(limit int) int {
 	const most = 4096
 	if limit == 0 {
@@ -47,7 +48,7 @@ func filesKeptOpen(limit int) int {
 	return max(1, min(most, limit/8))
 }
 
-// opened adds a segment whose file has just been opened, and makes room.
+// opened adds a segment whose file has just been opened, and evicts others if necessary.
 func (c *fileCache) opened(s *logSegment) {
 	for _, victim := range c.enter(s) {
 		victim.closeFile()
@@ -74,7 +75,7 @@ func (c *fileCache) enter(s *logSegment) (victims []*logSegment) {
 	return victims
 }
 
-// remove forgets a segment that is going away.
+// remove drops a segment that is leaving its log.
 func (c *fileCache) remove(s *logSegment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/tailcache"
 )
 
-// flushJob is a log's part in a round: its unflushed data when the round began.
+// flushJob is one log's work in a round: the data that was unflushed when the round started.
 type flushJob struct {
 	log         *Log
 	files       []flushFile
@@ -18,7 +18,7 @@ type flushJob struct {
 	bytes       int64
 	records     int64
 	truncations uint64
-	filesMade   uint64 // names that the sync of the directory covers
+	filesMade   uint64 // how many created files the sync of the directory covers
 	newFiles    bool
 	newLog      bool
 	cached      tailcache.Ref // ends at to
@@ -34,7 +34,7 @@ type flushFile struct {
 	segment *logSegment
 	handle  *handle
 	size    int64
-	cuts    int // a cut that came after may not be covered
+	cuts    int // logSegment.cuts at the start; the sync may not cover a later truncation
 }
 
 func (j *flushJob) fail(op string, err error) {
@@ -97,7 +97,7 @@ func (j *flushJob) open() bool {
 	return true
 }
 
-// release gives the job's files back.
+// release releases the job's file handles.
 func (j *flushJob) release() {
 	for i := range j.files {
 		if f := &j.files[i]; f.handle != nil {
@@ -112,8 +112,8 @@ func (j *flushJob) liesOn(v vfs.Volume) bool {
 	return !slices.ContainsFunc(j.files, func(f flushFile) bool { return f.handle != nil && !v.Holds(f.handle.File) })
 }
 
-// sync makes the job's bytes durable, and the names of the files that hold them: a crash that loses the name of a file loses
-// its bytes too.
+// sync makes the job's bytes durable, and the directory entries of their files too: a crash that loses the
+// entry loses the bytes.
 func (j *flushJob) sync() {
 	if j.err != nil || !j.open() {
 		return
@@ -153,20 +153,21 @@ func (l *Log) syncFile(name string) error {
 	return f.Datasync()
 }
 
-// endFlush publishes the result of a flush and reports whether the flushed offset has moved. A failed flush is final: the
-// contents of the disk are unknown, and another sync would succeed (the kernel takes the lost pages for clean), so the log is
-// fenced before the next append. A flush that could not open a file has written nothing, and is tried again.
+// endFlush publishes the result of a flush, and reports whether the flushed offset has moved. A failed flush is
+// permanent: the disk's contents are unknown, and a second sync would succeed, because the kernel marks the
+// lost pages as clean. The log is therefore fenced before the next append. A flush that ran out of file
+// descriptors has written nothing, and is retried.
 func (l *Log) endFlush(j *flushJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	j.release()
 	if j.err != nil && !tooManyFiles(j.err) {
-		_ = l.fenceLocked(j.op, j.err) // which does nothing if the log was deleted meanwhile
+		_ = l.fenceLocked(j.op, j.err) // does nothing if the log was deleted in the meantime
 		return false
 	}
 	if j.err != nil || l.Err() != nil || l.tail.truncations.Load() != j.truncations {
 		l.mu.flush.writeBack = l.mu.flush.writeBack || j.writeBack
-		return false // the flush is retried; or the log has failed; or it was truncated, which flushes it
+		return false // the flush is retried, the log has failed, or a truncation has flushed it
 	}
 	l.mu.flush.unflushed -= j.bytes
 	l.mu.flush.records -= j.records

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// flushWait waits until all that was appended to several logs is durable.
+// flushWait waits until the earlier appends to several logs are durable.
 type flushWait struct {
 	logs []awaited
 	done func()
@@ -23,7 +23,7 @@ func (a *awaited) over() bool {
 	return a.log.Flushed() >= a.end || a.log.tail.truncations.Load() != a.truncations || a.log.Err() != nil
 }
 
-// over drops the logs from the end of the list that need no waiting, and reports whether none is left.
+// over drops finished logs from the end of the list, and reports whether none is left.
 func (w *flushWait) over() bool {
 	for n := len(w.logs); n > 0 && w.logs[n-1].over(); n-- {
 		w.logs = w.logs[:n-1]
@@ -31,8 +31,8 @@ func (w *flushWait) over() bool {
 	return len(w.logs) == 0
 }
 
-// enqueueAppends puts the logs of many appends into the next round, without starting it. It reports whether done will be called when those
-// that await a flush have had it.
+// enqueueAppends adds the logs of many appends to the next round, without starting it. It reports whether any
+// of them awaits a flush. If so, done is called once those logs are flushed.
 func (c *committer) enqueueAppends(appends []Replicated, done func()) (waiting bool) {
 	w := &flushWait{logs: make([]awaited, 0, len(appends)), done: done}
 	for i := range appends {
@@ -58,7 +58,7 @@ func (c *committer) enqueueAppends(appends []Replicated, done func()) (waiting b
 	return waiting
 }
 
-// endWaits is called at the end of a round.
+// endWaits completes the finished waits at the end of a round.
 func (c *committer) endWaits() {
 	c.mu.Lock()
 	var over []*flushWait

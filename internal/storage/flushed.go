@@ -17,29 +17,31 @@ import (
 // that do not keep it up to date remove all such files when they start.
 const flushedName = "flushed-offsets" + tmpSuffix
 
-// flushedEntrySize is the size of its entries: topic id, partition, flushed offset, and the CRC-32C of these.
+// flushedEntrySize is the size of an entry: topic id, partition, flushed offset, and their CRC-32C.
 const flushedEntrySize = 16 + 4 + 8 + 4
 
-// flushedPage is how much of the file is written at once.
+// flushedPage is the unit in which the file is written.
 const flushedPage = 32 << 10
 
 // maxForgotten is how many deleted logs are remembered before the file is synced for them.
 const maxForgotten = 10_000
 
-// flushedOffsets keeps the flushed offset of every log in a file, so that recovery can tell a torn tail from damage. An entry
-// is written after the flush, and not synced. After a kill of the process the offsets are exact. After a loss of power they may
-// be older, but all below them was flushed as well. An offset that falls is synced before the log is cut.
+// flushedOffsets keeps every log's flushed offset in a file, so that recovery can distinguish a torn tail from
+// corruption. An entry is written after the flush, and is not synced. After a process crash, the offsets are
+// exact. After a power failure they may be older, but are still valid lower bounds. A decrease is synced before
+// the log is truncated.
 type flushedOffsets struct {
 	mu       sync.Mutex // held across writes to the page cache
-	file     vfs.File   // nil: it cannot be kept, and recovery does with the recovery points
+	file     vfs.File   // nil if the file is unusable; recovery then relies on the recovery points alone
 	size     int64      // in entries
 	free     []int64
-	previous map[flushedKey]flushedEntry // the entries of the last run
-	// forgotten are the logs whose entries were removed and not synced since, with the number that each removal has.
+	previous map[flushedKey]flushedEntry // the entries that the previous process left
+	// forgotten has the logs whose entries were removed since the last sync, with the sequence number of each
+	// removal.
 	forgotten  map[flushedKey]uint64
 	removals   uint64
 	image      []byte         // the content of the file, with changes that are not written yet
-	dirtyPages map[int64]bool // pages of the image to be written: a round of flushes changes many entries of each
+	dirtyPages map[int64]bool // pages of the image to write; a round changes many entries per page
 }
 
 type flushedKey struct {
@@ -48,7 +50,7 @@ type flushedKey struct {
 }
 
 type flushedEntry struct {
-	slot   int64 // place in the file, counted in entries
+	slot   int64 // index of the entry in the file
 	offset int64
 }
 
@@ -141,8 +143,8 @@ func (o *flushedOffsets) changeLocked(l *Log, offset int64) {
 	o.dirtyPages[(l.flushedSlot-1)*flushedEntrySize/flushedPage] = true
 }
 
-// found returns the offset up to which a log was flushed in the last run, at least, and gives the log its old place in the
-// file.
+// found returns a lower bound of the offset to which the previous process flushed a log, and assigns the log
+// its old slot.
 func (o *flushedOffsets) found(l *Log) int64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -153,7 +155,7 @@ func (o *flushedOffsets) found(l *Log) int64 {
 	return e.offset
 }
 
-// begin makes sure, before a log is made, that the file has no offset of an older log with its id.
+// begin ensures, before a log is created, that the file has no offset of an older log with the same id.
 func (o *flushedOffsets) begin(l *Log) error {
 	if o.found(l) > 0 {
 		return o.lower(flushedUpTo{l, 0})
@@ -167,8 +169,8 @@ func (o *flushedOffsets) begin(l *Log) error {
 	return o.sync()
 }
 
-// set changes the offset up to which a log is flushed, for the next write, unless the log has been truncated more often than
-// that. If the write fails the file keeps a lower offset, which is true as well.
+// set records a log's flushed offset for the next write, unless the log's truncation count has changed. If the
+// write fails, the file keeps a lower offset, which is still a valid lower bound.
 func (o *flushedOffsets) set(l *Log, offset int64, truncations uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -186,7 +188,8 @@ func (o *flushedOffsets) set(l *Log, offset int64, truncations uint64) {
 	o.changeLocked(l, offset)
 }
 
-// lower writes, durably, the ends of logs that are about to be cut. The logs have counted the truncation.
+// lower durably records the new ends of logs that are about to be truncated. Their truncation counts must
+// already be incremented.
 func (o *flushedOffsets) lower(logs ...flushedUpTo) error {
 	there, err := o.writeLower(logs)
 	if there && err == nil {
@@ -198,7 +201,7 @@ func (o *flushedOffsets) lower(logs ...flushedUpTo) error {
 	return nil
 }
 
-// writeLower writes offsets that fall, and reports whether the file has any of the logs.
+// writeLower writes lowered offsets, and reports whether any of the logs has an entry in the file.
 func (o *flushedOffsets) writeLower(logs []flushedUpTo) (there bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -214,7 +217,7 @@ func (o *flushedOffsets) writeLower(logs []flushedUpTo) (there bool, err error) 
 	return there, err
 }
 
-// passOn gives the place of a log to the one that is opened after it, and forgets how far that was flushed in the last run.
+// passOn transfers a log's slot to the reopened log, and forgets the offset from the previous process.
 func (o *flushedOffsets) passOn(from, to *Log) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -222,14 +225,14 @@ func (o *flushedOffsets) passOn(from, to *Log) {
 	delete(o.previous, to.id.flushedKey())
 }
 
-// forget frees the place of a log that was deleted.
+// forget frees the slot of a deleted log, and syncs the file after many removals.
 func (o *flushedOffsets) forget(l *Log) {
 	if o.remove(l) > maxForgotten {
-		_ = o.sync() // begin tries again where that has failed
+		_ = o.sync() // after a failure, begin tries again
 	}
 }
 
-// remove frees the place of a log, and returns how many removals have not been synced.
+// remove frees a log's slot, and returns how many removals have not been synced.
 func (o *flushedOffsets) remove(l *Log) (unsynced int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -247,7 +250,7 @@ func (o *flushedOffsets) remove(l *Log) (unsynced int) {
 	return len(o.forgotten)
 }
 
-// sync makes the file durable. No lock is held meanwhile, so that flushes of other logs go on.
+// sync makes the file durable. It holds no lock during the sync, so that flushes of other logs continue.
 func (o *flushedOffsets) sync() error {
 	o.mu.Lock()
 	file, removals := o.file, o.removals

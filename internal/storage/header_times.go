@@ -8,31 +8,32 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// A leader corrects the greatest timestamp in the header of a batch before it appends it (record.Batch.CheckTimes). Segments that earlier
-// versions wrote have what the client had put there: no timestamp, that of the last record, or of another one. So before retention deletes
-// by time, and before a search by time, some headers are read of a segment that this process has not begun. If one of them is wrong, or a
-// follower has copied such a batch since, the time index of the segment is rebuilt from the records, once.
+// A leader corrects the maximum timestamp in a batch header before it appends the batch
+// (record.Batch.CheckTimes). Segments written by earlier versions still have the client's value, which may be
+// missing or belong to any record. Before time-based retention or a timestamp lookup, a sample of headers is
+// therefore read from each segment that this process did not create. If one is wrong, or a follower has since
+// copied such a batch, the segment's time index is rebuilt once from the records.
 
 // Flags of logSegment.headerTimes.
 const (
-	timesLookedAt = 1 << iota // headers were read, to see if their times are wrong
-	timesDoubted              // one was wrong
-	timesIndexed              // the time index is right
+	timesLookedAt = 1 << iota // the headers were sampled for wrong timestamps
+	timesDoubted              // a header had a wrong timestamp
+	timesIndexed              // the time index is known to be correct
 	timesMissing              // there are records without a timestamp
 	timesUnread               // the records could not be read for the time index
 )
 
-// Limits of the bytes that are unpacked for the timestamps of records: a batch of 32 KiB can hold 32 MiB.
+// Limits on the bytes that are decompressed to read record timestamps. A batch of 32 KiB can expand to 32 MiB.
 const (
 	unpackedBySearch   = 2 * record.MaxDecompressed
-	unpackedByteOfFile = 32 // when an index is built: for each byte of the segment, beside unpackedBySearch
+	unpackedByteOfFile = 32 // per byte of the segment, in addition to unpackedBySearch, when an index is built
 )
 
-// headersLookedAt is how many headers of a segment are read, evenly spread. More would slow a search in many large segments,
-// and a client that none of these shows has written little there.
+// headersLookedAt is how many evenly spaced headers are sampled per segment. More would slow down a lookup
+// across many large segments, and a client that the sample misses has written little to the segment.
 const headersLookedAt = 256
 
-// doubtsTimes reports whether headers of the segment have a time that cannot be right.
+// doubtsTimes reports whether a sampled header of the segment has an impossible timestamp.
 func (s *logSegment) doubtsTimes() bool {
 	if known := s.headerTimes.Load(); known&timesLookedAt != 0 {
 		return known&timesDoubted != 0
@@ -58,14 +59,15 @@ func (s *logSegment) doubtsTimes() bool {
 	return found&timesDoubted != 0
 }
 
-// misdated reports whether the greatest timestamp in a header cannot be that of the records, though they may have some.
+// misdated reports whether a header's maximum timestamp is impossible although the records may have timestamps.
 func misdated(h record.Batch) bool { return h.Count() > 0 && !h.Dated() && !undated(h) }
 
 // undated reports whether a header says that no record has a timestamp.
 func undated(h record.Batch) bool { return h.BaseTimestamp() < 0 && h.MaxTimestamp() < 0 }
 
-// indexTimesFor corrects the time index for a search for records of time ts or later. It does so if the headers are in doubt
-// and the segment was written to at that time or later; else it has no such records. Records that cannot be read are searched by their headers.
+// indexTimesFor corrects the time index before a lookup of ts, if the headers are suspect. It skips a segment
+// that was last written before ts, which cannot have matching records. If the records are unreadable, the
+// lookup uses the headers.
 func (s *logSegment) indexTimesFor(ts int64) error {
 	if s.headerTimes.Load()&(timesIndexed|timesUnread) != 0 || s.written()+clockTolerance.Milliseconds() < ts || !s.doubtsTimes() {
 		return nil
@@ -76,8 +78,8 @@ func (s *logSegment) indexTimesFor(ts int64) error {
 	return nil
 }
 
-// indexTimes rebuilds the time index from the records, unless that has been done. To read them can take many seconds, in which the log can be
-// trimmed, truncated and deleted.
+// indexTimes rebuilds the time index from the records, unless that has been done. Reading them can take many
+// seconds, during which the log may be trimmed, truncated or deleted.
 func (s *logSegment) indexTimes() error {
 	l := s.log
 	l.indexing.Lock()
@@ -98,11 +100,12 @@ func (s *logSegment) indexTimes() error {
 	return err
 }
 
-// remakeIndex is rebuildIndex for a caller without maint, which it takes when the segment has been read. After a truncation meanwhile it reads again.
+// remakeIndex is rebuildIndex for a caller that does not hold maint. It acquires maint only after reading the
+// segment, and starts over if the log was truncated in between.
 func (s *logSegment) remakeIndex() error {
 	l := s.log
 	for {
-		s.headerTimes.Or(timesLookedAt | timesDoubted) // a truncation takes that back
+		s.headerTimes.Or(timesLookedAt | timesDoubted) // a truncation clears these flags
 		truncations := l.tail.truncations.Load()
 		x, err := s.makeIndex()
 		l.maint.Lock()
@@ -117,7 +120,7 @@ func (s *logSegment) remakeIndex() error {
 	}
 }
 
-// written returns when the segment was last written to, and the present time if that is not known.
+// written returns the segment's modification time, or the current time if that is unknown.
 func (s *logSegment) written() int64 {
 	info, err := s.log.dir.fs.Stat(s.path(logSuffix))
 	if err != nil {
@@ -126,14 +129,15 @@ func (s *logSegment) written() int64 {
 	return info.ModTime.UnixMilli()
 }
 
-// greatestIn returns the greatest timestamp of a batch's records. It reads them if the segment's headers are in doubt, and else
-// takes the header's. left is how many bytes may still be unpacked for that; at 0 it takes the header's.
+// greatestIn returns the greatest timestamp of a batch's records. It reads the records only if the segment's
+// headers are suspect. left is the remaining budget of decompressed bytes; once it is used up, the header's
+// value is returned.
 func (s *logSegment) greatestIn(w *segment.Scanner, b *segment.Batch, left *int64) (int64, error) {
 	h := b.Header
 	if *left <= 0 || s.headerTimes.Load()&timesDoubted == 0 || h.Count() == 0 || h.TimestampType() == record.LogAppendTime || undated(h) {
 		return greatestOf(h), nil
 	}
-	b.Header = slices.Clone(h) // the scanner uses its buffer again
+	b.Header = slices.Clone(h) // the scanner reuses its buffer
 	if err := s.log.dir.searches.begin(); err != nil {
 		return 0, err
 	}

@@ -22,7 +22,7 @@ import (
 // imports is what a directory knows about its imported logs.
 type imports struct {
 	ends      *offsetFile
-	linked    bool  // the originals existed at the start
+	linked    bool  // Kafka's original files existed at startup
 	heldUntil int64 // when HoldImported ends
 }
 

@@ -8,41 +8,43 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// indexBatch is how many entries are gathered in memory before they are written, in one call.
+// indexBatch is how many entries are gathered in memory before they are written in one call.
 const indexBatch = 512
 
 // index is the offset index and the time index of a segment. New entries stay in memory and are written to the files many at a
 // time; the files are not kept open. They can be rebuilt from the data, so a failed write costs only memory until the next one.
 //
-// The segment's lock guards it. Entries in the files are changed by truncation only, and the pending slices only grow, so that
-// a reader takes an indexView and does its I/O without the lock.
+// The segment's lock guards it. Only a truncation changes entries in the files, and the pending slices only
+// grow, so a reader can take an indexView and do its I/O without the lock.
 type index struct {
 	offsets []segment.OffsetEntry // pending: not in the file yet
 	times   []segment.TimeEntry
 	nOffset int // entries in the files
 	nTime   int
 
-	// How many of these are durable: recovery relies on them. Synced entries are durable once the names of their files have been synced
-	// too (countDurable).
+	// How many entries in the files are durable, so that recovery can rely on them. Synced entries become
+	// durable once the directory has been synced too (countDurable).
 	nOffsetDurable, nTimeDurable int
 	nOffsetSynced, nTimeSynced   int
 
 	since    int64 // bytes since the batch of the last offset entry
 	lastTime int64 // timestamp of the last time entry
 	maxTime  segment.TimeEntry
-	// A clean start does not read the files: known is set when since and lastTime are right, maxKnown when maxTime is.
+	// Startup after a clean shutdown does not read the files. known is set once since and lastTime are valid,
+	// and maxKnown once maxTime is.
 	known    bool
 	maxKnown bool
-	broken   bool // the files do not fit the data: look-ups walk, until the checkpointer has rebuilt the index
+	broken   bool // the files do not match the data: lookups scan the segment until the checkpointer rebuilds them
 
-	block *segment.IndexBlock // the last one read
+	block *segment.IndexBlock // the block that was read last
 }
 
 func newIndex() index {
 	return index{maxTime: segment.TimeEntry{Timestamp: -1}, lastTime: -1, known: true, maxKnown: true}
 }
 
-// add accounts for a batch of size bytes at pos that ends with offset rel, and makes entries every interval bytes.
+// add accounts for a batch of size bytes at pos whose last relative offset is rel. It adds entries every
+// interval bytes.
 func (x *index) add(interval int64, rel, pos int32, size int, maxTimestamp int64) {
 	if maxTimestamp > x.maxTime.Timestamp {
 		x.maxTime = segment.TimeEntry{Timestamp: maxTimestamp, Rel: rel}
@@ -55,7 +57,7 @@ func (x *index) add(interval int64, rel, pos int32, size int, maxTimestamp int64
 	x.since += int64(size)
 }
 
-// addTime makes a time entry, if the greatest timestamp has risen since the last one.
+// addTime adds a time entry if the greatest timestamp has risen since the last entry.
 func (x *index) addTime() {
 	if x.maxTime.Timestamp > x.lastTime {
 		x.times = append(x.times, x.maxTime)
@@ -68,7 +70,7 @@ func (x *index) full(limit int32) bool {
 	return (x.nOffset+len(x.offsets)+1)*segment.OffsetEntrySize > int(limit) || (x.nTime+len(x.times)+2)*segment.TimeEntrySize > max(int(limit), 3*segment.TimeEntrySize)
 }
 
-// indexView is a state of an index for look-ups.
+// indexView is a snapshot of the offset index, for lookups without the lock.
 type indexView struct {
 	pending []segment.OffsetEntry
 	n       int // entries in the file
@@ -106,8 +108,8 @@ func (s *logSegment) searchIndex(v indexView, ok func(segment.OffsetEntry) bool)
 	return segment.LastEntry(b.Entries, ok), nil
 }
 
-// readBlock reads the block of the index file, n entries long, that holds the last entry for
-// which ok holds; nil if it holds for none. The block is kept for the next look-up.
+// readBlock reads the block with the last entry for which ok holds, from an index file of n entries. It returns
+// nil if ok holds for none. The block is cached for the next lookup.
 func (s *logSegment) readBlock(n int, ok func(segment.OffsetEntry) bool) (*segment.IndexBlock, error) {
 	f, err := s.log.dir.fs.Open(s.path(indexSuffix))
 	if err != nil {
@@ -119,15 +121,15 @@ func (s *logSegment) readBlock(n int, ok func(segment.OffsetEntry) bool) (*segme
 		return nil, err
 	}
 	s.mu.Lock()
-	if s.open != nil && s.index.nOffset >= n { // else closeFile would not drop it, or the log was truncated
+	if s.open != nil && s.index.nOffset >= n { // otherwise closeFile would never drop it, or the log was truncated
 		s.index.block = b
 	}
 	s.mu.Unlock()
 	return b, nil
 }
 
-// writeIndex writes the pending entries of both indexes to their files. The caller makes sure that no other goroutine does: it
-// holds the log's lock if the segment is active, and the log's maint if it is sealed.
+// writeIndex writes the pending entries of both indexes to their files. To exclude other writers, the caller
+// holds the log's mu for the active segment, and maint for a sealed one.
 func (s *logSegment) writeIndex(sync bool) error {
 	s.mu.Lock()
 	x := &s.index
@@ -147,7 +149,7 @@ func (s *logSegment) writeIndex(sync bool) error {
 	var err error
 	if sync {
 		err = s.log.dir.reserve.Room(write)
-	} else { // an append: it does not wait for the reserve, and needs no index
+	} else { // called by an append, which must not wait for the reserve and can do without the index
 		err = write()
 	}
 	if err != nil {
@@ -167,7 +169,8 @@ func (s *logSegment) writeIndex(sync bool) error {
 	return nil
 }
 
-// limitToDurable leaves the entries that are durable by the recovery point, and none if the files have fewer.
+// limitToDurable keeps only the entries that the recovery point lists as durable, or none if the files have
+// fewer.
 func (x *index) limitToDurable(nOffset, nTime int) {
 	if x.nOffset < nOffset || x.nTime < nTime {
 		nOffset, nTime = 0, 0
@@ -176,7 +179,7 @@ func (x *index) limitToDurable(nOffset, nTime int) {
 	x.nOffsetSynced, x.nTimeSynced, x.nOffsetDurable, x.nTimeDurable = nOffset, nTime, nOffset, nTime
 }
 
-// countDurable counts the synced entries as durable. The directory has been synced since.
+// countDurable marks the synced entries as durable, after a sync of the directory.
 func (s *logSegment) countDurable() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,7 +211,8 @@ func (s *logSegment) syncIndex() (synced bool, err error) {
 	return true, nil
 }
 
-// writeEntries writes encoded entries of an index file at entry n, cuts off the rest of the file, and syncs it if sync is set.
+// writeEntries writes encoded entries to an index file from entry n on, truncates the file after them, and
+// syncs it if sync is set.
 func writeEntries(fsys vfs.FS, name string, p []byte, n int, size int, sync bool) error {
 	if len(p) == 0 && n == 0 {
 		if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {

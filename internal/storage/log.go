@@ -34,8 +34,8 @@ type Log struct {
 	epochs     atomic.Pointer[[]Epoch]
 	txns       atomic.Pointer[producers.Transactions] // of mu.producers
 	size       atomic.Int64
-	replicated atomic.Bool                 // other brokers have replicas, so the high watermark is stored
-	skipped    atomic.Pointer[skippedRuns] // by BatchTimestamp
+	replicated atomic.Bool                 // other brokers have replicas, so the high watermark is checkpointed
+	skipped    atomic.Pointer[skippedRuns] // cache of BatchTimestamp
 
 	offsets struct {
 		tieredStart  atomic.Int64 // see SetTiered
@@ -50,7 +50,7 @@ type Log struct {
 
 	cleaning struct {
 		point  atomic.Int64 // compaction has seen all records below it; -1 if it has never seen the log
-		holes  atomic.Bool  // the clean point is durable: recovery expects missing offsets between batches
+		holes  atomic.Bool  // the clean point is durable, so recovery expects offset gaps between batches
 		empty  atomic.Bool  // a read has found a batch without records
 		failed atomic.Bool  // see Uncleanable
 		reach  atomic.Int64 // see CompactionReach
@@ -90,7 +90,7 @@ type Log struct {
 		reopening   atomic.Bool   // a truncation has removed committed markers, and txns does not show that yet
 	}
 
-	// flushedSlot is the log's slot in the directory's flushedOffsets, from 1. Their lock guards it.
+	// flushedSlot is the log's slot in Directory.flushed, counted from 1. The lock of flushedOffsets guards it.
 	flushedSlot int64
 
 	// indexing is held while the records of a segment are read to build its time index.
@@ -103,7 +103,7 @@ type Log struct {
 	// covers all files except the end of the active segment.
 	maint struct {
 		ioMutex
-		renamed   bool    // files beside the segments have new names that no sync has covered
+		renamed   bool    // side files were created or renamed since the last sync of the directory
 		snapshots []int64 // the producer snapshots among those files
 		aborted   abortedFiles
 	}
@@ -124,7 +124,7 @@ type Log struct {
 
 		// active describes the active segment.
 		active struct {
-			begun     int64   // wall clock at its start; 0 if unknown
+			begun     int64   // wall-clock time of its start; 0 if unknown
 			firstTime int64   // greatest timestamp of its first batch; known together with begun
 			jitter    float64 // its share of segment.jitter.ms
 		}
@@ -136,8 +136,8 @@ type Log struct {
 			records     int64         // records since the last flush
 			bytes       int64         // bytes since the log was last in a round of the committer
 			timed       bool          // a deferred flush has been requested since that round
-			filesMade   uint64        // names ever created in the log's directory
-			filesSynced uint64        // how many of those names are durable
+			filesMade   uint64        // files ever created in the log's directory
+			filesSynced uint64        // how many of them have a durable directory entry
 			newLog      bool          // the log's directory and partition.metadata are not durable
 			durable     point         // the segments are synced up to here; the WAL has the rest below the flushed offset
 			inWAL       bool          // the WAL holds entries of the log
@@ -169,14 +169,14 @@ func newIOMutex() ioMutex { return make(ioMutex, 1) }
 func (m ioMutex) Lock()   { m <- struct{}{} }
 func (m ioMutex) Unlock() { <-m }
 
-// point is a place in the log: an offset between two batches, and where that is.
+// point is a batch boundary: an offset, and its segment and byte position.
 type point struct {
 	offset int64
 	base   int64 // of the segment
 	pos    int64
 }
 
-// sealed is a finished segment, with the producer state at its end, the offset at.
+// sealed is a rolled segment, with its end offset and the producer state at that offset.
 type sealed struct {
 	segment  *logSegment
 	at       int64
@@ -207,7 +207,8 @@ func (l *Log) String() string { return l.id.String() }
 // Options returns the options in force.
 func (l *Log) Options() LogOptions { return *l.options.Load() }
 
-// SetOptions changes the options from the next append on. If the log loses its write caching, it is flushed at once.
+// SetOptions changes the options from the next append on. If write caching is off, it requests a flush of any
+// unflushed records.
 func (l *Log) SetOptions(o LogOptions) {
 	o = o.withDefaults()
 	l.options.Store(&o)
@@ -228,7 +229,8 @@ func (l *Log) End() int64 { return l.offsets.end.Load() }
 // Flushed returns the offset below which all records are durable.
 func (l *Log) Flushed() int64 { return l.offsets.flushed.Load() }
 
-// Tail returns the flushed offset, the end, and the leader epoch of the last record, -1 without one, as they are at one moment.
+// Tail returns a consistent view of the flushed offset, the log end offset, and the leader epoch of the last
+// record, which is -1 if there is none.
 func (l *Log) Tail() (flushed, end int64, epoch int32) {
 	l.tail.RLock()
 	defer l.tail.RUnlock()
@@ -245,7 +247,7 @@ func (l *Log) Size() int64 { return l.size.Load() }
 // Segments returns the number of segments.
 func (l *Log) Segments() int { return len(*l.segments.Load()) }
 
-// Err returns why the log takes no appends: nil, a FailedError or ErrClosed.
+// Err returns why the log accepts no appends: a FailedError, ErrClosed, or nil.
 func (l *Log) Err() error {
 	if f := l.health.failure.Load(); f != nil {
 		return f
@@ -267,8 +269,8 @@ func (l *Log) segmentsCopy() []*logSegment { return slices.Clone(*l.segments.Loa
 
 func (l *Log) setSegments(all []*logSegment) { l.segments.Store(&all) }
 
-// fenceLocked makes err the log's failure, unless it has one, and returns it. A closed log does
-// not fail: its files may have gone under a flush.
+// fenceLocked records err as the log's failure, unless it already has one, and returns the failure. A closed
+// log never fails, because its files may have been removed during a flush.
 func (l *Log) fenceLocked(op string, err error) error {
 	if l.health.closed.Load() {
 		return ErrClosed
@@ -289,7 +291,7 @@ func (l *Log) fence(op string, err error) error {
 	return err
 }
 
-// announce reports the log's failure, once; no lock is held.
+// announce reports the log's failure once. The caller must not hold mu.
 func (l *Log) announce() {
 	f := l.health.failure.Load()
 	if f == nil || l.health.announced.Swap(true) {

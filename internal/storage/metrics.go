@@ -4,7 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are those of a directory. No label has a value for each topic or partition.
+// metrics are a directory's metrics. None is labeled by topic or partition.
 type metrics struct {
 	fsync       prometheus.Histogram
 	volumeSync  prometheus.Histogram

@@ -20,7 +20,7 @@ const (
 	snapshotSuffix  = ".snapshot"
 	deletedSuffix   = ".deleted" // a file of a segment that was deleted, to be unlinked
 	cleanedSuffix   = ".cleaned" // a segment file that compaction is writing
-	swapSuffix      = ".swap"    // one that is written, and about to get its name
+	swapSuffix      = ".swap"    // a complete replacement segment that is about to be renamed into place
 	tmpSuffix       = ".tmp"     // a file that is not finished
 
 	epochsName        = "leader-epoch-checkpoint"
@@ -31,10 +31,10 @@ const (
 	strayDirSuffix  = "-stray"
 )
 
-// segmentSuffixes are those of the files of a segment.
+// segmentSuffixes are the suffixes of a segment's files.
 var segmentSuffixes = []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix}
 
-// maxName is the longest name of a file that file systems take.
+// maxName is the longest file name that file systems accept.
 const maxName = 255
 
 // offsetName returns the name of a file that is named by an offset.
@@ -50,8 +50,8 @@ func parseOffsetName(name, suffix string) (int64, bool) {
 	return int64(offset), err == nil
 }
 
-// removedName returns the name that a log's directory gets when the log is deleted or set aside. It is unique, and its suffix
-// says which of the two. A long topic name is cut, as in Kafka.
+// removedName returns a unique name for the directory of a log that is deleted or set aside. The suffix
+// distinguishes the two cases. A long topic name is shortened, as in Kafka.
 func removedName(id LogID, suffix string) string {
 	var unique [16]byte
 	_, _ = rand.Read(unique[:]) // it never fails
@@ -65,7 +65,7 @@ func removedPrefix(id LogID, suffix string) string {
 	return id.Topic[:min(len(id.Topic), most)] + partition
 }
 
-// removedSuffix returns the suffix of a removedName, "" of any other name.
+// removedSuffix returns the suffix of a removedName, or "" for any other name.
 func removedSuffix(name string) string {
 	for _, suffix := range []string{deleteDirSuffix, strayDirSuffix} {
 		head, ok := strings.CutSuffix(name, suffix)
@@ -81,8 +81,8 @@ func removedSuffix(name string) string {
 	return ""
 }
 
-// ownName reports whether name is one that a log gives to its files, finished or not. In the directory of a log there may be others: what a repair has cut
-// off, and what people and file systems put there.
+// ownName reports whether name belongs to one of a log's own files, including temporary ones. A log's directory
+// may have other files too: the bytes that a repair has removed, and files from operators or the file system.
 func ownName(name string) bool {
 	for _, suffix := range []string{vfs.CopySuffix, tmpSuffix, deletedSuffix, cleanedSuffix, swapSuffix} {
 		if whole, ok := strings.CutSuffix(name, suffix); ok {

@@ -17,25 +17,27 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-// offsetFile is a file of the data directory that has an offset for some of the logs, in the format of Kafka's checkpoints: a version, the number of
-// lines, and a line for each log. It is replaced as a whole, and not made before there is something to write.
+// offsetFile is a file in the data directory with one offset for some of the logs. It has the format of Kafka's
+// checkpoints: a version, the number of entries, and a line per log. It is replaced as a whole, and is not
+// created until there is something to write.
 type offsetFile struct {
 	dir  *Directory
 	name string
-	of   func(*Log) int64 // what the file is to have of a log, -1 for no line
+	of   func(*Log) int64 // returns the offset to store for a log, or -1 for no entry
 
 	writing ioMutex // held while the file is written
 
 	mu      sync.Mutex
 	written map[string]int64 // what the file holds, by topic-partition
-	unsure  bool             // or what it held before that: a write has failed, or the file is damaged
+	unsure  bool             // the file may differ from written, because a write has failed or it is corrupt
 }
 
 func newOffsetFile(d *Directory, name string, of func(*Log) int64) *offsetFile {
 	return &offsetFile{dir: d, name: name, of: of, writing: newIOMutex(), written: map[string]int64{}}
 }
 
-// load reads the file. One that is damaged counts as none, and the error is logged with what follows from that.
+// load reads the file. A corrupt file counts as missing, and is logged with the consequence that without
+// describes.
 func (f *offsetFile) load(without string) error {
 	p, err := vfs.ReadFile(f.dir.fs, filepath.Join(f.dir.path, f.name))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -86,7 +88,8 @@ func (f *offsetFile) save() error {
 	return nil
 }
 
-// forget removes the line of an older log from the file, before a new log gets its name: after a crash it would count for the new one.
+// forget removes an older log's entry from the file before a new log takes its name. After a crash, the entry
+// would otherwise apply to the new log.
 func (f *offsetFile) forget(name string) error {
 	f.mu.Lock()
 	_, known := f.written[name]

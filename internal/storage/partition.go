@@ -9,10 +9,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// partition.metadata holds the topic id of a log, in Kafka's text format. A topic that was deleted and created again under its name has another
-// id, and does not serve the old one's records.
+// partition.metadata holds a log's topic id, in Kafka's text format. A topic that is deleted and recreated
+// under the same name has a new id, so it never serves the old topic's records.
 
-// encodePartitionMetadata writes the file's content.
+// encodePartitionMetadata returns the file's content.
 func encodePartitionMetadata(topicID [16]byte) []byte {
 	return fmt.Appendf(nil, "version: 0\ntopic_id: %s", base64.RawURLEncoding.EncodeToString(topicID[:]))
 }
@@ -64,7 +64,7 @@ func (c *checkpoint) identify(fsys vfs.FS, dir string, id LogID) LogID {
 	return id
 }
 
-// writePartitionMetadata makes the file. The log's first flush syncs it.
+// writePartitionMetadata creates the file. The log's first flush syncs it.
 func writePartitionMetadata(fsys vfs.FS, name string, topicID [16]byte) error {
 	f, err := fsys.Create(name)
 	if err != nil {

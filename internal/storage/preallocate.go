@@ -12,7 +12,7 @@ const (
 	// preallocateFrom and at most doubles its size, so that small logs take no extra space.
 	preallocateStep = 32 << 20
 	preallocateFrom = 1 << 20
-	// minPreallocation is the least that is worth a system call.
+	// minPreallocation is the smallest size that is worth a system call.
 	minPreallocation = 256 << 10
 
 	// All segments share 1% of the disk, up to maxPreallocated, and only while ten times as much is free. That

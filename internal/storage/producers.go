@@ -10,9 +10,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// An id costs its client nothing, and the log some 300 bytes until it has been silent for a day. So a log remembers no more than
-// maxProducers. When all logs together have more than maxAllProducers, each log that gets new ones is cut to an equal share. A
-// producer that is forgotten while it lives goes on as one that is not known: a retry of its last batches would be taken for new.
+// A producer id costs a client nothing, but costs the log about 300 bytes until it expires. A log therefore
+// tracks at most maxProducers. When all logs together exceed maxAllProducers, each log that gains producers is
+// cut back to an equal share. A live producer that is evicted continues as an unknown one, so a retry of its
+// last batches would be appended again.
 const (
 	maxProducers    = 100_000
 	maxAllProducers = 1_000_000
@@ -25,14 +26,16 @@ func (l *Log) Producers() []producers.Producer {
 	return l.ownProducersLocked().All()
 }
 
-// SetNewProducers tells a log that has just been created for a new topic which producer ids are newer than the topic: those from this one on.
+// SetNewProducers tells the log of a new topic that the producer ids starting at from were allocated after the
+// topic was created.
 func (l *Log) SetNewProducers(from int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.producers.NewFrom(from)
 }
 
-// limitProducersLocked is called when an append has been written, and nothing of it can be taken back.
+// limitProducersLocked enforces the producer limits. It is called after a write, when the append can no longer
+// be undone.
 func (l *Log) limitProducersLocked() {
 	if l.mu.producers.Len() <= l.mu.counted {
 		return
@@ -40,7 +43,8 @@ func (l *Log) limitProducersLocked() {
 	l.mu.producers.Limit(maxProducers)
 	l.countProducersLocked()
 	if d := l.dir; d.producers.Load() > d.maxProducers {
-		// A log with more than its share gives up some at each append, the ones that were silent for longest, and not many live ones at once.
+		// A log above its share evicts at most an eighth per append, longest idle first, so that it does not
+		// drop many live producers together.
 		l.mu.producers.Limit(max(int(d.maxProducers)/max(1, d.count()), l.mu.producers.Len()*7/8))
 		l.countProducersLocked()
 	}
@@ -56,8 +60,8 @@ func (l *Log) countProducersLocked() {
 	l.mu.counted = n
 }
 
-// producersAt returns the producer state at an offset. It begins with the nearest snapshot below, or a place without producers, and applies
-// the headers of the batches from there on.
+// producersAt returns the producer state at an offset. It starts from the nearest earlier snapshot, or from an
+// offset at which the state was empty, and replays the batch headers from there.
 func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	segments := *l.segments.Load()
 	state, from := producers.New(), segments[0].base
@@ -78,7 +82,7 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 			state, from = found, at
 			break
 		}
-		if tooManyFiles(err) { // that passes; and the data may lack batches whose retries the snapshot tells
+		if tooManyFiles(err) { // temporary; and compaction may have removed batches that only the snapshot remembers
 			return state, err
 		}
 		l.dir.logger.Warn("producer snapshot is unusable; scanning more of the log instead", "log", l.id.String(), "offset", at, "error", err)
@@ -131,8 +135,8 @@ func (s *logSegment) verifiedBatch(b *segment.Batch, w *segment.Scanner) (record
 	return whole, nil
 }
 
-// snapshotEvery is how many bytes are appended between two snapshots of the producer state inside a segment; recovery reads the
-// headers of that much to bring the state up to date.
+// snapshotEvery is how many bytes are appended between two producer snapshots within a segment. Recovery reads
+// the headers of about that much data to bring the state up to date.
 const snapshotEvery = 32 << 20
 
 // readSnapshot reads the producer state at an offset.
@@ -148,7 +152,7 @@ func (l *Log) readSnapshot(at int64) (*producers.State, error) {
 	return state, nil
 }
 
-// saveSnapshot writes the producer state, if much was appended since the last time.
+// saveSnapshot writes the producer state if snapshotEvery bytes were appended since the last snapshot.
 func (l *Log) saveSnapshot() error {
 	l.mu.Lock()
 	var state []byte
@@ -164,7 +168,8 @@ func (l *Log) saveSnapshot() error {
 	return l.writeSnapshot(at, state)
 }
 
-// writeSnapshot writes the producer state at an offset, durably but for its name: the snapshot counts when syncNames has synced that.
+// writeSnapshot writes and syncs the producer state at an offset. The snapshot counts as durable only after
+// syncNames.
 func (l *Log) writeSnapshot(at int64, state []byte) error {
 	if err := l.dir.replaceFile(l.file(offsetName(at, snapshotSuffix)), state); err != nil {
 		return err
@@ -173,8 +178,8 @@ func (l *Log) writeSnapshot(at int64, state []byte) error {
 	return nil
 }
 
-// knownProducersLocked returns the newest place at or below offset at which the producer state is known: a snapshot's, or one where
-// there was none.
+// knownProducersLocked returns the highest offset at or below offset at which the producer state is known,
+// either from a snapshot or because it was empty.
 func (l *Log) knownProducersLocked(offset int64) (at int64, snapshot bool) {
 	if l.mu.producers.Len() == 0 {
 		return offset, false
@@ -188,8 +193,8 @@ func (l *Log) knownProducersLocked(offset int64) (at int64, snapshot bool) {
 	return at, snapshot
 }
 
-// staleSnapshotsLocked takes the snapshots off the list that are not needed any more. Kept are those at the start of a segment, for
-// truncations, and inside the active one the newest at or below the recovery point.
+// staleSnapshotsLocked removes the obsolete snapshots from the list and returns them. It keeps those at segment
+// starts, for truncations, and all from the newest one at or below the recovery point on.
 func (l *Log) staleSnapshotsLocked() []int64 {
 	newest := int64(-1)
 	for _, at := range l.mu.checkpoint.snapshots {

@@ -44,7 +44,7 @@ func (l *Log) purgeLimit() int64 {
 	return math.MaxInt64
 }
 
-// restorePurges sets the purge offset of a log that a start has recovered.
+// restorePurges sets the purge offset of a recovered log.
 func (d *Directory) restorePurges(l *Log) {
 	purged := l.cleaning.point.Load()
 	if purged == 0 {

@@ -15,11 +15,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/tailcache"
 )
 
-// Slice is a range of a segment file that holds whole batches. It keeps the file open until Release. A roll, retention and the
-// deletion of the log do not change its bytes. The zero Slice is empty.
+// Slice is a range of whole batches in a segment file. It keeps the file open until Release. A roll, retention
+// and the deletion of the log do not change its bytes. The zero Slice is empty.
 //
-// A truncation below its end does. A replica never truncates below its high watermark, so consumers do not meet that; a
-// follower that was sent bytes which have changed drops them by their leader epoch.
+// A truncation below its end does change them. Consumers never see that, because a replica does not truncate
+// below its high watermark. A follower that receives changed bytes drops them because of their leader epoch.
 type Slice struct {
 	File vfs.File // nil if the slice is empty
 	Off  int64
@@ -28,13 +28,13 @@ type Slice struct {
 
 	handle      *handle
 	segment     *logSegment
-	from        int64 // the offset that was asked for, or that of the first record if batches without any were left out
+	from        int64 // the requested offset, or the offset after any skipped empty batches
 	truncations uint64
 	cached      tailcache.Ref
-	loan        *loan // instead of all the above; see Borrowed
+	loan        *loan // set instead of the other unexported fields; see Borrowed
 }
 
-// Release gives the file back. It is called once.
+// Release releases the file. It must be called once.
 func (s Slice) Release() {
 	if s.handle != nil {
 		s.handle.release()
@@ -43,7 +43,7 @@ func (s Slice) Release() {
 	}
 }
 
-// Sent is Release after the slice was sent, with the error of that, if the bytes could not be read.
+// Sent is Release for a slice that was sent. err is the error from reading its bytes, if any.
 func (s Slice) Sent(err error) {
 	if err != nil && !s.Stale() {
 		_ = s.unreadable(err)
@@ -51,18 +51,20 @@ func (s Slice) Sent(err error) {
 	s.Release()
 }
 
-// Stale reports whether the log has been truncated since the slice was made: then the file may hold other batches at this place, or none.
+// Stale reports whether the log was truncated after the slice was created. The range may then hold other
+// batches, or none.
 func (s Slice) Stale() bool {
 	return s.segment != nil && s.segment.log.tail.truncations.Load() != s.truncations
 }
 
-// SkipEmpty leaves out the batches at the beginning that have no records. all reports that there are no others. It believes no damaged batch.
+// SkipEmpty drops the leading batches that have no records. all reports that nothing else is left. It never
+// skips a corrupt batch.
 func (s Slice) SkipEmpty() (rest Slice, all bool) {
 	var head [record.HeaderSize]byte
 	for s.Len > 0 {
 		b := record.Batch(head[:])
 		if s.readStart(b) != nil || b.Count() > 0 || b.Length() != len(b) || b.Check() != nil {
-			return s, false // who reads the records meets the error
+			return s, false // the caller's read of the records reports any error
 		}
 		s.Off, s.Len, s.from = s.Off+int64(len(b)), s.Len-len(b), b.LastOffset()+1
 	}
@@ -115,17 +117,18 @@ func (l *Log) readFailed(name string, err error) error {
 	return fmt.Errorf("%w: %s: read %s: %w", ErrStorage, l.id, name, err)
 }
 
-// Read returns whole batches: from the one that holds the offset from, or the first above it, up to the offset below, maxBytes,
-// or the end of the segment file. With minOne the first batch is returned whole even if it is larger. The slice is empty if
-// from is at or above below or the end. The error is an OutOfRangeError for an offset outside of the log, and a CorruptionError
-// where the log is damaged.
+// Read returns whole batches, starting with the first one that ends at or above from. It stops at the offset
+// below, at maxBytes, or at the end of the segment. With minOne, the first batch is returned even if it exceeds
+// maxBytes. The slice is empty if from is at or above below, or at the log end. The error is an OutOfRangeError
+// for an offset outside the log, and a CorruptionError for corrupt data.
 func (l *Log) Read(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
 	l.countSlice(&s, below)
 	return s, err
 }
 
-// countSlice notes a read that has found records, and has them checked if it is one of many that begin with them.
+// countSlice records a read that returned records. If many reads in a row start at the same offset, it
+// schedules a check of those records.
 func (l *Log) countSlice(s *Slice, below int64) {
 	if s.Len > 0 && l.health.readers.note(s.from, s.Next, s.Next < below, time.Since(l.dir.opened)) {
 		l.suspect(s.from, s.Len)
@@ -166,8 +169,9 @@ func (l *Log) ReadVerified(from, below int64, maxBytes int, minOne bool) (Slice,
 	}
 }
 
-// ReadRecords is Read for consumers. Compaction keeps batches without records, at the ends of segments for example. Some clients begin anew or stand still when
-// a response begins with one, so it begins behind them, unless they are the last: a consumer that reads up to the end has to get there.
+// ReadRecords is Read for consumers. Compaction leaves empty batches, for example at the ends of segments. Some
+// clients reset their position or stall when a response starts with one, so ReadRecords skips them. It returns
+// them only if nothing follows, because a consumer must still be able to reach the end.
 func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
 	if err == nil && (l.compacted() || l.cleaning.empty.Load()) {
@@ -177,7 +181,8 @@ func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, 
 	return s, err
 }
 
-// readOn reads until a slice begins with records, as far as there are any.
+// readOn skips empty batches, reading further if necessary, until the slice starts with records or the range
+// ends.
 func (l *Log) readOn(s Slice, below int64, maxBytes int, minOne bool) Slice {
 	for s.Len > 0 {
 		rest, all := s.SkipEmpty()
@@ -269,8 +274,9 @@ func (s *logSegment) read(from, below int64, maxBytes int, minOne bool) (Slice, 
 	return s.slice(first, last, below)
 }
 
-// remembered returns where a range that begins at the position at may end, by the trail. The position is 0 if the trail has no
-// such place, or only one that leaves out more than a quarter of the bytes requested. The caller holds the segment's lock.
+// remembered uses the trail to find where a read that starts at position at may end. It returns the zero mark
+// if the trail has no such boundary, or only one that omits more than a quarter of maxBytes. The caller holds
+// the segment's lock.
 func (s *logSegment) remembered(at int64, end mark, below int64, maxBytes int) mark {
 	limit := at + int64(maxBytes)
 	if at == 0 || len(s.trail.parts) == 0 {
@@ -285,7 +291,7 @@ func (s *logSegment) remembered(at int64, end mark, below int64, maxBytes int) m
 	return mark{}
 }
 
-// slice makes the range from first to last, unless that has nothing below the offset below.
+// slice returns the range from first to last, or an empty slice if that range is empty or extends past below.
 func (s *logSegment) slice(first int64, last mark, below int64) (Slice, bool, error) {
 	if last.pos <= first || last.offset > below {
 		return Slice{}, true, nil
@@ -308,8 +314,8 @@ func (s *logSegment) openFailed(err error) error {
 	return s.log.readFailed(s.path(logSuffix), err)
 }
 
-// locateRange finds a range in the file: the position of the batch that holds from, unless at is it, and the place where the
-// range ends.
+// locateRange finds the start and end of a read in the file. The start is the position of the batch that holds
+// from; at is that position if the caller already knows it, and 0 otherwise.
 func (s *logSegment) locateRange(f io.ReaderAt, v indexView, end mark, from, below, at int64, maxBytes int, minOne bool) (int64, mark, error) {
 	if at > 0 {
 		limit := at + int64(maxBytes)
@@ -349,8 +355,8 @@ func (s *logSegment) locateRange(f io.ReaderAt, v indexView, end mark, from, bel
 	return first, last, err
 }
 
-// jump puts w before a batch that begins behind after, not behind limit, and ends below the offset below. The last index entry
-// for such a batch gives the place. It reports false if there is none, or if the index is wrong.
+// jump uses the index to move w to the last indexed batch that starts after position after and at or before
+// limit, and that ends below the offset below. It reports false if there is none, or if the index is wrong.
 func (s *logSegment) jump(w *segment.Scanner, v indexView, after, limit, below int64) bool {
 	e, err := s.findEntry(v, func(e segment.OffsetEntry) bool { return int64(e.Pos) <= limit && s.base+int64(e.Rel) < below })
 	if err != nil || !e.Indexed || int64(e.Pos) <= after {
@@ -367,7 +373,8 @@ func (s *logSegment) jump(w *segment.Scanner, v indexView, after, limit, below i
 	return true
 }
 
-// ending walks from batch to batch up to the place where the range ends. last is that place if w is at the end of the segment.
+// ending scans the batches until the read's end, and returns that boundary. It returns last if w is already at
+// the end of the segment.
 func (s *logSegment) ending(w *segment.Scanner, last mark, limit, below int64) (mark, error) {
 	for {
 		b, err := w.Next()
@@ -375,7 +382,7 @@ func (s *logSegment) ending(w *segment.Scanner, last mark, limit, below int64) (
 			return last, nil
 		}
 		if err != nil && last.pos > 0 {
-			return last, nil // the damaged batch begins the next range
+			return last, nil // the next read starts at the corrupt batch and reports it
 		}
 		if err != nil {
 			return mark{}, s.damaged(w.Pos, last.offset, err)
@@ -387,9 +394,9 @@ func (s *logSegment) ending(w *segment.Scanner, last mark, limit, below int64) (
 	}
 }
 
-// seek returns the first batch that ends at or above offset, and a scanner that is behind it, to be closed by the caller. It
-// checks the batch that an index entry points to. If that is another one, the index is rejected and the walk begins at the
-// start of the segment.
+// seek returns the first batch that ends at or above offset, and a scanner positioned after it, which the
+// caller must close. If an index entry does not match the batch that it points to, seek rejects the index and
+// scans from the start of the segment.
 func (s *logSegment) seek(f io.ReaderAt, v indexView, size, offset int64) (*segment.Scanner, segment.Batch, error) {
 	e, err := s.findEntry(v, func(e segment.OffsetEntry) bool { return s.base+int64(e.Rel) <= offset })
 	if err != nil {
@@ -408,16 +415,17 @@ func (s *logSegment) seek(f io.ReaderAt, v indexView, size, offset int64) (*segm
 	return w, found.Batch, nil
 }
 
-// indexGap is the distance between two entries, large batches aside, from which on an index counts as incomplete. It is larger
-// than the interval, which may have been another one when the entries were made.
+// indexGap is the distance between entries, not counting large batches, above which an index counts as
+// incomplete. It is much larger than the interval, which may have had another value when the entries were
+// written.
 const indexGap = 256 << 10
 
-// misplaced returns the error of an index entry that does not fit the data.
+// misplaced returns the error for an index entry that does not match the data.
 func (s *logSegment) misplaced(e segment.OffsetEntry) error {
 	return fmt.Errorf("no batch ending with offset %d at position %d", s.base+int64(e.Rel), e.Pos)
 }
 
-// rejectIndex takes the segment's index out of use, and has the checkpointer rebuild it.
+// rejectIndex stops using the segment's index, and schedules its rebuild by the checkpointer.
 func (s *logSegment) rejectIndex(why error) {
 	s.mu.Lock()
 	before := s.index.broken || s.gone // the files may belong to another segment by this time
@@ -432,7 +440,7 @@ func (s *logSegment) rejectIndex(why error) {
 	s.log.dir.checkpoints.enqueue(s.log)
 }
 
-// damaged returns the error of data that could not be read, or is not what was written.
+// dataError returns the error for data that is unreadable or corrupt.
 func (s *logSegment) damaged(pos, offset int64, err error) error {
 	if !segment.IsCorrupt(err) {
 		return s.log.readFailed(s.path(logSuffix), err)

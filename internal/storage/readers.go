@@ -7,31 +7,34 @@ import (
 )
 
 const (
-	// maxRepeatedReads is how many reads in a row may begin at the same offset before its records are checked. Records go to consumers without a look
-	// at their checksums. A consumer that finds a batch damaged asks for it again and again.
+	// maxRepeatedReads is how many consecutive reads may start at the same offset before its records are
+	// verified. Recent records go to consumers without a checksum check, and a consumer that finds a corrupt
+	// batch requests it over and over.
 	maxRepeatedReads = 8
-	// repeatedFor is how long such reads last at least: many consumers may read the same new records at the same time.
+	// repeatedFor is the minimum duration of such a series, because many consumers may read the same new
+	// records at the same time.
 	repeatedFor = 2 * time.Second
-	// maxReaders is how many readers of a log are told apart.
+	// maxReaders is how many readers of a log are tracked separately.
 	maxReaders = 8
 )
 
-// readers tells where those who read a log are, so that one who does not get on is noticed beside others. The first place is for all who read up to the
-// end: while records are written they come to ever new offsets.
+// readers tracks the positions of a log's readers, so that a stuck reader is noticed among others. All readers
+// at the log end share the first slot, because their offsets keep changing while records are written.
 type readers struct {
 	mu  sync.Mutex
-	all *[maxReaders]reader // nil: nobody has read yet
+	all *[maxReaders]reader // nil until the first read
 }
 
-// reader is one who reads the log, or several at the same place.
+// reader is one reader of the log, or several at the same offset.
 type reader struct {
-	from, next int64         // the last read began and ended there; next is 0 if there was none
-	repeats    int           // how many reads in a row began there before
-	since      time.Duration // when the first of them was, since the directory was opened
-	last       time.Duration // when the last read was
+	from, next int64         // start and end offset of the last read; next is 0 if there was none
+	repeats    int           // earlier consecutive reads that started at from
+	since      time.Duration // time of the first of those reads, relative to Directory.opened
+	last       time.Duration // time of the last read
 }
 
-// note notes a read and reports whether its records are to be checked. behind tells that there was more to read.
+// note records a read, and reports whether its records should be verified. behind means that there was more to
+// read.
 func (r *readers) note(from, next int64, behind bool, now time.Duration) (stuck bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,7 +55,8 @@ func (r *readers) note(from, next int64, behind bool, now time.Duration) (stuck 
 	return stuck
 }
 
-// find returns the place of the reader who was at an offset, or comes there now, or else the one that has not been used for longest.
+// find returns the slot of the reader that repeats or continues a read at from. Otherwise it returns the shared
+// slot for a reader at the log end, or the least recently used one.
 func (r *readers) find(from int64, behind bool) *reader {
 	for i := range r.all {
 		if p := &r.all[i]; p.from == from && p.next > 0 {

@@ -16,10 +16,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
 
-// progressEvery is how often a long recovery says how far it is.
+// progressEvery is how often a long recovery logs its progress.
 const progressEvery = 5 * time.Second
 
-// recoveryProgress counts for the log lines of a long recovery.
+// recoveryProgress has the counters for the progress messages of a recovery.
 type recoveryProgress struct {
 	total   int
 	began   time.Time
@@ -30,9 +30,9 @@ type recoveryProgress struct {
 
 // Recover opens every log of the directory, several at a time. It is called once, before Run.
 //
-// After a clean stop it reads no data. Otherwise it reads the data above the recovery points and cuts off torn writes. A log
-// that cannot be recovered is opened with the reason as its Err: it takes no appends, and can be read as far as it is intact.
-// The error returned concerns the directory as a whole.
+// After a clean shutdown, it reads no data. Otherwise it reads the data above the recovery points and truncates
+// torn writes. A log that cannot be recovered is opened with the reason as its Err: it accepts no appends, and
+// can be read as far as it is intact. The returned error concerns the directory as a whole.
 func (d *Directory) Recover(ctx context.Context) error {
 	names, removed, err := d.sweep()
 	if err != nil {
@@ -51,13 +51,15 @@ func (d *Directory) Recover(ctx context.Context) error {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
 	if !d.clean {
-		// After a kill of the process the page cache shows changes that are not durable. Recovery acts on them, for example when it removes
-		// segments below a start offset, so they are synced first.
+		// After a process crash, the page cache shows changes that are not durable. Recovery acts on them, for
+		// example when it removes segments below a start offset, so they are synced first.
 		if err := d.fs.SyncDir(d.path); err != nil {
 			return fmt.Errorf("recover %s: %w", d.path, err)
 		}
 	}
-	if err := d.flushed.sync(); err != nil { // else a crash could bring back the offset of a log that an earlier run has removed, for a new one with its id
+	// Otherwise a crash could restore the offset of a log that an earlier process removed, and apply it to a
+	// new log with the same id.
+	if err := d.flushed.sync(); err != nil {
 		return fmt.Errorf("recover %s: flushed offsets: %w", d.path, err)
 	}
 	p := &recoveryProgress{total: len(names), began: time.Now()}
@@ -87,7 +89,7 @@ func (d *Directory) Recover(ctx context.Context) error {
 		}
 	}
 	for _, f := range d.offsetFiles() {
-		if err := f.save(); err != nil && !vfs.OutOfSpace(err) { // the next save has it
+		if err := f.save(); err != nil && !vfs.OutOfSpace(err) { // on a full disk, the next save catches up
 			return fmt.Errorf("recover %s: %w", d.path, err)
 		}
 	}
@@ -102,8 +104,8 @@ func (d *Directory) Recover(ctx context.Context) error {
 	return nil
 }
 
-// keepRecoveryPoints goes on without a new file of recovery points: the old one is still true. The node has to start on a full
-// disk, because only then can topics be deleted from it.
+// keepRecoveryPoints continues with the old recovery-point file, which is still valid. The node must be able to
+// start on a full disk, because topics can be deleted only while it runs.
 func (d *Directory) keepRecoveryPoints(err error) {
 	d.logger.Warn("cannot write recovery points: disk full; a restart repeats this recovery until space is freed", "error", err)
 	d.checkpoints.enqueueAll(d.Logs())
@@ -120,8 +122,9 @@ func (d *Directory) keepRecoveryPoints(err error) {
 	}
 }
 
-// sweep lists the logs of the directory and removes what earlier runs of this package have left: other parts of the node may be writing their own files
-// there. It also returns the former names of the logs that were deleted or set aside.
+// sweep lists the directory's logs and removes this package's leftover files. It leaves other files alone,
+// because other components may be writing them. It also returns the former names of the logs that were deleted
+// or set aside.
 func (d *Directory) sweep() (names []string, removed map[string]bool, err error) {
 	infos, err := d.fs.ReadDir(d.path)
 	if err != nil {
@@ -207,7 +210,8 @@ func (d *Directory) recoverLog(name string, replayed map[wal.Key]*replayedLog, p
 	d.register(l)
 }
 
-// open runs the recovery of a log, and reports whether there is one. After an error that is the log's failure.
+// open recovers a log, and reports whether the directory holds one. If it does, a returned error is also
+// recorded as the log's failure.
 func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 	l := r.log
 	l.importedEnd = d.imports.ends.stored(l.id.String())
@@ -218,9 +222,9 @@ func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 	}
 	if err != nil {
 		l.health.failure.Store(&FailedError{Log: l.id.String(), Op: "recovery", Err: err})
-		l.health.announced.Store(true) // no OnFail: the caller looks at Err
+		l.health.announced.Store(true) // OnFail is not called: the caller checks Err
 		r.how = recoveredOffline
-	} else if l.cleaning.point.Load() > l.End() { // a truncation was under way
+	} else if l.cleaning.point.Load() > l.End() { // a truncation was interrupted
 		l.cleaning.point.Store(l.End())
 	}
 	l.recovered.flushed = r.flushed

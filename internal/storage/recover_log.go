@@ -16,26 +16,26 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// recovery opens one log. It relies on the data and the side files below the recovery point. It reads and checks the data
-// above, batch by batch, and keeps it as far as it is intact and in order.
+// recovery opens one log. It trusts the data and the side files below the recovery point. It reads and verifies
+// the data above, batch by batch, and keeps it as far as it is intact and in order.
 //
-// The first bad place above the flushed offset is a write that a crash has torn, and the log ends there. Intact batches behind
-// it prove nothing, because writes that were not flushed reach the disk in any order. This holds even if the machine is still
-// up: an unmount, a device that went away, or a snapshot of the volume lose the page cache too. Only if the flushed offset is
-// not known (strict) are intact batches behind a bad place taken for a sign of damage.
+// The first defect above the flushed offset is a torn write, and the log ends there. Intact batches after it
+// prove nothing, because unflushed writes reach the disk in any order. This holds even without a reboot: an
+// unmount, a detached device or a volume snapshot loses the page cache too. Only if the flushed offset is
+// unknown (strict) do intact batches after a defect count as evidence of corruption.
 type recovery struct {
 	log       *Log
 	entry     checkpointEntry
 	known     bool // the recovery-point file has the log
-	older     bool // it has not, but the log is older than that
+	older     bool // the file lacks the log, although the log predates it
 	strict    bool
-	sameBoot  bool  // the page cache may hold writes of the last run that the disk does not
+	sameBoot  bool  // the page cache may hold writes of the previous process that never reached the disk
 	flushed   int64 // all records below it were flushed
 	replayErr error // why the segments lack entries of the WAL
 
 	files     []segmentFiles // oldest first
 	deleted   []string       // files of deleted segments
-	others    string         // something in the directory that no log has made; empty if there is nothing
+	others    string         // the name of a foreign entry in the directory, or empty
 	snapshots []int64
 	above     []int64 // the snapshots above the recovery point
 	hasEpochs bool
@@ -54,8 +54,9 @@ type segmentFiles struct {
 	base, size, index, timeIndex int64
 }
 
-// run opens the log. It reports false if there was none, but the leftovers of a creation that a crash has interrupted, which it has removed, or a
-// directory that people have made, which it leaves alone. After an error the log can be read as far as it is intact.
+// run opens the log. It reports false if the directory is not a log. It removes the leftovers of an interrupted
+// creation, and leaves a directory that an operator has made alone. After an error, the log can be read as far
+// as it is intact.
 func (r *recovery) run(clean bool) (bool, error) {
 	l := r.log
 	l.id.TopicID = r.entry.id.TopicID // until partition.metadata is read
@@ -72,7 +73,7 @@ func (r *recovery) run(clean bool) (bool, error) {
 	if r.how == recoveredScanned {
 		_ = l.active().release() // the next roll or shutdown retries
 		if err := l.checkpoint(); vfs.OutOfSpace(err) {
-			l.dir.checkpoints.enqueue(l) // it is written when there is space
+			l.dir.checkpoints.enqueue(l) // retried when there is space
 		} else if err != nil {
 			return true, err
 		}
@@ -83,7 +84,7 @@ func (r *recovery) run(clean bool) (bool, error) {
 	return true, nil // retention drops them when there is space
 }
 
-// open reads what there is of the log.
+// open lists and identifies the log's files, and then opens or scans them.
 func (r *recovery) open(clean bool) (there bool, err error) {
 	if there, err := r.list(); !there || err != nil {
 		return there, err
@@ -92,7 +93,7 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 	if there, err := r.identify(); !there || err != nil {
 		return there, err
 	}
-	if !r.known { // nor is what the recovery points may say of an older log of this name
+	if !r.known { // any entry in the recovery points belongs to an older log with this name
 		r.entry = checkpointEntry{}
 		r.log.beginAt(0)
 	}
@@ -119,8 +120,9 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 	return true, r.scan()
 }
 
-// line returns what the recovery points are to say of a log that could not be opened. That is what they have said: its files may have been out of reach
-// for a moment, and the next start expects the same of them. Of a log that they do not know they say that nothing of it can be relied on.
+// line returns the recovery point entry for a log that could not be opened. It keeps the existing entry,
+// because the files may be only temporarily inaccessible, and the next start must expect the same data. A log
+// without an entry gets one that trusts none of its data.
 func (r *recovery) line(err error) *checkpointEntry {
 	e := r.entry
 	if !r.known {
@@ -130,10 +132,10 @@ func (r *recovery) line(err error) *checkpointEntry {
 		}
 		e = checkpointEntry{id: r.log.id, start: r.log.offsets.start.Load(), point: point{offset: first, base: first}, producers: first, max: -1, maxAt: -1}
 		if !errors.Is(err, ErrCorrupt) {
-			e.id.TopicID = [16]byte{} // the next start has to find out by itself what this one could not
+			e.id.TopicID = [16]byte{} // the next start must identify the log itself
 		}
 		if r.older {
-			r.log.cleaning.point.CompareAndSwap(-1, 0) // it may have holes, which the next start takes for damage if nothing says so
+			r.log.cleaning.point.CompareAndSwap(-1, 0) // it may have offset gaps, which the next start would mistake for corruption
 		}
 	}
 	e.corrupt = r.strict || errors.Is(err, ErrCorrupt)
@@ -141,8 +143,9 @@ func (r *recovery) line(err error) *checkpointEntry {
 	return &e
 }
 
-// removeDeleted removes the files of deleted segments. Large ones take a file system long to free, so a log that opens without
-// a scan does not wait for it. Other logs are written to by their recovery, and the disk may be full: then the files go first.
+// removeDeleted removes the files of deleted segments. Freeing large files is slow, so a log that needs no scan
+// does that in the background. Any other log removes them first, because its recovery writes, and the disk may
+// be full.
 func (r *recovery) removeDeleted(clean bool) {
 	whole := clean && r.known && r.matches()
 	for _, name := range r.deleted {
@@ -154,7 +157,8 @@ func (r *recovery) removeDeleted(clean bool) {
 	}
 }
 
-// list reads the log's directory, and removes unfinished files. It reports false if the directory is no log's, and changes nothing then.
+// list reads the log's directory and removes unfinished files. If the directory is not a log, it changes
+// nothing and reports false.
 func (r *recovery) list() (there bool, err error) {
 	infos, err := r.ownFiles()
 	if err != nil {
@@ -212,7 +216,7 @@ func (r *recovery) list() (there bool, err error) {
 	return true, nil
 }
 
-// ownFiles returns the files of the directory that a log has made, and notes whether there is anything else.
+// ownFiles returns the log's own files, and records in r.others whether the directory has anything else.
 func (r *recovery) ownFiles() ([]vfs.FileInfo, error) {
 	infos, err := r.log.dir.fs.ReadDir(r.log.dirPath())
 	return slices.DeleteFunc(infos, func(info vfs.FileInfo) bool {
@@ -224,7 +228,7 @@ func (r *recovery) ownFiles() ([]vfs.FileInfo, error) {
 	}), err
 }
 
-// leave leaves a directory alone that is no log's, although it has the name of one.
+// leave logs that a directory is ignored because it is named like a log, but is not one.
 func (r *recovery) leave() error {
 	r.log.dir.logger.Warn("ignoring directory that is named like a log but is not one", "directory", r.log.dirPath(), "contents", r.others)
 	return nil
@@ -249,8 +253,9 @@ func (r *recovery) remove(name string) {
 	}
 }
 
-// identify finds the topic id. A log that was made before a crash and never flushed may have lost its partition.metadata. If
-// its creation was acknowledged the id is in the recovery points; otherwise there is no such log, unless these are lost too.
+// identify determines the topic id. A log that was created just before a crash and never flushed may have lost
+// its partition.metadata. If its creation was acknowledged, the recovery points have the id. Otherwise the log
+// counts as never created, unless the recovery points are lost too.
 func (r *recovery) identify() (bool, error) {
 	l := r.log
 	p, err := vfs.ReadFile(l.dir.fs, l.file(partitionName))
@@ -275,7 +280,7 @@ func (r *recovery) identify() (bool, error) {
 		return true, fmt.Errorf("cannot determine the log's topic: %w; write its topic id to %s, or restore that file from a backup", err, l.file(partitionName))
 	case !r.known && r.others != "":
 		return false, r.leave()
-	case !r.known: // it has no flushed records; but an operator may have changed the files, and can look at them
+	case !r.known: // it has no flushed records, but keep the files in case an operator has changed them
 		l.dir.logger.Warn("moving aside log without partition.metadata", "log", l.id.String(), "error", err)
 		path := filepath.Join(l.dir.path, removedName(l.id, strayDirSuffix))
 		l.dir.remover.add(l.dir.strayDelay, true, path)
@@ -286,7 +291,7 @@ func (r *recovery) identify() (bool, error) {
 	return true, l.dir.replaceFile(l.file(partitionName), encodePartitionMetadata(l.id.TopicID))
 }
 
-// matches reports whether the files are those of the clean stop.
+// matches reports whether the segment files are as the clean shutdown left them.
 func (r *recovery) matches() bool {
 	if r.entry.failed || r.entry.corrupt || r.entry.start > r.entry.point.offset {
 		return false
@@ -337,7 +342,8 @@ func (r *recovery) openClean() error {
 	return nil
 }
 
-// durableSegment returns a segment below the recovery point. Its end is right if it is the last one.
+// durableSegment returns a segment below the recovery point. The caller must correct its end unless it is the
+// last segment.
 func (r *recovery) durableSegment(f segmentFiles, end int64) *logSegment {
 	s := newSegment(r.log, f.base)
 	s.size, s.end, s.synced = f.size, end, f.size
@@ -349,7 +355,7 @@ func (r *recovery) durableSegment(f segmentFiles, end int64) *logSegment {
 	return s
 }
 
-// opened sets the log's state for its segments. It ends at to, and all below is durable.
+// opened initializes the log's state from its segments. The log ends at to, and everything below is durable.
 func (r *recovery) opened(to point) {
 	l := r.log
 	var size int64
@@ -365,13 +371,13 @@ func (r *recovery) opened(to point) {
 	l.mu.checkpoint.abortEnd = max(r.entry.abortEnd, r.aborts.end)
 	l.offsets.abortEnd.Store(l.mu.checkpoint.abortEnd)
 	l.offsets.durableStart.Store(l.offsets.start.Load())
-	l.mu.flush.newLog, l.mu.flush.filesMade = true, 1 // the names may not be synced: the first flush does it
+	l.mu.flush.newLog, l.mu.flush.filesMade = true, 1 // the directory entries may be unsynced; the first flush syncs them
 	epochs := trimEpochs(r.epochs, l.Start())
 	l.epochs.Store(&epochs)
 }
 
-// loadEpochs reads the leader epochs of the records below offset. If the checkpoint is missing or damaged it takes them from
-// the data.
+// loadEpochs reads the leader epochs of the records below offset. If their file is missing or corrupt, it
+// rebuilds them from the data.
 func (r *recovery) loadEpochs(offset int64) error {
 	l := r.log
 	if r.hasEpochs {

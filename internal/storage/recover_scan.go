@@ -12,12 +12,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// errDropping: segments below the start of the log are missing or not whole. Retention was about to remove them, and flushes leave them out.
+// errDropping means that segments below the log start are missing or incomplete. Retention was about to delete
+// them, so flushes skipped them.
 var errDropping = errors.New("retention was about to delete segments")
 
-// scan opens a log whose last stop was not clean. Segments below the start of the log may still be there, because the stop came
-// before retention removed them. If none is missing they are read like the others, because the producer state may depend on
-// them. If some are missing, the producer state behind them had been written before, and the others are removed first.
+// scan opens a log after an unclean shutdown. Segments below the log start may still exist, if the crash came
+// before retention deleted them. If none of them is missing, they are scanned like the others, because the
+// producer state may depend on them. If some are missing, a later producer snapshot had already been written,
+// so the rest are deleted first.
 func (r *recovery) scan() error {
 	l := r.log
 	if !r.known && len(r.files) > 0 {
@@ -27,7 +29,7 @@ func (r *recovery) scan() error {
 	}
 	start := r.entry.start
 	l.offsets.start.Store(start)
-	for r.known && len(r.files) > 1 && r.files[1].base <= min(start, r.entry.point.base) { // and below the recovery point
+	for r.known && len(r.files) > 1 && r.files[1].base <= min(start, r.entry.point.base) { // only segments below both the start and the recovery point
 		r.drop(r.files[0])
 		r.files = r.files[1:]
 	}
@@ -46,9 +48,10 @@ func (r *recovery) scan() error {
 	return nil
 }
 
-// findStart finds the start of a log that the recovery points do not know. It is 0 if the log is newer than they are: then segments are missing before the
-// first one if that does not begin there, and none was flushed. But they may be lost, or the log has been brought back after it was set aside, or from a
-// backup. Such a log begins with its first segment, and may have been compacted.
+// findStart determines the start of a log that has no recovery point. If the log is newer than the recovery
+// points, it starts at 0: any segments before the first existing one were lost in the crash, and nothing was
+// flushed. But the recovery points may be lost, or the log may have been restored from a stray directory or a
+// backup. Such a log starts at its first segment, and may have been compacted.
 func (r *recovery) findStart() error {
 	first := r.files[0].base
 	epochs, err := r.savedEpochs()
@@ -56,16 +59,17 @@ func (r *recovery) findStart() error {
 		return err
 	}
 	r.older = !r.strict && len(epochs) > 0
-	// The snapshot at the begin of a segment, and leader epochs from there on, are written when all below is durable.
+	// A snapshot at a segment's start, and leader epochs that start there, are written only once everything
+	// below is durable.
 	if r.strict || first > 0 && (slices.Contains(r.snapshots, first) || r.older && epochs[0].Start >= first) {
 		r.entry.start, r.strict = first, true
 	}
 	return nil
 }
 
-// dropBelow removes the segments that retention was about to remove: those before the last one at or below the start for which
-// the producer state is written. If there is none retention had not begun. Then the segments that are missing were not flushed,
-// and neither were the others.
+// dropBelow removes the segments that retention was about to delete: those before the last segment at or below
+// start that has a producer snapshot. If there is no such segment, retention had not started. The missing
+// segments were then never flushed, and neither were the others, so all are removed.
 func (r *recovery) dropBelow(start int64) {
 	r.dropped = true
 	keep := len(r.files)
@@ -151,7 +155,7 @@ func (r *recovery) wasFlushed(end int64) bool {
 	return max(end, r.log.offsets.start.Load()) < r.flushed
 }
 
-// lost returns the error of durable data that is missing.
+// lost returns the error for durable data that is missing.
 func (r *recovery) lost(f segmentFiles, why error) error {
 	r.log.dir.metrics.corruptions.Inc()
 	return &CorruptionError{
@@ -160,7 +164,7 @@ func (r *recovery) lost(f segmentFiles, why error) error {
 	}
 }
 
-// prepare sets up the segments up to the recovery point, with the producer state and the epochs at that place.
+// prepare sets up the segments up to the recovery point, with the producer state and the epochs at that point.
 func (r *recovery) prepare(first int, from point) error {
 	l := r.log
 	all := make([]*logSegment, 0, len(r.files))
@@ -238,8 +242,9 @@ func (r *recovery) scanFrom(first int, from point, start int64) (int64, error) {
 	return end, nil
 }
 
-// saveSealed writes what belongs to a segment that has been read, and is durable: the indexes and producer states of all could fill the memory before a large
-// log is read. On a full disk, or while it is not certain that the segment stays, the checkpoint after the scan does that.
+// saveSealed writes the indexes and the producer state of a scanned, durable segment. Keeping them for all
+// segments of a large log could exhaust the memory. On a full disk, or while the segment may still be dropped,
+// the checkpoint after the scan writes them instead.
 func (r *recovery) saveSealed(start int64) error {
 	l := r.log
 	if r.mayDrop(start) {
@@ -254,8 +259,8 @@ func (r *recovery) saveSealed(start int64) error {
 	return nil
 }
 
-// scanSegment makes the bytes of a segment from pos on durable, and adds the batches that are intact and continue the log from
-// the offset end. At the first bad place it cuts the file, and returns the reason as the second value.
+// scanSegment makes a segment durable from pos on, and adds the intact batches that continue the log from
+// offset end. At the first defect, it truncates the file and returns the reason as its second result.
 func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (int64, error, error) {
 	h, err := s.acquire()
 	if err != nil {
@@ -290,10 +295,10 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 			if !segment.IsCorrupt(err) {
 				return end, nil, s.log.readFailed(s.path(logSuffix), err)
 			}
-			if end < s.log.offsets.start.Load() && r.mayDrop(s.log.offsets.start.Load()) { // below the start of the log flushes leave segments out
+			if end < s.log.offsets.start.Load() && r.mayDrop(s.log.offsets.start.Load()) { // flushes skip segments below the log start
 				return end, nil, errDropping
 			}
-			if w.Pos < intact { // it was intact in memory and is not on the device: a flush has failed
+			if w.Pos < intact { // intact in the page cache but not on the device, so a flush had failed
 				r.strict = false
 			}
 			return end, err, r.cutSegment(s, h, f, w.Pos, end, err)
@@ -308,16 +313,17 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 	}
 }
 
-// mayLackOffsets reports whether the offsets from end to base may be missing between two batches of the segment: compaction
-// has removed them here, or at the leader that the log follows. Such a log has a clean point. In another one a hole is a sign of
-// damage, as the checksum of a batch does not cover its base offset.
+// mayLackOffsets reports whether a gap from end to base between two batches is legitimate. It is if the log has
+// a clean point, because compaction here or on the leader may have removed the offsets, or if the segment was
+// imported. Otherwise a gap indicates corruption, because a batch's checksum does not cover its base offset.
 func (s *logSegment) mayLackOffsets(end, base int64) bool {
 	return base > end && base-s.base <= math.MaxInt32 && (s.log.cleaning.point.Load() >= 0 || s.imported())
 }
 
-// makeDurable makes durable what the last run has written to a segment from pos on, or cut off. If a flush of that run has
-// failed, memory holds data that the disk does not, and another flush would succeed without writing it. So the intact part is
-// written once more, and all is read back from the device. It returns up to where the file was intact.
+// makeDurable syncs the previous process's changes to a segment from pos on. If one of its flushes failed, the
+// page cache holds data that the disk lacks, and another flush would succeed without writing it. The intact
+// part is therefore written again, and the cache is dropped so that the scan reads from the device. It returns
+// the position up to which the cached file was intact.
 func (r *recovery) makeDurable(s *logSegment, h *handle, f segmentFiles, pos int64) (intact int64, err error) {
 	if r.sameBoot && !s.shared() {
 		intact = scanIntact(h, pos, f.size)
@@ -352,7 +358,7 @@ func rewrite(f vfs.File, pos, end int64) error {
 	return nil
 }
 
-// scanIntact returns up to where the batches of a file from pos on are intact.
+// scanIntact returns the position at which the intact batches from pos on end.
 func scanIntact(f io.ReaderAt, pos, size int64) int64 {
 	w := segment.NewScanner(f, pos, size, segment.Checksums)
 	defer w.Close()
@@ -365,7 +371,7 @@ func scanIntact(f io.ReaderAt, pos, size int64) int64 {
 
 func (f segmentFiles) name() string { return offsetName(f.base, logSuffix) }
 
-// cutSegment ends a segment at a bad place, unless that must be damage.
+// cutSegment truncates a segment at a defect, or returns an error if the defect cannot be a torn write.
 func (r *recovery) cutSegment(s *logSegment, h *handle, f segmentFiles, pos, end int64, bad error) error {
 	l := r.log
 	at, base, followed := segment.Resync(h, pos+1, f.size, end)
@@ -404,8 +410,8 @@ func (r *recovery) cutSegment(s *logSegment, h *handle, f segmentFiles, pos, end
 	return nil
 }
 
-// cut drops the segments from the i-th on, which do not continue the log. If they were flushed this is damage: the end of the
-// segment before them is missing.
+// cut drops the segments from index i on, which do not continue the log. If they had been flushed, it returns a
+// CorruptionError instead: the end of the preceding segment is missing.
 func (r *recovery) cut(i int, before segmentFiles, bad error) error {
 	l := r.log
 	var bytes int64
@@ -476,15 +482,15 @@ func (r *recovery) finish(end int64) error {
 	if len(l.mu.checkpoint.sealed) > 0 || l.maint.renamed || l.mu.checkpoint.epochsCut || len(r.epochs) > 0 && r.epochs[len(r.epochs)-1].Epoch > l.mu.checkpoint.savedEpoch {
 		l.mu.checkpoint.recovery = from // until the next checkpoint has written the indexes and epochs
 	}
-	// The names and partition.metadata may be in the page cache only. If not, these calls are cheap.
+	// The directory entries and partition.metadata may exist only in the page cache. If they are already
+	// durable, these syncs are cheap.
 	if err := l.syncFile(partitionName); err != nil {
 		return fmt.Errorf("flush %s: %w", partitionName, err)
 	}
 	return l.dir.fs.SyncDir(l.dirPath())
 }
 
-// openDamaged leaves a damaged log open for reads: of the segments below the damage, and of the intact part of the segment that
-// has it.
+// openCorrupt leaves a corrupt log open for reads of everything before the first defect.
 func (r *recovery) openDamaged(err error) error {
 	l := r.log
 	active := l.active()

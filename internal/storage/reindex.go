@@ -11,11 +11,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// This file makes indexes fit the data: after a start, after a truncation, and when they are found wrong.
+// This file brings indexes in line with the data: at startup, after a truncation, and when they are found to be
+// wrong.
 
-// loadIndex reads the state of the active segment's index that a clean start has left out. If the files do not fit the data
-// they are rebuilt. If that fails, because the data is damaged, appends go on without an index of the earlier batches. The
-// caller holds the log's lock.
+// loadIndex loads the state of the active segment's index, which startup skips after a clean shutdown. It
+// rebuilds files that do not match the data. If that fails because the data is corrupt, appends continue
+// without an index of the earlier batches. The caller holds the log's lock.
 func (s *logSegment) loadIndex() {
 	if s.index.known {
 		return
@@ -36,8 +37,8 @@ func (s *logSegment) loadIndex() {
 	s.index = x
 }
 
-// reindex keeps the index entries that fit the segment at its present size, and walks from the last one on to make the rest.
-// The caller makes sure that no other goroutine uses the index.
+// reindex keeps the index entries that are valid at the segment's current size, and scans from the last one to
+// add the rest. The caller ensures that no other goroutine uses the index.
 func (s *logSegment) reindex(f io.ReaderAt) error {
 	s.mu.Lock()
 	size, end := s.size, s.end
@@ -78,8 +79,9 @@ func (s *logSegment) reindex(f io.ReaderAt) error {
 	return nil
 }
 
-// walkIndex adds the batches between two positions. from is the first batch of the segment, or that of the last entry. left is
-// how many bytes may be unpacked for timestamps (greatestIn). A damaged batch is an error, or is left out if past is set.
+// walkIndex adds the batches between two positions to x. from is the position of the segment's first batch, or
+// of the last entry's batch. left is the budget of decompressed bytes (greatestIn). A corrupt batch is an
+// error, unless past is set, which skips it.
 func (s *logSegment) walkIndex(f io.ReaderAt, x *index, from, to int64, left *int64, past bool) error {
 	interval := int64(s.log.options.Load().IndexIntervalBytes)
 	w := segment.NewScanner(f, from, to, segment.Headers)
@@ -143,14 +145,14 @@ func (s *logSegment) readIndexFiles(nOffset, nTime int) (files indexFiles, err e
 	return files, err
 }
 
-// checkIndex cuts the entries to those of a segment of size bytes that ends at offset rel. It returns an error if the rest
-// cannot be its index.
+// checkIndex drops the entries beyond a segment of size bytes that ends at relative offset rel. It returns an
+// error if the remaining entries do not match the segment.
 func (s *logSegment) checkIndex(f io.ReaderAt, offsets *[]segment.OffsetEntry, times *[]segment.TimeEntry, size, rel int64) error {
 	o, t := *offsets, *times
 	for len(o) > 0 && (int64(o[len(o)-1].Pos) >= size || int64(o[len(o)-1].Rel) >= rel) {
 		o = o[:len(o)-1]
 	}
-	last := int32(-1) // a time entry is made together with an offset entry, and not after it
+	last := int32(-1) // a time entry is added together with an offset entry, so none may follow the last one
 	if len(o) > 0 {
 		last = o[len(o)-1].Rel
 	}
@@ -187,7 +189,7 @@ func (l *Log) rebuildBroken() {
 		}
 		if err := s.rebuildIndex(); err != nil {
 			l.dir.logger.Warn("cannot rebuild index; lookups in the segment are slow", "segment", s.path(logSuffix), "error", err)
-			if tooManyFiles(err) { // it is tried again
+			if tooManyFiles(err) { // retry at the next checkpoint
 				l.checkpointing.brokenIndex.Store(true)
 				l.dir.checkpoints.enqueue(l)
 			}
@@ -195,8 +197,9 @@ func (l *Log) rebuildBroken() {
 	}
 }
 
-// rebuildIndex walks the segment and replaces its indexes. Where the headers' times are in doubt it takes those of the records.
-// An active segment grows meanwhile: the rest is walked under the log's lock.
+// rebuildIndex scans the segment and replaces its indexes. If the header timestamps are suspect, it uses the
+// records' timestamps. An active segment may grow during the scan; the new part is scanned under the log's
+// lock.
 func (s *logSegment) rebuildIndex() error {
 	x, err := s.makeIndex()
 	if err != nil {
@@ -205,14 +208,14 @@ func (s *logSegment) rebuildIndex() error {
 	return s.replaceIndex(x)
 }
 
-// newerIndex is an index that is to replace that of a segment.
+// newerIndex is a rebuilt index that is about to replace a segment's index.
 type newerIndex struct {
 	index
-	size      int64 // of the batches in it
-	ofRecords bool  // its times are those of the records, and not of the headers
+	size      int64 // bytes of the segment that it covers
+	ofRecords bool  // its timestamps come from the records, not from the headers
 }
 
-// makeIndex makes an index of the batches that there are.
+// makeIndex builds an index of the segment's current batches.
 func (s *logSegment) makeIndex() (*newerIndex, error) {
 	h, err := s.acquire()
 	if err != nil {
@@ -225,7 +228,7 @@ func (s *logSegment) makeIndex() (*newerIndex, error) {
 	return x, s.walkIndex(h, &x.index, 0, x.size, &left, true)
 }
 
-// replaceIndex puts an index in the place of the segment's own. The caller holds maint.
+// replaceIndex installs a rebuilt index. The caller holds maint.
 func (s *logSegment) replaceIndex(x *newerIndex) error {
 	h, err := s.acquire()
 	if err != nil {

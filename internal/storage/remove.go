@@ -15,8 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-// remover unlinks files that were renamed to be deleted, one after the other and in a goroutine of its own: a file system takes
-// long to free a large file, and no other work waits for that.
+// remover unlinks the files that were renamed for deletion, one at a time on a dedicated goroutine. Freeing a
+// large file is slow, and no other work should wait for it.
 type remover struct {
 	dir  *Directory
 	wake chan struct{} // capacity 1: due has changed
@@ -33,7 +33,8 @@ type removal struct {
 	tried bool // a try has failed
 }
 
-// removeAgain is the pause before another try to remove a file: some systems refuse it while the file is open.
+// removeAgain is the delay before a failed removal is retried. Some systems cannot remove a file while it is
+// open.
 const removeAgain = time.Minute
 
 func (r *remover) add(after time.Duration, tree bool, paths ...string) {
@@ -55,7 +56,8 @@ func (r *remover) plan(due ...removal) {
 	}
 }
 
-// take returns what is due, and the time until more is. On a full disk all deleted files are due at once.
+// take returns the removals that are due, and the time until the next one. On a full disk, all deleted files
+// are due immediately, but not stray logs.
 func (r *remover) take() (now []removal, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,8 +92,8 @@ func (r *remover) run(ctx context.Context) {
 	}
 }
 
-// remove removes what is due, until ctx ends; the next start removes the rest. Deleted logs share what their removal has to write: that may be much, and on a
-// full disk all wait for the space.
+// remove performs the due removals until ctx ends; the next start removes the rest. Deleted logs share one
+// write of the recovery points, because that file may be large, and on a full disk each write waits for space.
 func (r *remover) remove(ctx context.Context, due []removal) {
 	var logs []removal
 	for _, d := range due {
@@ -110,7 +112,8 @@ func (r *remover) remove(ctx context.Context, due []removal) {
 	if len(logs) == 0 {
 		return
 	}
-	// Recovery knows by the name of the directory that a log was deleted, and is not lost. So the names must be durable before the files go.
+	// The renamed directory shows recovery that a log was deleted, not lost. The renames must therefore be
+	// durable before the files are removed.
 	if err := r.dir.fs.SyncDir(r.dir.path); err != nil {
 		r.again("cannot sync data directory; keeping the files of deleted logs and retrying every minute", err, logs...)
 		return
@@ -125,7 +128,8 @@ func (r *remover) remove(ctx context.Context, due []removal) {
 		}
 		r.dir.reserve.ReportFreed()
 	}
-	// The directories themselves stay until the logs are not in the recovery points. On a full disk there may be room to write them only now.
+	// The directories stay until the recovery points no longer list the logs. On a full disk, there may have
+	// been no room to write that file until now.
 	if err := r.dir.checkpoints.save(true); err != nil {
 		r.again("cannot write recovery points; keeping the empty directories of deleted logs and retrying every minute", err, logs...)
 		return
@@ -143,7 +147,7 @@ func (r *remover) unlink(d removal) {
 	r.dir.reserve.ReportFreed()
 }
 
-// again plans another try of removals that have failed. The first failure is logged.
+// again schedules a retry of failed removals. Only the first failure is logged.
 func (r *remover) again(failure string, err error, failed ...removal) {
 	if !failed[0].tried {
 		r.dir.logger.Warn(failure, "path", failed[0].path, "others", len(failed)-1, "error", err)
@@ -154,10 +158,11 @@ func (r *remover) again(failure string, err error, failed ...removal) {
 	r.plan(failed...)
 }
 
-// runReserve gives up the reserve of a full disk, and takes it back, until ctx ends.
+// runReserve releases the reserve when the disk is full and restores it afterward, until ctx ends.
 func (d *Directory) runReserve(ctx context.Context) { d.reserve.Run(ctx, d.freeSpace) }
 
-// freeSpace is called while the disk is full: what was deleted goes at once, not after file.delete.delay.ms, and retention runs.
+// freeSpace is called while the disk is full. It removes deleted files without waiting for
+// file.delete.delay.ms, releases preallocated space, and starts retention.
 func (d *Directory) freeSpace() {
 	d.remover.add(0, false)
 	d.preallocator.signalPressure()
@@ -172,17 +177,17 @@ func (d *Directory) replaceFile(name string, p []byte) error {
 	return d.reserve.Room(func() error { return vfs.ReplaceFile(d.fs, name, p) })
 }
 
-// Delete takes the log out of the directory at once. The remover unlinks its files after the log's FileDeleteDelay. Slices of
-// readers stay valid.
+// Delete removes the log from the directory immediately. The remover unlinks its files after the log's
+// FileDeleteDelay. Readers' slices stay valid.
 func (d *Directory) Delete(l *Log) error {
 	return d.removeLog(l, deleteDirSuffix, l.Options().FileDeleteDelay)
 }
 
-// Stray takes a log that belongs to no topic, or has failed, out of the directory, and keeps its files for StrayDelay, or as long as they are needed, in a
-// directory whose name ends with -stray: an operator can look at them, or move them.
+// Stray sets aside a log that belongs to no topic or has failed. Its files stay in a directory with the suffix
+// -stray for StrayDelay, or as long as they are needed, so that an operator can inspect or rescue them.
 func (d *Directory) Stray(l *Log) error { return d.removeLog(l, strayDirSuffix, d.strayDelay) }
 
-// isNeeded reports whether the directory of a log that was set aside is to stay. Where space is short, what others need it for comes first.
+// isNeeded reports whether the directory of a stray log must be kept. When space is short, it never is.
 func (d *Directory) isNeeded(path string) bool {
 	name := filepath.Base(path)
 	if d.needed == nil || removedSuffix(name) != strayDirSuffix || d.reserve.Full() || d.lack.Load() != nil {
@@ -190,23 +195,23 @@ func (d *Directory) isNeeded(path string) bool {
 	}
 	p, err := vfs.ReadFile(d.fs, filepath.Join(path, partitionName))
 	if err != nil {
-		return !errors.Is(err, fs.ErrNotExist) // a disk that fails, or has too many open files, does not say whose they are
+		return !errors.Is(err, fs.ErrNotExist) // after an I/O error the topic is unknown, so keep the files
 	}
 	topic, partition, ok := datadir.ParseLogName(name[:strings.LastIndexByte(name, '.')])
 	id, err := decodePartitionMetadata(p)
 	return ok && err == nil && d.needed(LogID{Topic: topic, Partition: partition, TopicID: id})
 }
 
-// removeLog ends the log and renames its directory. The rename is not synced: if a crash undoes it, the log still belongs to no
-// topic, and is removed again.
+// removeLog closes the log and renames its directory. The rename is not synced: if a crash undoes it, the log
+// still belongs to no topic, and is removed again.
 func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
-	l.maint.Lock() // else a checkpoint could write its files into a new log of the same name
+	l.maint.Lock() // otherwise a checkpoint could write its files into a new log with the same name
 	defer l.maint.Unlock()
 	if d.Log(l.id.Topic, l.id.Partition) != l {
 		return nil // another call has removed it
 	}
 	path := filepath.Join(d.path, removedName(l.id, suffix))
-	l.shut() // before the rename: some systems do not rename what holds an open file
+	l.shut() // before the rename: some systems cannot rename a directory with open files
 	if suffix == strayDirSuffix {
 		if err := d.replayLog(l); err != nil {
 			d.logger.Warn("log that is moved aside may lack its last records", "log", l.id.String(), "error", err)
@@ -217,10 +222,10 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 	if err == nil {
 		l.path.Store(&path)
 	}
-	// Last: as soon as the name is free, Create may make a directory of that name.
+	// This comes last: as soon as the name is free, Create may reuse it.
 	d.unregister(l)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the files have gone already
+		return nil // the files are already gone
 	}
 	if err != nil {
 		return fmt.Errorf("%w: move log %s aside: %w", ErrStorage, l.id, err)
@@ -230,7 +235,7 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 	return nil
 }
 
-// setNameFree sets the directory aside that has the name of a log and belongs to none.
+// setNameFree sets aside a leftover directory that has the name of a new log.
 func (d *Directory) setNameFree(id LogID) error {
 	path := filepath.Join(d.path, removedName(id, strayDirSuffix))
 	if err := d.moveLog(filepath.Join(d.path, id.String()), path); err != nil {
@@ -240,8 +245,8 @@ func (d *Directory) setNameFree(id LogID) error {
 	return nil
 }
 
-// moveLog renames the directory of a log that was removed. Some systems refuse that while a consumer still reads one of its
-// files. Then the files move one by one: a file may be renamed while it is open.
+// moveLog renames the directory of a removed log. Some systems cannot do that while a consumer still reads one
+// of its files. The files are then moved one by one, which works even if they are open.
 func (d *Directory) moveLog(from, to string) error {
 	err := d.fs.Rename(from, to)
 	if !vfs.InUse(err) || d.fs.Mkdir(to) != nil {
@@ -259,9 +264,9 @@ func (d *Directory) moveLog(from, to string) error {
 	return d.fs.Remove(from)
 }
 
-// dropSegments renames the files of segments that have left the list, in the order given, and has them unlinked later. The
-// renames are durable when the directory has been synced. After an error the other segments stay, for the next start to drop,
-// so that the log never has a hole.
+// dropSegments renames, in the given order, the files of segments that have left the log, and schedules their
+// removal. The renames are durable after the next sync of the directory. After an error, it leaves the
+// remaining segments for the next start, so that the log never has a gap.
 func (l *Log) dropSegments(segments []*logSegment, reason string) error {
 	for _, s := range segments {
 		size, _ := s.extent()

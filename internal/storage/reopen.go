@@ -2,9 +2,12 @@ package storage
 
 import "path/filepath"
 
-// Reopen recovers a log that has failed in use, as a start would: what a failed flush has left in memory only is written again, and read back from the disk.
-// An incomplete log is truncated at its first missing record, so another replica must lead.
-// It returns the Log that is there now, with the reason as its Err if that cannot be used either, and nil if there is none.
+// Reopen recovers a log that has failed at run time, as a restart would. Data that a failed flush left only in
+// the page cache is written again and read back from the disk. An incomplete log is truncated at its first
+// missing record, so another replica must lead.
+//
+// Reopen returns the directory's current Log, whose Err is set if it is still unusable, or nil if there is
+// none.
 func (d *Directory) Reopen(old *Log) *Log {
 	old.maint.Lock()
 	defer old.maint.Unlock()
@@ -17,8 +20,9 @@ func (d *Directory) Reopen(old *Log) *Log {
 	old.mu.Lock()
 	unsaved := old.mu.flush.newLog || old.mu.truncating || old.offsets.start.Load() != old.offsets.durableStart.Load()
 	old.mu.Unlock()
-	// Recovery removes segments below the start, which may have changed in memory only. And the recovery points have the topic id: if the flush of its own
-	// file has failed, another one would succeed without writing it.
+	// Recovery removes the segments below the log start, which may have changed only in memory. The recovery
+	// points also have the topic id: if a flush of partition.metadata has failed, another one would succeed
+	// without writing it.
 	if unsaved && d.checkpoints.save(true) != nil {
 		return old
 	}
@@ -27,7 +31,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 	}
 	old.shut()
 	path, none := old.dirPath(), filepath.Join(d.path, removedName(old.id, deleteDirSuffix))
-	old.path.Store(&none) // what is still at work on the old Log must not find its files any more
+	old.path.Store(&none) // work still running on the old Log must no longer find the files
 	l := newLog(d, old.id, path, old.Options())
 	l.cleaning.point.Store(old.cleaning.point.Load())
 	l.cleaning.holes.Store(old.cleaning.holes.Load())
@@ -47,12 +51,12 @@ func (d *Directory) Reopen(old *Log) *Log {
 	d.mu.Lock()
 	d.logs[l.id.key()], d.sorted = l, nil
 	d.mu.Unlock()
-	if l.active().noFile { // the recovery points name a segment that has gone: after a crash the new one would not continue it
+	if l.active().noFile { // the recovery point names a segment that is gone; after a crash, the new one would not match it
 		if err := d.checkpoints.save(true); err != nil {
 			_ = l.fence("save the recovery point", err)
 		}
 	}
-	if l.cleaning.point.Load() < old.cleaning.point.Load() { // durable before appends go on: else, after a crash, new records would count as clean
+	if l.cleaning.point.Load() < old.cleaning.point.Load() { // must be durable before the next append, or new records would count as clean after a crash
 		if err := d.cleaner.points.save(); err != nil {
 			_ = l.fence("lower the clean point", err)
 		}

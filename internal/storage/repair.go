@@ -19,7 +19,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// cutSuffix is the suffix of a file with the bytes that Damage.Repair has removed at the offset in its name.
+// cutSuffix is the suffix of a file with the bytes that CorruptLog.Repair has removed at the offset in its
+// name.
 const cutSuffix = ".cut"
 
 // Damage describes a corrupt log of a stopped node.
@@ -225,7 +226,7 @@ func (d *Damage) lowerPoint(e *checkpointEntry) {
 		}
 	}
 	e.start, e.point, e.nOffset, e.nTime = d.Start, point{offset: base, base: base}, 0, 0
-	e.producers, e.snapshot = first, false // the offset may be from a start that had not read their records
+	e.producers, e.snapshot = first, false // the old value may come from a recovery that had not read the producers' records
 }
 
 // editSegment saves the corrupt bytes of a segment, and durably replaces them.

@@ -302,7 +302,7 @@ func (r *rangeRepair) split(ctx context.Context) error {
 	return old.rebuildIndex()
 }
 
-// invalidateAborted has the transaction index rebuilt from the data, if the segment may need one.
+// invalidateAborted schedules a rebuild of the transaction index from the data, if the segment may need one.
 func (s *logSegment) invalidateAborted() {
 	if s.base < s.log.offsets.abortEnd.Load() {
 		s.abortedIndex().Invalidate()

@@ -12,8 +12,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// replace puts a cleaned segment in the place of those it was made from. Its file is complete and durable. If a crash interrupts replace, the
-// next start finishes it, or undoes it (finishReplacements):
+// replace swaps a cleaned segment, whose file is complete and durable, for the segments it was built from. If a
+// crash interrupts it, the next start completes or undoes the swap (finishReplacements). Each step is synced
+// before the next:
 //
 //  1. The file is renamed from .cleaned to .swap, durably: from here on it counts.
 //  2. The files of the old segments are renamed to .deleted, and the new indexes are written, durably. Without that the old segments could be
@@ -31,7 +32,7 @@ func (r *cleaning) replace(group []*logSegment, s *logSegment) error {
 		_ = fsys.Remove(name + cleanedSuffix)
 		return errLogChanged
 	}
-	err := l.dir.wal.Revoke(l.id.walKey()) // the entries of the old segments do not fit the new file
+	err := l.dir.wal.Revoke(l.id.walKey()) // the WAL entries of the old segments do not match the new file
 	if err == nil {
 		err = fsys.Rename(name+cleanedSuffix, name+swapSuffix)
 	}
@@ -65,7 +66,7 @@ func (r *cleaning) replace(group []*logSegment, s *logSegment) error {
 	if err != nil {
 		return l.fence("swap in compacted segment", err)
 	}
-	l.dir.checkpoints.enqueue(l) // the producer snapshots at the begins of segments that are gone may go, too
+	l.dir.checkpoints.enqueue(l) // the producer snapshots at the starts of the merged segments are obsolete too
 	return nil
 }
 
@@ -81,7 +82,7 @@ func (s *logSegment) writeCleanedIndex() {
 	s.log.dir.logger.Warn("cannot write index of compacted segment; rebuilding it", "segment", s.path(logSuffix), "error", err)
 }
 
-// hasRun reports whether the log still has these segments, one behind the other.
+// hasRun reports whether the log still has these segments, consecutively and sealed.
 func (l *Log) hasRun(group []*logSegment) bool {
 	all := *l.segments.Load()
 	i := slices.Index(all, group[0])
@@ -98,13 +99,13 @@ func (l *Log) publish(group []*logSegment, s *logSegment) {
 	l.size.Add(s.size)
 }
 
-// finishReplacements finishes the replacements that a crash has interrupted, before the log is opened. It removes .cleaned
-// files, which do not count yet, and has .swap files replace the segments they were made from. It reports whether there were
-// any of these.
+// finishReplacements completes the swaps that a crash has interrupted, before the log is opened. It removes
+// .cleaned files, which are not committed yet, and lets .swap files replace the segments they were built from.
+// It reports whether there were any .swap files.
 func (r *recovery) finishReplacements(infos []vfs.FileInfo) (finished bool, err error) {
 	l := r.log
 	var swaps []int64
-	bases := map[int64]bool{} // of the other segments, of which a crash may have left an index only
+	bases := map[int64]bool{} // of the other segments, of which a crash may have left only an index
 	for _, info := range infos {
 		if strings.HasSuffix(info.Name, cleanedSuffix) {
 			r.remove(info.Name)
@@ -121,7 +122,7 @@ func (r *recovery) finishReplacements(infos []vfs.FileInfo) (finished bool, err 
 	if len(swaps) == 0 {
 		return false, nil
 	}
-	if err := l.dir.fs.SyncDir(l.dirPath()); err != nil { // after a kill of the process the rename may not be durable
+	if err := l.dir.fs.SyncDir(l.dirPath()); err != nil { // after a process crash, the rename may not be durable
 		return false, err
 	}
 	for _, swap := range swaps {
@@ -156,7 +157,8 @@ func (r *recovery) finishReplacement(swap int64, bases map[int64]bool) error {
 	return fsys.SyncDir(l.dirPath())
 }
 
-// readSwap builds the index of a cleaned segment, and finds its end: after its last batch, where those it replaces end too.
+// readSwap builds the index of a cleaned segment and finds its end offset, which is also the end of the
+// segments that it replaces.
 func (r *recovery) readSwap(base int64) (*logSegment, error) {
 	s := newSegment(r.log, base)
 	path := s.path(logSuffix) + swapSuffix
@@ -186,7 +188,7 @@ func (r *recovery) readSwap(base int64) (*logSegment, error) {
 	}
 }
 
-// mark makes offset the clean point of a log, durably, unless the log has been truncated since the plan was made.
+// mark durably sets a log's clean point, unless the log was truncated after the plan was made.
 func (c *cleaner) mark(p *cleaningPlan, offset int64) error {
 	l := p.log
 	l.maint.Lock()

@@ -10,39 +10,44 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
-// Why an append has to wait for a change that is durable first. It is tried again after that.
+// These errors mean that an append first needs a durable change to the log, and is then retried.
 var (
 	errFirstHole  = errors.New("storage: the log has no offset gaps yet")
 	errBelowStart = errors.New("storage: the first batch starts below the log start offset")
 )
 
-// Replicated is what one log is to append as a follower.
+// Replicated is a follower's append to one log.
 type Replicated struct {
 	Log *Log
-	// Batches have the offsets and epochs that the leader has given them. They have been checked (record.Batch.Check), and must continue the log.
+	// Batches have the offsets and epochs that the leader assigned. They must have passed record.Batch.Check,
+	// and must continue the log.
 	Batches []record.Batch
-	// LeaderEpoch is that of the leader whom the log follows. Err is ErrFencedEpoch if the log is in a later one.
+	// LeaderEpoch is the epoch of the leader that sent them. If the log is in a later epoch, Err is
+	// ErrFencedEpoch.
 	LeaderEpoch int32
-	// PurgeOffset is that of the leader's log, read after the batches. A log that ends below it inherits it.
+	// PurgeOffset is the purge offset of the leader's log, read after the batches. A log that ends below it
+	// inherits it.
 	PurgeOffset int64
-	// Err: the batches were refused, or not all were appended. Log.End tells how much was.
+	// Err is set if some or all batches were not appended. Log.End shows how many were.
 	Err error
 
 	flush flushRequest
 }
 
-// AppendReplicated appends batches to many logs as a follower, each of which is there once. An epoch that is new to a log begins with its first
-// batch.
+// AppendReplicated appends batches to many logs as a follower. A log may appear only once. A leader epoch that
+// is new to a log starts with its first batch.
 //
-// Offsets may be missing before each batch, because the leader's log is compacted. The first batch of an empty log may begin
-// below its start, if it ends at or above it, because the leader's log may begin inside a batch. The first time that one of these
-// occurs the append waits for the disk. It also waits when the log inherits a purge offset, and otherwise never.
+// There may be an offset gap before any batch, because the leader's log may be compacted. The first batch of an
+// empty log may span the log start, because the leader's log may start inside a batch. The first time that
+// either happens, the append waits for the disk. It also waits when the log inherits a purge offset, but never
+// otherwise.
 //
-// It queues the logs for one round, which the caller starts with StartRound or RunRound.
-// It reports whether that is to be waited for. Then flushed is called once, when all is durable that
-// logs without write caching, or with a marker, have taken. Logs that have failed, were truncated or closed are not waited for: Log.Flushed tells what is durable.
+// It queues the logs for one round, which the caller starts with StartRound or RunRound, and reports whether a
+// flush is pending. If so, flushed is called once the appends are durable in all logs that have no write
+// caching, or an unflushed marker. Logs that fail, are truncated or are closed are not waited for, so the
+// caller must check Log.Flushed.
 //
-// The committer calls flushed after OnFlush, and the same holds for both: they must not wait for the disk.
+// The committer calls flushed after OnFlush. Neither may wait for the disk.
 func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (waiting bool) {
 	d.inheritPurges(appends)
 	var holes []*Log
@@ -56,7 +61,7 @@ func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (wait
 		}
 	}
 	if len(holes) > 0 {
-		_ = d.cleaner.expectHoles(holes...) // if that fails each log tries it again, and has the error
+		_ = d.cleaner.expectHoles(holes...) // after a failure, each log retries and gets its own error
 	}
 	for i := range appends {
 		if a := &appends[i]; errors.Is(a.Err, errFirstHole) || errors.Is(a.Err, errBelowStart) {
@@ -66,8 +71,8 @@ func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (wait
 	return d.committer.enqueueAppends(appends, flushed)
 }
 
-// WhenFlushed has flushed called, like that of AppendReplicated, once what the log has is durable. It does not if that is so already, or the log has
-// write caching and no unflushed marker.
+// WhenFlushed arranges for flushed to be called, as in AppendReplicated, once the log's current records are
+// durable. It never calls flushed if they already are, or if the log has write caching and no unflushed marker.
 func (d *Directory) WhenFlushed(l *Log, flushed func()) {
 	if l.Flushed() < l.End() && l.awaitsFlush() {
 		d.committer.enqueueAppends([]Replicated{{Log: l, flush: flushNow}}, flushed)
@@ -75,7 +80,7 @@ func (d *Directory) WhenFlushed(l *Log, flushed func()) {
 	}
 }
 
-// appendPrepared appends to one log, after the changes that must be durable first.
+// appendPrepared makes the durable changes that an append to one log requires, and then appends.
 func (l *Log) appendPrepared(leaderEpoch int32, batches []record.Batch) error {
 	for {
 		flush, err := l.appendReplicated(leaderEpoch, batches)
@@ -121,7 +126,7 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 		return fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err)
 	}
 	if len(batches) > 0 && batches[0].LeaderEpoch() < l.LatestEpoch() {
-		l.setCutEpochsLocked(l.offsets.end.Load()) // this replica led in that epoch and wrote nothing, so the present leader does not know it
+		l.setCutEpochsLocked(l.offsets.end.Load()) // this replica led that epoch without writing, so the current leader does not know it
 	}
 	for _, b := range batches {
 		if err := l.stageLocked(b, producers.Rules{}, o, now); err != nil {
@@ -134,7 +139,7 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 	return err
 }
 
-// continuedLocked returns why the batches cannot be appended to the log as it is, nil if they can.
+// continuedLocked returns why the batches cannot be appended to the log in its current state, or nil.
 func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
 	next, epoch := l.offsets.end.Load(), int32(-1)
 	for _, e := range slices.Backward(*l.epochs.Load()) {
@@ -147,7 +152,7 @@ func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
 		base, last := b.BaseOffset(), b.LastOffset()
 		spansStart := i == 0 && base < next && last >= next && l.offsets.start.Load() == next
 		switch {
-		case base < next && !spansStart, last-next > math.MaxInt32: // no segment holds a longer hole
+		case base < next && !spansStart, last-next > math.MaxInt32: // no segment can span a longer gap
 			return fmt.Errorf("%w: the batch has offsets %d to %d, but the log ends at %d", ErrNotContiguous, base, last, next)
 		case b.LeaderEpoch() < epoch:
 			return fmt.Errorf("%w: the batch at offset %d has epoch %d after epoch %d", ErrNotContiguous, base, b.LeaderEpoch(), epoch)
@@ -161,7 +166,7 @@ func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
 	return wait
 }
 
-// emptyFromLocked reports whether the log has one segment, without a batch, which may take one at offset.
+// emptyFromLocked reports whether the log consists of one empty segment that can hold a batch at offset.
 func (l *Log) emptyFromLocked(offset int64) bool {
 	s := l.active()
 	return l.Segments() == 1 && s.size == 0 && s.base <= offset
@@ -169,7 +174,7 @@ func (l *Log) emptyFromLocked(offset int64) bool {
 
 // beginBelowStart gives an empty log a segment for a first batch that begins at offset, below the log's start.
 func (l *Log) beginBelowStart(leaderEpoch int32, offset int64) error {
-	if err := l.dir.cleaner.expectHoles(l); err != nil { // the next batch may begin at the start after all
+	if err := l.dir.cleaner.expectHoles(l); err != nil { // the next batch may start at the log start after all, leaving a gap
 		return err
 	}
 	cut := &truncation{log: l, leaderEpoch: leaderEpoch, offset: l.offsets.end.Load(), base: offset}
@@ -177,7 +182,7 @@ func (l *Log) beginBelowStart(leaderEpoch int32, offset int64) error {
 	return cut.err
 }
 
-// expectHoles gives logs a clean point, durably, before offsets are missing in them: see logSegment.mayLackOffsets.
+// expectHoles durably gives logs a clean point before their first offset gap; see logSegment.mayLackOffsets.
 func (c *cleaner) expectHoles(logs ...*Log) error {
 	for _, l := range logs {
 		l.cleaning.point.CompareAndSwap(-1, 0)

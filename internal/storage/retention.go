@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// clockTolerance is how far the wall clock may move against the monotonic one between two looks, and how far in the future a timestamp may be.
-// Beyond it neither is trusted.
+// clockTolerance is how far the wall clock may drift from the monotonic clock between two checks, and how far
+// in the future a timestamp may be. Beyond that, neither is trusted.
 const clockTolerance = time.Hour
 
-// clockWatch tells retention and the cleaner, which delete old records, whether the wall clock can be trusted. After a jump it
-// cannot for as long as retention waits between two runs: an operator may set the clock right meanwhile.
+// clockWatch tells retention and the cleaner whether the wall clock can be trusted. After a jump, it is
+// distrusted for one retention interval, which gives an operator time to correct it.
 type clockWatch struct {
 	dir *Directory
 
 	mu    sync.Mutex
-	wall  int64     // at the last look
-	last  time.Time // of the monotonic clock, then
-	until time.Time // the clock is not trusted before
+	wall  int64     // wall-clock time of the last check
+	last  time.Time // monotonic time of the last check
+	until time.Time // the clock is distrusted until then
 }
 
 func newClockWatch(d *Directory) clockWatch {
 	return clockWatch{dir: d, wall: d.clock.NowMillis(), last: time.Now()}
 }
 
-// reliable looks at the clock and reports whether it can be trusted.
+// reliable checks the clock and reports whether it can be trusted.
 func (w *clockWatch) reliable() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -40,7 +40,7 @@ func (w *clockWatch) reliable() bool {
 	return !at.Before(w.until)
 }
 
-// runRetention does the work of retention, every retentionEvery and when it is asked to, until ctx ends.
+// runRetention runs retention at its interval and on request, until ctx ends.
 func (d *Directory) runRetention(ctx context.Context) {
 	timer := time.NewTimer(d.retentionEvery)
 	defer timer.Stop()
@@ -61,7 +61,8 @@ func (d *Directory) runRetention(ctx context.Context) {
 	}
 }
 
-// retain forgets silent producers, rolls old active segments, and deletes sealed segments whose time or size is over.
+// retain expires idle producers, rolls old active segments, and deletes the sealed segments that exceed the
+// retention time or size.
 func (d *Directory) retain(ctx context.Context, now int64) {
 	d.deleteBelow(ctx, func(l *Log) (int64, string) {
 		l.mu.Lock()
@@ -90,7 +91,8 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 			continue
 		}
 		l.maint.Lock()
-		// The start may be raised already, by a run that could not save it. A truncation may have lowered the bound since it was chosen.
+		// A run that failed to save the start may already have raised it. A truncation may have lowered the
+		// high watermark since the start was chosen.
 		if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.LocalStart()) {
 			cuts = append(cuts, cut{trimmed: l.raise(start), log: l, reason: reason})
 		}
@@ -116,9 +118,9 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 	}
 }
 
-// retentionStart returns the offset at which retention lets the log begin, and the reason, which is empty if nothing may go.
-// The offset is not in the active segment, nor above the bound. Segments below the present start always go: an earlier call may
-// have raised the start and failed to remove them.
+// retentionStart returns the local start that retention allows, and the reason, which is empty if nothing may
+// be deleted. The offset is never inside the active segment or above the high watermark. Segments below the
+// current start are always deleted, because an earlier run may have raised the start and failed to remove them.
 func (l *Log) retentionStart(now int64) (int64, string) {
 	o := l.Options()
 	o.RetentionMillis, o.RetentionBytes = retained(o.RetentionMillis), retained(o.RetentionBytes)
@@ -159,7 +161,7 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 	return start, reason
 }
 
-// retained returns how much a setting of retention keeps, a negative number for everything.
+// retained converts a retention option to the amount that it keeps. A negative value keeps everything.
 func retained(setting int64) int64 {
 	if setting == RetainNothing {
 		return 0
@@ -180,10 +182,10 @@ func (s *logSegment) expired(o *LogOptions, now int64) bool {
 	return now-newest > o.RetentionMillis
 }
 
-// newest returns the time of the segment's newest record: its greatest timestamp. If there is none, or it is too far in the
-// future to be true, that is the time of the last write. Records older than old will be deleted. So if the segment was written
-// to after old, the timestamps are taken from the records and not from the headers, and a record without a timestamp counts as
-// new as the last write.
+// newest returns the time of the segment's newest record: its greatest timestamp, or the time of the last write
+// if that timestamp is missing or implausibly far in the future. The caller deletes segments older than old. So
+// if the headers date the segment before old, but it was written later, newest checks the records' own
+// timestamps, and dates records without one by the last write.
 func (s *logSegment) newest(now, old int64) int64 {
 	greatest, err := s.greatestTimestamp()
 	trusted := err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= now+clockTolerance.Milliseconds()
@@ -203,8 +205,9 @@ func (s *logSegment) newest(now, old int64) int64 {
 	return written
 }
 
-// rollIfOld begins a new segment if the active one is older than segment.ms, or all its records are older than retention.ms, or
-// retention.bytes keeps none. So retention can delete its records even if no more are appended, and those that were trimmed.
+// rollIfOld rolls the active segment if it is older than segment.ms, if all its records are older than
+// retention.ms, or if retention.bytes is 0. Retention can then delete its records, including trimmed ones, even
+// if nothing more is appended.
 func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 	s := l.active()
 	size, _ := s.extent()
@@ -215,9 +218,9 @@ func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 	return l.seal(s, now, func() bool { return expired || now-l.begunLocked(s, now) >= o.SegmentMillis })
 }
 
-// seal begins a new segment if s is still the active one, with records, and due, called with the log's lock, returns true. The new segment is
-// flushed although it is empty: when its name is durable the recovery point can move there, and the cleaner can work on the
-// segments below.
+// seal rolls s if it is still the active segment, has records, and due returns true. due is called with the
+// log's lock held. The new segment is flushed although it is empty: once its directory entry is durable, the
+// recovery point can move there, and the cleaner can work on the earlier segments.
 func (l *Log) seal(s *logSegment, now int64, due func() bool) (sealed bool) {
 	l.maint.Lock() // a truncation must find the segments that it was planned for
 	l.mu.Lock()

@@ -31,7 +31,7 @@ func (d *Directory) runScrub(ctx context.Context) {
 	}
 	for pause := scrubAfter; sleep(ctx, pause); {
 		began, logs := time.Now(), d.Logs()
-		first := rand.IntN(len(logs) + 1) // the process may exit before every round ends
+		first := rand.IntN(len(logs) + 1) // random, because the process may exit before it completes any round
 		for i := range logs {
 			logs[(first+i)%len(logs)].scrub(ctx)
 		}

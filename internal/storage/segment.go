@@ -20,14 +20,14 @@ import (
 // The file is opened when it is needed and kept open by the directory's fileCache.
 type logSegment struct {
 	log  *Log
-	base int64 // in the name: no offset in it is lower
+	base int64 // the offset in the file name; no record has a lower one
 
-	hot   atomic.Bool // used since the last look of the file cache
+	hot   atomic.Bool // used since the file cache last checked it
 	dirty atomic.Bool // holds bytes that no flush has covered
-	// pinned: the file has no name yet, and must stay open.
+	// pinned is set while the file is not under its final name, and so must stay open.
 	pinned      atomic.Bool
-	headerTimes atomic.Int32  // flags, header_times.go
-	elem        *list.Element // its place in the file cache, guarded by that
+	headerTimes atomic.Int32  // flags; see header_times.go
+	elem        *list.Element // its entry in the file cache, whose lock guards it
 
 	aborted atomic.Pointer[txnindex.Index] // nil if the segment has never had an abort marker
 
@@ -35,18 +35,19 @@ type logSegment struct {
 	synced     int64 // the length that is durable
 	reserved   int64 // appends up to this length need no preallocation
 	unreleased bool  // the file may have preallocated space, perhaps from an earlier process
-	cuts       int   // how often the file was cut back after a write that failed
-	noFile     bool  // the log has never had an append, and the file is not made yet
+	cuts       int   // how often the file was truncated after a failed write
+	noFile     bool  // the file does not exist yet, because the log has had no append
 
 	mu   sync.Mutex // guards what follows; never held across I/O
 	open *handle    // nil while closed
-	gone bool       // deleted or closed for good: the file is not opened again
+	gone bool       // permanently closed or deleted: the file is not opened again
 	// generation counts how often a copy has replaced the file; see unshare.
 	generation int
 
-	// In the active segment these change under the log's lock as well, so that an append, which holds it, reads them without mu.
+	// In the active segment, size and end change under the log's lock too, so an append can read them without
+	// mu.
 	size  int64 // bytes that may be read
-	end   int64 // the offset after the last one
+	end   int64 // the offset after the last record
 	tail  tail
 	ends  ends
 	trail trail
@@ -76,7 +77,7 @@ func (s *logSegment) acquire() (*handle, error) {
 	if err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.gone { // meanwhile: that the file is missing is no damage
+		if s.gone { // retired in the meantime, so the missing file is not corruption
 			return nil, ErrClosed
 		}
 		return nil, err
@@ -87,8 +88,9 @@ func (s *logSegment) acquire() (*handle, error) {
 // install is installFrom for a file that was just created.
 func (s *logSegment) install(h *handle) (*handle, error) { return s.installFrom(0, h) }
 
-// installFrom makes h the segment's file. h has a reference for the segment and one for the caller. If another goroutine has opened the file
-// meanwhile, that one is used. If the segment has gone, h may be the file of a new log with the same name, and is closed.
+// installFrom makes h the segment's file. h has one reference for the segment and one for the caller. If
+// another goroutine has opened the file in the meantime, its handle is used instead. If the segment was
+// retired, h is closed, because it may belong to a new log with the same name.
 func (s *logSegment) installFrom(generation int, h *handle) (*handle, error) {
 	s.mu.Lock()
 	if generation != s.generation { // h may be the file that was replaced
@@ -134,7 +136,7 @@ func (s *logSegment) closeFile() {
 	}
 }
 
-// retire closes the file for good: the segment has left its log. Slices stay valid.
+// retire permanently closes the file of a segment that has left its log. Slices stay valid.
 func (s *logSegment) retire() {
 	s.mu.Lock()
 	s.gone = true
@@ -166,7 +168,7 @@ func (s *logSegment) addBatches(batches []appended, interval int64, cached tailc
 	s.mu.Lock()
 	s.tail.cached = cached
 	for _, b := range batches {
-		m := mark{offset: min(s.end, b.base), pos: s.size} // a read from the hole before a batch begins with the batch
+		m := mark{offset: min(s.end, b.base), pos: s.size} // a read from the gap before a batch starts with that batch
 		s.index.add(interval, int32(b.last-s.base), int32(s.size), b.size, b.maxTimestamp)
 		s.tail.add(m)
 		if p := s.markLocked(m); p != nil {
@@ -181,21 +183,22 @@ func (s *logSegment) addBatches(batches []appended, interval int64, cached tailc
 	}
 }
 
-// addBatch adds a batch that was read from the file at the end of the known part.
+// addBatch accounts for a batch that a scan has found at the segment's current end.
 func (s *logSegment) addBatch(h record.Batch, size, interval int64) {
 	s.index.add(interval, int32(h.LastOffset()-s.base), int32(s.size), int(size), greatestOf(h))
 	s.size += size
 	s.end = h.LastOffset() + 1
 }
 
-// mark is a place between two batches: the position, and the offset from which on a read begins there.
+// mark is a batch boundary: a byte position, and the lowest offset for which a read starts there.
 type mark struct{ offset, pos int64 }
 
-// ends remembers where the last reads of the file ended, because a consumer goes on there. That saves two reads of the file, to find the place.
+// ends remembers where the last reads ended, because consumers continue there. That saves two file reads to
+// locate the offset.
 type ends struct {
-	marks   [4]mark // position 0: none
+	marks   [4]mark // position 0 marks an unused entry
 	next    uint8
-	cleared uint32 // how often a truncation has cleared it; a read that began before adds nothing
+	cleared uint32 // how often it was cleared; a read that started before the last time must add nothing
 }
 
 // at returns the position of the batch that holds offset, or the first above it; 0 if no read has ended there.
@@ -220,8 +223,8 @@ func (e *ends) add(m mark) {
 // tailLen is how many batches a tail remembers; a power of two.
 const tailLen = 64
 
-// tail remembers where the last batches of the active segment begin. Reads of consumers that keep up, up to the end or to the
-// high watermark, need no look into the file.
+// tail remembers where the last batches of the active segment start. Reads by consumers that keep up can
+// therefore be located without reading the file.
 type tail struct {
 	marks  *[tailLen]mark // ring; allocated by the first append
 	n      uint64         // marks ever added
@@ -246,8 +249,8 @@ func (t *tail) holding(offset int64) int {
 	return sort.Search(t.len(), func(i int) bool { return t.at(i).offset > offset }) - 1
 }
 
-// cut returns the last place, the end of the segment included, at which a range that begins at mark i may end: not above the offset below, and not
-// behind limit.
+// cut returns the last boundary, including the segment's end, at which a read from mark i may end: not above
+// the offset below, and not past the position limit.
 func (t *tail) cut(i int, end mark, below, limit int64) mark {
 	if end.offset <= below && end.pos <= limit {
 		return end
@@ -259,7 +262,7 @@ func (t *tail) cut(i int, end mark, below, limit int64) mark {
 	return t.at(j - 1)
 }
 
-// after returns the place behind the batch of mark i.
+// after returns the boundary after the batch of mark i.
 func (t *tail) after(i int, end mark) mark {
 	if i+1 < t.len() {
 		return t.at(i + 1)

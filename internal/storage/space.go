@@ -1,15 +1,15 @@
 package storage
 
-// Space says whose records a nearly full disk still takes. It concerns partitions with replicas elsewhere: other nodes may have space, and no record is
-// lost that this one does not take. What is left is for internal topics, deletions and the next start. A partition with one replica goes on until the disk
-// is full.
+// Space selects which appends a nearly full disk still accepts. It applies only to partitions with other
+// replicas: other nodes may have space, and rejecting a record here loses nothing. The remaining space is for
+// internal topics, deletions and the next start. A partition with one replica continues until the disk is full.
 type Space int32
 
 // The states of a disk.
 const (
 	SpaceForAll       Space = iota
-	SpaceForFollowers       // records of clients are refused
-	SpaceForNone            // and those of leaders
+	SpaceForFollowers       // appends from clients are rejected
+	SpaceForNone            // appends from clients and from leaders are rejected
 )
 
 type lackOfSpace struct {
@@ -17,7 +17,7 @@ type lackOfSpace struct {
 	why   error
 }
 
-// SetSpace sets whose records are taken. why is the reason that others get; it should wrap syscall.ENOSPC.
+// SetSpace sets which appends are accepted. The others fail with why, which should wrap syscall.ENOSPC.
 func (d *Directory) SetSpace(s Space, why error) {
 	if s == SpaceForAll {
 		d.lack.Store(nil)
@@ -28,7 +28,8 @@ func (d *Directory) SetSpace(s Space, why error) {
 	}
 }
 
-// HasRoomToFollow reports whether the disk has room for what the log gets from its leader, as far as is known without a write.
+// HasRoomToFollow reports whether the disk has room for records from the leader, as far as is known without a
+// write.
 func (l *Log) HasRoomToFollow() bool { return l.roomFor(l.options.Load().Internal, false) == nil }
 
 // roomFor returns why the disk has no room for an append, as the leader of the partition or as a follower.

@@ -48,7 +48,7 @@ func (l *Log) MaxTimestampOffset() (TimestampOffset, error) {
 	return l.retryMoved(func(segments []*logSegment, start int64) (TimestampOffset, error) {
 		var best *logSegment
 		most := segment.TimeEntry{Timestamp: -1}
-		for _, s := range slices.Backward(segments) { // the newest first: then the others are often older than its greatest timestamp, and skipped
+		for _, s := range slices.Backward(segments) { // newest first: older segments then often predate the maximum, and need no index rebuild
 			if err := s.indexTimesFor(most.Timestamp); err != nil {
 				return noTimestamp, err
 			}
@@ -88,16 +88,17 @@ func (l *Log) retryMoved(search func(segments []*logSegment, start int64) (Times
 	}
 }
 
-// The producer writes the greatest timestamp into the header. It may write a time that no record has, into every batch of a log and with 32 MiB in
-// each: then a search for that time would unpack them all.
+// A header may claim a timestamp that none of its records has. If every batch of a log did, and each expanded
+// to 32 MiB, a lookup of that timestamp would decompress them all. These limits prevent that.
 const (
-	// openedAtOnce is how many batches all searches of a directory have open at the same time.
+	// openedAtOnce is how many batches all lookups of a directory may decompress concurrently.
 	openedAtOnce = 2
-	// maxWasted is how many batches one search opens in vain. A log with right headers has one such batch, if its start is in the middle of a batch.
+	// maxWasted is how many batches one lookup may decompress without a match. A log with correct headers has
+	// at most one such batch, if the log starts inside it.
 	maxWasted = 2
 )
 
-// searches bounds the memory of searches for timestamps, and ends them.
+// searches bounds the memory of timestamp lookups, and cancels them at shutdown.
 type searches struct {
 	opens chan struct{}
 	ended chan struct{}
@@ -129,8 +130,8 @@ func (s *searches) begin() error {
 
 func (s *searches) done() { <-s.opens }
 
-// offsetForTime returns the segment's first record at or above start whose timestamp is ts or later. wasted counts the batches
-// that the search has opened in vain.
+// offsetForTime returns the segment's first record at or above start whose timestamp is ts or later. wasted
+// counts the batches that the lookup has decompressed without a match.
 func (s *logSegment) offsetForTime(ts, start int64, wasted *int) (TimestampOffset, error) {
 	h, err := s.acquire()
 	if err != nil {
@@ -242,8 +243,8 @@ func (s *logSegment) checkTime(f io.ReaderAt, v indexView, size int64, e segment
 	return at, nil
 }
 
-// greatestOf returns the greatest timestamp of a batch's records by its header, none if that cannot be right. A batch that
-// compaction has emptied has no record, though its header has the producer's last timestamp.
+// greatestOf returns the greatest timestamp in a batch's header, or record.NoTimestamp if it is impossible.
+// That includes a batch that compaction has emptied, whose header still has the producer's last timestamp.
 func greatestOf(h record.Batch) int64 {
 	if h.Count() == 0 || !h.Dated() {
 		return record.NoTimestamp
@@ -251,7 +252,8 @@ func greatestOf(h record.Batch) int64 {
 	return h.MaxTimestamp()
 }
 
-// timeOf returns about when a batch was made: its greatest timestamp, or else that of its first record; 0 if it has none.
+// timeOf returns a batch's approximate time: its greatest timestamp, or else its first one, or 0 if it has
+// none.
 func timeOf(h record.Batch) int64 {
 	if h.Dated() {
 		return h.MaxTimestamp()
@@ -259,14 +261,14 @@ func timeOf(h record.Batch) int64 {
 	return max(0, h.BaseTimestamp())
 }
 
-// firstOf answers a search with the first record of a batch that is not opened: a client that reads from there misses no
-// record.
+// firstOf returns a batch's first record as the result of a lookup that does not decompress the batch. A client
+// that reads from there misses no record.
 func firstOf(h record.Batch, start int64) TimestampOffset {
 	return TimestampOffset{Offset: max(h.BaseOffset(), start), Timestamp: timeOf(h), LeaderEpoch: h.LeaderEpoch()}
 }
 
-// firstRecord returns the first record of a batch at or above start whose timestamp is ts or later. If the batch
-// cannot be opened it is the first record.
+// firstRecord returns a batch's first record at or above start whose timestamp is ts or later. If the batch
+// cannot be decoded, it falls back to firstOf.
 func (s *logSegment) firstRecord(w *segment.Scanner, at *segment.Batch, ts, start int64) (TimestampOffset, error) {
 	found, claimed := noTimestamp, firstOf(at.Header, start)
 	err := s.times(w, at, start, func(offset, t int64) bool {
@@ -281,7 +283,8 @@ func (s *logSegment) firstRecord(w *segment.Scanner, at *segment.Batch, ts, star
 	return found, err
 }
 
-// unopened reports whether a batch cannot be opened, although it is what a producer has sent: it is too large for that, or broken.
+// unopened reports whether a batch cannot be decoded although it is stored as the producer sent it, because it
+// is too large or malformed.
 func unopened(err error) bool {
 	return errors.Is(err, record.ErrLimit) || errors.Is(err, record.ErrInvalidRecord)
 }
@@ -308,9 +311,9 @@ func (s *logSegment) times(w *segment.Scanner, at *segment.Batch, start int64, v
 	return nil
 }
 
-// greatestTimestamp returns the greatest timestamp of the segment and the last offset of the first batch that has it. For a
-// sealed segment that is the last entry of the time index. The first call checks the entry, and reads the headers of the
-// batches behind it: none may have a greater one.
+// greatestTimestamp returns the segment's greatest timestamp, and the last offset of the first batch that has
+// it. For a sealed segment, that is the last entry of the time index. The first call verifies that entry, and
+// checks that no later batch header has a greater timestamp.
 func (s *logSegment) greatestTimestamp() (segment.TimeEntry, error) {
 	s.mu.Lock()
 	known, greatest, nTime, size, view := s.index.maxKnown, s.index.maxTime, s.index.nTime, s.size, s.index.view()
@@ -338,9 +341,9 @@ func (s *logSegment) greatestTimestamp() (segment.TimeEntry, error) {
 	return s.index.maxTime, nil
 }
 
-// greatestFrom returns the greatest timestamp of the segment's records at and above start; greatest is that of all its records.
-// The record with that one may lie below start, even in the batch that holds start. So that batch is opened, unless greatest
-// lies behind it.
+// greatestFrom returns the greatest timestamp of the segment's records at and above start. greatest is the
+// result for the whole segment. Its record may lie below start, even within the batch that holds start, so that
+// batch is decoded unless greatest lies after it.
 func (s *logSegment) greatestFrom(start int64, greatest segment.TimeEntry) (segment.TimeEntry, error) {
 	at, behind := s.base+int64(greatest.Rel), start
 	left := segment.TimeEntry{Timestamp: record.NoTimestamp}
@@ -393,8 +396,8 @@ func (s *logSegment) lastTimeEntry(n int, v indexView, size int64) (segment.Time
 	return last[0], err
 }
 
-// walkGreatest returns the greatest timestamp of the batches that end at or above start: of their headers, or of their records
-// if the headers are in doubt, as long as left allows that (greatestIn).
+// walkGreatest returns the greatest timestamp of the batches that end at or above start. If the headers are
+// suspect, it reads the records, within the budget left (greatestIn).
 func (s *logSegment) walkGreatest(start, left int64) (segment.TimeEntry, error) {
 	greatest := segment.TimeEntry{Timestamp: record.NoTimestamp}
 	h, err := s.acquire()

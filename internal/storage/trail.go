@@ -7,16 +7,19 @@ import (
 )
 
 const (
-	// trailStep is the least distance between two marks of a trail. A fetch of 64 KiB returns an eighth less at worst.
+	// trailStep is the minimum distance between two marks of a trail. A fetch of 64 KiB returns at worst an
+	// eighth less.
 	trailStep = 8 << 10
-	// trailPart is how many marks are kept and dropped together: those of 2 MiB or more.
+	// trailPart is how many marks are allocated and dropped together. They cover about 2 MiB or more.
 	trailPart = 254
-	// trailParts is how many parts all trails have together: 4 MiB, for the last 4 GiB or more that were written.
+	// trailParts is the number of parts in all trails together. They take 4 MiB, and cover about the last 4 GiB
+	// or more that were written.
 	trailParts = 2048
 )
 
-// trail remembers where batches of a segment begin, one for every trailStep bytes that this process wrote. Reads of a consumer
-// that is further behind than the tail go on from mark to mark, and need no look into the index or the file.
+// trail remembers batch boundaries of a segment, one per trailStep bytes that this process has written. A
+// consumer that is too far behind for the tail reads from mark to mark, without consulting the index or the
+// file.
 //
 // The segment's lock guards it.
 type trail struct {
@@ -34,11 +37,11 @@ type trailMarks struct {
 	marks [trailPart]offsetMark
 }
 
-// offsetMark is a mark in the space of an index entry: the offset is counted from the segment's base.
+// offsetMark is a mark in the compact form of an index entry, with an offset relative to the segment's base.
 type offsetMark struct{ rel, pos int32 }
 
-// markLocked adds the batch that begins at m to the segment's trail, if it is far enough from the last mark. It may return an
-// old part of any trail. The caller drops that part, without the segment's lock.
+// markLocked adds the batch at m to the segment's trail, if it is far enough from the last mark. It may return
+// an evicted part of any segment's trail, which the caller must drop after releasing the segment's lock.
 func (s *logSegment) markLocked(m mark) (old *trailMarks) {
 	t := &s.trail
 	if m.pos-t.last < trailStep {
@@ -64,11 +67,12 @@ func (t *trail) from(rel int64) int64 {
 	return 0
 }
 
-// nearMarks is how many marks after the last result a search looks at first: a consumer goes on from there.
+// nearMarks is how many marks after the previous result a search checks first, because a consumer continues
+// from there.
 const nearMarks = 16
 
-// to returns the last mark that lies neither above the offset rel nor behind limit, 0 if there is none. Each fetch that is
-// behind the tail searches here, so the steps are written out.
+// to returns the last mark at or below both the offset rel and the position limit, or the zero mark. Every
+// fetch that is behind the tail searches here, so the binary searches are inlined by hand.
 func (t *trail) to(rel, limit int64) offsetMark {
 	if p := t.near; p != nil && p.marks[t.nearAt].within(rel, limit) {
 		for i := t.nearAt + 1; i < min(p.n, t.nearAt+nearMarks); i++ {
@@ -114,7 +118,7 @@ type trails struct {
 	next  int
 }
 
-// enter adds a part, and returns the one that it takes the place of, if any.
+// enter adds a part, and returns the part that it evicts, if any.
 func (t *trails) enter(p *trailMarks) (old *trailMarks) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -141,7 +145,7 @@ func (p *trailMarks) drop() {
 	p.of.trail.parts = slices.DeleteFunc(p.of.trail.parts, func(have *trailMarks) bool { return have == p })
 }
 
-// clearTrailLocked drops the segment's trail: the file was cut, or is gone.
+// clearTrailLocked drops the segment's trail after the file was truncated or removed.
 func (s *logSegment) clearTrailLocked() {
 	s.log.dir.trails.forget(s.trail.parts)
 	s.trail = trail{}

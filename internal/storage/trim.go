@@ -12,8 +12,9 @@ type Trim struct {
 	Err    error // the start was not raised, or may not be durable
 }
 
-// TrimBefore raises the starts of logs, and returns when that is durable: one write of the recovery points serves them all.
-// Segments below a start are deleted. An offset at or below the start changes nothing.
+// TrimBefore raises the local starts of logs, and returns when that is durable. All logs share one write of the
+// recovery points. Segments below a new start are deleted. An offset at or below the current start changes
+// nothing.
 func (d *Directory) TrimBefore(trims []Trim) {
 	raised := make([]trimmed, len(trims))
 	save := false
@@ -44,14 +45,14 @@ func (l *Log) TrimBefore(offset int64) error {
 	return trim[0].Err
 }
 
-// DurableStart returns the local start that the log has after a crash at the least.
+// DurableStart returns a lower bound of the local start that the log would have after a crash.
 func (l *Log) DurableStart() int64 { return l.offsets.durableStart.Load() }
 
 // trimmed is a start that was raised in memory.
 type trimmed struct {
 	start       int64
-	logStart    int64  // at that time
-	truncations uint64 // of the log, before that
+	logStart    int64  // the log start offset when it was raised
+	truncations uint64 // the log's truncation count at that time
 	unsaved     bool   // it may not be durable
 }
 
@@ -76,8 +77,8 @@ func (l *Log) raise(offset int64) trimmed {
 	return t
 }
 
-// endTrim drops the segments below a start that is durable. If the log was truncated meanwhile, the truncation may have saved a
-// lower start, and durableStart is already right.
+// endTrim drops the segments below a start that has become durable. If the log was truncated in the meantime,
+// the truncation may have saved a lower start, and durableStart is already correct.
 func (l *Log) endTrim(t trimmed, reason string) error {
 	l.maint.Lock()
 	defer l.maint.Unlock()
@@ -101,9 +102,9 @@ func (l *Log) raiseStart(offset int64) bool {
 	return true
 }
 
-// dropBelowStart drops the sealed segments, and the leader epochs, below the start as far as that is durable. Another trim may
-// have raised the start in memory since: if its segments went before its write, a crash would leave a log whose beginning is
-// missing. The epochs from logStart on remain.
+// dropBelowStart drops the sealed segments and the leader epochs below the durable start. It ignores the start
+// in memory, which another trim may have raised: deleting those segments before that start is saved would leave
+// a log without its first segment after a crash. The epochs from logStart on remain.
 func (l *Log) dropBelowStart(logStart int64, reason string) error {
 	start := l.offsets.durableStart.Load()
 	l.mu.Lock()

@@ -16,22 +16,24 @@ import (
 type Truncation struct {
 	Log    *Log
 	Offset int64
-	// Anew empties the log, of leader epochs too, and lets it begin and go on at Offset.
+	// Reset empties the log, including its leader epochs, and makes it start and end at Offset.
 	Anew bool
-	// Prefix, if set, replaces Offset and Anew: the log is emptied, and continues after the prefix.
+	// Prefix, if set, overrides Offset and Reset: the log is emptied, and continues after the prefix.
 	Prefix *Prefix
-	// LeaderEpoch is that of the leader whom the log follows. Nothing changes, and Err is ErrFencedEpoch, if the log goes into a later epoch before
-	// records are removed.
+	// LeaderEpoch is the epoch for which the truncation is requested. If the log enters a later epoch before
+	// any record is removed, nothing changes, and Err is ErrFencedEpoch.
 	LeaderEpoch int32
 	Err         error
 }
 
-// TruncateTo removes all records of each log at and above its offset, which must not lie inside a batch. A log then ends where
-// its last batch does: below the offset, if offsets are missing there. At the end of the log leader epochs go that begin there.
+// TruncateTo removes each log's records at and above its offset, which must not lie inside a batch. The log
+// then ends with its last batch, which is below the offset if there is a gap. Leader epochs that start at the
+// new end are removed too. A log may appear only once.
 //
-// TruncateTo returns when all that is durable: otherwise a crash could bring old records back, under offsets that new records have
-// got. A few syncs serve all logs, each of which is in the list once. They wait for a round of flushes, so the caller holds no
-// lock that OnFlush takes. An append to these logs that runs beside it fails with ErrTruncating. A leader epoch may begin meanwhile.
+// TruncateTo returns when the result is durable. Otherwise a crash could restore old records at offsets that
+// new records have taken. All logs share a few syncs, which wait for a flush round, so the caller must hold no
+// lock that OnFlush acquires. A concurrent append fails with ErrTruncating. A leader epoch may start
+// concurrently.
 func (d *Directory) TruncateTo(truncations []Truncation) {
 	cuts := make([]*truncation, 0, len(truncations))
 	for _, t := range truncations {
@@ -44,9 +46,9 @@ func (d *Directory) TruncateTo(truncations []Truncation) {
 		}
 		cuts = append(cuts, cut)
 	}
-	sorted := slices.Clone(cuts) // two calls wait for the logs in the same order
+	sorted := slices.Clone(cuts) // concurrent calls must lock the logs in the same order
 	slices.SortStableFunc(sorted, func(a, b *truncation) int { return a.log.id.compare(b.log.id) })
-	for some := range slices.Chunk(sorted, max(minTogether, d.files.max)) { // their files are open at the same time
+	for some := range slices.Chunk(sorted, max(minTogether, d.files.max)) { // bounds the files that are open at the same time
 		d.truncate(some)
 	}
 	for i, cut := range cuts {
@@ -54,43 +56,46 @@ func (d *Directory) TruncateTo(truncations []Truncation) {
 	}
 }
 
-// minTogether is how many logs may be truncated together at least.
+// minTogether is the smallest number of logs to which a chunk of truncations is limited.
 const minTogether = 64
 
-// truncation is the truncation of one log, step by step. The log then ends at offset. With a base that is not negative no batch stays, and the log
-// goes on in a new segment of that base.
+// truncation is the state of one log's truncation across its steps.
 type truncation struct {
 	log         *Log
 	leaderEpoch int32
-	offset      int64 // as asked for, then where the log ends
-	base        int64 // of the new segment, if there is one; before the plan it is made -1 has batches stay
-	err         error
-	done        bool // there is nothing to remove
+	offset      int64 // the requested offset; after plan, the new log end
+	// base is the base offset of the new segment, if the log gets one. As an input to plan, -1 keeps the
+	// batches below offset, and any other value empties the log.
+	base int64
+	err  error
+	done bool // there is nothing to remove
 
 	prefixEpochs    []Epoch
 	prefixProducers *producers.State // nil without a Prefix
 
-	start int64 // of the log, afterwards
+	start int64 // the new local start
 	keep  *logSegment
-	pos   int64         // where keep is cut
+	pos   int64         // the position at which keep is truncated
 	drop  []*logSegment // deleted as a whole, oldest first
 	fresh bool          // keep is a new, empty segment
 
 	lowered    bool          // the recovery point was lowered
-	before     point         // the recovery point before that
+	before     point         // the previous recovery point
 	bound      int64         // the retention bound before the truncation
-	sync       []*logSegment // segments that stay, with bytes that no flush has covered
+	sync       []*logSegment // remaining segments with unflushed bytes
 	startMoved bool
-	filesMade  uint64 // names that the sync of the log's directory covers
+	filesMade  uint64 // how many created files the sync of the log's directory covers
 }
 
-// truncationPatience is how long a truncation that has begun waits for files that it may open: it cannot be taken back.
+// truncationPatience is how long a truncation waits for free file descriptors once it can no longer be rolled
+// back.
 const truncationPatience = 10 * time.Second
 
-// truncate does truncations of different logs. The order of writes: first the flushed offsets and the recovery points are lowered,
-// so that recovery does not take a shorter log for a damaged one. Then whole segments are deleted, the newest first, so that the
-// rest is always a prefix, and the segment that holds the offset is cut. Then that is made durable. Leader epochs and indexes are
-// written by the next checkpoint: recovery relies on them below the recovery point only.
+// truncate performs the truncations of distinct logs. The order of writes matters. First the flushed offsets
+// and the recovery points are lowered, so that recovery does not mistake a shorter log for a corrupt one. Then
+// whole segments are deleted, newest first, so that the rest is always a prefix, and the segment that holds the
+// offset is truncated. Then all of that is synced. The next checkpoint writes the leader epochs and the
+// indexes, because recovery relies on them only below the recovery point.
 func (d *Directory) truncate(cuts []*truncation) {
 	for _, cut := range cuts {
 		cut.log.maint.Lock()
@@ -113,7 +118,7 @@ func (d *Directory) truncate(cuts []*truncation) {
 	defer cancel()
 	d.eachCut(cuts, func(cut *truncation) {
 		if cut.err = cut.begin(); cut.err != nil {
-			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // it was lowered
+			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // undoes lowerCheckpoints
 			return
 		}
 		cut.failed(cut.changeFiles(ctx))
@@ -130,10 +135,10 @@ func (d *Directory) truncate(cuts []*truncation) {
 			d.checkpoints.enqueue(l)
 		}
 	}
-	d.committer.signal() // nobody waits for the flush of what has gone
+	d.committer.signal() // ends the waits for flushes of removed records
 }
 
-// eachCut calls do for the truncations that have not failed, several at once.
+// eachCut calls do concurrently for the truncations that have not failed.
 func (d *Directory) eachCut(cuts []*truncation, do func(*truncation)) {
 	forEach(context.Background(), d.flushThreads, cuts, func(cut *truncation) {
 		if cut.err == nil {
@@ -142,7 +147,7 @@ func (d *Directory) eachCut(cuts []*truncation, do func(*truncation)) {
 	})
 }
 
-// failed fences the log if err is not nil: how much of it is left is not known.
+// failed fences the log if err is not nil, because it is unknown how much of the log is left.
 func (cut *truncation) failed(err error) {
 	if err != nil {
 		cut.err = cut.log.fence("truncate", err)
@@ -172,7 +177,7 @@ func (cut *truncation) plan() error {
 				return err
 			}
 			cut.keep.limitDurableIndex(pos)
-		} else { // the start is in the same hole: no record is left
+		} else { // the log start lies in the same gap, so no record is left
 			cut.offset = start
 		}
 	}
@@ -184,11 +189,11 @@ func (cut *truncation) plan() error {
 	if err := cut.refusedLocked(); err != nil {
 		return err
 	}
-	l.tail.truncations.Add(1) // a flush that is under way does not count
+	l.tail.truncations.Add(1) // invalidates a flush in progress
 	l.mu.truncating, l.mu.planned, cut.before, cut.bound = true, cut, l.mu.checkpoint.recovery, l.offsets.watermark.Load()
 	l.offsets.watermark.Store(min(cut.bound, cut.offset))
 	switch {
-	case cut.fresh: // recovery may expect nothing until the new segment is there
+	case cut.fresh: // recovery must expect no records until the new segment exists
 		l.mu.checkpoint.recovery, cut.lowered = point{offset: min(start, cut.offset), base: segments[0].base}, true
 	case l.mu.checkpoint.recovery.offset > cut.offset:
 		l.mu.checkpoint.recovery, cut.lowered = point{offset: cut.offset, base: cut.keep.base, pos: cut.pos}, true
@@ -204,14 +209,14 @@ func (cut *truncation) refusedLocked() error {
 	return cut.log.fencedLocked(cut.leaderEpoch)
 }
 
-// giveUpLocked takes back a plan. The log is as it was.
+// abandonLocked reverts a plan, and leaves the log as it was.
 func (cut *truncation) giveUpLocked() {
 	l := cut.log
 	l.mu.truncating, l.mu.planned, l.mu.checkpoint.recovery = false, nil, cut.before
 	l.offsets.watermark.Store(max(l.offsets.watermark.Load(), cut.bound))
 }
 
-// abandon gives a plan up because it could not be written down.
+// abandon reverts a plan whose preparation could not be made durable.
 func (cut *truncation) abandon(err error) {
 	l := cut.log
 	l.mu.Lock()
@@ -219,12 +224,12 @@ func (cut *truncation) abandon(err error) {
 		cut.giveUpLocked()
 	}
 	l.mu.Unlock()
-	l.dir.committer.enqueue(l) // it has left the log out meanwhile
+	l.dir.committer.enqueue(l) // the committer has skipped the log in the meantime
 	cut.err = fmt.Errorf("%w: %s: prepare the truncation: %w", ErrStorage, l.id, err)
 }
 
-// limitDurableIndex has the recovery points count no index entries of batches from a position on: the files keep such entries
-// for a while.
+// limitDurableIndex stops counting the index entries of the batches from pos on as durable. The files keep
+// those entries for a while, and the recovery points must not refer to them.
 func (s *logSegment) limitDurableIndex(pos int64) {
 	s.mu.Lock()
 	nOffset, nTime := s.index.nOffsetDurable, s.index.nTimeDurable
@@ -265,8 +270,8 @@ func (l *Log) setCutEpochsLocked(end int64) {
 	}
 }
 
-// positionOf returns where the first batch begins whose base offset is not below offset, and the end offset of the batch before
-// it, or of the segment before.
+// positionOf returns the position of the first batch whose base offset is at or above offset, and the end
+// offset of the preceding batch or segment.
 func (s *logSegment) positionOf(offset int64) (pos, after int64, err error) {
 	s.mu.Lock()
 	size, end, view := s.size, s.end, s.index.view()
@@ -297,13 +302,14 @@ func (s *logSegment) positionOf(offset int64) (pos, after int64, err error) {
 	}
 }
 
-// lowerCheckpoints lowers, durably, the flushed offsets and the recovery points that recovery expects of the logs. The flushed
-// offsets come first: a log may end below them as soon as its recovery point is lower. So are the high watermarks that are stored.
+// lowerCheckpoints durably lowers the stored high watermarks, flushed offsets and recovery points of the logs.
+// The recovery points come last: once a log's recovery point is lower, a crash may leave it shorter than the
+// other two.
 func (d *Directory) lowerCheckpoints(cuts []*truncation) error {
 	lower, points, watermarks := make([]flushedUpTo, 0, len(cuts)), false, false
 	for _, cut := range cuts {
 		left := min(cut.log.offsets.flushed.Load(), cut.offset)
-		if cut.fresh { // all records go, in several steps
+		if cut.fresh { // all records are removed, in several steps
 			left = 0
 		}
 		lower = append(lower, flushedUpTo{cut.log, left})
@@ -321,7 +327,7 @@ func (d *Directory) lowerCheckpoints(cuts []*truncation) error {
 	return d.checkpoints.save(true)
 }
 
-// begin removes the records from the log in memory, unless the plan was given up.
+// begin removes the records from the log in memory, unless the plan was abandoned.
 func (cut *truncation) begin() error {
 	l := cut.log
 	l.mu.Lock()
@@ -332,7 +338,7 @@ func (cut *truncation) begin() error {
 	l.mu.planned = nil
 	l.tail.Lock()
 	defer l.tail.Unlock()
-	// Counted last: a reader compares the count before and after it has looked at the segments.
+	// Incremented last, because a reader compares the count before and after it reads the segments.
 	defer l.tail.truncations.Add(1)
 	l.tail.reopening.Store(cut.offset < min(cut.bound, l.MarkerEnd()))
 	if cut.fresh {
@@ -369,7 +375,7 @@ func (cut *truncation) begin() error {
 	return nil
 }
 
-// changeFiles changes the log's files. Nothing of that is durable yet.
+// changeFiles applies the truncation to the log's files, without syncing them.
 func (cut *truncation) changeFiles(ctx context.Context) error {
 	slices.Reverse(cut.drop)
 	if err := cut.log.dropSegments(cut.drop, deletedByTruncation); err != nil {
@@ -378,7 +384,7 @@ func (cut *truncation) changeFiles(ctx context.Context) error {
 	return retryTooManyFiles(ctx, cut.cutFile)
 }
 
-// cutFile makes or cuts the last segment's file. It may be called again after an error.
+// cutFile creates or truncates the last segment's file. It may be repeated after an error.
 func (cut *truncation) cutFile() error {
 	l, s := cut.log, cut.keep
 	if cut.fresh {
@@ -412,7 +418,7 @@ func (cut *truncation) cutFile() error {
 	return l.restoreProducers(cut)
 }
 
-// syncCuts makes the changes of the files durable, and the rest of the logs, as far as no flush has covered it.
+// syncCuts syncs the truncated files, and any unflushed data that remains in the logs.
 func (d *Directory) syncCuts(ctx context.Context, cuts []*truncation) {
 	jobs := make([]*flushJob, 0, len(cuts))
 	var of []*truncation
@@ -481,9 +487,9 @@ func (cut *truncation) finish(ctx context.Context) error {
 	return nil
 }
 
-// saveCuts saves the recovery points if a start has moved, or a log has a new segment: else they name one that has gone. And it
-// lowers the clean points: nothing above the end of a log is clean. That is durable before appends go on; else, after a crash, new
-// records would count as clean.
+// saveCuts saves the recovery points if a start has moved or a log has a new segment, because they would
+// otherwise refer to a deleted one. It also lowers each clean point to the log end. That must be durable before
+// appends resume, or new records would count as clean after a crash.
 func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 	var moved, cleaned []*truncation
 	for _, cut := range cuts {
@@ -513,7 +519,7 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 	}
 }
 
-// makeFile makes the file of an empty segment.
+// makeFile creates the file of an empty segment.
 func (l *Log) makeFile(s *logSegment) error {
 	var f vfs.File
 	err := l.dir.reserve.Room(func() (err error) {
@@ -532,7 +538,7 @@ func (l *Log) makeFile(s *logSegment) error {
 	return nil
 }
 
-// restoreProducers brings the producer state back to that at the cut.
+// restoreProducers rolls the producer state back to the truncation offset.
 func (l *Log) restoreProducers(cut *truncation) error {
 	l.mu.Lock()
 	// Kafka's snapshots lack the offsets of markers, so any imported batch may have changed the state.

@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	// readAgain is the pause before another try of records that could not be read: the operator may have mended the disk or the permissions, or
-	// retention may have deleted the records.
+	// readAgain is the delay before unreadable records are checked again. The operator may have fixed the disk
+	// or the permissions, or retention may have deleted the records.
 	readAgain = 30 * time.Second
-	// maxErrorLines is how many logs the node's own log names within a readAgain.
+	// maxErrorLines is how many unreadable logs are reported in the node's log output per readAgain.
 	maxErrorLines = 20
 )
 
-// unreadable is a range of records that a reader could not read, or seems not to accept.
+// unreadable is a range of records that a reader could not read, or seems to reject.
 type unreadable struct {
 	from  int64
 	bytes int
-	err   error // nil before the records were checked
+	err   error // nil until the records have been checked
 }
 
-// Unreadable returns why records of the log could not be read at the last try, nil if there are none. Appends go on: they do
-// not read.
+// Unreadable returns why some records could not be read at the last attempt, or nil. Appends are unaffected,
+// because they do not read.
 func (l *Log) Unreadable() error {
 	if list := l.Corruptions(); len(list) > 0 {
 		return list[0].err()
@@ -37,7 +37,7 @@ func (l *Log) Unreadable() error {
 	return nil
 }
 
-// cannotRead notes that so many bytes from an offset on could not be read, and logs it if that is new.
+// cannotRead records that a read of bytes at an offset has failed, and logs the first such failure.
 func (l *Log) cannotRead(from int64, bytes int, err error) {
 	if tooManyFiles(err) || errors.Is(err, ErrClosed) || errors.Is(err, ErrOutOfRange) {
 		return
@@ -50,8 +50,9 @@ func (l *Log) cannotRead(from int64, bytes int, err error) {
 	l.dir.reads.enqueue(l)
 }
 
-// Suspect has the batches from an offset checked, because one came damaged to another replica, or a coordinator cannot read it. That may be the fault of the
-// other: then it says so again and again, and the log is not read for it more than once in a readAgain.
+// Suspect schedules a check of the batches from an offset on, because a follower has received a corrupt one, or
+// a coordinator cannot read it. The fault may be the reporter's, which then reports it repeatedly, so at most
+// one check runs per readAgain.
 func (l *Log) Suspect(from int64) {
 	now := time.Since(l.dir.opened)
 	if now >= time.Duration(l.health.suspectAfter.Load()) && l.suspect(from, copyBytes) {
@@ -59,7 +60,8 @@ func (l *Log) Suspect(from int64) {
 	}
 }
 
-// suspect queues a check of so many bytes from an offset on, of one batch at the least, unless the log has another one before it.
+// suspect queues a check of bytes from an offset on, covering at least one batch. It reports false if the log
+// already has a pending check.
 func (l *Log) suspect(from int64, bytes int) bool {
 	if !l.health.unreadable.CompareAndSwap(nil, &unreadable{from: from, bytes: bytes}) {
 		return false
@@ -68,15 +70,15 @@ func (l *Log) suspect(from int64, bytes int) bool {
 	return true
 }
 
-// readChecks tries again to read records that could not be read.
+// readChecks periodically rereads unreadable records.
 type readChecks struct {
 	dir  *Directory
-	wake chan struct{} // capacity 1: there is a log more
+	wake chan struct{} // capacity 1: a log was added
 
 	mu   sync.Mutex
 	logs map[*Log]struct{}
 
-	errors logging.Limiter // of the lines that name a log
+	errors logging.Limiter // limits the error messages about individual logs
 }
 
 func newReadChecks(d *Directory) readChecks {
@@ -93,7 +95,7 @@ func (c *readChecks) enqueue(l *Log) {
 	}
 }
 
-// logError names a log whose records cannot be read, unless many have been named already.
+// logError reports a log whose records cannot be read, subject to a rate limit.
 func (c *readChecks) logError(l *Log, from int64, err error) {
 	suppressed, ok := c.errors.Allow("")
 	if !ok {
@@ -109,7 +111,7 @@ func (c *readChecks) logError(l *Log, from int64, err error) {
 	c.dir.logger.Error("cannot read partition records", "log", l.id.String(), "offset", from, "error", err, "advice", advice, logging.Suppressed(suppressed))
 }
 
-// run tries unreadable logs again, every readAgain as long as there is one, until ctx ends.
+// run rechecks the unreadable logs every readAgain while there are any, until ctx ends.
 func (c *readChecks) run(ctx context.Context) {
 	for {
 		select {

@@ -15,21 +15,23 @@ const (
 	maxPause = time.Minute
 )
 
-// volumeSync syncs the files of many logs with one call for their whole file system (syncfs), where the system has that: the journal commits once,
-// and the disk writes in its own order. For 16 logs that takes no longer than a sync of each file, for 1,000 a tenth, and hardly any processor time.
+// volumeSync syncs the files of many logs with one call for their whole file system (syncfs), where the system
+// supports it. The journal commits once, and the disk orders the writes itself. For 16 logs, that is no slower
+// than syncing each file. For 1,000 it takes a tenth of the time, and hardly any CPU.
 //
-// Such a call also waits for the writes of other processes. When it takes much longer than syncs of single files would have, rounds do without it
-// for a while, and the pause doubles until it is fast again.
+// The call also waits for the writes of other processes. If it takes much longer than individual syncs would
+// have, rounds avoid it for a while. The pause doubles until the call is fast again.
 type volumeSync struct {
-	volume  vfs.Volume // nil: not possible
-	minLogs int        // a round of fewer logs does without
+	volume  vfs.Volume // nil if unavailable
+	minLogs int        // rounds with fewer logs sync individual files
 
-	perLog    time.Duration // how long the syncs of one log's files take in a round, smoothed; 0 before the first
+	perLog    time.Duration // moving average of the time per log for individual syncs; 0 before the first
 	pause     time.Duration // after the next slow call
-	notBefore time.Time     // no call before that
+	notBefore time.Time     // end of the current pause
 }
 
-// openVolumeSync is called before anything is written: the volume reports the errors since then.
+// openVolumeSync must be called before the first write, because the volume reports only errors after it was
+// opened.
 func openVolumeSync(fsys vfs.FS, path string, minLogs int) (volumeSync, error) {
 	volume, err := fsys.Volume(path)
 	if err != nil && !errors.Is(err, vfs.ErrNotSupported) {
@@ -45,19 +47,19 @@ func (v *volumeSync) close() error {
 	return v.volume.Close()
 }
 
-// giveUp ends the use of the volume after an error. The kernel reports an error only once: the lost data may belong to a log
-// that has not asked for a flush yet, and the next sync of the volume would succeed.
+// disable stops using the volume after an error. The kernel reports an error only once: the lost data may
+// belong to a log that has not requested a flush yet, and the next sync of the volume would succeed.
 func (v *volumeSync) giveUp() {
 	_ = v.close()
 	v.volume = nil
 }
 
-// worthwhile reports whether a round of so many logs should sync the volume.
+// worthwhile reports whether a round with this many logs should sync the volume.
 func (v *volumeSync) worthwhile(logs int, now time.Time) bool {
 	return v.volume != nil && logs >= v.minLogs && !now.Before(v.notBefore)
 }
 
-// tookFiles records how long a round of syncs of single files has taken.
+// tookFiles records the duration of a round of individual syncs.
 func (v *volumeSync) tookFiles(logs int, took time.Duration) {
 	each := took / time.Duration(logs)
 	if v.perLog == 0 {
@@ -66,9 +68,10 @@ func (v *volumeSync) tookFiles(logs int, took time.Duration) {
 	v.perLog += (each - v.perLog) / 8
 }
 
-// took records how long a sync of the volume has taken, and decides when the next may be.
+// took records the duration of a sync of the volume, and starts a pause if it was slow.
 func (v *volumeSync) took(logs int, took time.Duration, now time.Time) {
-	// A call has a cost of its own. Before the first round of single files, perLog is a guess.
+	// The call has a fixed cost. Until a round of individual syncs has been measured, the time per log is a
+	// guess.
 	files := 20*time.Millisecond + time.Duration(logs)*max(v.perLog, time.Millisecond/4)
 	if took <= 2*files {
 		v.pause = minPause

@@ -9,13 +9,15 @@ import (
 // watermarksName is Kafka's file of high watermarks; docs/development/formats/replication-offset-checkpoint.md.
 const watermarksName = "replication-offset-checkpoint"
 
-// watermarksEvery is how long the file may be behind a high watermark, unless DirectoryOptions say otherwise.
+// watermarksEvery is the default of DirectoryOptions.WatermarkInterval.
 const watermarksEvery = 5 * time.Second
 
-// watermarks stores the high watermarks of the logs that have replicas on other brokers. Only all replicas together know them: without the file, a
-// replica that starts knows none until its leader, or its followers, tell it.
+// watermarks checkpoints the high watermarks of the logs that have replicas on other brokers. A high watermark
+// depends on all replicas, so without the file, a restarted replica would know none until it hears from its
+// leader or its followers.
 //
-// A stored watermark may be too low. It is never too high: before a log is cut below it, or another log gets the name, the file is written.
+// A stored high watermark may be too low, but never too high: the file is rewritten before a log is truncated
+// below it, or another log takes the name.
 type watermarks struct {
 	*offsetFile
 	every time.Duration
@@ -37,7 +39,7 @@ func newWatermarks(d *Directory, every time.Duration) *watermarks {
 	return w
 }
 
-// changed has the file written soon.
+// changed schedules a write of the file.
 func (w *watermarks) changed() {
 	if w.due.Load() || w.due.Swap(true) {
 		return
@@ -61,7 +63,7 @@ func (w *watermarks) run(ctx context.Context) {
 			return
 		case <-time.After(w.every):
 		}
-		w.due.Store(false) // first: what changes from here on needs another write
+		w.due.Store(false) // first, so that any later change triggers another write
 		w.saveOrWarn()
 	}
 }
@@ -72,8 +74,8 @@ func (w *watermarks) saveOrWarn() {
 	}
 }
 
-// restore gives a log that was recovered the high watermark that is stored for it. One that is offline keeps it as it is, whatever can be read of the log
-// now.
+// restore gives a recovered log its stored high watermark, capped at the log end. An offline log keeps the
+// stored value, however little of it is readable now.
 func (w *watermarks) restore(l *Log) {
 	at := w.stored(l.id.String())
 	if at < 0 {
@@ -86,7 +88,8 @@ func (w *watermarks) restore(l *Log) {
 	l.offsets.watermark.Store(max(l.LocalStart(), at))
 }
 
-// SetReplicated tells whether other brokers have replicas of the partition. If they have, its high watermark is stored.
+// SetReplicated records whether other brokers have replicas of the partition. If so, its high watermark is
+// checkpointed.
 func (l *Log) SetReplicated(replicated bool) {
 	if l.replicated.Swap(replicated) != replicated {
 		l.dir.watermarks.changed()
@@ -104,5 +107,6 @@ func (l *Log) SetRetentionBound(offset int64) {
 	l.txns.Load().Release(offset)
 }
 
-// RetentionBound returns the high watermark that was set last. After a start it is the one that was stored, or where there is none the start of the log.
+// RetentionBound returns the last high watermark that was set. After startup, that is the stored one, or else
+// the local start.
 func (l *Log) RetentionBound() int64 { return l.offsets.watermark.Load() }

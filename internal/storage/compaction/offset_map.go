@@ -5,14 +5,14 @@ import (
 	"math/bits"
 )
 
-// offsetMap holds the offset of the last record of each key, in bounded memory. It does not hold the keys but 128 bits of hash: two keys
-// with the same hash would be taken for one, and a value lost. The seeds are drawn for each map, so that no client can choose such keys,
-// and by chance it takes 2^64 of them.
+// offsetMap holds the last offset of each key, in bounded memory. It stores 128-bit hashes instead of the keys,
+// so a collision would lose a value. The seeds are random for each map, so no client can choose colliding keys,
+// and a chance collision takes about 2^64 keys.
 type offsetMap struct {
 	slots []mapSlot
 	seeds [2]maphash.Seed
 	used  int
-	limit int // of used
+	limit int // the maximum of used
 }
 
 // mapSlot is free while next is 0.
@@ -21,10 +21,11 @@ type mapSlot struct {
 	next int64 // the offset after the record
 }
 
-// SlotSize is how many bytes of MapBytes a key takes, LoadFactor aside.
+// SlotSize is how many bytes of MapBytes a key takes, before LoadFactor is applied.
 const SlotSize = 24
 
-// newOffsetMap makes a map for up to keys keys of at most size bytes, of whose slots the share load is used.
+// newOffsetMap returns a map for up to keys keys that takes at most size bytes. load is the share of its slots
+// that may be used.
 func newOffsetMap(keys, size int64, load float64) *offsetMap {
 	slots := max(2, min(int64(float64(keys)/load)+1, size/SlotSize))
 	return &offsetMap{
@@ -48,7 +49,8 @@ func (m *offsetMap) find(key []byte) (*mapSlot, [2]uint64) {
 	}
 }
 
-// put takes note of a key's record, whose offset is above those before. It reports false if there is no room for another key.
+// put records a key's offset, which must be above all earlier ones. It reports false if there is no room for
+// another key.
 func (m *offsetMap) put(key []byte, offset int64) bool {
 	s, h := m.find(key)
 	if s.next == 0 {

@@ -10,24 +10,26 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
-// Options are those of one pass.
+// Options configure one pass.
 type Options struct {
 	// From and To are the dirty part of the log: no pass has seen its records.
 	From, To int64
-	// Now is the wall clock, and DeleteRetention how long a tombstone stays after a pass has met it, in ms.
+	// Now is the wall-clock time, and DeleteRetention how long a tombstone stays after its first pass. Both are
+	// in milliseconds.
 	Now, DeleteRetention int64
-	// PurgeBelow: tombstones and markers at or above this offset stay, even after their delete horizon.
+	// PurgeBelow protects the tombstones and markers at or above it, even after their delete horizon.
 	PurgeBelow int64
-	// MapBytes is the most memory for the last offsets of the keys, and LoadFactor how full that may get.
+	// MapBytes is the maximum size of the offset map, and LoadFactor how full it may get.
 	MapBytes   int64
 	LoadFactor float64
 	// Deltas stay until a snapshot supersedes them.
 	Deltas Deltas
-	// Needed reports whether a batch has to stay although none of its records does. It is called once for each batch, in their order.
+	// Needed reports whether a batch must stay even if none of its records does. It is called once per batch,
+	// in order.
 	Needed func(record.Batch) bool
 }
 
-// Pass is one pass over a log. Its caller goes over the log three times, always in the order of the offsets:
+// Pass is one compaction pass over a log. The caller reads the log three times, always in offset order:
 //
 //  1. Scan with the header of each batch from From on, and EndTransaction with each marker, as far as To, and behind it
 //     while a transaction is Open.
@@ -35,8 +37,8 @@ type Options struct {
 //  3. Append with each batch of the log's segments up to End.
 type Pass struct {
 	o       Options
-	end     int64 // the pass knows all records below
-	records int64 // in the dirty part, about
+	end     int64 // the pass knows all records below this offset
+	records int64 // approximate number in the dirty part
 	purged  int64 // see Purged
 	last    *offsetMap
 
@@ -46,13 +48,13 @@ type Pass struct {
 	transacted map[int64]bool
 
 	compactor record.Compactor
-	batch     record.Batch // the one that keep decides about
-	gone      bool         // its records go, whatever their keys
-	skipped   bool         // a batch before it was too large to be opened
-	postpone  bool         // it gets no delete horizon
+	batch     record.Batch // the batch that keep is deciding on
+	gone      bool         // its records are removed, whatever their keys
+	skipped   bool         // an earlier batch was too large or malformed to decode
+	postpone  bool         // see PostponeHorizons
 }
 
-// offsetRange is a range of offsets, both ends in it.
+// offsetRange is a range of offsets that includes both ends.
 type offsetRange struct{ first, last int64 }
 
 // New begins a pass.
@@ -66,14 +68,14 @@ func New(o Options) *Pass {
 // End returns the offset up to which the pass knows all records: To, or less if the map was full before.
 func (p *Pass) End() int64 { return p.end }
 
-// Skipped reports whether a batch unpacks to more than is opened, record.MaxDecompressed. It stays as it is, and so do the tombstones
-// behind it, because its keys are not known.
+// Skipped reports whether a batch was malformed or expands beyond record.MaxDecompressed. Such a batch stays
+// unchanged, and so do all later tombstones, because its keys are unknown.
 func (p *Pass) Skipped() bool { return p.skipped }
 
 // Purged returns the offset after the last tombstone or marker that Append has purged, 0 if there is none.
 func (p *Pass) Purged() int64 { return p.purged }
 
-// Scan takes note of a batch by its header.
+// Scan records a batch's header.
 func (p *Pass) Scan(h record.Batch) {
 	if h.BaseOffset() >= p.o.To {
 		return
@@ -84,7 +86,7 @@ func (p *Pass) Scan(h record.Batch) {
 	}
 }
 
-// EndTransaction takes note of a marker. One that compaction has emptied aborts nothing.
+// EndTransaction records a marker. A marker that compaction has emptied aborts nothing.
 func (p *Pass) EndTransaction(marker record.Batch, aborted bool) {
 	id := marker.ProducerID()
 	first, open := p.open[id]
@@ -94,13 +96,14 @@ func (p *Pass) EndTransaction(marker record.Batch, aborted bool) {
 	}
 }
 
-// Open reports whether a transaction of the dirty part has not met its marker yet.
+// Open reports whether a transaction of the dirty part still lacks its marker.
 func (p *Pass) Open() bool { return len(p.open) > 0 }
 
 // errFull ends a walk over records.
 var errFull = errors.New("compaction: the offset map is full")
 
-// Learn takes note of the keys of a batch. It reports true if there is no room for another key: then the pass ends before that record.
+// Learn records the keys of a batch. It reports true if the map has no room for another key. The pass then ends
+// before that record.
 func (p *Pass) Learn(b record.Batch) (full bool, err error) {
 	if b.LastOffset() < p.o.From || b.IsControl() || p.isAborted(b) {
 		return false, nil
@@ -124,7 +127,7 @@ func (p *Pass) Learn(b record.Batch) (full bool, err error) {
 	return false, err
 }
 
-// lastOffsets returns the map, which is made for as many records as were scanned.
+// lastOffsets returns the offset map, which it creates on first use for the number of scanned records.
 func (p *Pass) lastOffsets() *offsetMap {
 	if p.last == nil {
 		p.last = newOffsetMap(p.records, p.o.MapBytes, p.o.LoadFactor)
@@ -142,10 +145,12 @@ func (p *Pass) isAborted(b record.Batch) bool {
 	return i < len(ranges) && ranges[i].first <= b.BaseOffset()
 }
 
-// PostponeHorizons says whether the next batches wait for a later pass to get their delete horizons. A horizon makes a batch longer.
+// PostponeHorizons sets whether the next batches get their delete horizons only in a later pass. A horizon
+// makes a batch larger.
 func (p *Pass) PostponeHorizons(postpone bool) { p.postpone = postpone }
 
-// Append appends to dst what is left of a batch. With whole the batch itself stays, if need be without records.
+// Append appends the surviving part of a batch to dst. With whole, the batch itself stays even if it loses all
+// its records.
 func (p *Pass) Append(dst []byte, b record.Batch, whole bool) ([]byte, record.Left, error) {
 	fate := p.fate(b)
 	fate.Empty = p.o.Needed(b) || whole
@@ -160,12 +165,12 @@ func (p *Pass) Append(dst []byte, b record.Batch, whole bool) ([]byte, record.Le
 	return dst, left, err
 }
 
-// fate decides about a batch.
+// fate decides how a batch is compacted.
 func (p *Pass) fate(b record.Batch) record.Fate {
 	p.batch, p.gone = b, false
 	f := record.Fate{Keep: p.keep, Horizon: record.NoTimestamp}
 	if b.LastOffset() >= p.end {
-		return f // the pass does not know all that is in it: it gets its horizon in the next one
+		return f // the pass has not seen all its records, so the next pass sets its horizon
 	}
 	if !p.postpone {
 		f.Horizon = p.o.Now + min(p.o.DeleteRetention, math.MaxInt64-p.o.Now)
@@ -184,7 +189,7 @@ func (p *Pass) fate(b record.Batch) record.Fate {
 	return f
 }
 
-// keep decides about a record of p.batch.
+// keep reports whether a record of p.batch survives.
 func (p *Pass) keep(r record.Record) bool {
 	b := p.batch
 	offset := b.BaseOffset() + int64(r.OffsetDelta)
@@ -199,7 +204,7 @@ func (p *Pass) keep(r record.Record) bool {
 		return false
 	case p.lastOffsets().superseded(p.o.Deltas.supersededBy(r.Key), offset):
 		return false
-	case r.Value == nil && p.purgeable() && !p.skipped: // a batch that was not opened may hold the deleted value
+	case r.Value == nil && p.purgeable() && !p.skipped: // a skipped batch may hold the deleted value
 		p.purged = offset + 1
 		return false
 	}

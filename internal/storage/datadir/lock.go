@@ -24,22 +24,22 @@ type lock struct {
 	pid string
 }
 
-// Close gives the directory back.
+// Close releases the lock.
 func (l *lock) Close() error {
-	_ = l.fs.Remove(l.pid) // before others may take the lock and write theirs
+	_ = l.fs.Remove(l.pid) // first, because the next holder writes its own file
 	return l.Closer.Close()
 }
 
-// inUseError is a vfs.ErrLocked with a text for people.
+// inUseError is a vfs.ErrLocked with a message for the operator.
 type inUseError struct{ text string }
 
 func (e *inUseError) Error() string { return e.text }
 
-// Unwrap implements what errors.Is needs.
+// Unwrap returns vfs.ErrLocked.
 func (e *inUseError) Unwrap() error { return vfs.ErrLocked }
 
-// Lock takes the directory for this process until Close, or the end of the process. The error wraps vfs.ErrLocked if another process
-// has it, and names that process if it is known.
+// Lock locks the directory until Close, or until the process exits. If another process holds the lock, the
+// error wraps vfs.ErrLocked and names that process if it is known.
 func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
 	pid := filepath.Join(dir, pidName)
 	l, err := fsys.Lock(filepath.Join(dir, lockName))
@@ -57,7 +57,7 @@ func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock the data directory: %w", err)
 	}
-	if f, err := fsys.Create(pid); err == nil { // a help for people: the lock counts without it
+	if f, err := fsys.Create(pid); err == nil { // only for error messages: the lock works without it
 		_, _ = f.WriteAt(fmt.Appendf(nil, "%d\n", os.Getpid()), 0)
 		_ = f.Close()
 	}

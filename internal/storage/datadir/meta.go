@@ -17,19 +17,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// metaName is the file that tells whose the directory is.
+// metaName is the file that identifies the directory's node and cluster.
 const metaName = "meta.properties"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
-	// ErrNoMeta: the directory has no meta.properties and no data.
+	// ErrNoMeta means that the directory has neither meta.properties nor data.
 	ErrNoMeta = errors.New("storage: no meta.properties")
-	// ErrIdentity: the data directory is not the one that was meant.
+	// ErrIdentity means that the data directory is not the intended one, or cannot be identified.
 	ErrIdentity = errors.New("storage: wrong data directory")
 )
 
-// Founder is a node that founded the cluster, with the data directory it had.
+// Founder is an initial voter of the cluster, with the data directory that it had at bootstrap.
 type Founder struct {
 	NodeID      int32
 	DirectoryID [16]byte
@@ -38,18 +38,18 @@ type Founder struct {
 // Meta is the identity of a data directory: the content of meta.properties.
 type Meta struct {
 	NodeID      int32
-	ClusterID   string // empty until the cluster is founded
+	ClusterID   string // empty until the cluster is bootstrapped
 	DirectoryID [16]byte
-	Founders    []Founder // empty until the cluster is founded
-	Joined      bool      // the node was added to the cluster with this directory, and did not found it
-	Generation  uint64    // of the cluster; it rises with each recovery; 0 and 1 stand for the one that it was founded in
-	ForkedFrom  []string  // the ids that the cluster had before it was forked, the oldest first
+	Founders    []Founder // empty until the cluster is bootstrapped
+	Joined      bool      // the node joined an existing cluster with this directory, instead of bootstrapping it
+	Generation  uint64    // of the cluster; each quorum recovery raises it, and both 0 and 1 mean the first
+	ForkedFrom  []string  // the cluster's ids before it was forked, oldest first
 	// Guarded selects version 2, which Apache Kafka and Chronik 0.3.0 reject. Kafka would accept version 1, start
 	// without metadata, and set every log aside.
 	Guarded bool
 }
 
-// encode writes Kafka's properties, the founders, and a checksum of all lines above it.
+// encode returns Kafka's properties, the initial voters, and a checksum of all preceding lines.
 func (m *Meta) encode() []byte {
 	version := 1
 	if m.Guarded {
@@ -144,8 +144,8 @@ func decodeNodeID(text string) (int32, error) {
 	return int32(n), nil
 }
 
-// LoadMeta reads meta.properties. The error wraps ErrNoMeta if the directory is fresh, or not there, and ErrIdentity if the file is
-// damaged, or missing where there is data.
+// LoadMeta reads meta.properties. The error wraps ErrNoMeta if the directory is new or does not exist. It wraps
+// ErrIdentity if the file is corrupt, or is missing although the directory has data.
 func LoadMeta(fsys vfs.FS, dir string) (*Meta, error) {
 	path := filepath.Join(dir, metaName)
 	p, err := vfs.ReadFile(fsys, path)

@@ -13,33 +13,34 @@ import (
 
 const registrationName = "registration"
 
-// Registration is what a data directory knows of its broker's registrations. A directory that was replaced by an older copy of itself knows less than
-// the cluster does.
+// Registration is a data directory's record of its broker's registrations. It reveals a directory that was
+// replaced with an older copy of itself, because that copy knows less than the cluster.
 type Registration struct {
-	// Epoch is the broker epoch of the last registration that was noted, 0 if none was.
+	// Epoch is the broker epoch of the last recorded registration, or 0.
 	Epoch int64
-	// Begun are the incarnations of the processes that have begun to register or to stop since, the last one first: their epochs, and their stops,
-	// may be missing here.
+	// Begun lists, newest first, the incarnations of the processes that have since started to register or to
+	// shut down. Their epochs and shutdowns may not be recorded here.
 	Begun [][16]byte
-	// Stopped is the broker epoch of a clean stop, 0 if a process has registered since. The marker of the stop is gone at the next start, which may end
-	// before it registers.
+	// Stopped is the broker epoch of a clean shutdown, or 0 if a process has registered since. It outlives the
+	// clean shutdown marker, which the next process removes at startup, although it may exit before it
+	// registers.
 	Stopped int64
 }
 
-// maxBegun is how many processes are remembered. More do not begin in a row without one that notes its epoch.
+// maxBegun bounds Begun. It is not expected that more processes in a row exit before recording their epochs.
 const maxBegun = 100
 
-// Begin returns r for a process that begins to register or to stop.
+// Begin returns r with a process added that is starting to register or to shut down.
 func (r Registration) Begin(incarnation [16]byte) Registration {
 	r.Begun = append([][16]byte{incarnation}, r.Begun...)
 	r.Begun = r.Begun[:min(len(r.Begun), maxBegun)]
 	return r
 }
 
-// oldest is what a damaged file stands for: whatever the cluster knows is newer.
+// oldest stands in for a corrupt file: any registration that the cluster knows is newer.
 var oldest = Registration{Epoch: 1}
 
-// LoadRegistration reads what the directory has noted.
+// LoadRegistration reads the directory's registration file.
 func LoadRegistration(fsys vfs.FS, dir string) (Registration, error) {
 	p, err := vfs.ReadFile(fsys, filepath.Join(dir, registrationName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -79,7 +80,7 @@ func LoadRegistration(fsys vfs.FS, dir string) (Registration, error) {
 	return r, nil
 }
 
-// SaveRegistration notes r, durably.
+// SaveRegistration durably writes the registration file.
 func SaveRegistration(fsys vfs.FS, dir string, r Registration) error {
 	ids := make([]string, len(r.Begun), len(r.Begun)+1)
 	for i, id := range r.Begun {

@@ -17,42 +17,43 @@ import (
 // reserveName is the file that keeps space free; docs/development/formats/data-directory.md.
 const reserveName = "reserve"
 
-// maxReserve is the size of the reserve; on a small disk it is a sixteenth of that.
+// maxReserve is the size of the reserve. On a small disk, the reserve is a sixteenth of the disk.
 const maxReserve = 32 << 20
 
-// reserveEvery is how often a reserve that was given up is tried again, and withoutReserveEvery one for which there has never been room.
+// reserveEvery is the interval between attempts to restore a released reserve. withoutReserveEvery applies
+// instead if there has never been room for one.
 const (
 	reserveEvery        = time.Second
 	withoutReserveEvery = time.Minute
 )
 
-// Reserve is a file that takes up some space of the disk. When the disk is full the node gives it up, to have room for the writes that
-// delete topics, and for those of a start. Producers do not get that space: from that moment they are refused (Full), until there is room
-// to take it again.
+// Reserve is a file that sets disk space aside. When the disk is full, the node releases it to make room for
+// the writes that delete topics, and for those at startup. Producers do not get that space: their appends are
+// rejected (Full) until the reserve can be restored.
 //
-// The reserve is given up by a truncation of the file, not by its removal, so that the next start knows of it. A node whose disk has never
-// had room for the file does without.
+// Releasing truncates the file instead of removing it, so that the next start knows that the disk was full. A
+// node whose disk has never had room for the file runs without a reserve.
 type Reserve struct {
 	fs     vfs.FS
 	dir    string
 	logger *slog.Logger
-	wake   chan struct{} // capacity 1: given up, or there may be room
+	wake   chan struct{} // capacity 1: the disk is full, or there may be room again
 
-	full   atomic.Bool // the reserve is given up
-	low    atomic.Bool // and half of it is used up
+	full   atomic.Bool // the reserve is released
+	low    atomic.Bool // less than half of the released space is left
 	wanted atomic.Bool // a write has found no space
 
 	inodesUnknown atomic.Bool // the file system does not count its free inodes
 
 	mu   sync.Mutex // held across changes of the file
 	held bool
-	// stuck is set while the file cannot be given up; that is logged once.
+	// stuck is set while the file cannot be released, so that this is logged only once.
 	stuck bool
-	left  uint64 // what was free when a write had found too little
+	left  uint64 // the free space after a write had failed; see remember
 }
 
-// OpenReserve looks at the reserve of a data directory, and gives it up if the disk has less space than it holds: the start that follows
-// has to write.
+// OpenReserve opens the reserve of a data directory. It releases the reserve if less than its size is free,
+// because startup must be able to write.
 func OpenReserve(fsys vfs.FS, dir string, logger *slog.Logger) *Reserve {
 	r := &Reserve{fs: fsys, dir: dir, logger: logger, wake: make(chan struct{}, 1)}
 	info, err := fsys.Stat(r.path())
@@ -69,7 +70,7 @@ func OpenReserve(fsys vfs.FS, dir string, logger *slog.Logger) *Reserve {
 
 func (r *Reserve) path() string { return filepath.Join(r.dir, reserveName) }
 
-// usage returns the size of the disk, what is free of it, and how much the reserve takes: zeros where that is not known.
+// usage returns the disk's total and free bytes, and the size of the reserve. All are 0 if unknown.
 func (r *Reserve) usage() (total, free, size uint64) {
 	total, free, err := r.fs.Usage(r.dir)
 	if err != nil {
@@ -78,18 +79,21 @@ func (r *Reserve) usage() (total, free, size uint64) {
 	return total, free, ReserveSize(total)
 }
 
-// ReserveSize is what the reserve takes of a disk. With less than that free, the disk is full: records are refused.
+// ReserveSize returns the size of the reserve on a disk of total bytes. With less than that free, the disk
+// counts as full.
 func ReserveSize(total uint64) uint64 { return min(total/16, maxReserve) }
 
-// Full reports that the disk is full: the reserve is given up.
+// Full reports whether the disk is full, so that the reserve has been released.
 func (r *Reserve) Full() bool { return r != nil && r.full.Load() }
 
-// Refuses reports whether an append has to wait for space. Those to internal topics, such as the committed offsets, get half of the reserve.
+// Rejects reports whether an append must be rejected for lack of space. Appends to internal topics, such as
+// offset commits, may use half of the reserve.
 func (r *Reserve) Refuses(internal bool) bool {
 	return r.Full() && (!internal || r.low.Load())
 }
 
-// Release gives up the reserve for a caller that has found the disk full. It reports whether there was one: then another try is worth it.
+// Release releases the reserve for a caller that has found the disk full. It reports whether it freed any
+// space, so that a retry is worthwhile.
 func (r *Reserve) Release() bool {
 	if r == nil {
 		return false
@@ -99,14 +103,14 @@ func (r *Reserve) Release() bool {
 	if !r.held {
 		return false
 	}
-	r.full.Store(true) // first: it is not for producers
+	r.full.Store(true) // first, so that producers do not get the space
 	r.low.Store(false)
 	f, err := r.fs.OpenReadWrite(r.path())
 	if err == nil {
 		err = errors.Join(f.Truncate(0), f.Close())
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // somebody who needed the space may have removed it
-		r.full.Store(false) // so that the next write that finds no space comes here again
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // an operator who needed the space may have removed it
+		r.full.Store(false) // so that the next failed write tries again
 		if r.stuck {
 			return false
 		}
@@ -122,10 +126,11 @@ func (r *Reserve) Release() bool {
 	return true
 }
 
-// MakeRoom is Release for a caller to whom it is the same if another has released it.
+// MakeRoom is like Release, but also succeeds if the reserve has already been released.
 func (r *Reserve) MakeRoom() bool { return r.Release() || r.Full() }
 
-// Room runs a write that must succeed on a full disk, too: if it finds no space, it is done once more with that of the reserve.
+// Room runs a write that must succeed even on a full disk. If the write runs out of space, Room releases the
+// reserve and retries it once.
 func (r *Reserve) Room(write func() error) error {
 	err := write()
 	if vfs.OutOfSpace(err) && r.MakeRoom() {
@@ -134,7 +139,7 @@ func (r *Reserve) Room(write func() error) error {
 	return err
 }
 
-// ReportFull says that a write has found no space. It does no I/O: Run gives up the reserve.
+// ReportFull records that a write has run out of space. It does no I/O: Run releases the reserve.
 func (r *Reserve) ReportFull() {
 	if r != nil && !r.full.Load() {
 		r.wanted.Store(true)
@@ -149,15 +154,15 @@ func (r *Reserve) signal() {
 	}
 }
 
-// ReportFreed says that there may be room again.
+// ReportFreed notifies Run that there may be room again.
 func (r *Reserve) ReportFreed() {
 	if r.Full() {
 		r.signal()
 	}
 }
 
-// Run gives up the reserve when a write has found the disk full, and takes it back as soon as there is room, until ctx ends. While the disk
-// is full it calls free every second, which is to free space.
+// Run releases the reserve when a write has found the disk full, and restores it as soon as there is room,
+// until ctx ends. While the disk is full, it calls free every second, which should delete what it can.
 func (r *Reserve) Run(ctx context.Context, free func()) {
 	if r == nil {
 		return
@@ -178,7 +183,7 @@ func (r *Reserve) Run(ctx context.Context, free func()) {
 			case <-r.wake: // from Release
 			default:
 			}
-			timer.Reset(reserveEvery) // the write that has failed comes first
+			timer.Reset(reserveEvery) // lets the failed write use the space before the reserve is restored
 			continue
 		}
 		switch {
@@ -193,8 +198,9 @@ func (r *Reserve) Run(ctx context.Context, free func()) {
 	}
 }
 
-// remember takes note of what is free. A large record may have been refused while there was space for small ones: then nothing is better
-// until more is free. With much free space the reason was another, as a quota: then it is the test that the reserve and some more can be written.
+// remember records the free space after a failed write. A large batch may have failed although small ones would
+// fit, so the disk stays full until more than that is free. If much is free, the cause was another, such as a
+// quota. The value is therefore capped, and writing the reserve serves as the test.
 func (r *Reserve) remember() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -202,7 +208,7 @@ func (r *Reserve) remember() {
 	r.left = min(free, 4*size)
 }
 
-// take makes the file, if there is room for it and some more. It reports false if that has to be tried again.
+// take creates the reserve, if there is room for it and a margin. It reports false if it must be retried.
 func (r *Reserve) take() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -231,7 +237,8 @@ func (r *Reserve) take() bool {
 	return true
 }
 
-// write gives the file its space, if there is room for more beside it. After an error it is as it was: empty if it had been given up, else not there.
+// write allocates size bytes for the file, if there is room for more bytes besides. After an error, the file is
+// as before: empty if the reserve had been released, and otherwise absent.
 func (r *Reserve) write(size, more int64) (err error) {
 	f, err := vfs.OpenOrCreate(r.fs, r.path())
 	if err != nil {

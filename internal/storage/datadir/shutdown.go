@@ -13,7 +13,8 @@ import (
 
 const cleanName = "clean-shutdown"
 
-// LoadCleanShutdown returns the broker epoch of the last stop if that was clean. A marker that cannot be read is none.
+// LoadCleanShutdown reports whether the last shutdown was clean, and its broker epoch. A corrupt marker counts
+// as missing.
 func LoadCleanShutdown(fsys vfs.FS, dir string) (brokerEpoch int64, clean bool, err error) {
 	p, err := vfs.ReadFile(fsys, filepath.Join(dir, cleanName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -32,7 +33,7 @@ func LoadCleanShutdown(fsys vfs.FS, dir string) (brokerEpoch int64, clean bool, 
 	return brokerEpoch, true, nil
 }
 
-// RemoveCleanShutdown removes the marker, durably. It comes before the first write of a start.
+// RemoveCleanShutdown durably removes the marker. It must precede the first write at startup.
 func RemoveCleanShutdown(fsys vfs.FS, dir string) error {
 	err := fsys.Remove(filepath.Join(dir, cleanName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -47,8 +48,8 @@ func RemoveCleanShutdown(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// WriteCleanShutdown writes the marker, durably. It is the last write of a stop, after the logs were closed without an error. A process
-// that has not opened the logs must not write it.
+// WriteCleanShutdown durably writes the marker. It must be the last write of a shutdown, after the logs were
+// closed without an error. A process that has not opened the logs must not write it.
 func WriteCleanShutdown(fsys vfs.FS, dir string, brokerEpoch int64) error {
 	body := fmt.Sprintf("version=1\nbroker.epoch=%d\n", brokerEpoch)
 	p := fmt.Appendf([]byte(body), "crc32c=%08x\n", crc32.Checksum([]byte(body), castagnoli))
@@ -58,7 +59,7 @@ func WriteCleanShutdown(fsys vfs.FS, dir string, brokerEpoch int64) error {
 	return nil
 }
 
-// bootIDFile is where Linux tells one boot from another.
+// bootIDFile holds an id that Linux changes at every boot.
 const bootIDFile = "/proc/sys/kernel/random/boot_id"
 
 // BootID returns the id of this boot of the machine, empty where the system has none.

@@ -10,17 +10,20 @@ import (
 
 // The reasons for which Check rejects a batch.
 var (
-	// ErrOutOfOrderSequence: a producer's batch does not follow its last one.
+	// ErrOutOfOrderSequence means that a batch's sequence number does not follow the producer's last batch.
 	ErrOutOfOrderSequence = errors.New("storage: out of order sequence number")
-	// ErrFirstBatchMissing is an ErrOutOfOrderSequence of the first batch that a log gets from a producer which may have written to an earlier one.
+	// ErrFirstBatchMissing is the ErrOutOfOrderSequence for a batch whose predecessors the log does not know.
+	// The producer may have sent them to an earlier log, or may be about to resend them.
 	ErrFirstBatchMissing = fmt.Errorf("%w: the producer's first batch is missing", ErrOutOfOrderSequence)
-	// ErrInvalidProducerEpoch: the producer was fenced by a newer epoch of its id.
+	// ErrInvalidProducerEpoch means that a newer epoch of the producer id has fenced the producer.
 	ErrInvalidProducerEpoch = errors.New("storage: invalid producer epoch")
-	// ErrInvalidTxnState: a transactional batch is outside a transaction, or a plain batch is inside one.
+	// ErrInvalidTxnState means that a transactional batch is outside a transaction, or a plain batch is inside
+	// one.
 	ErrInvalidTxnState = errors.New("storage: invalid transaction state")
-	// ErrCoordinatorFenced: a newer transaction coordinator has written a marker for the producer.
+	// ErrCoordinatorFenced means that a newer transaction coordinator has written a marker for the producer.
 	ErrCoordinatorFenced = errors.New("storage: transaction coordinator is fenced")
-	// ErrStaleGuard: the log was truncated or reopened during the verification, which must be repeated.
+	// ErrStaleGuard means that the log was truncated or reopened during the verification, which must be
+	// repeated.
 	ErrStaleGuard = errors.New("storage: the log changed while the transaction was being verified")
 )
 
@@ -99,7 +102,7 @@ func (p *producer) fenced(id int64, epoch int16) error {
 // Duplicate is a batch that is in the log already.
 type Duplicate struct {
 	BaseOffset int64
-	Timestamp  int64 // its greatest
+	Timestamp  int64 // the batch's greatest timestamp
 }
 
 // Check decides whether a leader may append a batch. It returns true, and the earlier batch, if the batch is in

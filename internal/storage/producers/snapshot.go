@@ -9,9 +9,10 @@ import (
 	"slices"
 )
 
-// Layout of a producer snapshot; docs/development/formats/producer-snapshot.md has the diagram. It is Kafka's version 1, which keeps the last
-// batch of a producer, followed by an appendix of ours with all five: without them a retry after a restart could be refused, or
-// taken for new. A log with markers has a second appendix. Kafka's readers do not look behind the entries.
+// Layout of a producer snapshot; docs/development/formats/producer-snapshot.md has the diagram. It is Kafka's
+// version 1, which keeps only a producer's last batch, followed by an appendix with the last five. Without
+// those, a retry after a restart could be rejected or appended twice. A log with markers has a second appendix.
+// Kafka ignores everything after the entries.
 const (
 	snapshotVersion   = 1
 	snapshotHeader    = 6 // version int16, crc uint32

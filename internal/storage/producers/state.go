@@ -18,7 +18,7 @@ const window = 5
 // batch is a batch in a producer's window.
 type batch struct {
 	lastSeq    int32
-	delta      int32 // last sequence less first, and last offset less base offset
+	delta      int32 // last minus first sequence, which equals last minus base offset
 	lastOffset int64
 	timestamp  int64
 }
@@ -29,7 +29,7 @@ func (b *batch) firstSeq() int32   { return record.AddSequence(b.lastSeq, -b.del
 // producer is the state of a producer id.
 type producer struct {
 	epoch            int16
-	n                int8 // batches known, of this epoch
+	n                int8 // number of known batches in this epoch
 	coordinatorEpoch int32
 	txnStart         int64 // first offset of the open transaction; -1 if none is open
 	marker           int64 // offset of the last marker; -1 if none is known
@@ -59,7 +59,7 @@ type State struct {
 	// These are not part of the fold.
 	early           map[int64]early
 	awaited         map[int64]awaited
-	limited         bool  // Limit has forgotten producers, which may go on at any time
+	limited         bool  // Limit has evicted producers, which may continue at any time
 	newFrom         int64 // see NewFrom
 	watermark       int64 // see SetWatermark
 	lostFrom        int64 // see LostTail
@@ -85,8 +85,8 @@ func (s *State) SetWatermark(offset int64) {
 // HasOpen reports whether any transaction is open.
 func (s *State) HasOpen() bool { return s.txns.count() > 0 }
 
-// NewFrom tells the state of a new log that ids from this one on were given out after its topic was created: such a producer has not written to
-// an earlier topic of this name.
+// NewFrom tells the state of a new log that this producer id and all higher ones were allocated after its topic
+// was created. Such a producer cannot have written to an earlier topic with the same name.
 func (s *State) NewFrom(id int64) { s.newFrom = id }
 
 // isNew reports whether this cluster issued an id after the topic was created. An id far above NewFrom is from
@@ -207,8 +207,8 @@ func (s *State) Undo(c Change) {
 	*s.byID[c.id] = c.before
 }
 
-// Touch counts all producers as seen at a time of the wall clock. It is for a state that was read back: a snapshot does not hold
-// these times.
+// Touch marks all producers as seen at a wall-clock time. A restored state needs this, because snapshots do not
+// store these times.
 func (s *State) Touch(now int64) {
 	for _, p := range s.byID {
 		p.seen = now
@@ -216,9 +216,9 @@ func (s *State) Touch(now int64) {
 	s.txns.touch(now)
 }
 
-// Expire forgets the ids that were last seen before a time of the wall clock and have no open transaction. That is the time of the
-// append, not the batch's timestamp: the producer chooses that, and if its id were forgotten while it lives, a retry would be
-// appended twice.
+// Expire forgets the producers without an open transaction that were last seen before a wall-clock time. It
+// uses the time of the append, not the batch's timestamp, which the producer chooses. If a live producer were
+// forgotten, its retry would be appended twice.
 func (s *State) Expire(before int64) {
 	for id, p := range s.byID {
 		if p.seen < before && p.txnStart < 0 {
@@ -232,8 +232,9 @@ func (s *State) forget(id int64) {
 	delete(s.byID, id)
 }
 
-// Limit forgets producers if there are more than most: an eighth of most and the excess, those first that have been silent longest.
-// The order is that of offsets, not of a clock, so that recovery forgets nearly the same ones. Ids with an open transaction stay.
+// Limit evicts producers if there are more than most: the excess plus an eighth of most, longest idle first. It
+// orders them by offset, not by a clock, so that recovery evicts nearly the same ones. Producers with an open
+// transaction stay.
 func (s *State) Limit(most int) {
 	if len(s.byID) <= most || len(s.byID)-s.txns.count() <= most/8 { // the scan must free enough to pay off
 		return
@@ -257,8 +258,8 @@ func (s *State) Intersect(other *State) {
 	maps.DeleteFunc(s.byID, func(id int64, _ *producer) bool { return other.byID[id] == nil })
 }
 
-// Needs reports whether the state depends on the header of a batch of the log: it is one of those that retries are told from,
-// or the producer's last marker, which carries its epoch.
+// Needs reports whether the state depends on a batch's header: the batch is in the window that detects retries,
+// or is the producer's last marker, which carries its epoch.
 func (s *State) Needs(b record.Batch) bool {
 	p := s.byID[b.ProducerID()]
 	if p == nil || p.epoch != b.ProducerEpoch() {

@@ -16,9 +16,10 @@ import (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 const (
-	// walkWindow is how much a walk over headers reads with one call: an index interval of small batches, or the header of a large one.
+	// walkWindow is the read size of a scan over headers. It covers an index interval of small batches, or the
+	// header of a large one.
 	walkWindow = 4 << 10
-	// scanWindow is how much a scan that checks the data reads with one call.
+	// scanWindow is the read size of a scan that verifies checksums.
 	scanWindow = 256 << 10
 )
 
@@ -195,7 +196,8 @@ func (s *Scanner) NextUnchecked() (record.Batch, error) {
 	return whole, err
 }
 
-// maxSkipped is how many damaged bytes a walk skips. It bounds the cost of consumers that ask for lost records again and again.
+// maxSkipped is how many corrupt bytes a scan skips. It bounds the cost of consumers that request lost records
+// over and over.
 const maxSkipped = 16 << 20
 
 // SkipCorrupt moves to the next intact batch after Next has returned err where the offset expected should be. It
@@ -220,7 +222,7 @@ func checkClaims(h record.Batch) error {
 	return nil
 }
 
-// Offsets in a batch: the format version, and where the bytes begin that the checksum covers.
+// Byte positions in a batch: the format version, and the first byte that the checksum covers.
 const (
 	magicAt = 16
 	crcFrom = 21

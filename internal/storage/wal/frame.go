@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// blockSize aligns frames, so that a torn write cannot damage an earlier frame.
+	// blockSize aligns frames, so that a torn write cannot corrupt an earlier frame.
 	blockSize = 4096
 	// frameHeaderSize covers the checksum, the length, the salt and the position.
 	frameHeaderSize = 4 + 4 + 8 + 8
