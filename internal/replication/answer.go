@@ -7,28 +7,30 @@ import (
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
 
-// cacheLine is the unit in which processors copy. A copy is a quarter faster if its source and its destination begin at the same place in one.
+// cacheLine is the size of a CPU cache line. A copy is a quarter faster if its source and destination have the
+// same alignment within one.
 const cacheLine = 64
 
-// answer is a message of the leader with its records.
+// response is a Records message from the leader, with the records that follow it.
 type answer struct {
 	message replicav1.Records
-	bytes   int    // of records
-	buffer  []byte // has the records of all partitions, in their order
+	bytes   int    // total size of the records
+	buffer  []byte // the records of all partitions, in message order
 	batches []record.Batch
-	parts   []part // for each partition of the message
+	parts   []part // one per partition of the message
 }
 
-// part is what an answer has of one partition.
+// part is one partition's share of a response.
 type part struct {
-	begin, end int            // of its records in the buffer
-	checked    int            // where batches end there
-	batches    []record.Batch // checked
-	err        error          // of the check
+	begin, end int            // the range of its records in the buffer
+	checked    int            // the end of the validated batches in the buffer
+	batches    []record.Batch // the validated batches
+	err        error          // why the next batch is invalid
 }
 
-// layOut gives the records of each partition their place in the buffer, and returns how large that has to be. Many records get the alignment
-// that they have in the leader's file: in a replica that has the same segments they have it too, and so both copies are fast.
+// layOut assigns each partition's records a range in the buffer, and returns the buffer's size. Large ranges
+// get the alignment that they have in the leader's file. A replica with the same segments has that alignment
+// too, so both copies are fast.
 func (a *answer) layOut() (size int) {
 	a.parts, a.batches, a.bytes = a.parts[:0], a.batches[:0], 0
 	for _, p := range a.message.GetPartitions() {
@@ -42,7 +44,8 @@ func (a *answer) layOut() (size int) {
 	return size
 }
 
-// check checks the batches of a part that have come, when the buffer is filled up to read. The parts before it are checked.
+// check validates the complete batches of a part, once the buffer is filled up to read. The earlier parts must
+// have been checked.
 func (a *answer) check(p *part, read int) {
 	first := len(a.batches) - len(p.batches)
 	for p.err == nil && p.checked < read {

@@ -9,22 +9,22 @@ import (
 )
 
 const (
-	// bufferStep is what the sizes of buffers are multiples of, so that they can be used again.
+	// bufferStep is the unit of buffer sizes. Rounding lets buffers be reused.
 	bufferStep = 64 << 10
-	// roomy is up to what size a buffer may be larger than its records need.
+	// roomy is the size up to which a buffer may be much larger than its records.
 	roomy = 4 << 20
-	// leastShare is the least that a stream asks for at a time, however many there are.
+	// leastShare is the minimum fetch size of a stream, however many streams there are.
 	leastShare = 256 << 10
 )
 
-// buffers holds the records that have come from leaders and are not in the logs yet. What is in use is taken from the account; what is kept to be
-// used again fills no more than the rest of it.
+// buffers holds the records that were received from leaders but not appended yet. Buffers in use are charged to
+// the account. Free buffers are kept only while they fit in the rest of it.
 type buffers struct {
 	account *memory.Account
 
 	mu     sync.Mutex
-	free   [][]byte // the one used last is the last
-	unused int      // the fewest there were since the last trim
+	free   [][]byte // most recently used last
+	unused int      // the fewest free buffers since the last trim
 }
 
 func newBuffers(limit int64) *buffers {
@@ -33,10 +33,11 @@ func newBuffers(limit int64) *buffers {
 	return b
 }
 
-// get returns a buffer of n bytes. It waits until the account has them; a buffer that is larger than the account gets it for itself.
+// get returns a buffer of n bytes, and waits until the account has the memory. A buffer larger than the whole
+// account is granted exclusively.
 //
-// Within the stream's share of the account the buffer may be much larger than n. Then answers of all sizes go through the same memory, which stays in
-// the processor's cache.
+// Within the stream's share of the account, the capacity may be much larger than n. Responses of all sizes then
+// reuse the same memory, which stays in the CPU cache.
 func (b *buffers) get(ctx context.Context, n, share int) ([]byte, error) {
 	room := min(share, roomy)
 	p := b.reuse(n, max(2*n, room, bufferStep))
@@ -53,7 +54,7 @@ func (b *buffers) get(ctx context.Context, n, share int) ([]byte, error) {
 	return p[:n], nil
 }
 
-// reuse takes out the free buffer that was used last and holds between least and most bytes.
+// reuse removes and returns the most recently used free buffer with a capacity between least and most, or nil.
 func (b *buffers) reuse(least, most int) []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -68,7 +69,7 @@ func (b *buffers) reuse(least, most int) []byte {
 	return nil
 }
 
-// put takes a buffer back; nil is none.
+// put returns a buffer to the free list. It ignores nil.
 func (b *buffers) put(p []byte) {
 	if cap(p) == 0 {
 		return
@@ -83,7 +84,8 @@ func (b *buffers) put(p []byte) {
 	}
 }
 
-// fit drops free buffers, the longest unused ones first, until the rest fits into the account beside what is in use.
+// fit drops free buffers, least recently used first, until the rest fits in the account together with those in
+// use.
 func (b *buffers) fit() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -42,9 +42,9 @@ func plausible(batches []record.Batch, q *replicav1.Records_Partition, sparse bo
 	return batches, nil
 }
 
-// bypass gets a stalled replica past records that its leader cannot send, by reading them from another follower.
-// The leader usually repairs its log first, but version 0.3.0 cannot. The leader has confirmed that the two logs
-// agree up to t.Asked.
+// bypass gets a stalled replica past records that its leader cannot send, by reading them from another
+// follower. The leader usually repairs its log first, but version 0.3.0 cannot. The leader has confirmed that
+// the two logs agree up to t.FetchOffset.
 func (f *fetcher) bypass(ctx context.Context, p *followed, t replica.Fetched) {
 	f.mu.Lock()
 	stalled := p.pause >= f.lastPause()

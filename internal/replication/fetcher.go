@@ -15,22 +15,25 @@ import (
 )
 
 const (
-	// firstPause is the pause after a stream or a partition that has failed. Pauses double up to Options.Backoff.
+	// firstPause is the first backoff after a stream or a partition fails. It doubles up to Options.Backoff.
 	firstPause = 20 * time.Millisecond
-	// openingPause is the pause after a leader has refused a partition that it may be about to open. Writes wait for that, so such pauses double up to firstPause
-	// only, for openingTime from the begin of the leader epoch on.
+	// openingPause is the first backoff after a leader rejects a partition that it may be about to open. Writes
+	// are waiting, so for openingTime after the leader epoch starts, this backoff doubles only up to
+	// firstPause.
 	openingPause = 2 * time.Millisecond
 	openingTime  = time.Second
-	// fullPause is the longest pause of a partition for which the disk has no space: its records come from the leader before they are refused. It ends
-	// within spaceCheck when there is space again, because writes wait for the replica where too few are in sync.
+	// fullPause is the longest backoff for a partition whose disk is full. It is long because each attempt
+	// transfers records only to reject them. It ends within spaceCheck once there is space, because writes may
+	// be waiting for the replica if the ISR is too small.
 	fullPause  = 15 * time.Second
 	spaceCheck = 250 * time.Millisecond
-	// throttleCheck is how long a throttled partition rests at the most before it is looked at again: its quota may have risen.
+	// throttleCheck is the longest wait before a throttled partition is checked again, because its quota may
+	// have been raised.
 	throttleCheck = time.Second
 )
 
-// source is what a stream fetches from: a broker that leads partitions. Replicas that have to catch up have another stream than the others, so that what
-// they catch up with is never in the way of records that producers wait for.
+// source identifies a stream: the leader that it fetches from, and its kind. Replicas that are catching up use
+// a separate stream, so that their backlog never delays the records that producers wait for.
 type source struct {
 	leader  int32
 	catchUp bool
@@ -41,44 +44,44 @@ type fetcher struct {
 	source
 	o    *Options
 	all  *Fetchers
-	wake chan struct{} // of capacity 1: changed is not empty, or whether a stream is wanted may have changed
-	news chan struct{} // of capacity 1: a partition was added or standby was set, which may mean that the leader is back
+	wake chan struct{} // capacity 1: changed is not empty, or the result of wanted may have changed
+	news chan struct{} // capacity 1: a partition was added or standby was set, so the leader may be back
 
 	mu      sync.Mutex
 	parts   map[*replica.Partition]*followed
 	numbers map[uint32]*followed
-	changed []*followed // to be told to the leader
-	next    uint32      // number of the next partition
-	taking  bool        // an answer is being taken, and the next message follows it: tell need not be woken
-	settled int         // how many of parts are not joining
+	changed []*followed // partitions for the next Fetch message
+	next    uint32      // the last partition number assigned
+	taking  bool        // a response is being applied and a Fetch will follow, so sendUpdates need not be woken
+	settled int         // how many partitions in parts are not joining
 	standby bool        // the stream stays open without partitions
 
-	asking  chan struct{} // a mutex, locked by sending, for a message to the leader
-	message []byte        // the last one, to be used again
-	asked   atomic.Bool   // a fetch was sent since the last tick of tell
+	asking  chan struct{} // a mutex, locked by sending, that serializes messages to the leader
+	message []byte        // the buffer of the last message, for reuse
+	asked   atomic.Bool   // a fetch was sent since the last tick of sendUpdates
 
-	pace    pace           // of the present stream
-	cutting sync.WaitGroup // logs that are being cut
+	pace    pace           // of the current stream
+	cutting sync.WaitGroup // goroutines that truncate logs or bypass the leader
 }
 
-// followed is a partition that is fetched. Guarded by the fetcher's mu.
+// followed is a partition that is being fetched. The fetcher's mu guards it.
 type followed struct {
 	*replica.Partition
 	number    uint32
 	epoch     int32
-	since     time.Time // when the epoch began here
-	announced bool      // on the present stream
-	missed    bool      // an answer was not taken: it is announced anew, because the leader tells a high watermark and a log start only once
+	since     time.Time // when this broker started to follow in the epoch
+	announced bool      // the leader knows its number on the current stream
+	missed    bool      // a response was dropped; announce it again, because the leader sends each watermark and log start only once
 	listed    bool      // in changed
 	dropped   bool
-	held      bool          // it is not fetched for a while, because it has failed or is above its quota
-	damaged   bool          // the last records came damaged, and the leader does not know it
-	joining   bool          // the replica is a new one
-	early     bool          // it has caught up, but is not in sync yet by the newest image: see place
-	leaderEnd int64         // of the leader's log, at the last answer; 0 before
-	behind    time.Time     // since when an early one has lacked too much; zero if it does not
+	held      bool          // paused after a failure, or for exceeding its quota
+	damaged   bool          // the last records were corrupt, which the next fetch must report
+	joining   bool          // a reassignment is adding the replica
+	early     bool          // it has caught up, but is not in the image's ISR yet; see place
+	leaderEnd int64         // the leader's log end in the last response; 0 before the first
+	behind    time.Time     // since when an early replica has been behind; zero if it is not
 	stall     error         // the last failure, unless an election or a full disk explains it
-	pause     time.Duration // after the last failure; 0: it is well
+	pause     time.Duration // the backoff after the last failure; 0 while healthy
 }
 
 func newFetcher(all *Fetchers, from source) *fetcher {
@@ -118,7 +121,7 @@ func (f *fetcher) add(p *replica.Partition, epoch int32, early bool) {
 	f.joinLocked(part, p.Joining())
 	if part.since.IsZero() || part.epoch != epoch {
 		p.SetStalled(false)
-		part.since, part.missed = time.Now(), true // an answer of the epoch before may be on its way, and is not taken any more
+		part.since, part.missed = time.Now(), true // a response for the previous epoch may be in flight, and will be dropped
 	}
 	part.epoch, part.early, part.held, part.damaged, part.pause = epoch, early, false, false, 0
 	f.listLocked(part)
@@ -156,7 +159,7 @@ func (f *fetcher) standBy(on bool) {
 	}
 }
 
-// in reports whether a partition is fetched in a leader epoch, and early whether it is an early one.
+// in reports whether a partition is being fetched in a leader epoch.
 func (f *fetcher) in(p *replica.Partition, epoch int32) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -171,7 +174,7 @@ func (f *fetcher) early(p *replica.Partition) bool {
 
 // run keeps a stream open while one is wanted.
 func (f *fetcher) run(ctx context.Context) {
-	defer f.cutting.Wait() // not when a stream ends: the next one has to fetch other partitions meanwhile
+	defer f.cutting.Wait() // only here, not after each stream: the next stream must fetch the other partitions meanwhile
 	pause := firstPause
 	for ctx.Err() == nil {
 		if !f.wanted() {
@@ -213,13 +216,13 @@ func (f *fetcher) idle() bool {
 	return len(f.parts) == 0
 }
 
-// stream fetches on one stream until it breaks, ctx ends, or it is not wanted any more, which is no error.
+// stream fetches on one stream until it breaks or ctx ends. It returns nil if the stream is no longer wanted.
 func (f *fetcher) stream(ctx context.Context) error {
 	c, err := f.o.Open(ctx, f.leader)
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // a leader that takes nothing must not hold up a stop
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // a leader that does not read must not delay a shutdown
 	f.begin()
 	f.pace = newPace(f.o.MaxBytes, time.Now())
 	telling, cancel := context.WithCancel(ctx)
@@ -265,14 +268,14 @@ func (f *fetcher) stream(ctx context.Context) error {
 	return err
 }
 
-// joining reports whether all replicas on the stream are new ones.
+// joining reports whether all replicas on the stream are being added by reassignments.
 func (f *fetcher) joining() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.settled == 0
 }
 
-// joinLocked notes whether a replica is a new one.
+// joinLocked records whether a reassignment is adding a replica.
 func (f *fetcher) joinLocked(p *followed, joining bool) {
 	switch {
 	case p.joining && !joining:
@@ -283,10 +286,11 @@ func (f *fetcher) joinLocked(p *followed, joining bool) {
 	p.joining = joining
 }
 
-// tell tells the leader what changes while the stream waits for an answer, until ctx ends. It closes the stream when it is not wanted any more.
+// sendUpdates sends the leader the changes that occur while the stream waits for a response, until ctx ends. It
+// closes the stream when that is no longer wanted.
 //
 // While a slow link or a slow disk delays the next fetch, it also reports that the follower is busy. Otherwise
-// the leader would take the link for broken.
+// the leader would consider the link broken.
 func (f *fetcher) tell(ctx context.Context, c net.Conn, r *reader) {
 	tick := time.NewTimer(clock.UntilTick(watermarkEvery))
 	defer tick.Stop()
@@ -310,7 +314,7 @@ func (f *fetcher) tell(ctx context.Context, c net.Conn, r *reader) {
 	}
 }
 
-// begin has every partition announced on a new stream.
+// begin prepares a new stream, on which every partition must be announced again.
 func (f *fetcher) begin() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -321,7 +325,7 @@ func (f *fetcher) begin() {
 	}
 }
 
-// ask tells the leader what has changed; ready asks for another message.
+// sendFetch sends the leader the changed partitions. With ready, it also requests the next response.
 func (f *fetcher) ask(c net.Conn, ready bool) error {
 	f.asking <- struct{}{}
 	defer func() { <-f.asking }()
@@ -358,7 +362,7 @@ func (f *fetcher) ask(c net.Conn, ready bool) error {
 	return err
 }
 
-// share returns how many bytes of records the next answer may have.
+// share returns how many bytes of records the next response may have.
 func (f *fetcher) share() int {
 	if f.catchUp {
 		return min(f.pace.bytes, f.all.share())
@@ -366,8 +370,9 @@ func (f *fetcher) share() int {
 	return f.all.share()
 }
 
-// greet sends a quiet leader a message without content. A stream without partitions is given up soon: nothing is
-// lost with it, and partitions that come would wait for the next retransmission.
+// probe sends a quiet leader an empty message. A stream without partitions is closed after the second quiet
+// interval instead: it has nothing to lose, and partitions added to it would wait for the next TCP
+// retransmission.
 func (f *fetcher) greet(c net.Conn, quiet time.Duration) {
 	if quiet > greetAfter && f.idle() {
 		_ = c.Close()
@@ -386,11 +391,12 @@ func (f *fetcher) ping(c net.Conn, busy bool) {
 	defer func() { <-f.asking }()
 	if b, err := appendMessage(nil, &replicav1.Fetch{BrokerEpoch: f.o.BrokerEpoch(), Busy: busy}); err == nil {
 		_ = c.SetWriteDeadline(time.Now().Add(writeTimeout))
-		_, _ = c.Write(b) // the reader sees what has become of the connection
+		_, _ = c.Write(b) // the reader notices a broken connection
 	}
 }
 
-// fetch is what the next message says of the partition, nil if there is nothing to say. cut tells that its log is being cut.
+// fetch returns the partition's entry for the next Fetch message, or nil if it needs none. cut means that its
+// log is being truncated.
 func (p *followed) fetch(cut bool) *replicav1.Fetch_Partition {
 	if p.dropped || p.held {
 		if !p.announced {
@@ -400,7 +406,7 @@ func (p *followed) fetch(cut bool) *replicav1.Fetch_Partition {
 		return &replicav1.Fetch_Partition{Number: p.number, Removed: true}
 	}
 	if cut {
-		return nil // the leader would send the same records again and again; it is told when the log is cut
+		return nil // the leader would resend the same response; endCut lists the partition again
 	}
 	at, ok := p.Position(p.epoch)
 	if !ok {
@@ -417,7 +423,7 @@ func (p *followed) fetch(cut bool) *replicav1.Fetch_Partition {
 	return q
 }
 
-// listNew has a partition told to the leader anew, if it is still fetched.
+// listNew adds a partition to the next Fetch message, if it is still being fetched.
 func (f *fetcher) listNew(p *replica.Partition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -429,7 +435,8 @@ func (f *fetcher) listNew(p *replica.Partition) {
 	}
 }
 
-// well notes that a partition has taken an answer with so many bytes of records, or has missed it because its log has changed since the fetch.
+// succeeded records that a partition has applied a response with bytes of records, or has missed it because its
+// log changed after the fetch. It ends the backoff and applies the throttle.
 func (f *fetcher) well(p *followed, bytes int, missed bool) {
 	wait := time.Duration(0)
 	if bytes > 0 && p.Config().FollowerThrottled(p.Index, f.o.NodeID) {
@@ -455,7 +462,7 @@ func (f *fetcher) well(p *followed, bytes int, missed bool) {
 	}
 }
 
-// endThrottle has a partition fetched again that was above its quota, once it is within it.
+// endThrottle resumes a throttled partition once it is within its quota.
 func (f *fetcher) endThrottle(p *followed) {
 	if p.Config().FollowerThrottled(p.Index, f.o.NodeID) {
 		if wait := f.o.Throttle.Charge(0); wait > 0 {
@@ -466,7 +473,7 @@ func (f *fetcher) endThrottle(p *followed) {
 	f.release(p)
 }
 
-// release has a partition fetched again that was held.
+// release resumes fetching a held partition.
 func (f *fetcher) release(p *followed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -479,7 +486,8 @@ func (f *fetcher) release(p *followed) {
 	}
 }
 
-// failed has a partition fetched again after a pause. It delays no other. damaged says that its records came damaged.
+// failed holds a partition for a backoff, without delaying the others. corrupt means that its records arrived
+// corrupt.
 func (f *fetcher) failed(p *followed, err error, damaged bool) {
 	f.mu.Lock()
 	p.damaged, p.stall = damaged, err
@@ -494,11 +502,11 @@ func (f *fetcher) failed(p *followed, err error, damaged bool) {
 	p.pause = min(max(2*p.pause, first), longest)
 	last := p.pause == f.lastPause() && before < p.pause
 	pause := p.pause
-	full := vfs.OutOfSpace(err) && !p.InISR(f.o.NodeID) // for others writes wait
+	full := vfs.OutOfSpace(err) && !p.InISR(f.o.NodeID) // an ISR member retries sooner, because writes wait for it
 	p.held = true
-	f.listLocked(p) // the leader is to send no more of it
+	f.listLocked(p) // tells the leader to stop sending it
 	f.mu.Unlock()
-	if last { // not for what an election brings with it
+	if last { // only at the maximum backoff, so that an election logs no warning
 		f.o.Logger.Warn("cannot replicate partition from its leader; retrying", "topic", p.Topic, "partition", p.Index, "leader", f.leader, "error", err)
 	}
 	if full {
@@ -508,7 +516,7 @@ func (f *fetcher) failed(p *followed, err error, damaged bool) {
 	time.AfterFunc(pause, func() { f.release(p) })
 }
 
-// awaitSpace has a partition fetched again when the disk takes its records, or after so long.
+// awaitSpace resumes a partition when the disk has room for its records, or at the latest after most.
 func (f *fetcher) awaitSpace(p *followed, most time.Duration) {
 	if log := p.Replica(); log != nil && most > 0 && !log.HasRoomToFollow() {
 		time.AfterFunc(spaceCheck, func() { f.awaitSpace(p, most-spaceCheck) })
@@ -517,7 +525,7 @@ func (f *fetcher) awaitSpace(p *followed, most time.Duration) {
 	f.release(p)
 }
 
-// failing returns how many partitions could not be fetched at the last try.
+// failing returns how many partitions failed their last fetch.
 func (f *fetcher) failing() (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

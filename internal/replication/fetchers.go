@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
-// Options are what Fetchers need. All fields must be given.
+// Options configure Fetchers. All fields are required.
 type Options struct {
 	NodeID   int32
 	Replicas *replica.Manager
@@ -26,13 +26,14 @@ type Options struct {
 	ReadCommitted func(ctx context.Context, p *replica.Partition, leaderEpoch int32, from int64) []record.Batch
 	// BrokerEpoch returns the epoch of this broker's registration, 0 before it.
 	BrokerEpoch func() int64
-	// MaxBytes and MaxPartitionBytes are how much is fetched from a leader at a time, in all and of one partition. A larger batch comes whole.
+	// MaxBytes and MaxPartitionBytes limit one response, in total and per partition. A larger batch is still
+	// sent whole.
 	MaxBytes, MaxPartitionBytes int
-	// Memory is how many bytes of records may be on their way into the logs.
+	// Memory limits the bytes of records that have been received but not appended yet.
 	Memory int64
-	// Backoff is the longest pause after a partition or a stream that has failed.
+	// Backoff is the longest pause after a partition or a stream has failed.
 	Backoff time.Duration
-	// Throttle is the quota of what replicas fetch that are not in sync, where their topics name them as throttled.
+	// Throttle limits the fetch rate of out-of-sync replicas that their topics list as throttled.
 	Throttle *quota.Throttle
 	// CopyRate returns the bytes per second at which new replicas are copied, or 0 for a rate that adapts to the disk.
 	CopyRate   func() int64
@@ -40,27 +41,27 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// trimEvery is how often memory is freed that was not needed since the last time.
+// trimEvery is the interval at which unused buffers are freed.
 const trimEvery = 10 * time.Second
 
-// Fetchers has this broker's replicas follow their leaders.
+// Fetchers makes this broker's replicas follow their leaders.
 type Fetchers struct {
 	o        Options
 	buffers  *buffers
 	joining  joining
-	streams  atomic.Int64  // that have partitions
+	streams  atomic.Int64  // number of streams that have partitions
 	followed atomic.Uint64 // bytes received for replicas that are in sync
 	received prometheus.Counter
-	cut      sync.Map // *replica.Partition, whose logs are being cut and take nothing meanwhile, from no leader
+	cut      sync.Map // set of *replica.Partition whose logs are being truncated; none is fetched meanwhile
 
 	mu      sync.Mutex
 	sources map[source]*fetcher
 	of      map[*replica.Partition]source
-	waiting []*fetcher    // for Run to start them
-	start   chan struct{} // of capacity 1: waiting is not empty
+	waiting []*fetcher    // fetchers that Run has yet to start
+	start   chan struct{} // capacity 1: waiting is not empty
 }
 
-// NewFetchers returns the fetchers of a node. They fetch when Run runs.
+// NewFetchers returns the fetchers of a node. They do nothing until Run is called.
 func NewFetchers(o Options) *Fetchers {
 	f := &Fetchers{
 		o: o, buffers: newBuffers(o.Memory), sources: map[source]*fetcher{}, of: map[*replica.Partition]source{},
@@ -70,14 +71,16 @@ func NewFetchers(o Options) *Fetchers {
 	return f
 }
 
-// Follow sets from which broker a partition is fetched, and in which leader epoch; from none if leader is -1. It is called again when the replica has
-// entered or left the in-sync set.
+// Follow sets the leader from which a partition is fetched, and the leader epoch. A leader of -1 stops
+// fetching. It is called again when the replica joins or leaves the ISR.
 func (f *Fetchers) Follow(p *replica.Partition, leader, epoch int32) {
 	if leader == metadata.NoLeader {
 		p.OnReader(nil)
 	} else {
 		p.OnReader(func() { f.listNew(p) })
-		p.WhenFlushed(func() { f.listNew(p) }) // what this broker has appended as a leader; asked for before the leader is told what is durable now
+		// Records that this broker appended as leader may still be unflushed. Registering before the first
+		// fetch ensures that the leader learns of their flush.
+		p.WhenFlushed(func() { f.listNew(p) })
 	}
 	inSync := p.InISR(f.o.NodeID)
 	f.mu.Lock()
@@ -107,7 +110,7 @@ func (f *Fetchers) OnImage(img *metadata.Image, d *metadata.Delta) {
 	}
 }
 
-// openLocked has both fetchers of a leader started, if it is a new one.
+// openLocked creates both fetchers of a leader, unless they exist, and has Run start them.
 func (f *Fetchers) openLocked(leader int32) {
 	for _, from := range []source{{leader, false}, {leader, true}} {
 		if leader != metadata.NoLeader && f.sources[from] == nil {
@@ -131,7 +134,7 @@ func (f *Fetchers) fetchesLocked(p *replica.Partition, from source) bool {
 	return ok && current == from
 }
 
-// followLocked has a partition fetched from one source, and from no other. early is that of followed.
+// followLocked assigns a partition to one source, and removes it from any other. For early, see followed.early.
 func (f *Fetchers) followLocked(p *replica.Partition, from source, epoch int32, early bool) {
 	if before, ok := f.of[p]; ok && before != from {
 		f.sources[before].drop(p)
@@ -143,7 +146,8 @@ func (f *Fetchers) followLocked(p *replica.Partition, from source, epoch int32, 
 	}
 }
 
-// move has a partition fetched on the other stream of its leader, unless it has another leader or stream by now.
+// move switches a partition to its leader's other stream, unless its leader, epoch or stream has changed in the
+// meantime.
 func (f *Fetchers) move(p *replica.Partition, from source, epoch int32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -152,7 +156,7 @@ func (f *Fetchers) move(p *replica.Partition, from source, epoch int32) {
 	}
 }
 
-// endCut has partitions fetched again whose logs were cut.
+// endCut resumes fetching the partitions whose truncation has ended.
 func (f *Fetchers) endCut(parts []*followed) {
 	for _, p := range parts {
 		f.cut.Delete(p.Partition)
@@ -160,8 +164,8 @@ func (f *Fetchers) endCut(parts []*followed) {
 	f.acknowledge(parts)
 }
 
-// acknowledge has the leaders told of what has been flushed. A partition may have another leader or stream by now, which knows only of what was
-// flushed before.
+// acknowledge reports the partitions' flushed offsets to their leaders. It looks up each fetcher again, because
+// a partition may have moved to another leader or stream, which knows only an earlier offset.
 func (f *Fetchers) acknowledge(parts []*followed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -172,7 +176,8 @@ func (f *Fetchers) acknowledge(parts []*followed) {
 	}
 }
 
-// listNew has the leader told of a partition anew: consumers wait here, or more is flushed.
+// listNew adds a partition to its next Fetch message, for example because consumers are waiting here or more is
+// flushed.
 func (f *Fetchers) listNew(p *replica.Partition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -181,13 +186,15 @@ func (f *Fetchers) listNew(p *replica.Partition) {
 	}
 }
 
-// share returns how many bytes of records a stream asks for at a time, so that the answers of all streams fit into the memory together.
+// share returns the fetch size of one stream, chosen so that the responses of all streams fit in the memory
+// together.
 func (f *Fetchers) share() int {
 	share := int(f.buffers.account.Limit() / max(f.streams.Load(), 1))
 	return max(min(share, f.o.MaxBytes), min(leastShare, f.o.MaxBytes), 1)
 }
 
-// written returns how many bytes clients have written to the disk of this broker, as leader and as a replica that is in sync.
+// written returns how many bytes of client writes have reached this broker's disk, as leader or as in-sync
+// follower.
 func (f *Fetchers) written() uint64 { return f.o.Replicas.Appended() + f.followed.Load() }
 
 // Run fetches until ctx ends.
@@ -213,7 +220,7 @@ func (f *Fetchers) Run(ctx context.Context) error {
 	}
 }
 
-// failing returns how many partitions could not be fetched at the last try.
+// failing returns how many partitions failed their last fetch.
 func (f *Fetchers) failing() (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -5,47 +5,51 @@ import (
 	"time"
 )
 
-// What clients write goes to the same disk as the copies of new replicas, which nobody misses yet. A disk that is given much in a short time can let every
-// flush wait for tenths of a second, long after it has taken the records. So while clients write, new replicas are copied steadily and in small pieces.
+// New replicas are copied to the same disk that serves client writes, and nothing depends on them yet. A burst
+// of writes can delay every flush on that disk by tenths of a second, long after the burst. So while clients
+// write, new replicas are copied steadily and in small pieces.
 const (
-	// joiningBytes is how much is asked for at a time.
+	// joiningBytes is the fetch size while the copy is paced.
 	joiningBytes = 1 << 20
-	// joiningRate is the least that a broker copies per second, of all its new replicas. A faster disk copies as much as it
-	// can in its share of the time.
+	// joiningRate is the base rate, in bytes per second, for all new replicas of a broker together. A faster
+	// disk copies as much as it can in its share of the time.
 	joiningRate = 30 << 20
-	// joiningRest is how many times as long as the disk was occupied it is left to others. Writing and flushing joiningBytes takes 5 to 10 ms on a
-	// virtual disk that is in use, and at that speed the rate is to be the limit, not the rests.
+	// joiningRest is how many times longer than a write took the disk is then left to others. Writing and
+	// flushing joiningBytes takes 5 to 10 ms on a busy virtual disk. At that speed the rate should be the
+	// limit, not the rests.
 	joiningRest = 4
-	// joiningPatience is the time after which the rate begins to grow and the rests get shorter: after twice that time the rate is twice as high, and so on. So
-	// a replica joins in the end, however slow the disk is and however much clients write to its partition.
+	// joiningPatience is the time after which the rate starts to grow and the rests to shrink: after twice that
+	// time, the rate has doubled, and so on. A replica therefore joins eventually, however slow the disk is and
+	// however much clients write to its partition.
 	joiningPatience = time.Minute
-	// joiningAhead is how much more than the rate allows may have been copied in a short time, as the time that it takes at that rate.
+	// joiningAhead is the allowed burst, expressed as a duration at the current rate.
 	joiningAhead = 100 * time.Millisecond
 	longestRest  = time.Second
-	// clientsGone is how long clients must have written nothing for new replicas to be copied as fast as it goes.
+	// clientsGone is how long clients must have written nothing before new replicas are copied at full speed.
 	clientsGone = 3 * time.Second
 )
 
 // joining paces the copies of a broker's new replicas, all of them together.
 type joining struct {
 	mu      sync.Mutex
-	began   time.Time // the copying that goes on
-	last    time.Time // something was copied
-	due     time.Time // what was copied so far is within the rate
-	written uint64    // by clients, at the last look
-	writing time.Time // when a look has last found more of that
+	began   time.Time // start of the current period of copying
+	last    time.Time // time of the last copy
+	due     time.Time // when the bytes copied so far will be within the rate
+	written uint64    // bytes written by clients, at the last check
+	writing time.Time // when a check last found new client writes
 }
 
-// took notes that so many bytes were copied, for which the disk took d, and returns how long to wait before more is asked for: 0 if no clients write.
-// written is how much they have written to this broker's disk so far.
+// took records a copy of bytes that occupied the disk for d, and returns how long to wait before the next
+// fetch. That is 0 if no clients are writing. written is the total that clients have written to this broker's
+// disk.
 func (j *joining) took(bytes int, d time.Duration, written uint64, now time.Time) time.Duration {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.last.IsZero() || now.Sub(j.last) > joiningPatience {
-		j.began, j.writing = now, now // whether clients write is not known yet
+		j.began, j.writing = now, now // assume that clients are writing until known otherwise
 	}
 	j.last = now
-	if written > j.written { // another stream may have looked later
+	if written > j.written { // another stream may have reported a newer value
 		j.written, j.writing = written, now
 	}
 	if now.Sub(j.writing) > clientsGone {

@@ -18,36 +18,43 @@ import (
 )
 
 const (
-	// partitionBytes and messageBytes bound the records of one message for a follower that names no bounds.
+	// partitionBytes and messageBytes limit the records of one message if the follower sets no limits.
 	partitionBytes = 1 << 20
 	messageBytes   = 8 << 20
-	// streamBuffer is the size of the buffers through which both ends read. Records go past them.
+	// streamBuffer is the size of the read buffers at both ends. Large reads of records bypass them.
 	streamBuffer = 16 << 10
-	// streamUnsent is how many bytes the system may hold that it has not sent yet, so that the writer of a large message is not woken for each
-	// part of it. There are few streams, and their records are pages of files.
+	// streamUnsent is how many unsent bytes the kernel may buffer, so that the writer of a large message is not
+	// woken for each part of it. That is affordable because there are few streams, and their records are pages
+	// of files.
 	streamUnsent = 8 << 20
-	// watermarkEvery is how often followers are told of high watermarks that have risen without new records, and get an empty message if there was
-	// none since the last time. watermarkSoon is how long they wait for one where a consumer does.
+	// watermarkEvery is how often followers receive the high watermarks that have risen without new records, or
+	// an empty message if they got none in the last interval. watermarkSoon is the delay instead if a consumer
+	// is waiting on the follower.
 	watermarkEvery = 500 * time.Millisecond
 	watermarkSoon  = 2 * time.Millisecond
-	// startsEvery is how many of these times pass before the starts of all logs are looked at, which retention raises.
+	// startsEvery is the number of watermarkEvery intervals between checks of the log start offsets, which
+	// retention raises.
 	startsEvery = 10
-	// silence is how long a follower waits for a message before it opens another stream: a connection may be broken without a sign of it. It is
-	// longer than a busy leader takes, and shorter than the lag after which a replica is out of sync.
+	// silence is how long a follower waits for a message before it opens a new stream, because a connection can
+	// break without any sign. It is longer than a busy leader takes, and shorter than the lag after which a
+	// replica is out of sync.
 	silence = 5 * time.Second
-	// greetAfter is how long it waits before it says something to find out: the most that a leader leaves between two messages.
+	// probeAfter is how long a follower waits before it probes the leader: the longest gap between two of a
+	// leader's messages.
 	greetAfter = 2 * watermarkEvery
-	// writeTimeout is how long a follower may take none of what is sent to it.
+	// writeTimeout is how long one write to a stream may block.
 	writeTimeout = 10 * time.Second
-	// sendPiece is how much is sent at once. A slow link may take longer than writeTimeout for a large batch, but not for this.
+	// sendPiece is the size of one write from a file. On a slow link, a large batch may take longer than
+	// writeTimeout, but a piece does not.
 	sendPiece = 256 << 10
 )
 
-// LeaderOptions are what a Leader needs. All fields must be given.
+// LeaderOptions configure a Leader. All fields are required.
 type LeaderOptions struct {
 	NodeID   int32
 	Replicas *replica.Manager
-	// Throttle is the quota of what is sent to replicas that are not in sync, where their topics name this leader as throttled.
+	// Throttle limits the rate sent to out-of-sync replicas, for the partitions whose topics list this leader
+	// as throttled.
 	Throttle   *quota.Throttle
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxMessage bounds a message without its records: that for all partitions that a broker can have.
+// maxMessage bounds a message without its records. It suffices for all partitions that a broker can have.
 const maxMessage = 64 << 20
 
-// appendMessage appends a message behind its length.
+// appendMessage appends a length-prefixed message.
 func appendMessage(b []byte, m proto.Message) ([]byte, error) {
 	at := len(b)
 	b, err := proto.MarshalOptions{}.MarshalAppend(append(b, 0, 0, 0, 0), m)
@@ -21,10 +21,10 @@ func appendMessage(b []byte, m proto.Message) ([]byte, error) {
 	return b, err
 }
 
-// keptMessage is the largest buffer for messages that is kept: only the first one of a stream is large.
+// keptMessage is the largest message buffer that is reused. Only the first message of a stream is large.
 const keptMessage = 64 << 10
 
-// kept returns b if it is to be used again for the next message.
+// kept returns b if it is small enough to reuse for the next message, and otherwise nil.
 func kept(b []byte) []byte {
 	if cap(b) > keptMessage {
 		return nil
@@ -32,7 +32,7 @@ func kept(b []byte) []byte {
 	return b
 }
 
-// readMessage reads a message into m. buf is used again if it is large enough.
+// readMessage reads a message into m. It reuses buf if that is large enough.
 func readMessage(r io.Reader, m proto.Message, buf []byte) ([]byte, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {

@@ -3,13 +3,14 @@ package replication
 import "time"
 
 const (
-	// catchUpTime is how long the records of an answer may occupy the disk of a replica that catches up. What producers wait for goes to the same disk.
+	// catchUpTime is how long one response may occupy the disk of a replica that is catching up. The records
+	// that producers wait for go to the same disk.
 	catchUpTime = 20 * time.Millisecond
-	// catchUpPatience is after how long that time doubles, again and again, so that a replica catches up on any disk.
+	// catchUpPatience is the interval at which catchUpTime doubles, so that a replica catches up on any disk.
 	catchUpPatience = 30 * time.Second
 )
 
-// pace is how much a replica asks for at a time while it catches up.
+// pace is the adaptive fetch size of a stream that is catching up.
 type pace struct {
 	bytes, most int
 	began       time.Time
@@ -17,7 +18,7 @@ type pace struct {
 
 func newPace(most int, now time.Time) pace { return pace{bytes: leastShare, most: most, began: now} }
 
-// took notes how long the disk took for the records of an answer.
+// took adapts the fetch size to the time that the disk took for a response's records.
 func (p *pace) took(bytes int, d time.Duration, now time.Time) {
 	if bytes == 0 {
 		return

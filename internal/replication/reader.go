@@ -14,20 +14,21 @@ import (
 )
 
 const (
-	// maxRecords bounds the records of a message, against an announcement that makes no sense: a batch can be as large.
+	// maxRecords bounds the records of a message, to reject nonsensical sizes. A single batch can be this
+	// large.
 	maxRecords = math.MaxInt32
-	// checkEvery is how many bytes of records are read before they are checked. What has just come is in the processor's cache: its checksum takes less
-	// than half the time.
+	// checkEvery is how many bytes of records are read before they are validated. Bytes that have just arrived
+	// are in the CPU cache, where their checksum takes less than half the time.
 	checkEvery = 128 << 10
 )
 
-// reader reads the answers of a stream, one after the other.
+// reader reads the responses of a stream in sequence.
 type reader struct {
 	conn    net.Conn
-	greet   func(quiet time.Duration) // says something to a leader that has been quiet for so long
+	greet   func(quiet time.Duration) // probes a leader that has been quiet for the given time
 	in      *bufio.Reader
 	buffers *buffers
-	buf     []byte // of the last message
+	buf     []byte // the buffer of the last message, for reuse
 	answer  answer
 
 	// reads is incremented before and after each read of the connection, so it is odd while the reader waits.
@@ -47,8 +48,8 @@ func newReader(c net.Conn, b *buffers, greet func(time.Duration)) *reader {
 	return r
 }
 
-// Read implements io.Reader. It gives up a leader that is silent. Before that it greets the leader: if the other end of the connection is gone, the
-// answer is a reset, and another stream can be opened at once.
+// Read implements io.Reader. It times out on a silent leader, but probes it first: if the other end of the
+// connection is gone, the probe causes a TCP reset, and a new stream can be opened immediately.
 func (r *reader) Read(p []byte) (int, error) {
 	r.reads.Add(1)
 	defer r.reads.Add(1)
@@ -62,7 +63,8 @@ func (r *reader) Read(p []byte) (int, error) {
 	}
 }
 
-// next returns the next answer, which is to be released before another one is read. share is the stream's part of the memory for records.
+// next returns the next response, which must be released before the following call. share is the stream's part
+// of the memory for records.
 func (r *reader) next(ctx context.Context, share int) (*answer, error) {
 	var err error
 	if r.buf, err = readMessage(r.in, &r.answer.message, r.buf); err == nil {
@@ -75,7 +77,7 @@ func (r *reader) next(ctx context.Context, share int) (*answer, error) {
 	return &r.answer, nil
 }
 
-// release gives the memory of an answer's records back.
+// release frees the memory of a response's records.
 func (r *reader) release(a *answer) {
 	r.buffers.put(a.buffer)
 	clear(a.parts)

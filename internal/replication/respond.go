@@ -12,10 +12,11 @@ import (
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
 
-// maxMisses is how many partitions are looked at whose next batch has no room in a message: it is nearly full, and each look is a read of a file.
+// maxMisses ends a message after this many partitions whose next batch did not fit. The message is nearly full
+// by then, and each attempt reads a file.
 const maxMisses = 16
 
-// busyBytes is how many bytes of records in a message show that more are likely to be on their way.
+// busyBytes is the message size above which more records are likely to arrive soon.
 const busyBytes = 32 << 10
 
 // bulkBytes is the size of a message after which the next one does not linger, because the follower is behind.
@@ -24,7 +25,7 @@ const bulkBytes = 128 << 10
 // copyBelow is the length below which cached records are copied into a message instead of being sent from their file.
 const copyBelow = 16 << 10
 
-// write answers when the follower is ready and there is something to tell.
+// write sends a response whenever the follower is ready and there is news for it.
 func (s *stream) write(ctx context.Context) error {
 	tick := time.NewTimer(clock.UntilTick(watermarkEvery))
 	defer tick.Stop()
@@ -36,7 +37,7 @@ func (s *stream) write(ctx context.Context) error {
 			return ctx.Err()
 		case <-s.wake:
 			if s.lastBytes > busyBytes {
-				runtime.Gosched() // requests that have come are appended first, and go in the same message
+				runtime.Gosched() // lets pending produce requests append first, so that they share the message
 			}
 		case <-s.watermarks.C:
 			s.listWatermarks()
@@ -54,8 +55,8 @@ func (s *stream) write(ctx context.Context) error {
 	}
 }
 
-// throttled reports whether a partition has to wait, because no write waits for its follower and the quota for such followers is used up. count,
-// if not nil, is to be told of the bytes that are sent.
+// throttled reports whether a partition must wait, because no write depends on its follower and the quota for
+// such followers is used up. If count is not nil, the caller passes it the bytes that it sends.
 func (s *stream) throttled(p *served) (waits bool, count func(n int)) {
 	o := &s.leader.o
 	s.mu.Lock()
@@ -70,14 +71,14 @@ func (s *stream) throttled(p *served) (waits bool, count func(n int)) {
 	return o.Throttle.Charge(0) > 0, func(n int) { o.Throttle.Charge(n) }
 }
 
-// listWatermarks lists the partitions whose followers do not know the high watermark, or the log's start.
+// listWatermarks queues the partitions whose follower does not know the current high watermark or log start.
 func (s *stream) listWatermarks() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.rose {
 		p.rose = false
 		if p.partition == nil || p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil {
-			continue // the follower will fetch again, and is looked at then
+			continue // the follower will fetch again, which checks the partition
 		}
 		if offsets, err := p.partition.FollowerOffsets(); err == nil && (p.partition.HighWatermark() != p.watermark || offsets.Start != p.start) {
 			p.tell = true
@@ -88,7 +89,7 @@ func (s *stream) listWatermarks() {
 	s.rose, s.soon = s.rose[:0], false
 }
 
-// lookAtStarts finds the partitions whose logs begin elsewhere than their followers know.
+// checkStarts finds the partitions whose log start has changed since it was last sent.
 func (s *stream) lookAtStarts() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +103,8 @@ func (s *stream) lookAtStarts() {
 	}
 }
 
-// respond sends one message, if the follower takes one and there is something in it. With beat it sends an empty one too.
+// respond sends one message, if the follower is ready and there is something to send. With beat, it sends even
+// an empty one, as a heartbeat.
 func (s *stream) respond(beat bool) error {
 	s.mu.Lock()
 	if !s.ready || len(s.due) == 0 && !beat {
@@ -148,7 +150,7 @@ func (s *stream) respond(beat bool) error {
 	}
 	nothing := len(m.Partitions) == 0 && !beat
 	s.mu.Lock()
-	s.due = append(left, s.due...) // first the next time: nobody waits for ever
+	s.due = append(left, s.due...) // they go first next time, so that no partition starves
 	s.ready, s.woken = nothing, s.woken || len(left) > 0 || total >= bulkBytes
 	again := nothing && len(s.due) > 0
 	s.mu.Unlock()
@@ -165,7 +167,8 @@ func (s *stream) respond(beat bool) error {
 	return s.send(m, slices)
 }
 
-// later has a throttled partition looked at again. It counts as listed until then, so that nothing else lists it.
+// later schedules another check of a throttled partition. It counts as listed until then, so that nothing else
+// queues it.
 func (s *stream) later(p *served) {
 	pause := min(s.leader.o.Throttle.Charge(0), throttleCheck)
 	s.mu.Lock()
@@ -178,7 +181,8 @@ func (s *stream) later(p *served) {
 	})
 }
 
-// next returns what there is to tell of a partition, nil if there is nothing. more tells that its next batch does not fit into this message.
+// next returns the partition's entry for a response, or nil if it has no news. more reports that its next batch
+// does not fit in this message.
 func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition, records storage.Slice, more bool) {
 	s := p.stream
 	s.mu.Lock()
@@ -188,7 +192,7 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	s.mu.Unlock()
 	a = &replicav1.Records_Partition{Number: p.number, Asked: end, LeaderEpoch: epoch, Refusal: refused}
 	switch {
-	case forgotten, !tell && (refused != replicav1.Records_REFUSAL_NONE || change != nil): // told already: the follower is about to fetch again
+	case forgotten, !tell && (refused != replicav1.Records_REFUSAL_NONE || change != nil): // already reported: the follower is about to fetch again
 		return nil, storage.Slice{}, false
 	case refused != replicav1.Records_REFUSAL_NONE:
 		return a, storage.Slice{}, false
@@ -247,7 +251,7 @@ func (s *stream) send(m *replicav1.Records, slices []storage.Slice) error {
 		if err == nil && (!cached || len(b) > keptMessage/2) {
 			err, b = s.writeBytes(b, !cached), b[:0]
 		}
-		if cached || err != nil { // the error of another log, or of the connection
+		if cached || err != nil { // after an error of an earlier slice or of the connection, only release the rest
 			r.Release()
 			continue
 		}
@@ -277,7 +281,7 @@ func (s *stream) sendFile(r storage.Slice) (err error) {
 		_, err = s.out.SendFile(listener.FileRange{File: r.File, Off: r.Off + int64(sent), N: min(sendPiece, r.Len-sent)}, true)
 	}
 	if err != nil && listener.Unreadable(err) {
-		r.Sent(err) // the next message has no more of the log than can be read
+		r.Sent(err) // marks the range as unreadable, so that the next message stops before it
 	} else {
 		r.Release()
 	}

@@ -14,31 +14,31 @@ import (
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
 
-// stream is one follower's.
+// stream is the leader's end of one follower's stream.
 type stream struct {
 	leader *Leader
 	conn   net.Conn
 	out    listener.Conn
 	broker int32
 
-	// For the writer, from others.
-	wake       chan struct{} // of capacity 1
-	watermarks *time.Timer   // a consumer has waited long enough for a watermark
+	// Other goroutines wake the writer through these.
+	wake       chan struct{} // capacity 1
+	watermarks *time.Timer   // fires when a watched high watermark must be sent
 
-	brokerEpoch int64 // the reader's
+	brokerEpoch int64 // only the reader uses it
 
-	// The writer's.
-	spoken    bool   // there was a message since the last tick, other than its beat
-	lastBytes int    // of the last message with records
-	head      []byte // of the last message, to be used again
+	// Only the writer uses these.
+	spoken    bool   // a message other than a heartbeat was sent since the last tick
+	lastBytes int    // size of the last message with records
+	head      []byte // the buffer of the last message, for reuse
 
 	mu    sync.Mutex
 	parts map[uint32]*served // by the follower's numbers
-	due   []*served          // to be looked at by the writer
-	ready bool               // the follower takes another message
+	due   []*served          // partitions for the writer to check
+	ready bool               // the follower has requested another message
 	woken bool               // the next message must not wait for another round
-	rose  []*served          // whose followers may not know the high watermark, or the log's start
-	soon  bool               // the timer watermarks runs
+	rose  []*served          // partitions whose high watermark or log start the follower may not know
+	soon  bool               // the watermarks timer is running
 
 	maxBytes, maxPartitionBytes int // of records, in one message
 }
@@ -49,19 +49,19 @@ type served struct {
 	number    uint32
 	topic     [16]byte
 	index     int32
-	partition *replica.Partition // nil while the image here does not have it
+	partition *replica.Partition // nil while this broker's image lacks it
 	sub       replica.Subscription
 
 	// Guarded by the stream's mu.
 	epoch     int32
-	end       int64 // of the follower's log
+	end       int64 // the follower's log end offset
 	refusal   replicav1.Records_Refusal
-	change    *replica.LeaderLog // what the follower's log has to be cut by before it takes records; nil if it continues this one
-	watermark int64              // that the follower was told last, and
-	start     int64              // of this log
-	tell      bool               // there is something to tell beside records
+	change    *replica.LeaderLog // the truncation or reset that the follower needs first; nil if its log matches
+	watermark int64              // the last high watermark sent
+	start     int64              // the last log start offset sent
+	tell      bool               // there is news besides records
 	listed    bool               // in due
-	rest      *time.Timer        // until it is looked at again, because it is throttled; else nil
+	rest      *time.Timer        // queues a throttled partition again; otherwise nil
 	rose      bool               // in rose
 	watched   bool               // the follower needs the high watermark promptly: consumers read there, or the topic is internal
 	replaced  bool               // the follower has announced it on another stream
@@ -81,7 +81,7 @@ func (s *stream) Moved(sub *replica.Subscription, bytes int64) bool {
 	return true
 }
 
-// roseLocked has the follower told of the high watermark. The next records do that, unless there are none for a while.
+// roseLocked schedules sending the high watermark. The next records carry it, or else a timer sends it.
 func (s *stream) roseLocked(p *served) {
 	if !p.rose {
 		p.rose = true
@@ -111,7 +111,7 @@ func (s *stream) listLocked(p *served) {
 	}
 }
 
-// read takes the follower's messages.
+// read handles the follower's messages until the stream fails.
 func (s *stream) read() error {
 	in := bufio.NewReaderSize(s.conn, streamBuffer)
 	m, n := new(replicav1.Fetch), new(replica.Notifications)
@@ -147,7 +147,7 @@ func (s *stream) read() error {
 	}
 }
 
-// take takes account of what the follower says of a partition.
+// take handles one partition of a Fetch message.
 func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	s.mu.Lock()
 	p := s.parts[q.GetNumber()]
@@ -159,7 +159,7 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	announced := len(q.GetTopicId()) == 16
 	if announced {
 		s.forget(p)
-		// It counts as listed until it is known what the follower has.
+		// It counts as listed until the follower's position is known, so that the writer does not serve it yet.
 		p = &served{stream: s, number: q.GetNumber(), topic: [16]byte(q.GetTopicId()), index: q.GetIndex(), listed: true}
 		p.sub = replica.Subscription{Reader: s, Tag: p}
 		s.mu.Lock()
@@ -167,7 +167,7 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 		s.mu.Unlock()
 	}
 	if p == nil {
-		return // a number that was never announced: the follower is told nothing of it
+		return // the number was never announced, so it gets no response
 	}
 	f := replica.FollowerFetch{
 		Via: &p.sub, Broker: s.broker, BrokerEpoch: s.brokerEpoch, LeaderEpoch: q.GetLeaderEpoch(),
@@ -191,7 +191,8 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	if log.Diverges || log.OutOfRange {
 		p.change = &log
 	}
-	// A follower enters the ISR when its log begins where this one does, so it is told at once.
+	// A follower can join the ISR only once it has adopted the leader's log start, so a new one is sent
+	// immediately.
 	p.tell = p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil || log.Start > f.Start && log.Start != p.start
 	p.listed = p.listed && !announced
 	if p.rest != nil && p.rest.Stop() { // writes may wait for the follower now
@@ -223,8 +224,9 @@ func (s *stream) find(p *served) error {
 	return nil
 }
 
-// giveWay refuses the partition on its stream, because the follower has announced it on another one. If it still fetches it here, the other
-// announcement has come late, from a stream that it had given up: upon the refusal it announces the partition here again.
+// giveWay rejects the partition on its stream, because the follower has announced it on another one. If the
+// follower still fetches it here, that announcement arrived late from an abandoned stream. The rejection then
+// makes the follower announce the partition here again.
 func (p *served) giveWay() {
 	s := p.stream
 	s.mu.Lock()

@@ -12,17 +12,19 @@ import (
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
 
-// flushWait is how long the next fetch waits for the flush of the records before it, so that one message acknowledges them and asks for more.
+// flushWait is how long the next fetch waits for the flush of the last records, so that one message both
+// acknowledges them and requests more.
 const flushWait = 5 * time.Millisecond
 
-// fallBack is after how long a replica that was about to enter the ISR goes back to those that catch up.
+// fallBack is how long a replica that was about to join the ISR may lag before it returns to the catch-up
+// stream.
 const fallBack = time.Second
 
-// taken is what an answer has for several partitions.
+// taken collects the parts of a response that are applied together.
 type taken struct {
 	fetched []replica.Fetched
 	of      []*followed
-	bytes   []int // of records
+	bytes   []int // size of each partition's records
 }
 
 func newTaken(partitions int) taken {
@@ -33,12 +35,13 @@ func (t *taken) add(f replica.Fetched, of *followed, bytes uint32) {
 	t.fetched, t.of, t.bytes = append(t.fetched, f), append(t.of, of), append(t.bytes, int(bytes))
 }
 
-// take hands an answer to the logs, and waits a moment for their flush. A replica that catches up waits until its end: the disk is to have no more of
-// that before it than one answer. Logs that have to be cut first wait for the disk by themselves: after a failover these may be many, and others go on.
+// take applies a response to the logs, and waits briefly for their flush. The catch-up stream waits until the
+// flush ends, so that the disk never has more than one of its responses queued. Truncations run on a separate
+// goroutine: there may be many after a failover, and the other partitions must continue.
 func (f *fetcher) take(ctx context.Context, a *answer) {
 	answered := a.message.GetPartitions()
 	if len(answered) == 0 {
-		return // a sign of life
+		return // a heartbeat
 	}
 	f.mu.Lock()
 	f.taking = true
@@ -60,7 +63,7 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 			err = cmp.Or(err, a.parts[i].err)
 		}
 		switch {
-		case err != nil && len(t.Batches) == 0: // else the next fetch begins at the damage
+		case err != nil && len(t.Batches) == 0: // with some valid batches, apply those; the next fetch starts at the corrupt one
 			if current {
 				corrupt := !errors.Is(err, errRefused)
 				if corrupt {
@@ -70,7 +73,7 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 				f.bypass(ctx, p, t)
 			}
 		case t.Leader.Diverges || t.Leader.OutOfRange:
-			if _, cut := f.all.cut.LoadOrStore(p.Partition, nil); !cut { // else it is fetched again after that
+			if _, cut := f.all.cut.LoadOrStore(p.Partition, nil); !cut { // otherwise it is fetched again after the running truncation
 				cuts.add(t, p, 0)
 			}
 		default:
@@ -123,7 +126,8 @@ func (f *fetcher) awaitFlush(ctx context.Context, flushed <-chan struct{}) {
 	}
 }
 
-// hand hands the partitions' logs what is for them, and has the partitions fetched again. flushed and waiting are those of replica.Manager.QueueFetched.
+// apply passes the responses to their logs, and schedules the partitions' next fetches. For flushed and
+// waiting, see replica.Manager.QueueFetched.
 func (f *fetcher) hand(t *taken, flushed func()) (waiting bool) {
 	waiting = f.o.Replicas.QueueFetched(t.fetched, flushed)
 	for i := range t.fetched {
@@ -142,9 +146,10 @@ func (f *fetcher) hand(t *taken, flushed func()) (waiting bool) {
 	return waiting
 }
 
-// place finds the right stream for a replica that is not in sync. When it has all that the leader had at the answer before, the leader begins to wait for it
-// with the high watermark, and is about to ask for a larger ISR. On the stream of those that catch up its last records would come after what all others lack,
-// and after pauses. So it goes to the other stream, and comes back if it falls behind there.
+// place selects the stream for a replica outside the ISR. Once the replica has everything that the leader had
+// at the previous response, the leader's high watermark starts to wait for it, and the leader is about to
+// expand the ISR. On the catch-up stream, its new records would queue behind the backlog of other replicas and
+// behind pauses. It therefore moves to the in-sync stream, and back if it falls behind there.
 func (f *fetcher) place(p *followed, asked, leaderEnd int64) {
 	f.mu.Lock()
 	epoch, reached, skip := p.epoch, p.leaderEnd, p.dropped || !f.catchUp && !p.early
@@ -157,7 +162,7 @@ func (f *fetcher) place(p *followed, asked, leaderEnd int64) {
 	if !ok {
 		return
 	}
-	if reached == 0 { // the first answer: what the leader had before it is not known, but hardly less than this without as much as has come
+	if reached == 0 { // the first response: estimate the leader's earlier end by subtracting the records just received
 		reached = leaderEnd - (at.End - asked)
 	}
 	moves := at.End >= reached
@@ -177,7 +182,8 @@ func (f *fetcher) place(p *followed, asked, leaderEnd int64) {
 	}
 }
 
-// answeredFor returns the partition that an answer is for, nil if it is not fetched any more, and whether the answer is for a fetch in its present leader epoch.
+// partitionFor returns the partition of a response entry, or nil if it is no longer fetched. current reports
+// whether the entry is for its current leader epoch.
 func (f *fetcher) answeredFor(q *replicav1.Records_Partition) (p *followed, current bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

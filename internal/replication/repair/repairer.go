@@ -63,7 +63,7 @@ type Repairer struct {
 type job struct {
 	began, due time.Time
 	pause      time.Duration
-	ranges     string // that remained after the last attempt
+	ranges     string // the corrupt ranges that remained after the last attempt
 	err        error  // of the last attempt
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// messageBytes is the most data in one response message.
+	// messageBytes is the maximum data size of one response message.
 	messageBytes = 256 << 10
 	// messageTimeout is the longest wait for one message.
 	messageTimeout = 10 * time.Second
