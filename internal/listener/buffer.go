@@ -9,24 +9,26 @@ import (
 )
 
 const (
-	// maxInFlight bounds the slots of a connection: requests that are served, and complete responses that the client has not
-	// taken.
+	// maxInFlight bounds the slots of a connection: requests in progress, and complete responses that the
+	// client has not read.
 	maxInFlight = 16
-	// maxRun is how many bytes of responses gather before they are written although more requests are in the buffer.
+	// maxRun is how many bytes of responses may accumulate before they are written, even if the buffer has more
+	// requests.
 	maxRun = 64 << 10
-	// maxKeptRest is the longest part of a frame that is moved out of a pool buffer while memory is short and the connection
-	// waits for the rest.
+	// maxKeptRest is the longest partial frame that is moved out of a pooled buffer while memory is short and
+	// the connection waits for the rest.
 	maxKeptRest = 32 << 10
-	// grantedClass is the size class (2 MiB) up to which a frame gets a buffer of the size that it claims while memory is
-	// short. With all that it needs, the frame does not wait for more memory while it holds some.
+	// grantedClass is the size class (2 MiB) up to which a frame gets a buffer of its declared size while
+	// memory is short. With the whole buffer, the frame never waits for more memory while it holds some.
 	grantedClass = 3
-	// frameGrace and frameRate say how long a frame may take to arrive.
+	// frameGrace and frameRate determine how long a frame may take to arrive.
 	frameGrace = 30 * time.Second
-	frameRate  = 64 << 10 // bytes a second
-	// holdTime is how long a frame or response that moves steadily may hold memory that others wait for. It is the default of
-	// clients for how long they wait for an answer.
+	frameRate  = 64 << 10 // bytes per second
+	// holdTime is how long a steadily moving frame or response may hold memory that others wait for. It equals
+	// the clients' default request timeout.
 	holdTime = 30 // seconds
-	// smallReadsLimit is after how many small reads in a row a connection takes smaller buffers again.
+	// smallReadsLimit is the number of consecutive small reads after which a connection uses smaller buffers
+	// again.
 	smallReadsLimit = 16
 )
 
@@ -39,9 +41,9 @@ func (c *Client) room() []byte {
 	return b
 }
 
-// frameSpace returns free space for at least one byte, nil if memory is short. While it is short, no more than maxKeptRest
-// bytes of a frame are read until the connection has a buffer that it may hold until the frame is whole. So few bytes can
-// be moved out of the pool's buffer whenever the client pauses.
+// frameSpace returns free space for at least one byte, or nil if memory is short. While memory is short, at
+// most maxKeptRest bytes of a frame are read until the connection has a buffer that it may keep until the frame
+// is complete. So few bytes can be moved out of the pooled buffer whenever the client pauses.
 func (c *Client) frameSpace() []byte {
 	if c.buf == nil {
 		kind := memoryClassOf(c.sizeClass)
@@ -57,7 +59,7 @@ func (c *Client) frameSpace() []byte {
 		return c.freeSpace()
 	}
 	if !c.pooled {
-		least := sizeClass(c.w - c.r) // more than maxKeptRest, if the connection was muted
+		least := sizeClass(c.w - c.r) // may exceed maxKeptRest if the connection was muted
 		if k := max(c.sizeClass, least); !c.usePooled(k) && k > least {
 			c.usePooled(least)
 		}
@@ -76,7 +78,7 @@ func (c *Client) frameSpace() []byte {
 	return c.grow(need)
 }
 
-// usePooled replaces a buffer of the connection's own by one of the pool of size class k, if the pool has one.
+// usePooled replaces the connection's private buffer with a pooled one of size class k, if one is available.
 func (c *Client) usePooled(k int) bool {
 	b := c.l.pool.get(k, len(c.buf), memoryClassOf(k))
 	if b != nil {
@@ -85,7 +87,7 @@ func (c *Client) usePooled(k int) bool {
 	return b != nil
 }
 
-// memoryClassOf returns the class of memory that a buffer of size class k is taken as.
+// memoryClassOf returns the memory class under which a buffer of size class k is charged.
 func memoryClassOf(k int) memory.Class {
 	if k == 0 {
 		return memory.First
@@ -101,21 +103,22 @@ func (c *Client) freeSpace() []byte {
 	if c.w-c.r < maxKeptRest {
 		return c.buf[c.w:min(len(c.buf), c.r+maxKeptRest)]
 	}
-	// A connection that has read more than maxKeptRest reads on. It could not free its buffer while it waits, and if all
-	// connections did that they would wait for each other.
+	// A connection that has read more than maxKeptRest keeps reading. It could not free its buffer while it
+	// waits, so connections that waited at this point could deadlock.
 	if c.w-c.r <= maxKeptRest && !c.l.account.Spacious() {
 		return nil
 	}
 	return c.buf[c.w:]
 }
 
-// compact moves what is left in the buffer to its beginning.
+// compact moves the unserved bytes to the start of the buffer.
 func (c *Client) compact() {
 	c.w = copy(c.buf, c.buf[c.r:c.w])
 	c.r = 0
 }
 
-// frameSize returns the length of the frame under way, with its size. Until the size is there it returns the length of that.
+// frameSize returns the length of the current frame, including its size prefix. Until the prefix has arrived,
+// it returns the length of the prefix.
 func (c *Client) frameSize() int {
 	if c.w-c.r < sizeBytes {
 		return sizeBytes
@@ -123,10 +126,10 @@ func (c *Client) frameSize() int {
 	return sizeBytes + int(binary.BigEndian.Uint32(c.buf[c.r:]))
 }
 
-// grow moves a frame that does not fit to a larger buffer: to one of twice the size once this one is full, or, while memory
-// is short, to one of the frame's size, up to grantedClass, once maxKeptRest bytes of it are there. So a client has no more
-// memory than twice what it has sent, or grantedClass. If its last frames were large, it has a large buffer from the start
-// (Client.sizeClass).
+// grow moves a frame that does not fit to a larger buffer. Normally it doubles the buffer once that is full.
+// While memory is short, it moves to a buffer of the frame's size, up to grantedClass, once maxKeptRest bytes
+// have arrived. A client therefore holds at most twice what it has sent, or a buffer of grantedClass. If its
+// last frames were large, it starts with a large buffer (Client.sizeClass).
 func (c *Client) grow(need int) []byte {
 	if c.r > 0 {
 		c.compact()
@@ -147,7 +150,7 @@ func (c *Client) grow(need int) []byte {
 	return c.buf[c.w:]
 }
 
-// mustWaitForBuffer reports whether memory is short and the frame under way needs a buffer that holds all of it.
+// mustWaitForBuffer reports whether memory is short and the current frame needs a buffer that holds all of it.
 func (c *Client) mustWaitForBuffer() bool {
 	return c.pooled && len(c.buf) == readBuffer && c.w-c.r >= maxKeptRest && c.l.account.Pressed()
 }
@@ -155,24 +158,24 @@ func (c *Client) mustWaitForBuffer() bool {
 // largerClass returns the size class of the buffer that replaces this one when it is full.
 func (c *Client) largerClass() int {
 	if !c.pooled {
-		return sizeClass(c.w - c.r + 1) // more than maxKeptRest, if the connection was muted
+		return sizeClass(c.w - c.r + 1) // may exceed maxKeptRest if the connection was muted
 	}
 	return sizeClass(len(c.buf)) + 1
 }
 
-// setBuffer makes b the connection's buffer. b is the pool's, was taken as kind, and has n bytes in it.
+// setBuffer makes the pooled buffer b, which holds n bytes and is charged as kind, the connection's buffer.
 func (c *Client) setBuffer(b []byte, kind memory.Class, n int) {
 	c.buf, c.pooled, c.memoryClass, c.r, c.w = b, true, kind, 0, n
 }
 
-// replace moves what is left in buf to the pool's buffer b, which was taken as kind.
+// replace moves the unserved bytes to the pooled buffer b, which is charged as kind.
 func (c *Client) replace(b []byte, kind memory.Class) {
 	n := copy(b, c.buf[c.r:c.w])
 	c.returnMemory()
 	c.setBuffer(b, kind, n)
 }
 
-// returnMemory gives the memory of buf back to the pool or the account.
+// returnMemory releases buf to the pool, or its memory to the account.
 func (c *Client) returnMemory() {
 	if c.pooled {
 		c.l.pool.put(c.buf, c.memoryClass)
@@ -193,7 +196,7 @@ func (c *Client) idle() bool {
 	return !c.pooled
 }
 
-// shrink moves what is left to a small buffer of the connection's own, and gives the pool's back.
+// shrink moves the unserved bytes to a small private buffer, and releases the pooled one.
 func (c *Client) shrink() {
 	n := c.w - c.r
 	rest := make([]byte, max(n+n/4, 64))
@@ -204,7 +207,7 @@ func (c *Client) shrink() {
 	c.frameMemory.Store(0)
 }
 
-// freeBuffer gives the buffer back if it is empty, and shrinks it if little is left in it.
+// freeBuffer releases the buffer if it is empty, and shrinks it if little is left in it.
 func (c *Client) freeBuffer() {
 	switch {
 	case c.buf == nil:
@@ -216,8 +219,8 @@ func (c *Client) freeBuffer() {
 	}
 }
 
-// expectRest is called when all whole frames in the buffer are served. If a part of a frame is left, it sets the time by
-// which the frame must be whole.
+// expectRest is called once all complete frames in the buffer are served. If a partial frame is left, it sets
+// that frame's deadline.
 func (c *Client) expectRest() {
 	if c.r == c.w {
 		c.frameDue.Store(0)
@@ -229,14 +232,14 @@ func (c *Client) expectRest() {
 	if c.pooled {
 		c.frameMemory.Store(int64(len(c.buf)))
 	}
-	// If the client sends without a pause, a part of the next frame is always there: each frame has its own time.
+	// A client that sends continuously always has a partial frame here, so each frame gets a new deadline.
 	if c.frameDue.Load() == 0 || c.frameServed {
 		c.frameServed = false
 		c.setFrameDue()
 	}
 }
 
-// setFrameDue gives the frame under way its whole time again, from this tick on.
+// setFrameDue restarts the current frame's deadline from this tick.
 func (c *Client) setFrameDue() {
 	c.frameDue.Store(c.l.tick.Load() + ticks(frameGrace+time.Duration(c.frameSize())*time.Second/frameRate))
 }
@@ -264,7 +267,7 @@ func (c *Client) waitForMemory() error {
 		}
 	}
 	if c.pooled && c.w-c.r <= maxKeptRest {
-		c.shrink() // while it waits it holds as little as possible of what others wait for
+		c.shrink() // hold as little memory as possible while waiting for more
 	}
 	c.waiting.Store(forMemory)
 	b, err := c.l.pool.wait(ctx, k, len(c.buf), kind)
@@ -280,8 +283,9 @@ func (c *Client) waitForMemory() error {
 	return nil
 }
 
-// UntilStopped returns a context for one wait of the reader, also within a function that Session.Serve has returned. The
-// context ends when this side closes or drains the connection. Call done before the next wait.
+// UntilStopped returns a context for one wait of the reader, including a wait in a function that Session.Serve
+// has returned. The context ends when the server closes or drains the connection. Call done before the next
+// wait.
 func (c *Client) UntilStopped() (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	c.mu.Lock()
@@ -298,7 +302,7 @@ func (c *Client) UntilStopped() (_ context.Context, done func()) {
 	}
 }
 
-// dropBuffer gives the buffer back and forgets what is in it.
+// dropBuffer releases the buffer and discards its contents.
 func (c *Client) dropBuffer() {
 	c.r = c.w
 	c.freeBuffer()

@@ -29,7 +29,7 @@ var (
 const (
 	forNothing = iota
 	forMemory
-	forOthers // a response, or a place in flight
+	forOthers // a response, or a free slot
 )
 
 // Client is one connection of a client.
@@ -41,59 +41,59 @@ type Client struct {
 	id      uint64
 	remote  string
 	session Session
-	user    string // by the client's certificate
+	user    string // from the client's certificate
 
-	greeting atomic.Pointer[handshake] // the TLS handshake that is under way; nil if none is
+	greeting atomic.Pointer[handshake] // the TLS handshake in progress, or nil
 
 	// These belong to the reader.
 	readAt      time.Time    // when the last read returned
-	buf         []byte       // read buffer of the pool, or a small one of its own; nil while there is nothing in it
+	buf         []byte       // a pooled read buffer, or a small private one; nil while empty
 	r, w        int          // buf[r:w] is read and not yet served
-	pooled      bool         // buf is the pool's
-	memoryClass memory.Class // as which buf was taken from the account
-	sizeClass   int          // of the next buffer: enough for the largest of the last frames
+	pooled      bool         // buf belongs to the pool
+	memoryClass memory.Class // the class under which buf is charged to the account
+	sizeClass   int          // of the next buffer: enough for the largest recent frame
 	smallReads  int          // reads in a row that needed less than sizeClass
-	run         *Slot        // responses in a row that are complete but not yet queued
+	run         *Slot        // consecutive responses that are complete but not yet queued
 	frameServed bool         // a frame has been served since frameDue was set
-	exactReads  int          // so many reads take no more than the rest of the frame under way
-	tokens      int          // frames are SASL tokens of at most so many bytes; 0: they are requests
+	exactReads  int          // this many further reads stop at the end of the current frame
+	tokens      int          // if positive, frames are SASL tokens of at most this size instead of requests
 
 	// The sweep reads these.
 	lastRead       atomic.Int64 // tick of the last read
-	opened         atomic.Int64 // tick at which the connection could be used: with TLS after the handshake
-	bytesRead      atomic.Int64 // in all
-	frameDue       atomic.Int64 // tick by which the frame under way must be whole; 0 if there is none
-	frameMemory    atomic.Int64 // bytes of the pool that the frame under way holds
+	opened         atomic.Int64 // tick at which the connection became usable, after any TLS handshake
+	bytesRead      atomic.Int64 // in total
+	frameDue       atomic.Int64 // tick by which the current frame must be complete; 0 if there is none
+	frameMemory    atomic.Int64 // bytes of the pool that the current frame holds
 	responseMemory atomic.Int64 // bytes of the account that complete responses hold; changed under mu
-	overdrawn      atomic.Bool  // responseMemory is more than the account had; changed under mu
-	waiting        atomic.Int32 // whether the reader waits for the server, and what for
+	overdrawn      atomic.Bool  // responseMemory exceeds what the account could grant; changed under mu
+	waiting        atomic.Int32 // what the reader waits for: forNothing, forMemory or forOthers
 	served         atomic.Bool  // a request has been served
-	loggedIn       atomic.Bool  // see LoggedIn
+	loggedIn       atomic.Bool  // see MarkAuthenticated
 
-	mutedUntil atomic.Int64 // nanoseconds after the listener was made, until when nothing is read or served; 0: not muted
+	mutedUntil atomic.Int64 // end of the mute, in nanoseconds after Listener.began; 0 if not muted
 
-	// These belong to the sweep. Most are the values of the last tick.
+	// These belong to the sweep. Most hold the values at the last tick.
 	lastFrameDue, lastBytesRead   int64
 	lastResponseMemory, lastTaken int64
-	speedTaken                    int64 // what the client had taken when checkSpeed last looked
-	idleTicks, idleTaken          int64 // ticks in a row in which a backlogged client has taken no more than idleTaken
+	speedTaken                    int64 // Conn.Taken at the last checkSpeed
+	idleTicks, idleTaken          int64 // consecutive ticks for which Conn.Taken of a backlogged client has stayed at idleTaken
 
 	queued     atomic.Int32 // slots in the queue; changed under mu
 	fast       atomic.Bool  // the client reads fast, and counts in the listener's fastReaders
-	writerRuns atomic.Bool  // a goroutine writes what the client did not take at once; changed under mu
+	writerRuns atomic.Bool  // a goroutine is writing what could not be sent without blocking; changed under mu
 
 	mu            sync.Mutex
-	changed       sync.Cond // a slot has left the queue, the writing role is free, or the connection ends
+	changed       sync.Cond // signaled when a slot leaves the queue, the writer role is free, or the connection ends
 	head, tail    *Slot     // the queue, in the order of the requests
-	writing       bool      // a goroutine has the writing role
+	writing       bool      // a goroutine has the writer role
 	responseBytes int       // bytes that complete responses hold until they have been written
-	closeErr      error     // why nothing is written any more
+	closeErr      error     // why the connection was closed; nothing is written afterward
 	draining      bool
-	cancelWait    context.CancelCauseFunc // ends the reader's wait for memory; nil while it does not wait
+	cancelWait    context.CancelCauseFunc // cancels the reader's wait; nil while it is not waiting
 
-	sending sending // belongs to the holder of the writing role
+	sending sending // belongs to the holder of the writer role
 
-	readerDone chan struct{} // closed when the reader has ended
+	readerDone chan struct{} // closed when the reader has exited
 }
 
 func newClient(l *Listener, at *Endpoint, conn Conn, id uint64) *Client {
@@ -122,15 +122,16 @@ func (c *Client) HungUp() bool {
 	return yes
 }
 
-// TakeTokens has the next frames handed over whatever is in them, because they are SASL tokens of at most limit bytes. With 0 they are requests again. Only
-// Session.Serve and the function that it has returned may call it.
+// TakeTokens treats the next frames as opaque SASL tokens of at most limit bytes. A limit of 0 switches back to
+// requests. Only Session.Serve and the function that it has returned may call it.
 func (c *Client) TakeTokens(limit int) { c.tokens = limit }
 
-// LoggedIn notes that the client has logged in. Until then, where clients must log in, others may get its place as that of a silent one.
+// MarkAuthenticated records that the client has authenticated. On a SASL port, the connection counts as silent
+// until then, and may be closed to make room for others.
 func (c *Client) LoggedIn() { c.loggedIn.Store(true) }
 
-// Close ends the connection. It may be called from any goroutine. It frees complete responses at once: the reader may be
-// busy for long, or wait for just that memory.
+// Close ends the connection. It may be called from any goroutine. It frees complete responses immediately,
+// because the reader may be busy for a long time, or be waiting for that very memory.
 func (c *Client) Close(reason error) {
 	c.mu.Lock()
 	c.closeLocked(reason)
@@ -141,7 +142,7 @@ func (c *Client) Close(reason error) {
 	c.conn.Abort()
 }
 
-// closeLocked notes why the connection ends. The caller aborts conn once it has released mu.
+// closeLocked records why the connection ends. The caller aborts conn once it has released mu.
 func (c *Client) closeLocked(reason error) {
 	if c.closeErr == nil {
 		c.closeErr = reason
@@ -149,7 +150,7 @@ func (c *Client) closeLocked(reason error) {
 	}
 }
 
-// drain lets the requests under way finish and serves no more.
+// drain lets the requests in progress finish, and serves no new ones.
 func (c *Client) drain() {
 	c.mu.Lock()
 	c.draining = true
@@ -166,15 +167,16 @@ func (c *Client) stopWaitingLocked(why error) {
 	}
 }
 
-// stopping reports whether the connection takes no more requests.
+// stopping reports whether the connection accepts no more requests.
 func (c *Client) stopping() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.draining || c.closeErr != nil
 }
 
-// serve is the reader, the one goroutine of a connection that reads frames and hands them to the session. It ends with
-// the connection. If the server stops, it waits until the responses of the requests under way have been written.
+// serve is the reader: the one goroutine of a connection that reads frames and passes them to the session. It
+// exits with the connection. At shutdown, it first waits until the responses to the requests in progress have
+// been written.
 func (c *Client) serve() {
 	defer close(c.readerDone)
 	err := c.secure()
@@ -221,14 +223,15 @@ func (c *Client) received(n int) error {
 	if err := c.serveBuffered(); err != nil {
 		return err
 	}
-	// drain wakes a reader that waits by a deadline. One that always finds more to read never waits, and must look.
+	// drain wakes a waiting reader through a deadline. A reader that always finds more data never waits, so it
+	// must check.
 	if c.stopping() {
 		return errDraining
 	}
 	return nil
 }
 
-// endOfStream tells a client that has gone in the middle of a frame from one that was done.
+// endOfStream distinguishes a client that disconnected in the middle of a frame from one that had finished.
 func (c *Client) endOfStream(err error) error {
 	if errors.Is(err, io.EOF) && c.w > c.r {
 		return io.ErrUnexpectedEOF
@@ -236,7 +239,8 @@ func (c *Client) endOfStream(err error) error {
 	return err
 }
 
-// serveBuffered hands all whole frames in the buffer to the session, lets it settle, and writes the responses.
+// serveBuffered passes all complete frames in the buffer to the session, lets it settle, and writes the
+// responses.
 func (c *Client) serveBuffered() error {
 	if err := c.waitMuted(); err != nil { // a response completed since the last read may have muted it
 		return err
@@ -280,8 +284,8 @@ func (c *Client) serveBuffered() error {
 	return serveErr
 }
 
-// settle ends a run of requests: the session does what it has put off, the responses are written, and then the session
-// does what must not delay them.
+// settle ends a run of requests: the session does its deferred work, the responses are written, and then the
+// session does the work that must not delay them.
 func (c *Client) settle() {
 	c.session.Settle()
 	c.flushRun()
@@ -291,8 +295,8 @@ func (c *Client) settle() {
 // paused reports whether no more requests are served for now: the connection is muted or backlogged.
 func (c *Client) paused() bool { return c.mutedUntil.Load() != 0 || c.backlogged() }
 
-// backlogged reports whether too many requests are in flight, the client does not take its responses, or there is no
-// memory for them.
+// backlogged reports whether too many requests are in flight, the client is not reading its responses, or there
+// is no memory for them.
 func (c *Client) backlogged() bool {
 	return c.queued.Load() >= maxInFlight || c.writerRuns.Load() || c.overdrawn.Load()
 }
@@ -314,7 +318,8 @@ func (c *Client) waitInFlight() error {
 	return c.endedLocked()
 }
 
-// endWait ends a wait of the reader for the server. The rest of the frame under way may have arrived, but was not read meanwhile: it has its whole time again.
+// endWait ends a wait of the reader for the server. It restarts the current frame's deadline, because the
+// frame's remainder may have arrived without being read.
 func (c *Client) endWait() {
 	if c.frameDue.Load() != 0 {
 		c.setFrameDue()
@@ -330,8 +335,8 @@ func (c *Client) endedLocked() error {
 	return c.closeErr
 }
 
-// awaitResponses waits until every request has its response written, or the connection is closed because the grace is
-// over.
+// awaitResponses waits until all responses are written, or until the connection is closed at the end of the
+// grace period.
 func (c *Client) awaitResponses() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -340,8 +345,8 @@ func (c *Client) awaitResponses() {
 	}
 }
 
-// awaitWriter waits until the writing role is free, which a closed connection makes short, and frees complete responses.
-// From then on nothing is written, so no writer starts. It returns why the connection was closed.
+// awaitWriter waits until the writer role is free, which is soon on a closed connection, and frees the complete
+// responses. Nothing is written afterward, so no new writer starts. It returns why the connection was closed.
 func (c *Client) awaitWriter() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

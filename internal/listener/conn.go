@@ -9,34 +9,35 @@ import (
 	"time"
 )
 
-// Conn is the byte stream to one client, with the operations that the listener needs. One goroutine reads and one writes at
-// a time.
+// Conn is the byte stream to one client, with the operations that the listener needs. At most one goroutine
+// reads at a time, and at most one writes.
 type Conn interface {
-	// Serve hands the bytes that arrive to r until an error ends it: io.EOF when the client has closed the connection, the
-	// error of r.received, or errNoRoom if r had no room. After errNoRoom it may be called again.
+	// Serve passes incoming bytes to r until an error occurs: io.EOF when the client has closed the connection,
+	// the error of r.received, or errNoRoom if r had no room. After errNoRoom, it may be called again.
 	Serve(r receiver) error
-	// Write writes p. more says that more bytes follow at once. Without wait it writes what it can without blocking, which
-	// may be nothing and is no error.
+	// Write writes p. more means that further bytes follow immediately. Without wait, it writes only what it
+	// can without blocking. That may be nothing, which is not an error.
 	Write(p []byte, more, wait bool) (n int, err error)
 	// SendFile sends f; wait is as in Write. The error is a fileError if the file cannot be read.
 	SendFile(f FileRange, wait bool) (n int, err error)
-	// Taken returns how many bytes have been written in all, also of a write under way. It may be called from any goroutine.
+	// Taken returns the total bytes written, including those of a write in progress. It may be called from any
+	// goroutine.
 	Taken() int64
-	// AllowUnsent sets how many written bytes the system may hold that it has not sent yet. Unsent returns how many it holds,
-	// where the system tells. Both may be called from any goroutine.
+	// AllowUnsent sets how many unsent bytes the kernel may buffer. Unsent returns how many it buffers, or 0 if
+	// that is unknown. Both may be called from any goroutine.
 	AllowUnsent(n int)
 	Unsent() int
-	// HungUp reports whether the client has closed the connection. known is false where only a read would tell. It may be
-	// called from any goroutine.
+	// HungUp reports whether the client has closed the connection. known is false if only a read could detect
+	// that. It may be called from any goroutine.
 	HungUp() (yes, known bool)
 
 	SetReadDeadline(t time.Time) error
 	SetWriteDeadline(t time.Time) error
 	RemoteAddr() net.Addr
-	// Abort ends the connection for both sides and wakes the goroutines that wait for it. It may be called from any
-	// goroutine, and from within Serve, where Close may not.
+	// Abort shuts the connection down in both directions and wakes the goroutines that wait on it. It may be
+	// called from any goroutine and, unlike Close, from within Serve.
 	Abort()
-	// Close gives the connection back to the system. It is called after Serve has returned.
+	// Close releases the file descriptor. It is called after Serve has returned.
 	Close() error
 }
 
@@ -44,8 +45,8 @@ type Conn interface {
 type receiver interface {
 	// room returns free space to read into, at least one byte, or nil if memory is short.
 	room() []byte
-	// idle is called before the Conn waits for the client. If the buffer is empty, or holds little while memory is short, the
-	// receiver frees it. idle reports whether the receiver has no read buffer then.
+	// idle is called before the Conn waits for the client. The receiver frees its buffer if that is empty, or
+	// holds little while memory is short. idle reports whether the receiver is left without a pooled buffer.
 	idle() bool
 	// received is called when n bytes have been read into the last result of room. It serves requests, so it may take long.
 	received(n int) error
@@ -53,11 +54,11 @@ type receiver interface {
 
 var errNoRoom = errors.New("listener: no read buffer is available")
 
-// firstRead is how many bytes a netConn reads into a buffer of its own while it waits for the client.
+// firstRead is the size of the private buffer with which a netConn waits for the client.
 const firstRead = 512
 
-// copyBuffer is how much of a file range is in memory at a time if the range must be copied. It is also how much a netConn
-// writes at a time, so that Taken is up to date during a long write.
+// copyBuffer is how much of a file range is in memory at a time if the range must be copied. It is also the
+// size of a netConn's writes, so that Taken stays current during a long write.
 const copyBuffer = 64 << 10
 
 var copyBuffers = sync.Pool{New: func() any { b := make([]byte, copyBuffer); return &b }}
@@ -65,9 +66,9 @@ var copyBuffers = sync.Pool{New: func() any { b := make([]byte, copyBuffer); ret
 // NewConn returns a Conn on a connection that no Listener has accepted.
 func NewConn(c net.Conn) Conn { return newConn(c) }
 
-// netConn is a Conn on any net.Conn: other systems than Linux, virtual networks. Only a read tells it that bytes have
-// arrived, so it has a small buffer for the first of them. It cannot write without blocking, so Write without wait writes
-// nothing.
+// netConn is a Conn on any net.Conn, for systems other than Linux and for virtual networks. Only a read reveals
+// that bytes have arrived, so it waits with a small private buffer. It cannot write without blocking, so Write
+// without wait writes nothing.
 type netConn struct {
 	net.Conn
 	taken atomic.Int64
@@ -145,10 +146,10 @@ func (c *netConn) AllowUnsent(int) {}
 // Unsent implements Conn. The number is not known.
 func (c *netConn) Unsent() int { return 0 }
 
-// HungUp implements Conn. Only a read would tell.
+// HungUp implements Conn. Only a read could detect it.
 func (c *netConn) HungUp() (yes, known bool) { return false, false }
 
-// counted writes to w piece by piece, and adds each piece that is written to n.
+// counted writes to w in pieces, and adds the size of each written piece to n.
 type counted struct {
 	w io.Writer
 	n *atomic.Int64
@@ -176,7 +177,7 @@ func Unreadable(err error) bool {
 	return errors.As(err, &e)
 }
 
-// copyFile sends a file range through memory, as far as write takes it without blocking.
+// copyFile sends a file range through a buffer. It stops at the first short write.
 func copyFile(f FileRange, write func(p []byte) (int, error)) (sent int, err error) {
 	buf := copyBuffers.Get().(*[]byte)
 	defer copyBuffers.Put(buf)

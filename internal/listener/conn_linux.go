@@ -27,8 +27,9 @@ func newConn(c net.Conn) Conn {
 	return newNetConn(c)
 }
 
-// rawConn is a Conn on the descriptor of a TCP socket, under the runtime's poller. The functions for RawConn are made once,
-// and their arguments and results are fields: a closure for each call would move all that it captures to the heap.
+// rawConn is a Conn on the descriptor of a TCP socket, under the runtime's poller. The callbacks for
+// syscall.RawConn are created once, and their arguments and results are fields, because a closure per call
+// would move its captures to the heap.
 type rawConn struct {
 	*net.TCPConn
 	raw   syscall.RawConn
@@ -63,10 +64,9 @@ func newRawConn(c *net.TCPConn, raw syscall.RawConn) *rawConn {
 	return r
 }
 
-// Serve implements Conn. All of it happens within one call of the poller: requests are served there, and the poller waits
-// only when nothing is left to read. A read that has not filled its buffer is still followed by another. Without that one,
-// a system call would be saved, but the goroutine would be parked whenever the client has sent more meanwhile; both cost
-// the same.
+// Serve implements Conn. It runs within one call of the poller, which serves the requests and waits only when
+// nothing is left to read. Even a short read is followed by another. Skipping that read would save a system
+// call, but would park the goroutine whenever the client has sent more in the meantime, which costs the same.
 func (c *rawConn) Serve(r receiver) error {
 	c.receiver, c.readErr = r, nil
 	if err := c.raw.Read(c.readFn); err != nil {
@@ -153,9 +153,9 @@ func (c *rawConn) tryWrite(fd uintptr) bool {
 	return true
 }
 
-// SendFile implements Conn. What sendfile does not send is copied: files in memory, which have no descriptor, and files of
-// file systems that refuse the call (EINVAL, EOPNOTSUPP, ENOSYS). After any other error too, because the copy shows
-// whether the file or the connection has failed.
+// SendFile implements Conn. It copies whatever sendfile does not send: in-memory files, which have no
+// descriptor, and files on file systems that reject the call (EINVAL, EOPNOTSUPP, ENOSYS). It also copies after
+// any other error except a timeout, because the copy shows whether the file or the connection has failed.
 func (c *rawConn) SendFile(f FileRange, wait bool) (int, error) {
 	sent := 0
 	if file, err := f.File.SyscallConn(); err == nil {

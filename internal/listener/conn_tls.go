@@ -9,7 +9,7 @@ import (
 type netTLS struct {
 	netConn
 	tls  *tls.Conn
-	link *greeted // below it
+	link *greeted // the connection below TLS
 }
 
 func newNetTLS(c net.Conn, config *tls.Config) secureConn {
@@ -29,7 +29,7 @@ func (c *netTLS) Handshake(h *handshake) error {
 // State implements secureConn.
 func (c *netTLS) State() tls.ConnectionState { return c.tls.ConnectionState() }
 
-// Abort implements Conn. It does not wait to tell the client.
+// Abort implements Conn. It sends no close_notify alert, which could block.
 func (c *netTLS) Abort() { c.link.Close() }
 
 // Close implements Conn.

@@ -25,23 +25,23 @@ func newSecure(c net.Conn, config *tls.Config) Conn {
 	return newNetTLS(c, config)
 }
 
-// rawTLS is a rawConn with TLS. A tls.Conn encrypts into a buffer and decrypts what was read without blocking, so that neither needs a goroutine that
-// waits for the client.
+// rawTLS is a rawConn with TLS. Its tls.Conn encrypts into a buffer and decrypts data that was read without
+// blocking, so neither direction needs a goroutine that waits for the client.
 //
-// Bytes cannot be taken back once they are encrypted. If the socket does not take all of them, Write reports those as not written, and does not
-// encrypt them again when it is called again with the rest, as every caller does.
+// Encryption cannot be undone. If the socket does not accept all encrypted bytes, Write reports their plaintext
+// as unwritten. Every caller then retries with the rest, and Write does not encrypt those bytes again.
 type rawTLS struct {
 	*rawConn
 	tls         *tls.Conn
-	established atomic.Bool // the handshake is over; until then the link blocks
-	greeted     greeted     // what the link uses until then
+	established atomic.Bool // the handshake is complete; until then, the link blocks
+	greeted     greeted     // the link's connection during the handshake
 
 	socket uintptr // while the reader is in the poller
 	readFn func(fd uintptr) bool
 
 	// These belong to the writer.
-	encrypted int  // bytes at the beginning of the next Write that are encrypted already
-	held      bool // little is encrypted, and more follows at once
+	encrypted int  // bytes at the start of the next Write that are already encrypted
+	held      bool // a small write is buffered, because more follows immediately
 	waits     bool
 	whole     bool
 	flushErr  error
@@ -49,19 +49,20 @@ type rawTLS struct {
 	flushOnce func(fd uintptr)
 
 	mu   sync.Mutex
-	out  *[]byte // encrypted bytes, from sealed; nil while there are none
-	sent int     // of them
+	out  *[]byte // unsent encrypted bytes, from the sealed pool; nil if there are none
+	sent int     // how many of them have been sent
 }
 
-// sealedSize is how much is encrypted before it is written: four records with what TLS adds to them.
+// sealedSize is the size of a buffer for encrypted bytes: a held write, a chunk of four TLS records, and the
+// TLS overhead.
 const (
 	sealedChunk = 64 << 10
-	sealedHeld  = 16 << 10 // the most that is held until more follows
+	sealedHeld  = 16 << 10 // the largest write that is held until more follows
 	sealedSize  = sealedHeld + sealedChunk + 4<<10
 )
 
-// maxSealed bounds the encrypted bytes that wait for the client. Only answers of tls.Conn itself can become more: a client may ask for sixteen changes of keys
-// with each byte of a request, and take none of the answers.
+// maxSealed bounds the encrypted bytes that wait for the client. Only tls.Conn's own control messages can
+// exceed it: a client may request sixteen key updates with each byte of a request, and never read the replies.
 const maxSealed = 2 * sealedSize
 
 var errAnswers = errors.New("listener: the client is not reading TLS control messages")
@@ -112,9 +113,9 @@ func (c *rawTLS) tryRead(fd uintptr) bool {
 		}
 		switch {
 		case err == nil:
-		case errors.Is(err, errWouldBlock): // the poller knows what has arrived since
+		case errors.Is(err, errWouldBlock): // the poller reports anything that has arrived since
 			c.mu.Lock()
-			answers := c.out != nil // perhaps of tls.Conn itself, to a change of keys
+			answers := c.out != nil // possibly tls.Conn's own reply to a key update
 			c.mu.Unlock()
 			if answers {
 				c.tell()
@@ -129,8 +130,9 @@ func (c *rawTLS) tryRead(fd uintptr) bool {
 	}
 }
 
-// fill reads until p is full or an error comes, which may be that nothing is left. A tls.Conn returns one record at a time, and clients begin one with each request:
-// so those that came together are served together.
+// fill reads until p is full or an error occurs, which includes errWouldBlock. A tls.Conn returns one record at
+// a time, and clients start a record with each request, so this lets requests that arrived together be served
+// together.
 func (c *rawTLS) fill(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		var more int
@@ -140,7 +142,7 @@ func (c *rawTLS) fill(p []byte) (n int, err error) {
 	return n, err
 }
 
-// tell sends what tls.Conn has written by itself, such as an alert, as far as that does not block.
+// flushControl sends what tls.Conn has written on its own, such as an alert, without blocking.
 func (c *rawTLS) tell() { _ = c.raw.Control(func(fd uintptr) { _, _ = c.flush(fd) }) }
 
 // Write implements Conn.
@@ -222,7 +224,7 @@ func (c *rawTLS) flush(fd uintptr) (whole bool, err error) {
 	return true, nil
 }
 
-// Abort implements Conn. It tells the client that nothing follows, unless that would block.
+// Abort implements Conn. It sends a close_notify alert, unless that would block.
 func (c *rawTLS) Abort() {
 	if c.established.Load() {
 		_ = c.tls.CloseWrite()
@@ -231,7 +233,7 @@ func (c *rawTLS) Abort() {
 	c.rawConn.Abort()
 }
 
-// errWouldBlock is the error of a read for which nothing has arrived. tls.Conn can go on after it, because it is temporary.
+// errWouldBlock is the error of a read when no data has arrived. It is temporary, so tls.Conn remains usable.
 var errWouldBlock net.Error = wouldBlock{}
 
 type wouldBlock struct{}

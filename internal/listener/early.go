@@ -11,21 +11,23 @@ import (
 )
 
 const (
-	// earlyWait is how long a connection waits for a server that is not ready yet. Most starts are shorter. After that the
-	// client should try other brokers, as it does with Kafka, which refuses connections until it is ready.
+	// earlyWait is how long a connection waits for a server that is not ready yet. Most startups are shorter.
+	// After that, the client should try other brokers, as it does with Kafka, which rejects connections until
+	// it is ready.
 	earlyWait = 3 * time.Second
-	// maxEarly bounds the connections that wait. One more is closed at once.
+	// maxEarly bounds the waiting connections. Any further one is closed immediately.
 	maxEarly = 1000
 )
 
-// Early is a net.Listener whose connections may come long before the first call of Accept. The port is bound first, and the
-// start may take minutes, or not end while the cluster has no majority. Until then connections are accepted and not read.
-// Accept returns those that have waited for less than earlyWait; the others are closed.
+// Early is a net.Listener whose connections may arrive long before the first call of Accept. The port is bound
+// first, and startup may take minutes, or never finish while the cluster has no quorum. Until then, connections
+// are accepted but not read. Accept returns those that have waited for less than earlyWait; the others are
+// closed.
 type Early struct {
 	net.Listener
 	next    chan accepted
 	serving atomic.Bool   // Accept has been called
-	ended   chan struct{} // closed when the net.Listener is
+	ended   chan struct{} // closed once the net.Listener is closed
 	waiting atomic.Int32
 }
 
@@ -39,8 +41,8 @@ func NewEarly(ln net.Listener) *Early {
 	return &Early{Listener: ln, next: make(chan accepted), ended: make(chan struct{})}
 }
 
-// Run accepts connections until ctx ends, when it closes the net.Listener. Until the first Accept a goroutine for each
-// connection holds it; all have ended when Run returns.
+// Run accepts connections until ctx ends, and then closes the net.Listener. Until the first Accept, a goroutine
+// holds each connection. They have all exited when Run returns.
 func (e *Early) Run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { e.Listener.Close() })
 	defer stop()
@@ -50,11 +52,11 @@ func (e *Early) Run(ctx context.Context) error {
 		if errors.Is(err, net.ErrClosed) {
 			close(e.ended)
 			holding.Wait()
-			<-ctx.Done() // the server that calls Accept has closed the net.Listener, and ends before this Run
+			<-ctx.Done() // the server that calls Accept has closed the net.Listener, and stops before this Run
 			return nil
 		}
 		switch a := (accepted{conn, err}); {
-		case err != nil: // perhaps there is no Accept to return it
+		case err != nil: // with a timeout, because Accept may not be called yet
 			e.give(ctx, a, time.After(time.Second))
 		case e.serving.Load():
 			e.give(ctx, a, nil)
@@ -72,7 +74,8 @@ func (e *Early) Run(ctx context.Context) error {
 	}
 }
 
-// give hands a connection, or the error in its place, to Accept. It closes the connection if up fires first.
+// give passes a connection, or an error, to Accept. It closes the connection if the timer up fires before the
+// first Accept.
 func (e *Early) give(ctx context.Context, a accepted, up <-chan time.Time) {
 	select {
 	case e.next <- a:

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	sizeBytes = 4 // of the size in front of a frame
+	sizeBytes = 4 // of the size prefix of a frame
 	minFrame  = 8 // the shortest request: key, version, correlation id
 )
 
@@ -62,7 +62,7 @@ func (c *Client) nextToken(have []byte, size int) ([]byte, error) {
 	return have[sizeBytes : sizeBytes+size : sizeBytes+size], nil
 }
 
-// frameIsWhole takes a frame out of the buffer. It has no time limit any more, however long its response takes.
+// frameIsWhole consumes a complete frame, and clears its deadline: the response may take any time.
 func (c *Client) frameIsWhole(size int) {
 	c.r += sizeBytes + size
 	c.frameServed = true
@@ -72,7 +72,7 @@ func (c *Client) frameIsWhole(size int) {
 	}
 }
 
-// garbage returns the error for bytes that are no request, and logs what they look like.
+// garbage returns the error for bytes that are not a request, and logs what they look like.
 func (c *Client) garbage(have []byte, why error) error {
 	hint := ""
 	if !c.served.Load() {

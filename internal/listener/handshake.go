@@ -13,13 +13,16 @@ import (
 )
 
 const (
-	// handshakeTime is how long a TLS handshake may take, whatever the client sends meanwhile. What it waits for other handshakes does not count.
+	// handshakeTime is the limit for a TLS handshake, whatever the client sends. Time spent waiting for other
+	// handshakes does not count.
 	handshakeTime = 10 * time.Second
-	// handshakeBytes is about how much memory a handshake takes. A client that sends more of its own than handshakeFree takes it from the account.
+	// handshakeBytes is the approximate memory use of a handshake. Whatever a client sends beyond handshakeFree
+	// is charged to the account.
 	handshakeBytes = 16 << 10
 	handshakeFree  = 16 << 10
-	// handshakePatience is how long a handshake may have waited for its client, in all, before it may be ended for others. After the restart of a node thousands of
-	// clients connect at once, and those of one machine wait for its processors.
+	// handshakePatience is the total time that a handshake may wait for its client before it can be closed in
+	// favor of others. It is generous because thousands of clients connect together after a restart, and those
+	// on one machine compete for its CPUs.
 	handshakePatience = 3 * time.Second
 )
 
@@ -28,18 +31,19 @@ var (
 	errStalled         = errors.New("listener: the TLS handshake stalled while too many others were stalled")
 )
 
-// handshake is the TLS handshake of a client while it is under way. The client's reader has a turn while it computes, and none while it waits for the client: so no
-// number of handshakes keeps all processors from the clients that are there.
+// handshake is a client's TLS handshake in progress. The reader holds a turn while it computes, and releases it
+// while it waits for the client. No number of handshakes can therefore take all CPU time from established
+// connections.
 type handshake struct {
 	c     *Client
 	host  string
-	until time.Time // when it must be over
-	turn  bool      // the reader has one
-	read  int64     // bytes
-	taken int64     // of the account
+	until time.Time // the deadline
+	turn  bool      // the reader holds a turn
+	read  int64     // bytes received
+	taken int64     // bytes charged to the account
 
-	waited atomic.Int64 // how long the reader has waited for the client, but for the wait that is under way, in nanoseconds
-	since  atomic.Int64 // when that began, in nanoseconds after the listener; 0: none is
+	waited atomic.Int64 // nanoseconds spent waiting for the client, excluding the current wait
+	since  atomic.Int64 // start of the current wait, in nanoseconds after Listener.began; 0 if there is none
 }
 
 func (c *Client) newHandshake() *handshake {
@@ -55,7 +59,7 @@ func (h *handshake) pause() {
 	h.since.CompareAndSwap(0, max(int64(time.Since(h.c.l.began)), 1))
 }
 
-// resume is called when n bytes have arrived. It waits for a turn to look at them.
+// resume is called when n bytes have arrived. It waits for a turn to process them.
 func (h *handshake) resume(n int) error {
 	l := h.c.l
 	h.waited.Add(int64(time.Since(l.began)) - h.since.Swap(0))
@@ -83,13 +87,13 @@ func (h *handshake) resume(n int) error {
 	if err := h.c.handshakeBy(h.until); err != nil {
 		return err
 	}
-	if h.c.stopping() { // drain wakes a reader by a deadline, which was taken back
+	if h.c.stopping() { // drain wakes the reader through a deadline, which was just overwritten
 		return errDraining
 	}
 	return nil
 }
 
-// end gives back what the handshake has.
+// end releases the handshake's turn and memory.
 func (h *handshake) end() {
 	if h.turn {
 		h.c.l.handshaking.Give()
@@ -106,8 +110,9 @@ func (h *handshake) stalled(now time.Duration) bool {
 	return waited > handshakePatience
 }
 
-// sweepHandshakes ends handshakes that have waited long for their clients if these are so many that they take as much memory as the account has, beside it: first
-// those of the address that has most, and of these the oldest. Handshakes that get on are never too many.
+// sweepHandshakes closes stalled handshakes once they use more memory than the size of the account, to which
+// they are not charged. It starts with the address that has the most, and with its oldest handshake. Handshakes
+// that make progress are never closed.
 func (l *Listener) sweepHandshakes(all []*Client) {
 	now := time.Since(l.began)
 	var stalled []*Client
@@ -121,7 +126,7 @@ func (l *Listener) sweepHandshakes(all []*Client) {
 		return
 	}
 	slices.SortFunc(stalled, func(a, b *Client) int { return cmp.Compare(b.id, a.id) })
-	place, of := make(map[*Client]int, len(stalled)), map[string]int{} // each among those of its address, the youngest first
+	place, of := make(map[*Client]int, len(stalled)), map[string]int{} // each client's rank within its address, newest first
 	for _, c := range stalled {
 		host := hostOf(c.conn.RemoteAddr())
 		of[host]++
@@ -134,7 +139,7 @@ func (l *Listener) sweepHandshakes(all []*Client) {
 	}
 }
 
-// greeted is the connection below TLS. While there is a handshake, it tells that of its waits.
+// handshakeConn is the connection below TLS. During the handshake, it reports its waits for the client.
 type greeted struct {
 	net.Conn
 	h *handshake

@@ -9,24 +9,24 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// Limits bound the connections of clients. 0 is no limit, a negative value lets none in. In any case a fifth of the
-// descriptors that the process may have is kept for the logs and the other nodes.
+// Limits bound client connections. 0 means no limit, and a negative connection count admits none. In any case,
+// a fifth of the process's file descriptors is kept for the logs and the other nodes.
 type Limits struct {
-	Connections  int            // max.connections: one more waits until another has ended
-	PerIP        int            // max.connections.per.ip: one more is closed
-	PerIPOf      map[string]int // max.connections.per.ip.overrides: the same for single addresses
-	CreationRate int            // max.connection.creation.rate: connections a second; more of them wait
+	Connections  int            // max.connections: a further connection waits until one has closed
+	PerIP        int            // max.connections.per.ip: a further connection is closed
+	PerIPOf      map[string]int // max.connections.per.ip.overrides: PerIP for individual addresses
+	CreationRate int            // max.connection.creation.rate: connections per second; further ones wait
 
-	PerPort map[string]PortLimits // by the name of the listener, beside the limits of all
-	Exempt  string                // the listener whose connections Connections and CreationRate let in always, so that operators get in; "": none
+	PerPort map[string]PortLimits // by listener name, in addition to the overall limits
+	Exempt  string                // the listener, if any, to which Connections and CreationRate do not apply, so that operators can connect
 
-	files int // connections that the descriptors of the process allow; 0 is no limit
+	files int // connections that the file descriptor limit allows; 0 means no limit
 
-	CreationRatePerIP   int            // the default quota connection_creation_rate: more of one address a second are rejected
-	CreationRatePerIPOf map[string]int // the quotas of single addresses
+	CreationRatePerIP   int            // default connection_creation_rate quota per address and second; further ones are rejected
+	CreationRatePerIPOf map[string]int // the quotas of individual addresses
 }
 
-// PortLimits bound the connections to one port as Limits bound all.
+// PortLimits bound the connections to one port, in the same way as Limits.
 type PortLimits struct{ Connections, CreationRate int }
 
 // SetLimits changes the limits. Open connections stay open. It may be called at any time.
@@ -38,7 +38,8 @@ func (l *Listener) SetLimits(n Limits) {
 	l.changed()
 }
 
-// connections returns how many connections may be open when one more comes to a listener; 0 is no limit.
+// connections returns the limit on all open connections that applies to a new connection to a listener, or 0
+// for none.
 func (n *Limits) connections(listener string) int {
 	most := n.Connections
 	if listener == n.Exempt {
@@ -50,7 +51,7 @@ func (n *Limits) connections(listener string) int {
 	return most
 }
 
-// changed wakes the accept loops that wait for a connection to end or for other limits.
+// changed wakes the accept loops that wait for a connection to close or for new limits.
 func (l *Listener) changed() {
 	for _, p := range l.ports {
 		select {
@@ -60,7 +61,7 @@ func (l *Listener) changed() {
 	}
 }
 
-// Reasons why a connection is refused or waits, as in the metrics' label.
+// Reasons why a connection is rejected or delayed. They are the values of the metrics' reason label.
 const (
 	byStop  = "stopping"
 	byIP    = "max.connections.per.ip"
@@ -72,13 +73,13 @@ const (
 // maxRejected bounds the rejected connections that stay open until the next tick.
 const maxRejected = 1000
 
-// admit lets an accepted connection in, or refuses it and returns false:
-//
-//   - If its address has too many connections, it is closed at once.
-//   - If its address opens them too fast, it is closed with the next tick. So a client that tries again at once does not
-//     learn of it sooner (KIP-612).
-//   - If there is no place, or all clients together open connections too fast, it waits, and is closed only if the listener
-//     stops meanwhile. The connections after it stay in the system's queue, so a flood costs no more than this one.
+// admit admits an accepted connection, or rejects it and returns false:
+//   - If its address has too many connections, it is closed immediately.
+//   - If its address opens connections too fast, it is closed at the next tick, which slows down a client that
+//     reconnects immediately (KIP-612).
+//   - If a connection limit or the overall creation rate is reached, it waits, and is closed only if the
+//     listener stops. Later connections stay in the kernel's accept queue, so a flood costs no more than this
+//     one.
 func (l *Listener) admit(ctx context.Context, p *port, nc net.Conn) bool {
 	host := hostOf(nc.RemoteAddr())
 	for {
@@ -130,7 +131,8 @@ func (l *Listener) awaitChange(ctx context.Context, p *port, d time.Duration) {
 	}
 }
 
-// refusalLocked returns why a connection from host is not let in, "" if it is. If it helps to wait, wait is how long.
+// refusalLocked returns why a connection from host is not admitted, or "" if it is. If waiting helps, wait is
+// how long.
 func (l *Listener) refusalLocked(p *port, host string, now time.Time) (why, text string, wait time.Duration) {
 	n := &l.limits
 	own := n.PerPort[p.Endpoint.Name]
@@ -157,7 +159,7 @@ func (l *Listener) refusalLocked(p *port, host string, now time.Time) (why, text
 	counts := n.CreationRate > 0 && p.Endpoint.Name != n.Exempt
 	if counts {
 		if wait := l.rate.wait(now, n.CreationRate); wait > 0 {
-			p.rate.left++ // it does not come in yet
+			p.rate.left++ // the connection is not admitted yet, so it does not count
 			return byRate, fmt.Sprintf("more than %d connections per second (%s)", n.CreationRate, byRate), wait
 		}
 	}
@@ -178,7 +180,7 @@ func (l *Listener) refusalLocked(p *port, host string, now time.Time) (why, text
 	return "", "", 0
 }
 
-// quotaOf returns how many connections a second an address may open, 0 if there is no quota.
+// quotaOf returns how many connections per second an address may open, or 0 if there is no quota.
 func (l *Listener) quotaOf(host string) int {
 	if quota, own := l.limits.CreationRatePerIPOf[host]; own {
 		return quota
@@ -186,8 +188,8 @@ func (l *Listener) quotaOf(host string) int {
 	return l.limits.CreationRatePerIP
 }
 
-// closeRejected closes the connections that were rejected since the last tick. It also forgets the rate of addresses that
-// have opened none for a second, and so have their whole quota again.
+// closeRejected closes the connections that were rejected since the last tick. It also forgets the rates of the
+// addresses that have opened none for a second, and so have their full quota again.
 func (l *Listener) closeRejected() {
 	now := time.Now()
 	l.mu.Lock()
@@ -204,13 +206,13 @@ func (l *Listener) closeRejected() {
 	}
 }
 
-// rate allows a number of events a second. After a second without any, it allows as many at once.
+// rate is a token bucket for events per second, with a burst of one second's worth.
 type rate struct {
 	left float64
 	last time.Time
 }
 
-// wait counts an event and returns 0, or returns after what time to call it again.
+// wait counts an event and returns 0, or returns how long to wait before the next call.
 func (r *rate) wait(now time.Time, perSecond int) time.Duration {
 	most := float64(perSecond)
 	if r.last.IsZero() {

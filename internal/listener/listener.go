@@ -20,53 +20,55 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 )
 
-// Handler makes a Session for each connection.
+// Handler creates a Session for each connection.
 type Handler interface {
 	Connect(c *Client) Session
-	// Answered is called when the responses of requests have been written, or cannot be because the connection has ended.
-	// took is the time since Timing.Read. Answered may be called from any goroutine, with a lock held, and keeps nothing of t.
+	// Responded is called when the responses to requests have been written, or never will be because the
+	// connection has ended. took is the time since Timing.Read. It may be called from any goroutine, with a
+	// lock held, and must not retain t.
 	Answered(t *Timing, took time.Duration)
 }
 
 // Session serves the requests of one connection. Only the connection's reader calls its methods.
 type Session interface {
-	// FrameLimit returns the longest frame, without its size, that a request of this API key and version may have. A longer
-	// one closes the connection.
+	// FrameLimit returns the maximum size of a request with this API key and version, excluding the size
+	// prefix. A larger one closes the connection.
 	FrameLimit(key, version int16) int
-	// Serve starts a request. frame, which lacks the size, does not change until Settle has returned. By the end of the next
-	// Settle the session has appended the response to Client.Out or promised it with Client.Defer, so that responses are in
-	// the order of the requests.
+	// Serve starts a request. frame excludes the size prefix, and stays valid until Settle has returned. By the
+	// end of the next Settle, the session must have appended the response to Client.Out or reserved a slot with
+	// Client.Defer, so that responses keep the order of the requests.
 	//
 	// Serve may return a function that blocks. The reader calls it after it has settled, written what is ready and freed its
 	// buffer; the next request starts when the function has returned. An error closes the connection once the requests
 	// before this one are settled.
 	Serve(frame []byte) (blocking func(), err error)
-	// Settle does what Serve has put off. It is called when the read buffer has no more whole request, and before a function
-	// that blocks.
+	// Settle does the work that Serve has deferred. It is called when the read buffer has no complete request
+	// left, and before a blocking function.
 	Settle()
-	// Waits is called after Settle when the reader is going to wait until the client takes its responses. Here the session does what others wait for.
+	// Waits is called after Settle if the reader is about to wait for the client to read its responses. The
+	// session must then do any work that others are waiting for.
 	Waits()
-	// Written is called after the responses of a Settle were written, or queued behind one that is not ready. Here the
-	// session does what must not delay them.
+	// Written is called after the responses of a Settle were written, or queued behind an incomplete one. The
+	// session then does the work that must not delay them.
 	Written()
 	// Close is called once, when the connection has ended or is being drained. No more requests come, and slots that wait
 	// for an event should be completed soon.
 	Close()
 }
 
-// Options are what a Listener needs. Zero values stand for the defaults.
+// Options configure a Listener. Zero values select the defaults.
 type Options struct {
 	Handler    Handler
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 
 	IdleTimeout time.Duration   // connections.max.idle.ms; default 10 min
-	Limits      Limits          // of the connections, to begin with
+	Limits      Limits          // the initial connection limits
 	Memory      *memory.Account // for requests and responses; default DefaultMemory bytes
-	DrainGrace  time.Duration   // how long the requests under way may take when the server stops; default 1 s
+	DrainGrace  time.Duration   // how long requests in progress may take at shutdown; default 1 s
 }
 
-// DefaultMemory is the size of the account that a listener makes itself.
+// DefaultMemory is the size of the account that a listener creates if Options.Memory is nil.
 const DefaultMemory = 64 << 20
 
 // Listener serves the connections to its ports. Limits and memory are shared by all of them.
@@ -77,27 +79,27 @@ type Listener struct {
 	pool    *pool
 	account *memory.Account
 	m       *metrics
-	tick    atomic.Int64 // of the sweep
+	tick    atomic.Int64 // the number of sweeps so far
 	wg      sync.WaitGroup
 
 	fastReaders atomic.Int64 // clients that read fast; see addFastReader
-	placeNeeded atomic.Bool  // a connection waits for a place or a descriptor; the sweep resets it
-	handshaking *turns.Turns // TLS handshakes that compute
+	placeNeeded atomic.Bool  // a connection is waiting for the connection limit or a descriptor; the sweep resets it
+	handshaking *turns.Turns // limits the TLS handshakes that compute concurrently
 
 	mu        sync.Mutex
 	limits    Limits
 	rate      rate
 	ratePerIP map[string]*rate // of addresses with a quota that have opened connections in the last second
-	rejected  []net.Conn       // by a quota, to be closed with the next tick
+	rejected  []net.Conn       // rejected by a quota, to be closed at the next tick
 	clients   map[*Client]struct{}
 	perIP     map[string]int
 	lastID    uint64
 	draining  bool
 
-	warnings logging.Limiter // for lines that clients can cause, by their text
+	warnings logging.Limiter // limits, per message, the warnings that clients can cause
 }
 
-// New makes a listener. It starts nothing.
+// New returns a listener. It starts no goroutine.
 func New(o Options, ports ...Port) (*Listener, error) {
 	if o.Handler == nil || o.Logger == nil || o.Registerer == nil {
 		return nil, errors.New("listener: Handler, Logger and Registerer are required")
@@ -129,9 +131,9 @@ func setDefault(p *time.Duration, v time.Duration) {
 	}
 }
 
-// Run accepts and serves connections until ctx ends. Then it takes no more requests, lets those under way finish within
-// DrainGrace, and returns when every connection is closed. It closes the ports. Run also waits for a handler that
-// blocks: end what the handler waits for before.
+// Run accepts and serves connections until ctx ends. It then closes the ports, accepts no more requests, gives
+// those in progress DrainGrace to finish, and returns when every connection is closed. Run also waits for a
+// blocked handler, so the caller must first end whatever that handler waits for.
 func (l *Listener) Run(ctx context.Context) error {
 	sweepCtx, stopSweep := context.WithCancel(context.Background())
 	l.wg.Go(func() { l.sweep(sweepCtx) })
@@ -152,7 +154,8 @@ func (l *Listener) closePorts() {
 	}
 }
 
-// acceptAll lets connections in until ctx ends or a port fails. Each port has a goroutine, which has ended then.
+// acceptAll accepts connections until ctx ends or a port fails. It returns when the goroutines of all ports
+// have exited.
 func (l *Listener) acceptAll(ctx context.Context) error {
 	ended := make(chan error, len(l.ports))
 	for _, p := range l.ports {
@@ -168,7 +171,7 @@ func (l *Listener) acceptAll(ctx context.Context) error {
 	return first
 }
 
-// accept lets connections in until ctx ends or the port is closed.
+// accept admits connections until ctx ends or the port is closed.
 func (l *Listener) accept(ctx context.Context, p *port) error {
 	for {
 		c, err := p.Accept()
@@ -202,7 +205,7 @@ func (l *Listener) addLocked(p *port, nc net.Conn, host string) {
 	l.wg.Go(c.serve)
 }
 
-// ended forgets a connection that is closed.
+// ended removes a closed connection.
 func (l *Listener) ended(c *Client, err error) {
 	host := hostOf(c.conn.RemoteAddr())
 	l.mu.Lock()
@@ -219,7 +222,8 @@ func (l *Listener) ended(c *Client, err error) {
 	}
 }
 
-// drain has every connection finish its requests under way, and closes those that have not done so within DrainGrace.
+// drain lets every connection finish its requests in progress, and closes those that take longer than
+// DrainGrace.
 func (l *Listener) drain() {
 	l.mu.Lock()
 	l.draining = true
@@ -240,7 +244,7 @@ func (l *Listener) drain() {
 	l.waitForClients(all)
 }
 
-// waitForClients returns when the readers of all have ended.
+// waitForClients waits until the readers of the given clients have exited.
 func (l *Listener) waitForClients(all []*Client) {
 	for _, c := range all {
 		<-c.readerDone

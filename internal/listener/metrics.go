@@ -10,7 +10,7 @@ import (
 type metrics struct {
 	open              prometheus.Gauge
 	accepted, garbage prometheus.Counter
-	handshakes        prometheus.Counter     // that have failed
+	handshakes        prometheus.Counter     // failed handshakes
 	refused, blocked  *prometheus.CounterVec // by reason; see limits.go
 }
 

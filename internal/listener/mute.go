@@ -8,15 +8,15 @@ import (
 // errMuted ends a muted connection that holds memory for which other requests wait.
 var errMuted = errors.New("listener: a throttled client kept sending, and other clients were waiting for the memory that it held")
 
-// exactReads is for how many reads after a mute a connection reads no further than the request under way. Bytes that were
-// read ahead would take memory during the next mute; others wait at the client.
+// exactReads is the number of reads after a mute that stop at the end of the current request. Bytes that were
+// read ahead would hold memory during the next mute, whereas unread ones wait at the client.
 const exactReads = 64
 
-// Mute stops reading and serving the connection for d, or longer if it is muted for longer already. Requests under way are
-// answered meanwhile. Mute may be called from any goroutine and never blocks.
+// Mute stops reading and serving the connection for d, unless it is already muted for longer. Requests in
+// progress still get their responses. Mute may be called from any goroutine and never blocks.
 //
-// The reader waits without a read buffer. If the client sends more although it was told to wait, the bytes stay in the
-// system's buffers, and then at the client. A muted connection may be idle no longer than any other.
+// The reader waits without a pooled buffer. If the client ignores the throttle time and sends more, the bytes
+// stay in the kernel's buffers, and then at the client. The idle timeout still applies to a muted connection.
 func (c *Client) Mute(d time.Duration) {
 	until := int64(time.Since(c.l.began) + d)
 	for old := c.mutedUntil.Load(); old < until && !c.mutedUntil.CompareAndSwap(old, until); {
@@ -49,7 +49,7 @@ func (c *Client) sleep(d time.Duration) error {
 		c.shrink()
 	}
 	c.freeBuffer()
-	c.frameDue.Store(0) // the frame under way is not late: the server does not read it
+	c.frameDue.Store(0) // the current frame is not late, because the server is not reading it
 	c.frameMemory.Store(int64(len(c.buf)))
 	ctx, done := c.UntilStopped()
 	defer done()

@@ -9,22 +9,22 @@ import (
 )
 
 const (
-	// readBuffer is the least size of a read buffer. With 16 KiB a request costs half as much again.
+	// readBuffer is the minimum size of a read buffer. With 16 KiB, a request costs 50% more.
 	readBuffer = 256 << 10
-	// classes is the number of size classes. Buffers of a class are twice as large as those of the class before: up to what
-	// the longest frame of the protocol takes.
+	// classes is the number of size classes. Each is twice as large as the previous one, up to the protocol's
+	// largest frame.
 	classes = 15
 )
 
-// pool holds the read buffers of a listener, in one stack for each size class, so that the buffer used last is taken first.
-// Buffers that connections hold are taken from the account of all memory for clients. Free buffers fill no more than the
-// part of the account that is not taken.
+// pool holds a listener's read buffers, in one stack per size class, so that the most recently used buffer is
+// reused first. Buffers in use are charged to the account for client memory. Free buffers are kept only while
+// they fit in the rest of it.
 type pool struct {
 	account *memory.Account
 
 	mu   sync.Mutex
 	free [classes][][]byte
-	low  [classes]int // the fewest free buffers there were since the last trim
+	low  [classes]int // the fewest free buffers since the last trim
 }
 
 func newPool(a *memory.Account) *pool {
@@ -45,8 +45,8 @@ func sizeClass(n int) int {
 	return k
 }
 
-// get returns a buffer of size class k, nil if the account has no memory for it or somebody has waited long for some. own is how much the caller
-// holds and gives back for it.
+// get returns a buffer of size class k, or nil if the account lacks the memory or another request has long been
+// waiting for some. own is the memory that the caller holds and will release in exchange.
 func (p *pool) get(k, own int, c memory.Class) []byte {
 	if !p.account.TryPass(readBuffer<<k, int64(own), c) {
 		return nil
@@ -84,7 +84,7 @@ func (p *pool) popLocked(k int) {
 	p.account.Keep(-(readBuffer << k))
 }
 
-// put takes back a buffer that was taken as c. The buffer is in its stack before its memory is given back, so that the
+// put returns a buffer that was charged as c. It pushes the buffer before it releases the memory, so that the
 // connection that gets the memory finds the buffer.
 func (p *pool) put(b []byte, c memory.Class) {
 	n := int64(cap(b))
@@ -98,14 +98,15 @@ func (p *pool) put(b []byte, c memory.Class) {
 	} else {
 		p.account.Give(n)
 	}
-	// A sixteenth more than the account is allowed: connections that were given the memory may not have taken their buffers yet.
+	// Allow a sixteenth above the limit: connections that were granted memory may not have taken their buffers
+	// yet.
 	if p.account.Over() > p.account.Limit()/16 {
 		p.fit()
 	}
 }
 
-// fit drops free buffers, the largest first, until the rest fits into the account beside what is taken. Small buffers stay
-// as far as the account assures memory for them.
+// fit drops free buffers, largest first, until the rest fits in the account together with the memory in use.
+// Small buffers stay as far as the account guarantees memory for them.
 func (p *pool) fit() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -116,7 +117,8 @@ func (p *pool) fit() {
 	}
 }
 
-// trim drops the buffers that were not needed since the last trim, of the smallest class half of them.
+// trim drops the buffers that were not needed since the last trim, but only half of those in the smallest
+// class.
 func (p *pool) trim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

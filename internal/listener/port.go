@@ -8,24 +8,24 @@ import (
 
 // Endpoint is what the connections to one port have in common. It does not change.
 type Endpoint struct {
-	Name string // of Kafka's listener, in upper case: clients are told the addresses that brokers have for this name
-	SASL bool   // clients log in before anything else
+	Name string // the Kafka listener name, in upper case; clients get the brokers' addresses for this name
+	SASL bool   // clients must authenticate first
 
-	// TLS returns the configuration of the next connection; nil: bytes are not encrypted.
+	// TLS returns the configuration for the next connection. If it is nil, the port is plaintext.
 	TLS func() *tls.Config
-	// User names the user whose certificate a client has shown, "" if it has shown none. With an error the connection is closed. Nil: certificates
-	// name nobody.
+	// User maps a client's certificate to a user, or to "" if it has presented none. An error closes the
+	// connection. If User is nil, certificates identify no user.
 	User func(*tls.ConnectionState) (string, error)
 
-	// Setting returns the value of a property that is in force for this listener: that of listener.name.<name>.<property> if it is set, else the
-	// property's own. Nil: there are none.
+	// Setting returns a property's effective value for this listener: listener.name.<name>.<property> if that
+	// is set, and otherwise the property itself. It may be nil.
 	Setting func(property string) string
 }
 
-// Plaintext is the Endpoint of a port that is given none.
+// Plaintext is the default Endpoint of a port.
 var Plaintext = &Endpoint{Name: "PLAINTEXT"}
 
-// Port is a bound net.Listener. Clients that connect before Run wait in the system's queue.
+// Port is a bound net.Listener. Clients that connect before Run wait in the kernel's accept queue.
 type Port struct {
 	net.Listener
 	Endpoint *Endpoint // nil: Plaintext
@@ -37,11 +37,12 @@ type port struct {
 	wake chan struct{} // has a token when a connection has ended or the limits have changed
 
 	// These are guarded by the listener's mu.
-	open int // connections
+	open int // open connections
 	rate rate
 }
 
-// scarce is a net.Listener that tells the sweep when no connection can be accepted: the descriptor that is missing may be that of a silent one.
+// scarce is a net.Listener that notifies the sweep when Accept fails, because closing a silent connection may
+// free the missing file descriptor.
 type scarce struct {
 	net.Listener
 	l *Listener

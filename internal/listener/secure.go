@@ -12,13 +12,14 @@ import (
 // secureConn is a Conn whose bytes are encrypted.
 type secureConn interface {
 	Conn
-	// Handshake is called once, before anything else is read or written. It blocks, and tells h when it waits for the client; h may be nil.
+	// Handshake is called once, before any other read or write. It blocks, and notifies h, which may be nil,
+	// when it waits for the client.
 	Handshake(h *handshake) error
-	// State tells what the handshake has agreed on.
+	// State returns the result of the handshake.
 	State() tls.ConnectionState
 }
 
-// secure does the handshake of a connection to a port with TLS, and finds out who the client is by its certificate.
+// secure performs the TLS handshake, if the port has TLS, and identifies the client by its certificate.
 func (c *Client) secure() error {
 	conn, ok := c.conn.(secureConn)
 	if !ok {
@@ -30,7 +31,7 @@ func (c *Client) secure() error {
 	}
 	c.greeting.Store(h)
 	err := conn.Handshake(h)
-	c.opened.Store(c.l.tick.Load()) // before the sweep can take the connection for a silent one
+	c.opened.Store(c.l.tick.Load()) // first, so that the sweep does not mistake the connection for a silent one
 	c.greeting.Store(nil)
 	h.end()
 	if err != nil {
@@ -42,7 +43,7 @@ func (c *Client) secure() error {
 	if err := c.handshakeBy(time.Time{}); err != nil {
 		return err
 	}
-	if c.stopping() { // drain wakes a reader by a deadline, which was taken back
+	if c.stopping() { // drain wakes the reader through a deadline, which was just cleared
 		return errDraining
 	}
 	if c.at.User == nil {
@@ -56,7 +57,7 @@ func (c *Client) secure() error {
 	return err
 }
 
-// handshakeBy sets the time at which reads and writes end.
+// handshakeBy sets the read and write deadlines.
 func (c *Client) handshakeBy(t time.Time) error {
 	if err := c.conn.SetWriteDeadline(t); err != nil {
 		return err
@@ -64,10 +65,12 @@ func (c *Client) handshakeBy(t time.Time) error {
 	return c.conn.SetReadDeadline(t)
 }
 
-// User returns the name that the client's certificate stands for, "" if there is none. It is known from the first request on.
+// User returns the user of the client's certificate, or "" if there is none. It is known before the first
+// request.
 func (c *Client) User() string { return c.user }
 
-// failedHandshake logs and counts a failed handshake. A client that closes a connection without a word, as probes do, is no failure.
+// failedHandshake logs and counts a failed handshake. It ignores a client that simply disconnects, as health
+// probes do.
 func (c *Client) failedHandshake(err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return
@@ -85,7 +88,7 @@ func (c *Client) failedHandshake(err error) {
 	c.l.warn("TLS handshake failed", "client", c.remote, "listener", c.at.Name, "reason", err.Error(), "looks_like", hint)
 }
 
-// guessPlain names what the first bytes of a connection look like that should be TLS.
+// guessPlain describes the first bytes of a connection that should have been TLS.
 func (e *Endpoint) guessPlain(have []byte) string {
 	if isHTTP(have) {
 		return "HTTP: this is the Kafka port, not the admin port"

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// errSilent ends a connection whose place others need.
+// errSilent ends a silent connection to make room for others.
 var errSilent = errors.New("listener: the connection sent no request or did not authenticate, and other clients needed its slot")
 
 const (
-	// silentGrace is how long a connection may be silent before its first request even if others need its place.
+	// silentGrace is how long a connection may wait before its first request, even if others need its place.
 	silentGrace = 10 * time.Second
 	// silentBytes is about how much memory a silent connection takes. All silent connections may take a quarter of the account.
 	silentBytes = 16 << 10
 )
 
-// sweepSilent closes connections that have sent no request for longer than silentGrace, the oldest first: those beyond a
-// number, or all if another connection waits for a place or a descriptor.
+// sweepSilent closes silent connections, oldest first: those beyond their share of the memory, or all of them
+// if another connection is waiting for the connection limit or a descriptor.
 //
-// Otherwise a connection without a request may stay as long as any other, as with Kafka, because clients' pools open
-// connections ahead. But it costs a client nothing to open one, so these must not keep others out.
+// Otherwise, as in Kafka, a connection without a request may stay as long as any other, because client pools
+// open connections in advance. But such connections cost a client nothing, so they must not keep others out.
 func (l *Listener) sweepSilent(silent []*Client) {
 	keep := int(l.account.Limit() / 4 / silentBytes)
 	if l.placeNeeded.Swap(false) {
@@ -39,8 +39,10 @@ func (l *Listener) sweepSilent(silent []*Client) {
 	}
 }
 
-// silent reports whether the connection has sent no request for longer than silentGrace, of which a TLS handshake takes nothing. Where clients log in, it
-// reports whether the client has not done so in that time, unless it waits for this node: a stranger can send other requests, again and again.
+// silent reports whether the connection has sent no request within silentGrace, not counting the TLS handshake.
+// On a SASL port, it reports whether the client has failed to authenticate in that time, because an
+// unauthenticated client can keep sending other requests. A client that is waiting for this node is not silent
+// there.
 func (c *Client) silent(now int64) bool {
 	since, known := max(c.lastRead.Load(), c.opened.Load()), c.served.Load()
 	if c.at.SASL {

@@ -8,9 +8,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// FileRange is N bytes of a file from Off on. They are sent without passing through the heap where the system can do that.
-// Release, if not nil, is called once, when the bytes have been sent or never will be. Its error says that the file could
-// not be read. InMemory says that the bytes are in memory: a client that does not take them in time loses its connection.
+// FileRange is N bytes of a file, starting at Off. Where the system allows it, they are sent without passing
+// through the heap. Release, if not nil, is called once, when the bytes have been sent or never will be. Its
+// argument is non-nil if the file was unreadable. InMemory means that the bytes hold memory, so a client that
+// does not read them in time is disconnected.
 type FileRange struct {
 	File    vfs.File
 	Off     int64
@@ -33,24 +34,24 @@ func (f *placedFile) release(unreadable error) {
 	}
 }
 
-// Slot is the place of one response, or of a run of them, in the order of its connection.
+// Slot holds one response, or a run of them, at its position in the connection's response order.
 //
-// Until Done, Buf and the file ranges belong to the goroutine that completes the slot; then to the holder of the
-// connection's writing role. A slot that is never done blocks all later responses of its connection, and then its reader,
-// because the requests in flight are bounded.
+// Until Done, Buf and the file ranges belong to the goroutine that completes the slot, and afterward to the
+// holder of the writer role. A slot that is never completed blocks all later responses of its connection, and
+// eventually its reader, because the requests in flight are bounded.
 type Slot struct {
-	Buf   []byte // the encoded response, its size first
+	Buf   []byte // the encoded response, including its size prefix
 	files []placedFile
 
-	timings []Timing // of the requests that it answers
+	timings []Timing // of the requests to which it responds
 
 	c    *Client
 	next *Slot
 	done bool // guarded by c.mu
 }
 
-// maxKeptBuf is the largest buffer that a free slot keeps. It is also how much the complete responses of a connection may
-// hold without being taken from the account.
+// maxKeptBuf is the largest buffer that a free slot keeps. It is also how much a connection's complete
+// responses may hold without being charged to the account.
 const maxKeptBuf = 64 << 10
 
 var slots = sync.Pool{New: func() any { return new(Slot) }}
@@ -75,7 +76,7 @@ func (s *Slot) free() {
 	slots.Put(s)
 }
 
-// AddFile puts a file range behind what is in Buf now.
+// AddFile inserts a file range after the current contents of Buf.
 func (s *Slot) AddFile(f FileRange) { s.files = append(s.files, placedFile{len(s.Buf), f}) }
 
 // onDisk reports whether sending the slot may block on the disk.
@@ -116,11 +117,12 @@ func (c *Client) doneLocked(s *Slot) {
 	c.chargeLocked()
 }
 
-// chargeLocked takes from the account what complete responses hold beyond maxKeptBuf, and gives back what has been written.
+// chargeLocked charges the account for what complete responses hold beyond maxKeptBuf, and releases what has
+// been written.
 //
-// The memory is in use even if the account does not have it. Then the connection is overdrawn: it is not read until all of
-// that memory is free. Requests under way may still add to it. A connection that has taken a quarter of the account by
-// then is closed.
+// The memory is in use even if the account cannot grant it. The connection is then overdrawn, and is not read
+// until all of that memory is free. Requests in progress may still add to it. If one does while the connection
+// already holds over a quarter of the account, the connection is closed.
 func (c *Client) chargeLocked() {
 	had := c.responseMemory.Load()
 	n := int64(max(c.responseBytes-maxKeptBuf, 0))
@@ -141,8 +143,8 @@ func (c *Client) chargeLocked() {
 	}
 }
 
-// Out returns the buffer to which the session appends the response of the request that it serves. Only Session.Serve, the
-// function that it has returned, and Session.Settle may call it. They give the buffer back with SetOut.
+// Out returns the buffer to which the session appends the current request's response. Only Session.Serve, the
+// function that it has returned, and Session.Settle may call it. They hand the buffer back with SetOut.
 func (c *Client) Out() []byte {
 	if c.run == nil {
 		c.run = newSlot(c)
@@ -150,7 +152,7 @@ func (c *Client) Out() []byte {
 	return c.run.Buf
 }
 
-// SetOut takes back the buffer of Out, with one more whole response in it.
+// SetOut stores the buffer from Out, with one more complete response in it.
 func (c *Client) SetOut(b []byte) { c.run.Buf = b }
 
 // Defer queues a slot for the request that is being served, and returns it. Only Session.Serve and Session.Settle may call

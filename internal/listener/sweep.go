@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// tickTime is how often the sweep looks at the connections; deadlines are this exact.
+// tickTime is the interval of the sweep, and so the resolution of its deadlines.
 const tickTime = time.Second
 
-// ticks returns d in ticks, rounded up. d may be the longest duration there is.
+// ticks returns d in ticks, rounded up. It does not overflow for the maximum duration.
 func ticks(d time.Duration) int64 {
 	n := int64(d / tickTime)
 	if d%tickTime > 0 {
@@ -18,12 +18,12 @@ func ticks(d time.Duration) int64 {
 	return n
 }
 
-// sweep is a goroutine of Run that looks at every connection once a tick: it closes those whose time is up, and frees
-// read buffers that have not been used for a while. It ends when all connections have been drained.
+// sweep is the goroutine of Run that checks every connection once per tick. It closes those that have timed
+// out, and frees unused read buffers. It exits after all connections have been drained.
 func (l *Listener) sweep(ctx context.Context) {
 	t := time.NewTicker(tickTime)
 	defer t.Stop()
-	shortTicks := 0 // in a row in which requests have waited for memory
+	shortTicks := 0 // consecutive ticks at which requests were waiting for memory
 	for {
 		select {
 		case <-ctx.Done():
@@ -47,10 +47,11 @@ func (l *Listener) sweep(ctx context.Context) {
 	}
 }
 
-// sweepAll closes the connections whose time is up. If requests have waited for memory for shortTicks, it also closes
-// connections that hold some and make no progress: those whose client is to blame, or, if there are none, a part of those
-// that block each other. Without this, a few dozen clients that send the first megabytes of large requests and then
-// nothing, or that do not take large responses, would keep all others waiting for as long as such a request may take.
+// sweepAll closes the connections that have timed out. If requests have been waiting for memory for shortTicks,
+// it also closes connections that hold memory without making progress: those whose client is at fault or, if
+// there are none, some of those that block each other. Otherwise, a few dozen clients that send only the first
+// megabytes of large requests, or do not read large responses, could stall all others until those requests time
+// out.
 //
 // A connection whose responses exceed the account is closed even if no request waits, as long as memory is short.
 func (l *Listener) sweepAll(all []*Client, now int64, shortTicks int) {
@@ -68,7 +69,7 @@ func (l *Listener) sweepAll(all []*Client, now int64, shortTicks int) {
 		case err != nil:
 			c.Close(err)
 		case stalled == nil || shortTicks == 0 && !overdrawn:
-		case stalled == errShort && !stuck: // it gets its memory when others are done
+		case stalled == errShort && !stuck: // it gets its memory when others finish
 		case stalled == errShort || stalled == errBlocked:
 			blocked = append(blocked, c)
 		default:
@@ -84,8 +85,8 @@ func (l *Listener) sweepAll(all []*Client, now int64, shortTicks int) {
 	}
 }
 
-// blockedShare says how many of the requests that block each other are closed in each tick: one in blockedShare. With
-// their memory the others go on.
+// blockedShare sets how many of the requests that block each other are closed per tick: one in blockedShare.
+// Their memory lets the others continue.
 const blockedShare = 4
 
 // closeForMemory closes a connection because other requests wait for the memory that it holds.
@@ -94,10 +95,10 @@ func (l *Listener) closeForMemory(c *Client, why error) {
 	c.Close(why)
 }
 
-// overdue returns why the time of a connection is up, nil if it is not.
+// overdue returns the error for a connection that has timed out, or nil.
 func (c *Client) overdue(now int64) error {
 	last := c.lastRead.Load()
-	waiting := c.waiting.Load() // before frameDue, which the reader sets anew at the end of a wait
+	waiting := c.waiting.Load() // read before frameDue, which the reader resets at the end of a wait
 	due := c.frameDue.Load()
 	switch {
 	case due != 0 && now > due && waiting == forNothing:
@@ -110,9 +111,9 @@ func (c *Client) overdue(now int64) error {
 	return nil
 }
 
-// abandoned returns an error if the client has gone while the reader waits for a place in flight or for memory; no read
-// would tell. As long as the client takes responses there may be requests left that it has sent. Where the Conn cannot know of
-// a hang-up, the connection ends when it has been idle for too long. The sweep calls it once a tick.
+// abandoned returns an error if the client has disconnected while the reader waits for a slot or for memory,
+// and so cannot notice. As long as the client reads responses, it may still have requests pending. If the Conn
+// cannot detect a disconnect, the idle timeout applies. The sweep calls it once per tick.
 func (c *Client) abandoned() error {
 	if taken := c.conn.Taken(); taken != c.idleTaken {
 		c.idleTicks, c.idleTaken = 0, taken
@@ -128,13 +129,13 @@ func (c *Client) abandoned() error {
 	return nil
 }
 
-// minProgress is how many bytes a second must be read or written of a frame or response that holds n bytes of memory
-// while other requests wait for memory.
+// minProgress returns the bytes per second at which a frame or response that holds n bytes must move while
+// other requests wait for memory.
 func minProgress(n int64) int64 { return max(frameRate, n/holdTime) }
 
-// stalled returns an error if a frame under way, or complete responses, have held memory since the last tick and made less
-// than minProgress. The client is to blame, unless the reader holds memory and waits for the server: for more memory if the
-// error is errShort, for something else if it is errBlocked. The sweep calls it once a tick.
+// stalled returns an error if the current frame, or the complete responses, have held memory since the last
+// tick and moved less than minProgress. The client is at fault, unless the reader is waiting for the server:
+// for more memory (errShort), or for something else (errBlocked). The sweep calls it once per tick.
 func (c *Client) stalled() error {
 	waiting := c.waiting.Load() // before frameDue, as in overdue
 	due, read, frame, responses, taken := c.frameDue.Load(), c.bytesRead.Load(), c.frameMemory.Load(), c.responseMemory.Load(), c.conn.Taken()

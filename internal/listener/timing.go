@@ -2,25 +2,25 @@ package listener
 
 import "time"
 
-// Timing says how the time of a request was spent until its response was complete, or the time of several requests of one
-// API that were served together. The listener adds the time until the response is written.
+// Timing breaks down the time until a response was complete, for one request or for several requests of one API
+// that were served together. The listener adds the time until the response is written.
 type Timing struct {
 	Key      int16
 	Requests int
 	Bytes    int       // of their responses
 	Read     time.Time // Client.ReadAt when they were served
 
-	Queue  time.Duration // from Read until they began to be served
-	Local  time.Duration // in which they were served
-	Remote time.Duration // in which they waited for an event: a flush, new records, another broker
+	Queue  time.Duration // from Read until serving started
+	Local  time.Duration // spent serving them
+	Remote time.Duration // spent waiting for an event: a flush, new records, or another broker
 }
 
-// maxTimings is how many timings a slot keeps apart. A run of small responses may answer thousands of requests, and stay if
-// the client does not take it; a timing is larger than such a response.
+// maxTimings is how many separate timings a slot keeps. A run of small responses may cover thousands of
+// requests, and stays in memory if the client does not read it. Each timing is larger than such a response.
 const maxTimings = 64
 
-// Time notes the timing of requests that the slot answers, for Handler.Answered. The goroutine that completes the slot calls
-// it before Done. Beyond maxTimings, requests of one API are reported with their mean time.
+// Time records the timing of the slot's requests, for Handler.Responded. The goroutine that completes the slot
+// calls it before Done. Beyond maxTimings, requests of one API are reported with their mean time.
 func (s *Slot) Time(t Timing) {
 	if len(s.timings) >= maxTimings {
 		for i := len(s.timings) - 1; i >= 0; i-- {
@@ -53,7 +53,7 @@ func (c *Client) Time(t Timing) { c.run.Time(t) }
 // ReadAt returns when the requests that are being served were read. Only the reader may call it.
 func (c *Client) ReadAt() time.Time { return c.readAt }
 
-// reportTimings hands the timings of a slot that has been written, or never will be, to Handler.Answered.
+// reportTimings passes the timings of a slot that has been written, or never will be, to Handler.Responded.
 func (s *Slot) reportTimings() {
 	if len(s.timings) == 0 {
 		return

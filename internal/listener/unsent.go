@@ -2,24 +2,25 @@ package listener
 
 import "time"
 
-// This file bounds the bytes of responses that the system holds and has not sent yet. They are memory of the machine, or of
-// the container, that the account does not see. Without a bound the system holds up to 4 MB a connection, also if the client
-// does not read.
+// This file bounds the response bytes that the kernel has buffered but not sent. They use memory of the machine
+// or container that the account does not see. Without a bound, the kernel buffers up to 4 MB per connection,
+// even if the client does not read.
 //
-// A small bound costs the client nothing, but it costs the server a quarter of its processor time while a client reads fast:
-// each time the few bytes are sent, the writer wakes up to write as many again. So clients may have more while they read
-// fast, as long as all of them together have no more than half the account.
+// A small bound costs the client nothing, but costs the server a quarter of its CPU time while a client reads
+// fast: the writer wakes up each time the small buffer drains. Fast readers therefore get a larger bound, as
+// long as their total stays within half the account.
 const (
-	// unsent is how many written bytes the system may hold that it has not sent. Bytes on their way to a client that reads
-	// are not counted; there are more of them the longer the line is.
+	// unsent is how many unsent bytes the kernel may buffer. It excludes the bytes in flight to the client,
+	// which grow with the round-trip time.
 	unsent = 256 << 10
-	// fastUnsent takes the place of unsent for a client that reads fast.
+	// fastUnsent replaces unsent for a client that reads fast.
 	fastUnsent = 2 << 20
-	// fastRate is how many bytes a second a client must take to count as fast.
+	// fastRate is how many bytes per second a client must read to count as fast.
 	fastRate = 16 << 20
 )
 
-// noteSpeed is called when the client has taken n bytes that it did not take at once. If it was fast, it may have more.
+// noteSpeed is called after a blocking write of n bytes. If the client read them fast, it gets the larger
+// bound.
 func (c *Client) noteSpeed(n int64, took time.Duration) {
 	if n < unsent || c.fast.Load() || took > time.Duration(n)*time.Second/fastRate || !c.l.addFastReader() {
 		return
@@ -37,8 +38,8 @@ func (l *Listener) addFastReader() bool {
 	return false
 }
 
-// checkSpeed is called once a tick. A client that has taken little since the last one may have as little as others. It
-// counts as fast until the system holds no more than that for it.
+// checkSpeed is called once per tick. A fast reader that has read little since the last tick returns to the
+// normal bound. It still counts as fast until the kernel's buffer has drained to that bound.
 func (c *Client) checkSpeed() {
 	taken := c.conn.Taken()
 	before := c.speedTaken
@@ -56,7 +57,7 @@ func (c *Client) checkSpeed() {
 	}
 }
 
-// dropFastReader ends what noteSpeed has begun.
+// dropFastReader stops counting the client as a fast reader.
 func (c *Client) dropFastReader() {
 	if c.fast.Swap(false) {
 		c.l.fastReaders.Add(-1)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// shortGrace takes the place of frameGrace for large responses while memory is short.
+// shortGrace replaces frameGrace for the responses of an overdrawn connection.
 const shortGrace = time.Second
 
 // patience is what a goroutine that writes responses may wait for. A separate goroutine does the other waiting.
@@ -40,21 +40,21 @@ func (c *Client) flushRun() {
 	c.mu.Unlock()
 }
 
-// sending is a chain of slots that is being written, and how much of it has been.
+// sending is a chain of slots that is being written, and the progress of that write.
 type sending struct {
 	head        *Slot
 	n           int32 // slots that were taken from the queue
-	size        int   // of the memory that they hold
+	size        int   // the memory that they hold
 	at          int   // bytes of head.Buf that are written
 	file        int   // file ranges of head that are sent
 	fileSent    int   // bytes of the next file range that are sent
 	hasDeadline bool  // a write deadline is set
 }
 
-// writeReadyLocked takes the writing role, unless another goroutine has it, and writes until the slot at the head of the
-// queue is not complete. A goroutine that completes a slot meanwhile finds the role taken; the holder finds that slot,
-// because it looks at the queue again, under mu, before it gives the role up. The slots count as in flight until they are
-// written. mu is released during a write.
+// writeReadyLocked takes the writer role, unless another goroutine has it, and writes until the head of the
+// queue is incomplete. A slot that is completed meanwhile is never missed, because the holder checks the queue
+// again under mu before it releases the role. Slots count as in flight until they are written. mu is released
+// during a write.
 func (c *Client) writeReadyLocked(p patience) {
 	if c.writing {
 		return
@@ -81,8 +81,8 @@ func (c *Client) writeReadyLocked(p patience) {
 	c.changed.Broadcast()
 }
 
-// writer is a goroutine that has the writing role while the client does not keep up. It ends when no complete slot is left,
-// or with the connection.
+// writer is a goroutine that holds the writer role while the client does not keep up. It exits when no complete
+// slot is left, or with the connection.
 func (c *Client) writer() {
 	c.sent(c.writeRest())
 	c.mu.Lock()
@@ -97,7 +97,8 @@ func (c *Client) writer() {
 	c.mu.Unlock()
 }
 
-// sent ends a chain and the memory that it held. After an error it frees the rest of the chain and closes the connection.
+// sent finishes a chain and releases its memory. After an error, it also frees the unwritten slots and closes
+// the connection.
 func (c *Client) sent(err error) {
 	n, size := c.sending.n, c.sending.size
 	for s := c.sending.head; s != nil; {
@@ -204,7 +205,7 @@ func (c *Client) writeChain(p patience) (whole bool, err error) {
 	return true, nil
 }
 
-// merge appends small responses to the first of the chain, so that one write takes them all.
+// merge appends small responses to the first slot of the chain, so that one write sends them all.
 func (s *sending) merge() {
 	h := s.head
 	for s.at == 0 && len(h.files) == 0 && h.next != nil && len(h.next.files) == 0 && len(h.Buf)+len(h.next.Buf) <= maxKeptBuf {
@@ -281,7 +282,7 @@ func (c *Client) writeFile(f FileRange, wait bool) (int, error) {
 	return n, slowClient(err)
 }
 
-// deadline lets the next write take d at most.
+// deadline limits the next write to d.
 func (c *Client) deadline(d time.Duration) error {
 	c.sending.hasDeadline = true
 	return c.conn.SetWriteDeadline(time.Now().Add(d))
