@@ -23,7 +23,8 @@ func (t *Throttle) Charge(n int) time.Duration {
 	return wait
 }
 
-// Use counts n bytes that have not to rest, as those to replicas that are in sync: they take what is left of the quota, and leave no debt to others.
+// Use records n bytes that are never delayed, such as those for in-sync replicas. They consume what is left of
+// the quota, but create no debt that throttled traffic would have to wait for.
 func (t *Throttle) Use(n int) {
 	rate, now := float64(max(t.rate(), 1)), time.Since(t.began)
 	if left := t.account.left(now, throttleSpan, rate); left > 0 {

@@ -11,7 +11,8 @@ const TagUnreadable = 10_000
 // has a line for each.
 const TagUncleanElections = 10_001
 
-// TagDisks is one, too, for the nodes whose disks are slow or nearly full.
+// TagDisks is a tagged field of DescribeCluster. A request with it asks for the nodes whose disks are slow or
+// nearly full.
 const TagDisks = 10_002
 
 // TagBrokenLinks is a tagged field of DescribeCluster. A request with it asks for the nodes with which the

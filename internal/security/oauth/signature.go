@@ -11,7 +11,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// algorithms are those of signatures that only the holder of a private key can make. The public keys would make those of the others.
+// algorithms are the accepted signature algorithms. All are asymmetric: with a symmetric one such as HS256,
+// anyone could use the public key as the secret and forge a token.
 var algorithms = []jwt.SigningMethod{
 	jwt.SigningMethodRS256, jwt.SigningMethodRS384, jwt.SigningMethodRS512, jwt.SigningMethodPS256, jwt.SigningMethodPS384, jwt.SigningMethodPS512,
 	jwt.SigningMethodES256, jwt.SigningMethodES384, jwt.SigningMethodES512, jwt.SigningMethodEdDSA,
