@@ -85,7 +85,10 @@ func (j *journal) moveOriginals() error {
 		}
 	}
 	for i, dir := range j.dirs().all() {
-		if err := cmp.Or(j.fs.MkdirAll(originals(dir)), j.fs.SyncDir(dir)); err != nil {
+		if err := j.fs.MkdirAll(originals(dir)); err != nil {
+			return err
+		}
+		if err := j.fs.SyncDir(dir); err != nil {
 			return err
 		}
 		entries, err := brokerEntries(j.fs, dir)

@@ -250,7 +250,8 @@ func (c *Client) adaptSizeClass(used int) {
 		c.smallReads = 0
 		return
 	}
-	if c.smallReads++; c.smallReads >= smallReadsLimit {
+	c.smallReads++
+	if c.smallReads >= smallReadsLimit {
 		c.sizeClass--
 		c.smallReads = 0
 	}
@@ -262,7 +263,8 @@ func (c *Client) waitForMemory() error {
 	defer done()
 	k, kind := 0, memory.First
 	if c.buf != nil && c.w-c.r >= maxKeptRest {
-		if k, kind = max(min(sizeClass(c.frameSize()), grantedClass), sizeClass(c.w-c.r)), memory.Large; c.pooled && !c.mustWaitForBuffer() {
+		k, kind = max(min(sizeClass(c.frameSize()), grantedClass), sizeClass(c.w-c.r)), memory.Large
+		if c.pooled && !c.mustWaitForBuffer() {
 			k = c.largerClass()
 		}
 	}

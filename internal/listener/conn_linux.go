@@ -97,7 +97,8 @@ func (c *rawConn) tryRead(fd uintptr) bool {
 			c.readErr = io.EOF
 			return true
 		}
-		if c.readErr = c.receiver.received(n); c.readErr != nil {
+		c.readErr = c.receiver.received(n)
+		if c.readErr != nil {
 			return true
 		}
 	}

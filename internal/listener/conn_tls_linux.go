@@ -107,7 +107,8 @@ func (c *rawTLS) tryRead(fd uintptr) bool {
 		}
 		n, err := c.fill(p)
 		if n > 0 {
-			if c.readErr = c.receiver.received(n); c.readErr != nil {
+			c.readErr = c.receiver.received(n)
+			if c.readErr != nil {
 				return true
 			}
 		}
@@ -165,7 +166,8 @@ func (c *rawTLS) Write(p []byte, more, wait bool) (int, error) {
 		if _, err := c.tls.Write(p[:n]); err != nil {
 			return sent, err
 		}
-		if c.held = hold; hold {
+		c.held = hold
+		if hold {
 			return sent + n, nil
 		}
 		c.encrypted = n

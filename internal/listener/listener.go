@@ -211,7 +211,8 @@ func (l *Listener) ended(c *Client, err error) {
 	l.mu.Lock()
 	delete(l.clients, c)
 	c.port.open--
-	if l.perIP[host]--; l.perIP[host] <= 0 {
+	l.perIP[host]--
+	if l.perIP[host] <= 0 {
 		delete(l.perIP, host)
 	}
 	l.mu.Unlock()

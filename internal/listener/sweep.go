@@ -38,7 +38,8 @@ func (l *Listener) sweep(ctx context.Context) {
 		all := l.snapshotLocked()
 		l.mu.Unlock()
 		l.account.Tick()
-		if shortTicks++; l.account.Waiting() == 0 {
+		shortTicks++
+		if l.account.Waiting() == 0 {
 			shortTicks = 0
 		}
 		l.sweepAll(all, now, shortTicks)

@@ -38,7 +38,8 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 	c := &Copy{p: p, epoch: epoch}
 	var begun bool
 	err := c.poll(ctx, func() bool {
-		if c.log, begun = p.log, p.copyBegun; c.log == nil {
+		c.log, begun = p.log, p.copyBegun
+		if c.log == nil {
 			return false
 		}
 		return !p.taking // a fetch response from the previous leader may still be changing the log
@@ -51,7 +52,8 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 		if inherits {
 			cut[0].Prefix = &start
 		}
-		if p.m.dir.TruncateTo(cut); cut[0].Err != nil {
+		p.m.dir.TruncateTo(cut)
+		if cut[0].Err != nil {
 			return nil, cut[0].Err
 		}
 	}

@@ -33,7 +33,8 @@ func (m *Manager) DeleteRecords(ctx context.Context, list []DeleteRecords) {
 	n := new(Notifications)
 	waiting := of[:0]
 	for i, t := range trims {
-		if of[i].Err = t.Err; t.Err != nil {
+		of[i].Err = t.Err
+		if t.Err != nil {
 			of[i].Deleted = false
 			continue
 		}

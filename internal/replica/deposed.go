@@ -47,7 +47,8 @@ func (p *Partition) redirects(v *view, q *ReadRequest) bool {
 // Coordinators release their own clients: after ErrNotLeader they would reload their state.
 func (m *Manager) checkDeposed(img *metadata.Image) {
 	deposed := m.o.Deposed != nil && m.o.Deposed()
-	if was := m.deposed.Swap(deposed); deposed && !was {
+	wasDeposed := m.deposed.Swap(deposed)
+	if deposed && !wasDeposed {
 		m.o.Logger.Warn("controller is unreachable but other nodes reach it; redirecting clients to other brokers")
 	}
 	lost := m.lostBrokers(img)

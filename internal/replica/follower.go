@@ -155,7 +155,8 @@ func (f *Fetched) begin() *storage.Log {
 
 // end records the result of the append or truncation.
 func (f *Fetched) end(err error) {
-	if f.Err = err; errors.Is(err, storage.ErrFencedEpoch) {
+	f.Err = err
+	if errors.Is(err, storage.ErrFencedEpoch) {
 		f.Err = f.notFollower()
 	}
 }

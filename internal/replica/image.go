@@ -118,7 +118,8 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	v := *p.view.Load()
 	v.inSync, v.shared, v.moving = w.inSync(), len(part.Replicas) > 1, len(part.Adding)+len(part.Removing) > 0
 	wasInISR := v.inISR
-	if v.inISR = slices.Contains(part.ISR, p.m.o.NodeID); wasInISR && !v.inISR {
+	v.inISR = slices.Contains(part.ISR, p.m.o.NodeID)
+	if wasInISR && !v.inISR {
 		defer n.moved(p.subs, Everything) // after the view is stored: waiting consumers must return to the leader
 	}
 	if p.failed != nil {

@@ -101,7 +101,10 @@ func (m *Manager) findSilent(img *metadata.Image, late bool) (silent []int32) {
 		expected := img.Replicates() && self != nil && self.Active() && b != self && b.Active()
 		if l.heard.Swap(false) || !expected || late && l.misses < silentChecks {
 			l.misses = 0
-		} else if l.misses = min(l.misses+1, silentChecks); l.misses == silentChecks {
+			continue
+		}
+		l.misses = min(l.misses+1, silentChecks)
+		if l.misses == silentChecks {
 			silent = append(silent, b.ID)
 		}
 	}

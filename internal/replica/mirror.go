@@ -64,7 +64,8 @@ type CopyState struct {
 func (c *Copy) State() CopyState {
 	s := CopyState{Start: c.log.Start(), LastEpoch: lastEpoch(c.log), CommittedEpoch: -1}
 	s.HighWatermark, s.LastStable = c.p.watermarks(c.log)
-	if s.End = c.log.End(); s.HighWatermark > s.Start {
+	s.End = c.log.End()
+	if s.HighWatermark > s.Start {
 		s.CommittedEpoch = c.log.EpochAt(s.HighWatermark - 1)
 	}
 	return s
@@ -89,7 +90,8 @@ func (m *Manager) MoveCopies(moves []Move) {
 	for i, cut := range cuts {
 		p := moves[i].Copy.p
 		p.mu.Lock()
-		if moves[i].Err = cut.Err; cut.Err == nil && p.want.epoch == cut.LeaderEpoch {
+		moves[i].Err = cut.Err
+		if cut.Err == nil && p.want.epoch == cut.LeaderEpoch {
 			p.hw.Store(cut.Offset)
 			cut.Log.SetRetentionBound(cut.Offset)
 			n.moved(p.tails, Everything)

@@ -27,7 +27,8 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 		Compacted: t.Compacted(), DeleteRetentionMillis: t.DeleteRetentionMillis, MinCleanableDirtyRatio: t.MinCleanableDirtyRatio,
 		MinCompactionLagMillis: t.MinCompactionLagMillis, MaxCompactionLagMillis: t.MaxCompactionLagMillis,
 	}
-	if o.Tiered = t.RemoteStorageEnable; o.Tiered { // the leader applies total retention through the tier pointer
+	o.Tiered = t.RemoteStorageEnable
+	if o.Tiered { // the leader applies total retention through the tier pointer
 		millis, bytes := t.LocalRetention()
 		o.RetentionMillis, o.RetentionBytes = retention(millis), retention(bytes)
 	} else if t.Deleting() {

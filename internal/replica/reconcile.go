@@ -220,7 +220,8 @@ func (m *Manager) reconcile(p *Partition) {
 		return
 	}
 	if w.state.Mirror().GetPhase() == phaseTruncating && !w.state.Restoring {
-		if m.truncateForFailback(p); !p.Truncated(w.epoch) {
+		m.truncateForFailback(p)
+		if !p.Truncated(w.epoch) {
 			return // it has failed, or is queued again
 		}
 	}

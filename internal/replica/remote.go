@@ -117,7 +117,8 @@ func (p *Partition) readRemote(log *storage.Log, q RemoteRead) (storage.Slice, [
 // leading batches without records.
 func (r *ReadResult) readRemote(p *Partition, log *storage.Log, q ReadRequest, below int64) error {
 	s, aborted, err := p.readRemote(log, RemoteRead{From: q.Offset, Below: below, MaxBytes: q.MaxBytes, MinOne: q.MinOne, Committed: q.Committed})
-	if r.Cold = errors.Is(err, ErrDownloading); r.Cold {
+	r.Cold = errors.Is(err, ErrDownloading)
+	if r.Cold {
 		return nil
 	}
 	if err != nil {

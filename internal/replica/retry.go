@@ -69,7 +69,8 @@ func (m *Manager) opened(p *Partition, log *storage.Log, anew bool) {
 	p.mu.Lock()
 	p.kept = p.kept && !anew // this log has not been in sync
 	failed := p.failed != nil
-	if p.failed, p.damaged, p.refused = nil, nil, false; failed && !p.want.deleted {
+	p.failed, p.damaged, p.refused = nil, nil, false
+	if failed && !p.want.deleted {
 		v := *p.view.Load()
 		v.err, v.offline = ErrNotLeader, false
 		if p.want.leader == m.o.NodeID {

@@ -77,7 +77,8 @@ func (p *Partition) restartOffset(log *storage.Log, q *FollowerFetch) (offset in
 	if log.TieredEnd() == 0 || q.End >= local && q.LastEpoch >= 0 {
 		return 0, false
 	}
-	if offset = local; q.SkipsTiered {
+	offset = local
+	if q.SkipsTiered {
 		offset = log.SegmentStart(log.TieredEnd())
 	}
 	if q.End < local {

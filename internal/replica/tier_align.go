@@ -134,7 +134,8 @@ func (p *Partition) align(ctx context.Context, log *storage.Log, w *want) error 
 	if end := log.End(); lacksTiered(log, w) {
 		prefix := &storage.Prefix{End: state.End, Epochs: state.Epochs, Producers: state.Producers}
 		cut := []storage.Truncation{{Log: log, Prefix: prefix, LeaderEpoch: w.epoch}}
-		if p.m.dir.TruncateTo(cut); cut[0].Err != nil {
+		p.m.dir.TruncateTo(cut)
+		if cut[0].Err != nil {
 			return cut[0].Err
 		}
 		invariant.Sometimes(true, "a leader that lacks uploaded records continues at the tiered end")

@@ -43,7 +43,8 @@ func (s *stream) write(ctx context.Context) error {
 			s.listWatermarks()
 		case <-tick.C:
 			tick.Reset(clock.UntilTick(watermarkEvery))
-			if ticks++; ticks%startsEvery == 0 {
+			ticks++
+			if ticks%startsEvery == 0 {
 				s.lookAtStarts()
 			}
 			s.listWatermarks()

@@ -214,7 +214,8 @@ func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.E
 		found := func(t producers.Aborted) { entries = append(entries, txnindex.Entry(t)) }
 		err = s.walk(from, to, func(b *segment.Batch, w *segment.Scanner) error { return s.replay(a.state, b, w, from, found) })
 	}
-	if a.at = to; err == nil {
+	a.at = to
+	if err == nil {
 		return entries, true
 	}
 	a.state = nil

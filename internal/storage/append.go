@@ -255,7 +255,8 @@ func (l *Log) begunLocked(s *logSegment, now int64) int64 {
 	l.mu.active.begun, l.mu.active.firstTime = now, 0
 	if h, err := s.acquire(); err == nil {
 		if b, err := firstBatch(h, s); err == nil {
-			if l.mu.active.firstTime = timeOf(b.Header); l.mu.active.firstTime > 0 {
+			l.mu.active.firstTime = timeOf(b.Header)
+			if l.mu.active.firstTime > 0 {
 				l.mu.active.begun = min(now, l.mu.active.firstTime)
 			} else {
 				l.mu.active.begun = min(now, s.written())

@@ -126,7 +126,8 @@ func decodeCheckpoint(p []byte) (*checkpoint, error) {
 		return nil, fmt.Errorf("%w: %s: unsupported header %q, expected version 1", ErrCorrupt, checkpointName, lines[0])
 	}
 	c := &checkpoint{entries: make(map[string]checkpointEntry, len(lines)-3)}
-	if c.boot, _ = strings.CutPrefix(lines[1], "boot "); c.boot == "-" {
+	c.boot, _ = strings.CutPrefix(lines[1], "boot ")
+	if c.boot == "-" {
 		c.boot = ""
 	}
 	for _, line := range lines[3:] {

@@ -56,7 +56,8 @@ func (c *corruptions) replace(from, to int64, with ...Corruption) (removed bool)
 	defer c.mu.Unlock()
 	list := slices.DeleteFunc(slices.Clone(c.all()), func(x Corruption) bool { return x.From < to && from < x.To })
 	removed = len(list) < len(c.all())
-	if list = append(list, with...); len(list) == 0 {
+	list = append(list, with...)
+	if len(list) == 0 {
 		c.list.Store(nil)
 		return removed
 	}

@@ -160,7 +160,8 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 // new directory gets the file before its first log.
 func (d *Directory) loadCheckpoint() error {
 	var err error
-	if d.loaded, err = loadCheckpoint(d.fs, d.path); errors.Is(err, ErrCorrupt) {
+	d.loaded, err = loadCheckpoint(d.fs, d.path)
+	if errors.Is(err, ErrCorrupt) {
 		d.logger.Warn("recovery points are corrupt; scanning all logs", "error", err)
 		d.clean, d.pointsLost = false, true
 		return nil

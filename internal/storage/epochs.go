@@ -182,7 +182,8 @@ func (r *epochRebuild) add(batch Epoch) {
 	case batch.Epoch == r.epochs[last].Epoch:
 		r.confirmed = true
 	case !r.confirmed:
-		if r.lower = append(r.lower, batch); len(r.lower) < 2 {
+		r.lower = append(r.lower, batch)
+		if len(r.lower) < 2 {
 			return
 		}
 		first := r.lower[0]

@@ -159,7 +159,8 @@ func (e *Extent) extend(fsys vfs.FS, dir string, s segmentFiles, from point) err
 		} else if err != nil {
 			return err
 		}
-		if e.End = b.NextOffset(); b.Header.LeaderEpoch() > epochAt(e.Epochs, e.End) {
+		e.End = b.NextOffset()
+		if b.Header.LeaderEpoch() > epochAt(e.Epochs, e.End) {
 			e.Epochs = addEpoch(e.Epochs, b.Header.LeaderEpoch(), b.Header.BaseOffset())
 		}
 	}

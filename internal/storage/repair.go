@@ -125,7 +125,8 @@ func (d *Damage) scan(fsys vfs.FS, dir string, flushed int64) (err error) {
 }
 
 func (d *Damage) lose(r segment.RangeError) {
-	if r.From = max(r.From, d.Start); r.From < r.To {
+	r.From = max(r.From, d.Start)
+	if r.From < r.To {
 		d.Ranges, d.Lost, d.Reason = append(d.Ranges, r), r.To, cmp.Or[error](d.Reason, &r)
 	}
 }
@@ -138,7 +139,8 @@ func (d *Damage) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error {
 	defer f.Close()
 	r, last := segment.Reader{Base: s.base, File: f, Size: s.size}, s == d.layout.files[len(d.layout.files)-1]
 	intact := func(h record.Batch) {
-		if d.next = h.LastOffset() + 1; len(d.edits) == 0 {
+		d.next = h.LastOffset() + 1
+		if len(d.edits) == 0 {
 			d.End = d.next
 		} else {
 			d.Intact += int64(h.Count())

@@ -46,7 +46,8 @@ func (d *Directory) openFiles(path string, e checkpointEntry, cleanPoint int64) 
 	l.offsets.end.Store(segment.NoEnd)
 	r, all := &recovery{log: l}, make([]*logSegment, len(files))
 	for i, f := range files {
-		if all[i] = r.durableSegment(f, segment.NoEnd); i > 0 {
+		all[i] = r.durableSegment(f, segment.NoEnd)
+		if i > 0 {
 			all[i-1].end = f.base
 		}
 	}

@@ -103,7 +103,8 @@ func (r *rangeRepair) widen(ctx context.Context) error {
 	if err := r.settle(ctx); err != nil {
 		return err
 	}
-	if r.EndPos, r.To = r.segment.extent(); r.To-r.From > math.MaxInt32 {
+	r.EndPos, r.To = r.segment.extent()
+	if r.To-r.From > math.MaxInt32 {
 		return patch.ErrCompaction
 	}
 	return nil
@@ -117,7 +118,8 @@ func (r *rangeRepair) run(ctx context.Context, sources []patch.Source, install f
 		return err
 	}
 	defer func() { _, _ = r.file.Close(), l.dir.fs.Remove(name) }()
-	if err = r.build(ctx, sources); errors.Is(err, patch.ErrNoCopy) && l.tail.truncations.Load() == r.truncations {
+	err = r.build(ctx, sources)
+	if errors.Is(err, patch.ErrNoCopy) && l.tail.truncations.Load() == r.truncations {
 		r.Lost = true
 		l.health.corrupt.replace(r.From, r.To, *r.Corruption)
 	}
@@ -168,7 +170,8 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 		}
 		t.From = from // a copy of another size does not confirm the last offset, which may be the defect
 	}
-	if r.patch, err = patch.Build(ctx, &t, sources, r.file); err == nil && !r.patch.Partial {
+	r.patch, err = patch.Build(ctx, &t, sources, r.file)
+	if err == nil && !r.patch.Partial {
 		return nil
 	}
 	// Without a copy, a defect outside the CRC can still be corrected from the neighboring batches.

@@ -56,7 +56,8 @@ func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (wait
 		if a.Err != nil {
 			continue
 		}
-		if a.flush, a.Err = a.Log.appendReplicated(a.LeaderEpoch, a.Batches); errors.Is(a.Err, errFirstHole) {
+		a.flush, a.Err = a.Log.appendReplicated(a.LeaderEpoch, a.Batches)
+		if errors.Is(a.Err, errFirstHole) {
 			holes = append(holes, a.Log)
 		}
 	}

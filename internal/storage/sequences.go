@@ -34,7 +34,8 @@ func (l *Log) gapless(from, to int64) bool {
 	next, left := from, maxGapSearch
 	for _, s := range *l.segments.Load() {
 		err := s.walk(from, to, func(b *segment.Batch, _ *segment.Scanner) error {
-			if left--; left < 0 || b.Header.BaseOffset() > next {
+			left--
+			if left < 0 || b.Header.BaseOffset() > next {
 				return errStopWalk
 			}
 			next = b.NextOffset()

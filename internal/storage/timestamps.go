@@ -349,7 +349,8 @@ func (s *logSegment) greatestFrom(start int64, greatest segment.TimeEntry) (segm
 	left := segment.TimeEntry{Timestamp: record.NoTimestamp}
 	err := s.walk(start, start+1, func(b *segment.Batch, w *segment.Scanner) error {
 		claimed := greatestOf(b.Header)
-		if behind = b.NextOffset(); at >= behind {
+		behind = b.NextOffset()
+		if at >= behind {
 			return nil
 		}
 		left.Rel = int32(behind - 1 - s.base)

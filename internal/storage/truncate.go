@@ -117,7 +117,8 @@ func (d *Directory) truncate(cuts []*truncation) {
 	ctx, cancel := context.WithTimeout(context.Background(), truncationPatience)
 	defer cancel()
 	d.eachCut(cuts, func(cut *truncation) {
-		if cut.err = cut.begin(); cut.err != nil {
+		cut.err = cut.begin()
+		if cut.err != nil {
 			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // undoes lowerCheckpoints
 			return
 		}

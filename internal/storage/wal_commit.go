@@ -100,7 +100,8 @@ func (c *committer) addToWAL(jobs []*flushJob) (logged int) {
 	}
 	c.walFailed(c.dir.wal.Prepare())
 	for i, job := range jobs {
-		if job.inWAL = job.small() && c.addJob(job); job.inWAL {
+		job.inWAL = job.small() && c.addJob(job)
+		if job.inWAL {
 			jobs[i], jobs[logged] = jobs[logged], job
 			logged++
 		}

@@ -116,7 +116,8 @@ func (d *Directory) salvageWAL() error {
 	}
 	var restored, incomplete int64
 	for _, l := range s.Logs {
-		if restored += l.Restored; l.Loss() != "" {
+		restored += l.Restored
+		if l.Loss() != "" {
 			incomplete++
 		}
 	}
@@ -179,7 +180,8 @@ func (w *salvageWalk) run(from point) error {
 			continue
 		}
 		w.openEnd = w.lostBelow > max(lastFrame, 0) // only a log with a segment file can have had entries
-		if w.pos, w.End = 0, base; base == from.base {
+		w.pos, w.End = 0, base
+		if base == from.base {
 			w.pos, w.End = from.pos, from.offset
 		}
 		if err := w.merge(segmentFiles{base: base, size: info.Size}); err != nil {

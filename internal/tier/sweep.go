@@ -64,7 +64,8 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	var confirmed []string
 	garbage := map[string]bool{}
 	for _, key := range found {
-		if garbage[key] = true; s.garbage[key] {
+		garbage[key] = true
+		if s.garbage[key] {
 			confirmed = append(confirmed, key)
 		}
 	}

@@ -47,8 +47,8 @@ var tierUploadMutants = []mutant{
 		Tests: tests{"test/fake/objectstore": "TestPauseDisableEnableAndDelete"},
 		Edits: []edit{{
 			File: "internal/tier/sweep.go",
-			Old:  `; s.garbage[key]`,
-			New:  `; s.garbage[key] || MUTATED`,
+			Old:  `if s.garbage[key]`,
+			New:  `if s.garbage[key] || MUTATED`,
 		}},
 	},
 	{

@@ -51,7 +51,8 @@ func (s server) Read(q *repairv1.ReadRequest, out grpc.ServerStreamingServer[rep
 			Next: c.Next, Missing: c.Missing, Batches: rest[:n], LeaderEpoch: c.Epoch,
 			HighWatermark: c.HighWatermark, CleanPoint: c.CleanPoint, PurgeOffset: c.PurgeOffset,
 		})
-		if rest = rest[n:]; err != nil || len(rest) == 0 {
+		rest = rest[n:]
+		if err != nil || len(rest) == 0 {
 			return err
 		}
 	}

@@ -43,7 +43,8 @@ func (m *offsetMap) find(key []byte) (*mapSlot, [2]uint64) {
 		if s.next == 0 || s.hash == h {
 			return s, h
 		}
-		if i++; i == uint64(len(m.slots)) {
+		i++
+		if i == uint64(len(m.slots)) {
 			i = 0
 		}
 	}

@@ -180,7 +180,8 @@ func (p *Pass) fate(b record.Batch) record.Fate {
 		dataStays, hadData := p.transacted[id]
 		delete(p.transacted, id)
 		f.Marker = !dataStays
-		if p.gone = !hadData && p.purgeable(); p.gone {
+		p.gone = !hadData && p.purgeable()
+		if p.gone {
 			p.purged = b.LastOffset() + 1
 		}
 		return f

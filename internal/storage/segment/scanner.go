@@ -128,7 +128,8 @@ func (s *Scanner) bytes(pos int64, n int) ([]byte, error) {
 	want := min(int64(len(s.window)), s.end-pos, max(int64(n), s.ahead-pos)+walkWindow)
 	kept := copy(s.window[:want], held)
 	got, err := s.file.ReadAt(s.window[kept:want], pos+int64(kept))
-	if got += kept; got < n {
+	got += kept
+	if got < n {
 		if err == nil || errors.Is(err, io.EOF) {
 			err = ErrTorn
 		}

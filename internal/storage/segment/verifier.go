@@ -167,7 +167,8 @@ func (v *Verifier) frameAt(pos int64) (frame, bool) {
 	}
 	h := v.scan.heldFrom(pos)
 	if len(h) < record.HeaderSize {
-		if h = make([]byte, record.HeaderSize); ReadFull(v.r.File, h, pos) != nil {
+		h = make([]byte, record.HeaderSize)
+		if ReadFull(v.r.File, h, pos) != nil {
 			return frame{}, false
 		}
 	}
@@ -319,7 +320,8 @@ func (r Reader) Reframe(bad *RangeError, epoch int32) record.Batch {
 			return nil
 		}
 	}
-	if b = make(record.Batch, size); ReadFull(r.File, b, bad.Pos) != nil {
+	b = make(record.Batch, size)
+	if ReadFull(r.File, b, bad.Pos) != nil {
 		return nil
 	}
 	b.SetFrame(base, epoch)

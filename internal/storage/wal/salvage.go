@@ -94,7 +94,8 @@ func inferCheckpoint(fsys vfs.FS, dir string) (checkpoint, error) {
 			return checkpoint{}, err
 		}
 		r, pos := ring{salt: binary.BigEndian.Uint64(header[8:]), size: size}, int64(binary.BigEndian.Uint64(header[16:]))
-		if frame = frame[:0]; pos < 0 || pos%size != at {
+		frame = frame[:0]
+		if pos < 0 || pos%size != at {
 			continue
 		}
 		if frame, err = r.readFrame(f, pos, frame); err != nil {
@@ -103,7 +104,8 @@ func inferCheckpoint(fsys vfs.FS, dir string) (checkpoint, error) {
 			continue
 		}
 		positions[r.salt] = append(positions[r.salt], pos)
-		if covered[r.salt] += padded(len(frame)); covered[r.salt] > covered[salt] {
+		covered[r.salt] += padded(len(frame))
+		if covered[r.salt] > covered[salt] {
 			salt = r.salt
 		}
 	}
@@ -146,7 +148,8 @@ func (r ring) readInvalid(f io.ReaderAt, pos int64) (frame []byte, corrected boo
 	}
 	for bit := range 32 {
 		if p := read(n ^ 1<<bit); p != nil {
-			if binary.BigEndian.PutUint32(p[4:], uint32(len(p))); valid(p) {
+			binary.BigEndian.PutUint32(p[4:], uint32(len(p)))
+			if valid(p) {
 				return p, true, err
 			}
 		}
@@ -167,7 +170,8 @@ func correctBit(frame []byte) bool {
 	}
 	effect := uint32(1)
 	for bit := 8*int64(len(body)) - 1; bit >= 0; bit-- {
-		if effect = effect>>1 ^ effect&1*crc32.Castagnoli; effect == difference {
+		effect = effect>>1 ^ effect&1*crc32.Castagnoli
+		if effect == difference {
 			body[bit/8] ^= 1 << (bit % 8)
 			return true
 		}
@@ -182,7 +186,8 @@ func (e *Entry) whole() bool {
 		if err != nil || b.Check() != nil {
 			return false
 		}
-		if p = rest; len(p) == 0 {
+		p = rest
+		if len(p) == 0 {
 			return b.LastOffset()+1 == e.End
 		}
 	}
