@@ -36,7 +36,7 @@ const (
 func (c *Client) room() []byte {
 	b := c.frameSpace()
 	if c.exactReads > 0 && len(b) > 0 {
-		b = b[:min(len(b), max(c.frameSize()-(c.w-c.r), 1))]
+		b = b[:min(len(b), max(c.frameSize()-(c.writePos-c.readPos), 1))]
 	}
 	return b
 }
@@ -47,10 +47,10 @@ func (c *Client) room() []byte {
 func (c *Client) frameSpace() []byte {
 	if c.buf == nil {
 		kind := memoryClassOf(c.sizeClass)
-		b := c.l.pool.get(c.sizeClass, 0, kind)
+		b := c.listener.pool.get(c.sizeClass, 0, kind)
 		if b == nil && c.sizeClass > 0 {
 			kind = memory.First
-			b = c.l.pool.get(0, 0, kind)
+			b = c.listener.pool.get(0, 0, kind)
 		}
 		if b == nil {
 			return nil
@@ -59,16 +59,16 @@ func (c *Client) frameSpace() []byte {
 		return c.freeSpace()
 	}
 	if !c.pooled {
-		least := sizeClass(c.w - c.r) // may exceed maxKeptRest if the connection was muted
+		least := sizeClass(c.writePos - c.readPos) // may exceed maxKeptRest if the connection was muted
 		if k := max(c.sizeClass, least); !c.usePooled(k) && k > least {
 			c.usePooled(least)
 		}
 	}
-	if c.r == c.w {
-		c.r, c.w = 0, 0
+	if c.readPos == c.writePos {
+		c.readPos, c.writePos = 0, 0
 	}
 	need := c.frameSize()
-	if len(c.buf)-c.r >= need && c.w < len(c.buf) {
+	if len(c.buf)-c.readPos >= need && c.writePos < len(c.buf) {
 		return c.freeSpace()
 	}
 	if need <= len(c.buf) {
@@ -80,7 +80,7 @@ func (c *Client) frameSpace() []byte {
 
 // usePooled replaces the connection's private buffer with a pooled one of size class k, if one is available.
 func (c *Client) usePooled(k int) bool {
-	b := c.l.pool.get(k, len(c.buf), memoryClassOf(k))
+	b := c.listener.pool.get(k, len(c.buf), memoryClassOf(k))
 	if b != nil {
 		c.replace(b, memoryClassOf(k))
 	}
@@ -97,33 +97,33 @@ func memoryClassOf(k int) memory.Class {
 
 // freeSpace returns the free part of the buffer, or as much of it as may be filled while memory is short.
 func (c *Client) freeSpace() []byte {
-	if !c.pooled || len(c.buf) > readBuffer || !c.l.account.Pressed() {
-		return c.buf[c.w:]
+	if !c.pooled || len(c.buf) > readBuffer || !c.listener.account.Pressed() {
+		return c.buf[c.writePos:]
 	}
-	if c.w-c.r < maxKeptRest {
-		return c.buf[c.w:min(len(c.buf), c.r+maxKeptRest)]
+	if c.writePos-c.readPos < maxKeptRest {
+		return c.buf[c.writePos:min(len(c.buf), c.readPos+maxKeptRest)]
 	}
 	// A connection that has read more than maxKeptRest keeps reading. It could not free its buffer while it
 	// waits, so connections that waited at this point could deadlock.
-	if c.w-c.r <= maxKeptRest && !c.l.account.Spacious() {
+	if c.writePos-c.readPos <= maxKeptRest && !c.listener.account.Spacious() {
 		return nil
 	}
-	return c.buf[c.w:]
+	return c.buf[c.writePos:]
 }
 
 // compact moves the unserved bytes to the start of the buffer.
 func (c *Client) compact() {
-	c.w = copy(c.buf, c.buf[c.r:c.w])
-	c.r = 0
+	c.writePos = copy(c.buf, c.buf[c.readPos:c.writePos])
+	c.readPos = 0
 }
 
 // frameSize returns the length of the current frame, including its size prefix. Until the prefix has arrived,
 // it returns the length of the prefix.
 func (c *Client) frameSize() int {
-	if c.w-c.r < sizeBytes {
+	if c.writePos-c.readPos < sizeBytes {
 		return sizeBytes
 	}
-	return sizeBytes + int(binary.BigEndian.Uint32(c.buf[c.r:]))
+	return sizeBytes + int(binary.BigEndian.Uint32(c.buf[c.readPos:]))
 }
 
 // grow moves a frame that does not fit to a larger buffer. Normally it doubles the buffer once that is full.
@@ -131,46 +131,46 @@ func (c *Client) frameSize() int {
 // have arrived. A client therefore holds at most twice what it has sent, or a buffer of grantedClass. If its
 // last frames were large, it starts with a large buffer (Client.sizeClass).
 func (c *Client) grow(need int) []byte {
-	if c.r > 0 {
+	if c.readPos > 0 {
 		c.compact()
 	}
 	short := c.mustWaitForBuffer()
-	if c.w < len(c.buf) && !short {
+	if c.writePos < len(c.buf) && !short {
 		return c.freeSpace()
 	}
 	k := c.largerClass()
 	if short {
 		k = max(k, min(sizeClass(need), grantedClass))
 	}
-	b := c.l.pool.get(k, len(c.buf), memory.Large)
+	b := c.listener.pool.get(k, len(c.buf), memory.Large)
 	if b == nil {
 		return nil
 	}
 	c.replace(b, memory.Large)
-	return c.buf[c.w:]
+	return c.buf[c.writePos:]
 }
 
 // mustWaitForBuffer reports whether memory is short and the current frame needs a buffer that holds all of it.
 func (c *Client) mustWaitForBuffer() bool {
-	return c.pooled && len(c.buf) == readBuffer && c.w-c.r >= maxKeptRest && c.l.account.Pressed()
+	return c.pooled && len(c.buf) == readBuffer && c.writePos-c.readPos >= maxKeptRest && c.listener.account.Pressed()
 }
 
 // largerClass returns the size class of the buffer that replaces this one when it is full.
 func (c *Client) largerClass() int {
 	if !c.pooled {
-		return sizeClass(c.w - c.r + 1) // may exceed maxKeptRest if the connection was muted
+		return sizeClass(c.writePos - c.readPos + 1) // may exceed maxKeptRest if the connection was muted
 	}
 	return sizeClass(len(c.buf)) + 1
 }
 
 // setBuffer makes the pooled buffer b, which holds n bytes and is charged as kind, the connection's buffer.
 func (c *Client) setBuffer(b []byte, kind memory.Class, n int) {
-	c.buf, c.pooled, c.memoryClass, c.r, c.w = b, true, kind, 0, n
+	c.buf, c.pooled, c.memoryClass, c.readPos, c.writePos = b, true, kind, 0, n
 }
 
 // replace moves the unserved bytes to the pooled buffer b, which is charged as kind.
 func (c *Client) replace(b []byte, kind memory.Class) {
-	n := copy(b, c.buf[c.r:c.w])
+	n := copy(b, c.buf[c.readPos:c.writePos])
 	c.returnMemory()
 	c.setBuffer(b, kind, n)
 }
@@ -178,19 +178,19 @@ func (c *Client) replace(b []byte, kind memory.Class) {
 // returnMemory releases buf to the pool, or its memory to the account.
 func (c *Client) returnMemory() {
 	if c.pooled {
-		c.l.pool.put(c.buf, c.memoryClass)
+		c.listener.pool.put(c.buf, c.memoryClass)
 	} else {
-		c.l.account.Give(int64(len(c.buf)))
+		c.listener.account.Give(int64(len(c.buf)))
 	}
 }
 
 // idle implements receiver.
 func (c *Client) idle() bool {
-	if c.r == c.w {
+	if c.readPos == c.writePos {
 		c.freeBuffer()
 		return true
 	}
-	if c.pooled && c.w-c.r <= maxKeptRest && c.l.account.Pressed() {
+	if c.pooled && c.writePos-c.readPos <= maxKeptRest && c.listener.account.Pressed() {
 		c.shrink()
 	}
 	return !c.pooled
@@ -198,12 +198,12 @@ func (c *Client) idle() bool {
 
 // shrink moves the unserved bytes to a small private buffer, and releases the pooled one.
 func (c *Client) shrink() {
-	n := c.w - c.r
+	n := c.writePos - c.readPos
 	rest := make([]byte, max(n+n/4, 64))
-	copy(rest, c.buf[c.r:c.w])
-	c.l.account.Force(int64(len(rest)))
-	c.l.pool.put(c.buf, c.memoryClass)
-	c.buf, c.pooled, c.r, c.w = rest, false, 0, n
+	copy(rest, c.buf[c.readPos:c.writePos])
+	c.listener.account.Force(int64(len(rest)))
+	c.listener.pool.put(c.buf, c.memoryClass)
+	c.buf, c.pooled, c.readPos, c.writePos = rest, false, 0, n
 	c.frameMemory.Store(0)
 }
 
@@ -211,10 +211,10 @@ func (c *Client) shrink() {
 func (c *Client) freeBuffer() {
 	switch {
 	case c.buf == nil:
-	case c.r == c.w:
+	case c.readPos == c.writePos:
 		c.returnMemory()
-		c.buf, c.pooled, c.r, c.w = nil, false, 0, 0
-	case c.pooled && c.w-c.r <= maxKeptRest:
+		c.buf, c.pooled, c.readPos, c.writePos = nil, false, 0, 0
+	case c.pooled && c.writePos-c.readPos <= maxKeptRest:
 		c.shrink()
 	}
 }
@@ -222,10 +222,10 @@ func (c *Client) freeBuffer() {
 // expectRest is called once all complete frames in the buffer are served. If a partial frame is left, it sets
 // that frame's deadline.
 func (c *Client) expectRest() {
-	if c.r == c.w {
+	if c.readPos == c.writePos {
 		c.frameDue.Store(0)
 		if c.sizeClass > 0 && len(c.buf) > readBuffer {
-			c.adaptSizeClass(c.w)
+			c.adaptSizeClass(c.writePos)
 		}
 		return
 	}
@@ -241,7 +241,7 @@ func (c *Client) expectRest() {
 
 // setFrameDue restarts the current frame's deadline from this tick.
 func (c *Client) setFrameDue() {
-	c.frameDue.Store(c.l.tick.Load() + ticks(frameGrace+time.Duration(c.frameSize())*time.Second/frameRate))
+	c.frameDue.Store(c.listener.tick.Load() + ticks(frameGrace+time.Duration(c.frameSize())*time.Second/frameRate))
 }
 
 // adaptSizeClass lowers sizeClass when smallReadsLimit reads in a row have needed less.
@@ -262,17 +262,17 @@ func (c *Client) waitForMemory() error {
 	ctx, done := c.UntilStopped()
 	defer done()
 	k, kind := 0, memory.First
-	if c.buf != nil && c.w-c.r >= maxKeptRest {
-		k, kind = max(min(sizeClass(c.frameSize()), grantedClass), sizeClass(c.w-c.r)), memory.Large
+	if c.buf != nil && c.writePos-c.readPos >= maxKeptRest {
+		k, kind = max(min(sizeClass(c.frameSize()), grantedClass), sizeClass(c.writePos-c.readPos)), memory.Large
 		if c.pooled && !c.mustWaitForBuffer() {
 			k = c.largerClass()
 		}
 	}
-	if c.pooled && c.w-c.r <= maxKeptRest {
+	if c.pooled && c.writePos-c.readPos <= maxKeptRest {
 		c.shrink() // hold as little memory as possible while waiting for more
 	}
 	c.waiting.Store(forMemory)
-	b, err := c.l.pool.wait(ctx, k, len(c.buf), kind)
+	b, err := c.listener.pool.wait(ctx, k, len(c.buf), kind)
 	c.endWait()
 	if err != nil {
 		return err
@@ -306,6 +306,6 @@ func (c *Client) UntilStopped() (_ context.Context, done func()) {
 
 // dropBuffer releases the buffer and discards its contents.
 func (c *Client) dropBuffer() {
-	c.r = c.w
+	c.readPos = c.writePos
 	c.freeBuffer()
 }

@@ -34,29 +34,29 @@ const (
 
 // Client is one connection of a client.
 type Client struct {
-	l       *Listener
-	at      *Endpoint
-	port    *port
-	conn    Conn
-	id      uint64
-	remote  string
-	session Session
-	user    string // from the client's certificate
+	listener *Listener
+	endpoint *Endpoint
+	port     *port
+	conn     Conn
+	id       uint64
+	remote   string
+	session  Session
+	user     string // from the client's certificate
 
-	greeting atomic.Pointer[handshake] // the TLS handshake in progress, or nil
+	handshake atomic.Pointer[handshake] // the TLS handshake in progress, or nil
 
 	// These belong to the reader.
-	readAt      time.Time    // when the last read returned
-	buf         []byte       // a pooled read buffer, or a small private one; nil while empty
-	r, w        int          // buf[r:w] is read and not yet served
-	pooled      bool         // buf belongs to the pool
-	memoryClass memory.Class // the class under which buf is charged to the account
-	sizeClass   int          // of the next buffer: enough for the largest recent frame
-	smallReads  int          // reads in a row that needed less than sizeClass
-	run         *Slot        // consecutive responses that are complete but not yet queued
-	frameServed bool         // a frame has been served since frameDue was set
-	exactReads  int          // this many further reads stop at the end of the current frame
-	tokens      int          // if positive, frames are SASL tokens of at most this size instead of requests
+	readAt            time.Time    // when the last read returned
+	buf               []byte       // a pooled read buffer, or a small private one; nil while empty
+	readPos, writePos int          // buf[r:w] is read and not yet served
+	pooled            bool         // buf belongs to the pool
+	memoryClass       memory.Class // the class under which buf is charged to the account
+	sizeClass         int          // of the next buffer: enough for the largest recent frame
+	smallReads        int          // reads in a row that needed less than sizeClass
+	run               *Slot        // consecutive responses that are complete but not yet queued
+	frameServed       bool         // a frame has been served since frameDue was set
+	exactReads        int          // this many further reads stop at the end of the current frame
+	tokens            int          // if positive, frames are SASL tokens of at most this size instead of requests
 
 	// The sweep reads these.
 	lastRead       atomic.Int64 // tick of the last read
@@ -68,7 +68,7 @@ type Client struct {
 	overdrawn      atomic.Bool  // responseMemory exceeds what the account could grant; changed under mu
 	waiting        atomic.Int32 // what the reader waits for: forNothing, forMemory or forOthers
 	served         atomic.Bool  // a request has been served
-	loggedIn       atomic.Bool  // see MarkAuthenticated
+	authenticated  atomic.Bool  // see MarkAuthenticated
 
 	mutedUntil atomic.Int64 // end of the mute, in nanoseconds after Listener.began; 0 if not muted
 
@@ -97,7 +97,7 @@ type Client struct {
 }
 
 func newClient(l *Listener, at *Endpoint, conn Conn, id uint64) *Client {
-	c := &Client{l: l, at: at, conn: conn, id: id, remote: conn.RemoteAddr().String(), readerDone: make(chan struct{})}
+	c := &Client{listener: l, endpoint: at, conn: conn, id: id, remote: conn.RemoteAddr().String(), readerDone: make(chan struct{})}
 	c.changed.L = &c.mu
 	c.lastRead.Store(l.tick.Load())
 	c.opened.Store(l.tick.Load())
@@ -108,7 +108,7 @@ func newClient(l *Listener, at *Endpoint, conn Conn, id uint64) *Client {
 func (c *Client) ID() uint64 { return c.id }
 
 // Endpoint returns what the connections to the client's port have in common.
-func (c *Client) Endpoint() *Endpoint { return c.at }
+func (c *Client) Endpoint() *Endpoint { return c.endpoint }
 
 // RemoteAddr returns the client's address, host:port.
 func (c *Client) RemoteAddr() string { return c.remote }
@@ -128,7 +128,7 @@ func (c *Client) TakeTokens(limit int) { c.tokens = limit }
 
 // MarkAuthenticated records that the client has authenticated. On a SASL port, the connection counts as silent
 // until then, and may be closed to make room for others.
-func (c *Client) LoggedIn() { c.loggedIn.Store(true) }
+func (c *Client) LoggedIn() { c.authenticated.Store(true) }
 
 // Close ends the connection. It may be called from any goroutine. It frees complete responses immediately,
 // because the reader may be busy for a long time, or be waiting for that very memory.
@@ -181,7 +181,7 @@ func (c *Client) serve() {
 	defer close(c.readerDone)
 	err := c.secure()
 	if err == nil {
-		c.session = c.l.o.Handler.Connect(c)
+		c.session = c.listener.opts.Handler.Connect(c)
 		err = c.read()
 		c.session.Close()
 	}
@@ -193,7 +193,7 @@ func (c *Client) serve() {
 	err = c.awaitWriter()
 	c.conn.Close()
 	c.dropFastReader()
-	c.l.ended(c, err)
+	c.listener.ended(c, err)
 }
 
 // read serves requests until an error ends the connection.
@@ -215,9 +215,9 @@ func (c *Client) read() error {
 
 // received implements receiver.
 func (c *Client) received(n int) error {
-	c.w += n
+	c.writePos += n
 	c.readAt = time.Now()
-	c.lastRead.Store(c.l.tick.Load())
+	c.lastRead.Store(c.listener.tick.Load())
 	c.bytesRead.Add(int64(n))
 	c.exactReads = max(c.exactReads-1, 0)
 	if err := c.serveBuffered(); err != nil {
@@ -233,7 +233,7 @@ func (c *Client) received(n int) error {
 
 // endOfStream distinguishes a client that disconnected in the middle of a frame from one that had finished.
 func (c *Client) endOfStream(err error) error {
-	if errors.Is(err, io.EOF) && c.w > c.r {
+	if errors.Is(err, io.EOF) && c.writePos > c.readPos {
 		return io.ErrUnexpectedEOF
 	}
 	return err
@@ -254,7 +254,7 @@ func (c *Client) serveBuffered() error {
 		}
 		blocking, err := c.session.Serve(frame)
 		if err != nil {
-			c.l.warn("closing connection: cannot handle request", "client", c.remote, "reason", err.Error())
+			c.listener.warn("closing connection: cannot handle request", "client", c.remote, "reason", err.Error())
 			serveErr = err
 			break
 		}

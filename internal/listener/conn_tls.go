@@ -9,20 +9,20 @@ import (
 type netTLS struct {
 	netConn
 	tls  *tls.Conn
-	link *greeted // the connection below TLS
+	link *handshakeConn // the connection below TLS
 }
 
 func newNetTLS(c net.Conn, config *tls.Config) secureConn {
-	link := &greeted{Conn: c}
+	link := &handshakeConn{Conn: c}
 	t := tls.Server(link, config)
 	return &netTLS{netConn: netConn{Conn: t}, tls: t, link: link}
 }
 
 // Handshake implements secureConn.
 func (c *netTLS) Handshake(h *handshake) error {
-	c.link.h = h
+	c.link.handshake = h
 	err := c.tls.Handshake()
-	c.link.h = nil
+	c.link.handshake = nil
 	return err
 }
 

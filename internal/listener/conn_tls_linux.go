@@ -32,9 +32,9 @@ func newSecure(c net.Conn, config *tls.Config) Conn {
 // as unwritten. Every caller then retries with the rest, and Write does not encrypt those bytes again.
 type rawTLS struct {
 	*rawConn
-	tls         *tls.Conn
-	established atomic.Bool // the handshake is complete; until then, the link blocks
-	greeted     greeted     // the link's connection during the handshake
+	tls           *tls.Conn
+	established   atomic.Bool   // the handshake is complete; until then, the link blocks
+	handshakeConn handshakeConn // the link's connection during the handshake
 
 	socket uintptr // while the reader is in the poller
 	readFn func(fd uintptr) bool
@@ -65,12 +65,12 @@ const (
 // exceed it: a client may request sixteen key updates with each byte of a request, and never read the replies.
 const maxSealed = 2 * sealedSize
 
-var errAnswers = errors.New("listener: the client is not reading TLS control messages")
+var errControlUnread = errors.New("listener: the client is not reading TLS control messages")
 
 var sealed = sync.Pool{New: func() any { b := make([]byte, 0, sealedSize); return &b }}
 
 func newRawTLS(c *rawConn, config *tls.Config) *rawTLS {
-	t := &rawTLS{rawConn: c, greeted: greeted{Conn: c.TCPConn}}
+	t := &rawTLS{rawConn: c, handshakeConn: handshakeConn{Conn: c.TCPConn}}
 	t.tls = tls.Server(link{t}, config)
 	t.readFn, t.flushFn, t.flushOnce = t.tryRead, t.tryFlush, func(fd uintptr) { t.tryFlush(fd) }
 	return t
@@ -78,9 +78,9 @@ func newRawTLS(c *rawConn, config *tls.Config) *rawTLS {
 
 // Handshake implements secureConn.
 func (c *rawTLS) Handshake(h *handshake) error {
-	c.greeted.h = h
+	c.handshakeConn.handshake = h
 	err := c.tls.Handshake()
-	c.greeted.h = nil
+	c.handshakeConn.handshake = nil
 	c.established.Store(err == nil)
 	return err
 }
@@ -116,15 +116,15 @@ func (c *rawTLS) tryRead(fd uintptr) bool {
 		case err == nil:
 		case errors.Is(err, errWouldBlock): // the poller reports anything that has arrived since
 			c.mu.Lock()
-			answers := c.out != nil // possibly tls.Conn's own reply to a key update
+			unsentControl := c.out != nil // possibly tls.Conn's own reply to a key update
 			c.mu.Unlock()
-			if answers {
-				c.tell()
+			if unsentControl {
+				c.flushControl()
 			}
 			c.receiver.idle()
 			return false
 		default:
-			c.tell()
+			c.flushControl()
 			c.readErr = err
 			return true
 		}
@@ -144,7 +144,7 @@ func (c *rawTLS) fill(p []byte) (n int, err error) {
 }
 
 // flushControl sends what tls.Conn has written on its own, such as an alert, without blocking.
-func (c *rawTLS) tell() { _ = c.raw.Control(func(fd uintptr) { _, _ = c.flush(fd) }) }
+func (c *rawTLS) flushControl() { _ = c.raw.Control(func(fd uintptr) { _, _ = c.flush(fd) }) }
 
 // Write implements Conn.
 func (c *rawTLS) Write(p []byte, more, wait bool) (int, error) {
@@ -230,7 +230,7 @@ func (c *rawTLS) flush(fd uintptr) (whole bool, err error) {
 func (c *rawTLS) Abort() {
 	if c.established.Load() {
 		_ = c.tls.CloseWrite()
-		c.tell()
+		c.flushControl()
 	}
 	c.rawConn.Abort()
 }
@@ -245,14 +245,14 @@ func (wouldBlock) Timeout() bool   { return true }
 func (wouldBlock) Temporary() bool { return true }
 
 // link is the connection that a tls.Conn sees. It blocks during the handshake, and never later.
-type link struct{ c *rawTLS }
+type link struct{ conn *rawTLS }
 
 func (l link) Read(p []byte) (int, error) {
-	if !l.c.established.Load() {
-		return l.c.greeted.Read(p)
+	if !l.conn.established.Load() {
+		return l.conn.handshakeConn.Read(p)
 	}
 	for {
-		n, err := socket.Read(l.c.socket, p)
+		n, err := socket.Read(l.conn.socket, p)
 		switch {
 		case err == unix.EINTR:
 			continue
@@ -268,25 +268,25 @@ func (l link) Read(p []byte) (int, error) {
 }
 
 func (l link) Write(p []byte) (int, error) {
-	if !l.c.established.Load() {
-		return l.c.greeted.Write(p)
+	if !l.conn.established.Load() {
+		return l.conn.handshakeConn.Write(p)
 	}
-	l.c.mu.Lock()
-	defer l.c.mu.Unlock()
-	if l.c.out == nil {
-		l.c.out = sealed.Get().(*[]byte)
+	l.conn.mu.Lock()
+	defer l.conn.mu.Unlock()
+	if l.conn.out == nil {
+		l.conn.out = sealed.Get().(*[]byte)
 	}
-	if len(*l.c.out)+len(p) > maxSealed {
-		l.c.rawConn.Abort()
-		return 0, errAnswers
+	if len(*l.conn.out)+len(p) > maxSealed {
+		l.conn.rawConn.Abort()
+		return 0, errControlUnread
 	}
-	*l.c.out = append(*l.c.out, p...)
+	*l.conn.out = append(*l.conn.out, p...)
 	return len(p), nil
 }
 
 func (l link) Close() error                     { return nil }
-func (l link) LocalAddr() net.Addr              { return l.c.LocalAddr() }
-func (l link) RemoteAddr() net.Addr             { return l.c.TCPConn.RemoteAddr() }
+func (l link) LocalAddr() net.Addr              { return l.conn.LocalAddr() }
+func (l link) RemoteAddr() net.Addr             { return l.conn.TCPConn.RemoteAddr() }
 func (l link) SetDeadline(time.Time) error      { return nil }
 func (l link) SetReadDeadline(time.Time) error  { return nil }
 func (l link) SetWriteDeadline(time.Time) error { return nil }

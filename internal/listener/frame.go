@@ -13,7 +13,7 @@ const (
 
 // next returns the next whole frame, nil if there is none in the buffer.
 func (c *Client) next() ([]byte, error) {
-	have := c.buf[c.r:c.w]
+	have := c.buf[c.readPos:c.writePos]
 	if len(have) < sizeBytes {
 		return nil, nil
 	}
@@ -35,7 +35,7 @@ func (c *Client) next() ([]byte, error) {
 			why = fmt.Errorf("a request of %d bytes has unknown API key %d", size, key)
 		}
 		if c.served.Load() && limit > 0 {
-			c.l.warn("closing connection: request too large", "client", c.remote, "reason", why.Error())
+			c.listener.warn("closing connection: request too large", "client", c.remote, "reason", why.Error())
 			return nil, fmt.Errorf("listener: %w", why)
 		}
 		return nil, c.garbage(have, why)
@@ -64,7 +64,7 @@ func (c *Client) nextToken(have []byte, size int) ([]byte, error) {
 
 // frameIsWhole consumes a complete frame, and clears its deadline: the response may take any time.
 func (c *Client) frameIsWhole(size int) {
-	c.r += sizeBytes + size
+	c.readPos += sizeBytes + size
 	c.frameServed = true
 	if c.frameDue.Load() != 0 {
 		c.frameDue.Store(0)
@@ -78,8 +78,8 @@ func (c *Client) garbage(have []byte, why error) error {
 	if !c.served.Load() {
 		hint = guess(have)
 	}
-	c.l.m.garbage.Inc()
-	c.l.warn("closing connection: not the Kafka protocol", "client", c.remote, "reason", why.Error(), "looks_like", hint)
+	c.listener.metrics.garbage.Inc()
+	c.listener.warn("closing connection: not the Kafka protocol", "client", c.remote, "reason", why.Error(), "looks_like", hint)
 	return fmt.Errorf("listener: %w", why)
 }
 

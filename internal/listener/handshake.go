@@ -35,33 +35,33 @@ var (
 // while it waits for the client. No number of handshakes can therefore take all CPU time from established
 // connections.
 type handshake struct {
-	c     *Client
-	host  string
-	until time.Time // the deadline
-	turn  bool      // the reader holds a turn
-	read  int64     // bytes received
-	taken int64     // bytes charged to the account
+	client *Client
+	host   string
+	until  time.Time // the deadline
+	turn   bool      // the reader holds a turn
+	read   int64     // bytes received
+	taken  int64     // bytes charged to the account
 
 	waited atomic.Int64 // nanoseconds spent waiting for the client, excluding the current wait
 	since  atomic.Int64 // start of the current wait, in nanoseconds after Listener.began; 0 if there is none
 }
 
 func (c *Client) newHandshake() *handshake {
-	return &handshake{c: c, host: hostOf(c.conn.RemoteAddr()), until: time.Now().Add(handshakeTime)}
+	return &handshake{client: c, host: hostOf(c.conn.RemoteAddr()), until: time.Now().Add(handshakeTime)}
 }
 
 // pause is called before the reader waits for the client.
 func (h *handshake) pause() {
 	if h.turn {
-		h.c.l.handshaking.Give()
+		h.client.listener.handshaking.Give()
 		h.turn = false
 	}
-	h.since.CompareAndSwap(0, max(int64(time.Since(h.c.l.began)), 1))
+	h.since.CompareAndSwap(0, max(int64(time.Since(h.client.listener.began)), 1))
 }
 
 // resume is called when n bytes have arrived. It waits for a turn to process them.
 func (h *handshake) resume(n int) error {
-	l := h.c.l
+	l := h.client.listener
 	h.waited.Add(int64(time.Since(l.began)) - h.since.Swap(0))
 	h.read += int64(n)
 	if more := h.read - handshakeFree - h.taken; more > 0 {
@@ -70,7 +70,7 @@ func (h *handshake) resume(n int) error {
 		}
 		h.taken += more
 	}
-	ctx, done := h.c.UntilStopped()
+	ctx, done := h.client.UntilStopped()
 	defer done()
 	waited, err := l.handshaking.Take(ctx, h.host)
 	if err != nil {
@@ -80,14 +80,14 @@ func (h *handshake) resume(n int) error {
 	if waited < time.Millisecond {
 		return nil
 	}
-	if gone, _ := h.c.conn.HungUp(); gone {
+	if gone, _ := h.client.conn.HungUp(); gone {
 		return io.EOF
 	}
 	h.until = h.until.Add(waited)
-	if err := h.c.handshakeBy(h.until); err != nil {
+	if err := h.client.handshakeBy(h.until); err != nil {
 		return err
 	}
-	if h.c.stopping() { // drain wakes the reader through a deadline, which was just overwritten
+	if h.client.stopping() { // drain wakes the reader through a deadline, which was just overwritten
 		return errDraining
 	}
 	return nil
@@ -96,9 +96,9 @@ func (h *handshake) resume(n int) error {
 // end releases the handshake's turn and memory.
 func (h *handshake) end() {
 	if h.turn {
-		h.c.l.handshaking.Give()
+		h.client.listener.handshaking.Give()
 	}
-	h.c.l.account.Give(h.taken)
+	h.client.listener.account.Give(h.taken)
 }
 
 // stalled reports whether the handshake has waited for its client for longer than handshakePatience.
@@ -117,7 +117,7 @@ func (l *Listener) sweepHandshakes(all []*Client) {
 	now := time.Since(l.began)
 	var stalled []*Client
 	for _, c := range all {
-		if h := c.greeting.Load(); h != nil && h.stalled(now) {
+		if h := c.handshake.Load(); h != nil && h.stalled(now) {
 			stalled = append(stalled, c)
 		}
 	}
@@ -140,28 +140,28 @@ func (l *Listener) sweepHandshakes(all []*Client) {
 }
 
 // handshakeConn is the connection below TLS. During the handshake, it reports its waits for the client.
-type greeted struct {
+type handshakeConn struct {
 	net.Conn
-	h *handshake
+	handshake *handshake
 }
 
 // Read implements net.Conn.
-func (g *greeted) Read(p []byte) (int, error) {
-	if g.h == nil {
+func (g *handshakeConn) Read(p []byte) (int, error) {
+	if g.handshake == nil {
 		return g.Conn.Read(p)
 	}
-	g.h.pause()
+	g.handshake.pause()
 	n, err := g.Conn.Read(p)
 	if err != nil {
 		return n, err
 	}
-	return n, g.h.resume(n)
+	return n, g.handshake.resume(n)
 }
 
 // Write implements net.Conn.
-func (g *greeted) Write(p []byte) (int, error) {
-	if g.h != nil {
-		g.h.pause()
+func (g *handshakeConn) Write(p []byte) (int, error) {
+	if g.handshake != nil {
+		g.handshake.pause()
 	}
 	return g.Conn.Write(p)
 }

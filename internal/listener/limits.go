@@ -84,7 +84,7 @@ func (l *Listener) admit(ctx context.Context, p *port, nc net.Conn) bool {
 	host := hostOf(nc.RemoteAddr())
 	for {
 		l.mu.Lock()
-		why, text, wait := l.refusalLocked(p, host, time.Now())
+		why, text, wait := l.checkLimitsLocked(p, host, time.Now())
 		if why == "" {
 			l.addLocked(p, nc, host)
 			l.mu.Unlock()
@@ -99,7 +99,7 @@ func (l *Listener) admit(ctx context.Context, p *port, nc net.Conn) bool {
 			if nc != nil {
 				nc.Close()
 			}
-			l.m.refused.WithLabelValues(why).Inc()
+			l.metrics.rejected.WithLabelValues(why).Inc()
 			l.warn("rejected connection", "client", host, "reason", text)
 			return false
 		}
@@ -109,7 +109,7 @@ func (l *Listener) admit(ctx context.Context, p *port, nc net.Conn) bool {
 		l.warn("delaying new connections", "client", nc.RemoteAddr().String(), "reason", text)
 		began := time.Now()
 		l.awaitChange(ctx, p, wait)
-		l.m.blocked.WithLabelValues(why).Add(time.Since(began).Seconds())
+		l.metrics.blocked.WithLabelValues(why).Add(time.Since(began).Seconds())
 	}
 }
 
@@ -131,9 +131,9 @@ func (l *Listener) awaitChange(ctx context.Context, p *port, d time.Duration) {
 	}
 }
 
-// refusalLocked returns why a connection from host is not admitted, or "" if it is. If waiting helps, wait is
+// checkLimitsLocked returns why a connection from host is not admitted, or "" if it is. If waiting helps, wait is
 // how long.
-func (l *Listener) refusalLocked(p *port, host string, now time.Time) (why, text string, wait time.Duration) {
+func (l *Listener) checkLimitsLocked(p *port, host string, now time.Time) (why, text string, wait time.Duration) {
 	n := &l.limits
 	own := n.PerPort[p.Endpoint.Name]
 	perIP, ownIP := n.PerIPOf[host]

@@ -73,12 +73,12 @@ const DefaultMemory = 64 << 20
 
 // Listener serves the connections to its ports. Limits and memory are shared by all of them.
 type Listener struct {
-	o       Options
+	opts    Options
 	began   time.Time
 	ports   []*port
 	pool    *pool
 	account *memory.Account
-	m       *metrics
+	metrics *metrics
 	tick    atomic.Int64 // the number of sweeps so far
 	wg      sync.WaitGroup
 
@@ -110,7 +110,7 @@ func New(o Options, ports ...Port) (*Listener, error) {
 		o.Memory = memory.New(DefaultMemory)
 	}
 	l := &Listener{
-		o: o, began: time.Now(), pool: newPool(o.Memory), account: o.Memory, m: newMetrics(o.Registerer, o.Memory),
+		opts: o, began: time.Now(), pool: newPool(o.Memory), account: o.Memory, metrics: newMetrics(o.Registerer, o.Memory),
 		handshaking: turns.New(runtime.GOMAXPROCS(0)),
 		clients:     map[*Client]struct{}{}, perIP: map[string]int{}, ratePerIP: map[string]*rate{},
 	}
@@ -200,8 +200,8 @@ func (l *Listener) addLocked(p *port, nc net.Conn, host string) {
 	p.open++
 	l.clients[c] = struct{}{}
 	l.perIP[host]++
-	l.m.accepted.Inc()
-	l.m.open.Inc()
+	l.metrics.accepted.Inc()
+	l.metrics.open.Inc()
 	l.wg.Go(c.serve)
 }
 
@@ -217,9 +217,9 @@ func (l *Listener) ended(c *Client, err error) {
 	}
 	l.mu.Unlock()
 	l.changed()
-	l.m.open.Dec()
+	l.metrics.open.Dec()
 	if !errors.Is(err, io.EOF) && !errors.Is(err, errDraining) {
-		l.o.Logger.Debug("connection closed", "client", c.remote, "reason", err)
+		l.opts.Logger.Debug("connection closed", "client", c.remote, "reason", err)
 	}
 }
 
@@ -233,7 +233,7 @@ func (l *Listener) drain() {
 	for _, c := range all {
 		c.drain()
 	}
-	timer := time.AfterFunc(l.o.DrainGrace, func() {
+	timer := time.AfterFunc(l.opts.DrainGrace, func() {
 		l.mu.Lock()
 		all := l.snapshotLocked()
 		l.mu.Unlock()
@@ -263,7 +263,7 @@ func (l *Listener) snapshotLocked() []*Client {
 
 // warn logs something that a client has caused. The rate is limited, so that clients cannot fill the log.
 func (l *Listener) warn(msg string, args ...any) {
-	l.warnings.Warn(l.o.Logger, msg, msg, args...)
+	l.warnings.Warn(l.opts.Logger, msg, msg, args...)
 }
 
 // hostOf returns an address without its port.

@@ -423,7 +423,7 @@ func TestAClientThatHasGoneIsNoticed(t *testing.T) {
 		c.Close()
 		select {
 		case <-f.h.closed:
-		case <-time.After(f.l.o.IdleTimeout + 5*time.Second):
+		case <-time.After(f.l.opts.IdleTimeout + 5*time.Second):
 			t.Error("the connection of a client that has gone is kept until somebody answers it")
 		}
 		for _, s := range slots {

@@ -11,7 +11,7 @@ type metrics struct {
 	open              prometheus.Gauge
 	accepted, garbage prometheus.Counter
 	handshakes        prometheus.Counter     // failed handshakes
-	refused, blocked  *prometheus.CounterVec // by reason; see limits.go
+	rejected, blocked *prometheus.CounterVec // by reason; see limits.go
 }
 
 func newMetrics(r prometheus.Registerer, a *memory.Account) *metrics {
@@ -22,7 +22,7 @@ func newMetrics(r prometheus.Registerer, a *memory.Account) *metrics {
 		accepted: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_kafka_connections_accepted_total", Help: "Client connections accepted.",
 		}),
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+		rejected: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_kafka_connections_refused_total", Help: "Client connections rejected, by reason: per-IP connection limit, connection " +
 				"rate quota, or shutdown.",
 		}, []string{"reason"}),
@@ -38,7 +38,7 @@ func newMetrics(r prometheus.Registerer, a *memory.Account) *metrics {
 		}),
 	}
 	for _, why := range []string{byStop, byIP, byQuota} {
-		m.refused.WithLabelValues(why)
+		m.rejected.WithLabelValues(why)
 	}
 	for _, why := range []string{byTotal, byRate} {
 		m.blocked.WithLabelValues(why)
@@ -52,6 +52,6 @@ func newMetrics(r prometheus.Registerer, a *memory.Account) *metrics {
 			"and memory.limit.", a.Limit),
 		gauge("chronik_client_memory_waiting", "Requests waiting for memory.", func() int64 { return int64(a.Waiting()) }),
 	)
-	r.MustRegister(m.open, m.accepted, m.refused, m.blocked, m.garbage, m.handshakes)
+	r.MustRegister(m.open, m.accepted, m.rejected, m.blocked, m.garbage, m.handshakes)
 	return m
 }

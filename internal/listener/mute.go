@@ -18,7 +18,7 @@ const exactReads = 64
 // The reader waits without a pooled buffer. If the client ignores the throttle time and sends more, the bytes
 // stay in the kernel's buffers, and then at the client. The idle timeout still applies to a muted connection.
 func (c *Client) Mute(d time.Duration) {
-	until := int64(time.Since(c.l.began) + d)
+	until := int64(time.Since(c.listener.began) + d)
 	for old := c.mutedUntil.Load(); old < until && !c.mutedUntil.CompareAndSwap(old, until); {
 		old = c.mutedUntil.Load()
 	}
@@ -31,7 +31,7 @@ func (c *Client) waitMuted() error {
 		if until == 0 {
 			return nil
 		}
-		if left := time.Duration(until) - time.Since(c.l.began); left > 0 {
+		if left := time.Duration(until) - time.Since(c.listener.began); left > 0 {
 			if err := c.sleep(left); err != nil {
 				return err
 			}
@@ -45,7 +45,7 @@ func (c *Client) waitMuted() error {
 // sleep waits for d, or until the connection ends or is drained.
 func (c *Client) sleep(d time.Duration) error {
 	c.exactReads = exactReads
-	if c.pooled && c.w > c.r {
+	if c.pooled && c.writePos > c.readPos {
 		c.shrink()
 	}
 	c.freeBuffer()
@@ -63,7 +63,7 @@ func (c *Client) sleep(d time.Duration) error {
 		return c.endedLocked()
 	}
 	c.frameMemory.Store(0)
-	c.lastRead.Store(c.l.tick.Load())
+	c.lastRead.Store(c.listener.tick.Load())
 	c.expectRest()
 	return nil
 }

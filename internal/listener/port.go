@@ -45,14 +45,14 @@ type port struct {
 // free the missing file descriptor.
 type scarce struct {
 	net.Listener
-	l *Listener
+	listener *Listener
 }
 
 // Accept implements net.Listener.
 func (s scarce) Accept() (net.Conn, error) {
 	c, err := s.Listener.Accept()
 	if err != nil && !errors.Is(err, net.ErrClosed) {
-		s.l.placeNeeded.Store(true)
+		s.listener.placeNeeded.Store(true)
 	}
 	return c, err
 }

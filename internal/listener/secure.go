@@ -29,10 +29,10 @@ func (c *Client) secure() error {
 	if err := c.handshakeBy(h.until); err != nil {
 		return err
 	}
-	c.greeting.Store(h)
+	c.handshake.Store(h)
 	err := conn.Handshake(h)
-	c.opened.Store(c.l.tick.Load()) // first, so that the sweep does not mistake the connection for a silent one
-	c.greeting.Store(nil)
+	c.opened.Store(c.listener.tick.Load()) // first, so that the sweep does not mistake the connection for a silent one
+	c.handshake.Store(nil)
 	h.end()
 	if err != nil {
 		if !c.stopping() {
@@ -46,13 +46,13 @@ func (c *Client) secure() error {
 	if c.stopping() { // drain wakes the reader through a deadline, which was just cleared
 		return errDraining
 	}
-	if c.at.User == nil {
+	if c.endpoint.User == nil {
 		return nil
 	}
 	state := conn.State()
-	if c.user, err = c.at.User(&state); err != nil {
-		c.l.m.handshakes.Inc()
-		c.l.warn("closing connection: client certificate maps to no user", "client", c.remote, "listener", c.at.Name, "reason", err.Error())
+	if c.user, err = c.endpoint.User(&state); err != nil {
+		c.listener.metrics.handshakes.Inc()
+		c.listener.warn("closing connection: client certificate maps to no user", "client", c.remote, "listener", c.endpoint.Name, "reason", err.Error())
 	}
 	return err
 }
@@ -75,17 +75,17 @@ func (c *Client) failedHandshake(err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return
 	}
-	c.l.m.handshakes.Inc()
+	c.listener.metrics.handshakes.Inc()
 	hint := ""
 	var plain tls.RecordHeaderError
-	var told *net.OpError // the client has sent an alert
+	var alert *net.OpError // the client has sent an alert
 	switch {
 	case errors.As(err, &plain):
-		hint = c.at.guessPlain(plain.RecordHeader[:])
-	case errors.As(err, &told) && told.Op == "remote error":
+		hint = c.endpoint.guessPlain(plain.RecordHeader[:])
+	case errors.As(err, &alert) && alert.Op == "remote error":
 		hint = "the client rejected the handshake: it may not trust this node's certificate, or it may use another host name for the node"
 	}
-	c.l.warn("TLS handshake failed", "client", c.remote, "listener", c.at.Name, "reason", err.Error(), "looks_like", hint)
+	c.listener.warn("TLS handshake failed", "client", c.remote, "listener", c.endpoint.Name, "reason", err.Error(), "looks_like", hint)
 }
 
 // guessPlain describes the first bytes of a connection that should have been TLS.

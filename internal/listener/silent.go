@@ -45,8 +45,8 @@ func (l *Listener) sweepSilent(silent []*Client) {
 // there.
 func (c *Client) silent(now int64) bool {
 	since, known := max(c.lastRead.Load(), c.opened.Load()), c.served.Load()
-	if c.at.SASL {
-		since, known = c.opened.Load(), c.loggedIn.Load() || c.waiting.Load() != forNothing
+	if c.endpoint.SASL {
+		since, known = c.opened.Load(), c.authenticated.Load() || c.waiting.Load() != forNothing
 	}
-	return !known && c.greeting.Load() == nil && now-since > ticks(silentGrace)
+	return !known && c.handshake.Load() == nil && now-since > ticks(silentGrace)
 }

@@ -128,13 +128,13 @@ func TestWhoIsSilent(t *testing.T) {
 		{"it must log in, and its handshake has just ended", true, 0, soon, false, false, false},
 		{"it has logged in", true, late, late, false, true, false},
 	} {
-		c := &Client{at: &Endpoint{SASL: tt.sasl}}
+		c := &Client{endpoint: &Endpoint{SASL: tt.sasl}}
 		c.lastRead.Store(tt.lastRead)
 		c.opened.Store(tt.opened)
 		c.served.Store(tt.sasl || tt.knows)
-		c.loggedIn.Store(tt.knows)
+		c.authenticated.Store(tt.knows)
 		if tt.greets {
-			c.greeting.Store(&handshake{})
+			c.handshake.Store(&handshake{})
 		}
 		if c.silent(now) != tt.silent {
 			t.Errorf("%s: silent is %v", tt.what, !tt.silent)

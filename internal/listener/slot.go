@@ -45,9 +45,9 @@ type Slot struct {
 
 	timings []Timing // of the requests to which it responds
 
-	c    *Client
-	next *Slot
-	done bool // guarded by c.mu
+	client *Client
+	next   *Slot
+	done   bool // guarded by c.mu
 }
 
 // maxKeptBuf is the largest buffer that a free slot keeps. It is also how much a connection's complete
@@ -58,7 +58,7 @@ var slots = sync.Pool{New: func() any { return new(Slot) }}
 
 func newSlot(c *Client) *Slot {
 	s := slots.Get().(*Slot)
-	s.c = c
+	s.client = c
 	return s
 }
 
@@ -85,13 +85,13 @@ func (s *Slot) onDisk() bool {
 }
 
 // Client returns the connection that the slot belongs to.
-func (s *Slot) Client() *Client { return s.c }
+func (s *Slot) Client() *Client { return s.client }
 
 // Done marks the slot as complete. It writes nothing: the caller calls Client.Flush, once for all slots of a connection
 // that it completes together. Done may be called from any goroutine, with locks held, and never blocks. After it the slot
 // does not belong to the caller.
 func (s *Slot) Done() {
-	c := s.c
+	c := s.client
 	c.mu.Lock()
 	alive := c.closeErr == nil
 	c.doneLocked(s)
@@ -126,7 +126,7 @@ func (c *Client) doneLocked(s *Slot) {
 func (c *Client) chargeLocked() {
 	had := c.responseMemory.Load()
 	n := int64(max(c.responseBytes-maxKeptBuf, 0))
-	switch a := c.l.account; {
+	switch a := c.listener.account; {
 	case n == had:
 		return
 	case n < had:

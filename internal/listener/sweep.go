@@ -106,7 +106,7 @@ func (c *Client) overdue(now int64) error {
 		return errSlow
 	case waiting == forMemory, c.backlogged():
 		return c.abandoned()
-	case now-last > ticks(c.l.o.IdleTimeout) && c.queued.Load() == 0:
+	case now-last > ticks(c.listener.opts.IdleTimeout) && c.queued.Load() == 0:
 		return errIdle
 	}
 	return nil
@@ -124,7 +124,7 @@ func (c *Client) abandoned() error {
 	switch yes, known := c.conn.HungUp(); {
 	case yes && c.idleTicks > 1:
 		return errHungUp
-	case !known && c.idleTicks > ticks(c.l.o.IdleTimeout):
+	case !known && c.idleTicks > ticks(c.listener.opts.IdleTimeout):
 		return errIdle
 	}
 	return nil

@@ -22,7 +22,7 @@ const (
 // noteSpeed is called after a blocking write of n bytes. If the client read them fast, it gets the larger
 // bound.
 func (c *Client) noteSpeed(n int64, took time.Duration) {
-	if n < unsent || c.fast.Load() || took > time.Duration(n)*time.Second/fastRate || !c.l.addFastReader() {
+	if n < unsent || c.fast.Load() || took > time.Duration(n)*time.Second/fastRate || !c.listener.addFastReader() {
 		return
 	}
 	c.conn.AllowUnsent(fastUnsent)
@@ -60,6 +60,6 @@ func (c *Client) checkSpeed() {
 // dropFastReader stops counting the client as a fast reader.
 func (c *Client) dropFastReader() {
 	if c.fast.Swap(false) {
-		c.l.fastReaders.Add(-1)
+		c.listener.fastReaders.Add(-1)
 	}
 }

@@ -66,7 +66,7 @@ func (c *Client) writeReadyLocked(p patience) {
 		if !whole && err == nil {
 			if p != waitForClient {
 				c.writerRuns.Store(true)
-				c.l.wg.Go(c.writer)
+				c.listener.wg.Go(c.writer)
 				c.mu.Lock()
 				return // the goroutine has the role
 			}
@@ -113,7 +113,7 @@ func (c *Client) sent(err error) {
 	if err != nil {
 		c.Close(err)
 	}
-	c.lastRead.Store(c.l.tick.Load()) // a client that gets a response is not idle
+	c.lastRead.Store(c.listener.tick.Load()) // a client that gets a response is not idle
 	c.mu.Lock()
 	c.responseBytes -= size
 	c.chargeLocked()
@@ -272,7 +272,7 @@ func (c *Client) writeFile(f FileRange, wait bool) (int, error) {
 	if wait {
 		grace := frameGrace + time.Duration(f.N)*time.Second/frameRate
 		if !f.InMemory {
-			grace = max(grace, c.l.o.IdleTimeout)
+			grace = max(grace, c.listener.opts.IdleTimeout)
 		}
 		if err := c.deadline(grace); err != nil {
 			return 0, err

@@ -27,22 +27,22 @@ func (p *Partition) Restoring(epoch int32) bool {
 
 // Copy appends copied batches during one leader epoch. It belongs to one goroutine.
 type Copy struct {
-	p     *Partition
-	log   *storage.Log
-	epoch int32
+	partition *Partition
+	log       *storage.Log
+	epoch     int32
 }
 
 // BeginCopy lets followers fetch from the leader of a restoring partition. A log without copied batches first moves to
 // start.End, and inherits the state in start if that has any.
 func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Prefix) (*Copy, error) {
-	c := &Copy{p: p, epoch: epoch}
+	c := &Copy{partition: p, epoch: epoch}
 	var begun bool
 	err := c.poll(ctx, func() bool {
 		c.log, begun = p.log, p.copyBegun
 		if c.log == nil {
 			return false
 		}
-		return !p.taking // a fetch response from the previous leader may still be changing the log
+		return !p.applyingFetch // a fetch response from the previous leader may still be changing the log
 	})
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 		if inherits {
 			cut[0].Prefix = &start
 		}
-		p.m.dir.TruncateTo(cut)
+		p.manager.dir.TruncateTo(cut)
 		if cut[0].Err != nil {
 			return nil, cut[0].Err
 		}
@@ -60,8 +60,8 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 	err = c.poll(ctx, func() bool {
 		if !p.copyBegun {
 			p.copyBegun = true
-			p.m.mark(p)
-			signal(p.m.wake)
+			p.manager.mark(p)
+			signal(p.manager.wake)
 		}
 		return p.lead != nil
 	})
@@ -71,11 +71,11 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 // poll waits until done returns true. It calls done with the partition's mutex held, and fails if the
 // leadership or the restore ends first.
 func (c *Copy) poll(ctx context.Context, done func() bool) error {
-	p := c.p
+	p := c.partition
 	check := func() (bool, error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if w := &p.want; w.deleted || w.leader != p.m.o.NodeID || w.epoch != c.epoch || !w.state.Restoring {
+		if w := &p.want; w.deleted || w.leader != p.manager.opts.NodeID || w.epoch != c.epoch || !w.state.Restoring {
 			return false, ErrNotLeader
 		}
 		return p.failed == nil && done(), p.failed
@@ -99,19 +99,19 @@ func (c *Copy) Producers() []producers.Producer { return c.log.Producers() }
 // Append appends checked batches, which may have gaps between their offsets. It replaces a missing or decreasing leader
 // epoch with the preceding one. It does not wait for the flush.
 func (c *Copy) Append(batches []record.Batch) (PendingWrite, error) {
-	p := c.p
+	p := c.partition
 	if err := p.view.Load().leads(c.epoch); err != nil {
 		return PendingWrite{}, err
 	}
 	appends := []storage.Replicated{{Log: c.log, Batches: bridged(batches, c.log.End(), lastEpoch(c.log)), LeaderEpoch: c.epoch}}
 	before := c.log.Size()
-	p.m.dir.AppendReplicated(appends, func() {})
+	p.manager.dir.AppendReplicated(appends, func() {})
 	var n Notifications
-	n.appends.linger = &p.m.linger
+	n.appends.linger = &p.manager.linger
 	p.note(appended{end: c.log.End(), bytes: max(c.log.Size()-before, 1)}, false, &n)
 	n.Send()
-	p.m.dir.StartRound()
-	return PendingWrite{p: p, epoch: c.epoch, end: c.log.End()}, appends[0].Err
+	p.manager.dir.StartRound()
+	return PendingWrite{partition: p, epoch: c.epoch, end: c.log.End()}, appends[0].Err
 }
 
 // bridged returns batches in the form in which they can follow a log's end offset and last epoch. No segment spans
@@ -138,15 +138,15 @@ func (c *Copy) AwaitReplicas(ctx context.Context) error { return c.poll(ctx, c.r
 // Replicated reports whether the ISR has its minimum size, and each member has flushed the whole log. The high watermark
 // does not prove that: it starts at the log start, which followers may not have reached.
 func (c *Copy) Replicated() bool {
-	c.p.mu.Lock()
-	defer c.p.mu.Unlock()
-	return c.p.want.epoch == c.epoch && c.replicatedLocked()
+	c.partition.mu.Lock()
+	defer c.partition.mu.Unlock()
+	return c.partition.want.epoch == c.epoch && c.replicatedLocked()
 }
 
 func (c *Copy) replicatedLocked() bool {
-	l, end := c.p.lead, c.log.End()
+	l, end := c.partition.lead, c.log.End()
 	return l != nil && l.enough() && c.log.Flushed() >= end && !slices.ContainsFunc(l.followers, func(f follower) bool {
-		return f.synced < end && (slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id))
+		return f.synced < end && (slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id))
 	})
 }
 

@@ -13,23 +13,23 @@ import (
 // ISR can spare it, so the caller repeats the request while it applies.
 func (p *Partition) Recopy(cause error) {
 	p.mu.Lock()
-	p.damaged = cause
-	p.m.enqueueFailed(p)
+	p.corrupt = cause
+	p.manager.enqueueFailed(p)
 	p.mu.Unlock()
 	p.Reopen()
 }
 
 // Reopen has the manager examine the partition's log again, after a repair of its files.
 func (p *Partition) Reopen() {
-	p.m.mark(p)
-	signal(p.m.wake)
+	p.manager.mark(p)
+	signal(p.manager.wake)
 }
 
 // spareLocked reports whether writes continue without this replica, according to this broker's image. The controller
 // checks that again, unless it runs version 0.3.0.
 func (p *Partition) spareLocked() bool {
 	isr := p.want.state.ISR
-	return p.want.leader != metadata.NoLeader && (!slices.Contains(isr, p.m.o.NodeID) || len(isr) > max(p.want.minISR, 1))
+	return p.want.leader != metadata.NoLeader && (!slices.Contains(isr, p.manager.opts.NodeID) || len(isr) > max(p.want.minISR, 1))
 }
 
 // repairState reports whether the files of a partition's offline log are being repaired, or have been.
@@ -40,7 +40,7 @@ func (m *Manager) repairState(p *Partition) (pending, restored bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return log.NeedsRepair() && p.damaged == nil, log.Restored()
+	return log.NeedsRepair() && p.corrupt == nil, log.Restored()
 }
 
 // reopenRestored recovers a log whose files have been repaired, and reports whether it is usable.

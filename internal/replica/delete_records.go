@@ -39,7 +39,7 @@ func (m *Manager) DeleteRecords(ctx context.Context, list []DeleteRecords) {
 			continue
 		}
 		waiting = append(waiting, of[i])
-		of[i].Partition.tellFollowers(n)
+		of[i].Partition.notifyFollowers(n)
 	}
 	n.Send()
 	for {
@@ -77,7 +77,7 @@ func (m *Manager) prepareDeletions(ctx context.Context, list []DeleteRecords) (t
 			d.Offset = hw
 		}
 		if d.Offset < 0 || d.Offset > hw {
-			d.Err = d.Partition.certain(&storage.OutOfRangeError{Offset: d.Offset, Start: v.log.Start(), End: hw})
+			d.Err = d.Partition.retriableIfSuperseded(&storage.OutOfRangeError{Offset: d.Offset, Start: v.log.Start(), End: hw})
 			continue
 		}
 		logs[i], d.Deleted = v.log, d.Offset > v.log.Start()
@@ -118,11 +118,11 @@ func (p *Partition) lowWatermark() (int64, error) {
 	if err := v.check(-1); err != nil {
 		return -1, err
 	}
-	return p.lead.lowWatermark(v.log.Start(), p.m.img.Load()), nil
+	return p.lead.lowWatermark(v.log.Start(), p.manager.img.Load()), nil
 }
 
-// tellFollowers wakes the followers' streams, so that they send the new log start offset.
-func (p *Partition) tellFollowers(n *Notifications) {
+// notifyFollowers wakes the followers' streams, so that they send the new log start offset.
+func (p *Partition) notifyFollowers(n *Notifications) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n.moved(p.tails, 0)

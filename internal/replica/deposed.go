@@ -26,10 +26,12 @@ func (m *Manager) Isolated() bool { return len(load(&m.links.lost)) > 0 }
 
 // Isolated reports whether the high watermark is stalled by a follower that this broker neither hears nor can
 // remove from the ISR.
-func (p *Partition) Isolated() bool { return slices.ContainsFunc(load(&p.m.links.lost), p.InISR) }
+func (p *Partition) Isolated() bool { return slices.ContainsFunc(load(&p.manager.links.lost), p.InISR) }
 
 // deposed reports whether producers, and consumers that would wait, must use another broker for the partition.
-func (p *Partition) deposed(v *view) bool { return v.shared && (p.m.deposed.Load() || p.Isolated()) }
+func (p *Partition) deposed(v *view) bool {
+	return v.shared && (p.manager.deposed.Load() || p.Isolated())
+}
 
 // redirects reports whether a consumer at an offset must use another broker.
 func (p *Partition) redirects(v *view, q *ReadRequest) bool {
@@ -40,20 +42,20 @@ func (p *Partition) redirects(v *view, q *ReadRequest) bool {
 	if q.Committed {
 		end = stable
 	}
-	return p.m.Deposed() || q.Offset >= end
+	return p.manager.Deposed() || q.Offset >= end
 }
 
 // checkDeposed updates Deposed and Isolated. While either holds, each call releases the clients that wait.
 // Coordinators release their own clients: after ErrNotLeader they would reload their state.
 func (m *Manager) checkDeposed(img *metadata.Image) {
-	deposed := m.o.Deposed != nil && m.o.Deposed()
+	deposed := m.opts.Deposed != nil && m.opts.Deposed()
 	wasDeposed := m.deposed.Swap(deposed)
 	if deposed && !wasDeposed {
-		m.o.Logger.Warn("controller is unreachable but other nodes reach it; redirecting clients to other brokers")
+		m.opts.Logger.Warn("controller is unreachable but other nodes reach it; redirecting clients to other brokers")
 	}
 	lost := m.lostBrokers(img)
 	if len(lost) > 0 && !m.Isolated() && !deposed {
-		m.o.Logger.Warn("node is isolated; redirecting waiting clients to other brokers", "unreachable", lost)
+		m.opts.Logger.Warn("node is isolated; redirecting waiting clients to other brokers", "unreachable", lost)
 	}
 	m.links.lost.Store(&lost)
 	if !deposed && len(lost) == 0 {
@@ -72,7 +74,7 @@ func (m *Manager) checkDeposed(img *metadata.Image) {
 
 // lostBrokers returns the brokers that this one does not hear, if it is isolated.
 func (m *Manager) lostBrokers(img *metadata.Image) (lost []int32) {
-	if m.o.Isolated == nil || !m.o.Isolated() {
+	if m.opts.Isolated == nil || !m.opts.Isolated() {
 		return nil
 	}
 	for _, b := range img.Brokers() {

@@ -38,7 +38,7 @@ type FailedLog struct {
 	// does.
 	Code int16
 
-	of *Partition
+	partition *Partition
 }
 
 // Bounds of the backoff between renewals of a log that keeps failing. A disk that fails every write must not
@@ -58,7 +58,7 @@ func (p *Partition) failLocked(n *Notifications, err error) {
 	v.err, v.offline = err, true
 	p.showLocked(&v)
 	p.failWaitersLocked(n, err)
-	p.m.enqueueFailed(p)
+	p.manager.enqueueFailed(p)
 }
 
 // renewable reports whether a broker may renew a failed log that it last used in leader epoch usedIn. The image
@@ -73,7 +73,7 @@ func renewable(p *metadata.Partition, broker, usedIn int32) bool {
 
 // renewableLocked reports whether the partition's log has failed and may be renewed.
 func (p *Partition) renewableLocked() bool {
-	return p.failed != nil && renewable(p.want.state, p.m.o.NodeID, p.failedIn)
+	return p.failed != nil && renewable(p.want.state, p.manager.opts.NodeID, p.failedIn)
 }
 
 // enqueueFailed queues a failed log for reportFailed.
@@ -97,11 +97,11 @@ func (m *Manager) reportFailed(ctx context.Context) {
 		}
 		again = nil
 		if failed := m.failedLogs(); len(failed) > 0 {
-			err := m.o.Failed(ctx, failed)
+			err := m.opts.Failed(ctx, failed)
 			if err != nil && ctx.Err() == nil {
-				m.o.Logger.Warn("cannot report failed logs to the controller; retrying", "logs", len(failed), "error", err, "retry_in", reportPause)
+				m.opts.Logger.Warn("cannot report failed logs to the controller; retrying", "logs", len(failed), "error", err, "retry_in", reportPause)
 			}
-			m.noteRefusals(failed, err)
+			m.noteRejections(failed, err)
 			again = time.After(reportPause)
 		}
 	}
@@ -116,9 +116,9 @@ func (m *Manager) failedLogs() (list []FailedLog) {
 	replicates := m.img.Load().Replicates()
 	for _, p := range parts {
 		p.mu.Lock()
-		due := replicates && (p.failed != nil || p.damaged != nil && p.spareLocked()) && !p.want.deleted && len(p.want.state.Replicas) > 1 && !p.renewableLocked()
+		due := replicates && (p.failed != nil || p.corrupt != nil && p.spareLocked()) && !p.want.deleted && len(p.want.state.Replicas) > 1 && !p.renewableLocked()
 		if due {
-			list = append(list, FailedLog{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, Usable: p.failed == nil, of: p})
+			list = append(list, FailedLog{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, Usable: p.failed == nil, partition: p})
 		} else {
 			m.mu.Lock()
 			delete(m.failed, p)
@@ -129,26 +129,26 @@ func (m *Manager) failedLogs() (list []FailedLog) {
 	return list
 }
 
-// noteRefusals handles the reports that the controller rejected because no other replica can take over. It logs
+// noteRejections handles the reports that the controller rejected because no other replica can take over. It logs
 // that once per failed log. A corrupt log that is still usable leaves the queue until the next call of Recopy.
-func (m *Manager) noteRefusals(failed []FailedLog, err error) {
+func (m *Manager) noteRejections(failed []FailedLog, err error) {
 	for i := range failed {
 		f := &failed[i]
 		if err != nil || f.Code != metadata.CodeEligibleLeadersNotAvailable {
 			continue
 		}
-		p := f.of
+		p := f.partition
 		p.mu.Lock()
-		say := p.failed != nil && !p.refused
-		p.refused = p.refused || say
+		report := p.failed != nil && !p.irreplaceable
+		p.irreplaceable = p.irreplaceable || report
 		if p.failed == nil {
 			m.mu.Lock()
 			delete(m.failed, p)
 			m.mu.Unlock()
 		}
 		p.mu.Unlock()
-		if say {
-			m.o.Logger.Error("partition is offline: its log failed and no other replica is known to have all records",
+		if report {
+			m.opts.Logger.Error("partition is offline: its log failed and no other replica is known to have all records",
 				"topic", f.Topic, "partition", f.Partition,
 				"advice", "bring back a replica that has them, or restart this node to recover the log")
 		}
@@ -182,12 +182,12 @@ func (m *Manager) renewed(p *Partition, log *storage.Log) {
 		r.pause = min(2*r.pause, lastRenewal)
 	}
 	r.at, r.behind, r.empty = time.Now(), true, log.End() == log.LocalStart()
-	m.m.renewed.Inc()
+	m.metrics.renewed.Inc()
 	text := "recovered failed log; following the leader"
 	if r.empty {
 		text = "recreated failed log; copying it from the leader"
 	}
-	m.o.Logger.Info(text, "topic", p.Topic, "partition", p.Index, "end", log.End())
+	m.opts.Logger.Info(text, "topic", p.Topic, "partition", p.Index, "end", log.End())
 }
 
 // reopen recovers a failed log in place, and reports whether it is usable. Recovery keeps everything that
@@ -195,12 +195,12 @@ func (m *Manager) renewed(p *Partition, log *storage.Log) {
 // corrupt, or for a log that failed again before it was in sync, which needs new files.
 func (m *Manager) reopen(p *Partition) bool {
 	p.mu.Lock()
-	log, damaged := p.log, p.damaged != nil
+	log, corrupt := p.log, p.corrupt != nil
 	p.mu.Unlock()
 	if found := m.dir.Log(p.Topic, p.Index); found != nil && errors.Is(found.Err(), storage.ErrIncomplete) {
 		log = found // it was never opened, and lacks only its last records
 	}
-	if r := m.renewals[p]; log == nil || damaged || errors.Is(log.Err(), storage.ErrCorrupt) || r != nil && r.behind {
+	if r := m.renewals[p]; log == nil || corrupt || errors.Is(log.Err(), storage.ErrCorrupt) || r != nil && r.behind {
 		return false
 	}
 	m.forget(log)

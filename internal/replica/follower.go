@@ -27,8 +27,8 @@ func (p *Partition) Position(leaderEpoch int32) (FollowerFetch, bool) {
 	}
 	flushed, end, last := p.log.Tail()
 	return FollowerFetch{
-		Broker: p.m.o.NodeID, LeaderEpoch: leaderEpoch, End: end, Flushed: flushed, Start: p.log.DurableStart(), LastEpoch: last, Watched: p.watchedLocked(),
-		SkipsTiered: p.m.o.SkipsTiered != nil && p.m.o.SkipsTiered(),
+		Broker: p.manager.opts.NodeID, LeaderEpoch: leaderEpoch, End: end, Flushed: flushed, Start: p.log.DurableStart(), LastEpoch: last, Watched: p.watchedLocked(),
+		SkipsTiered: p.manager.opts.SkipsTiered != nil && p.manager.opts.SkipsTiered(),
 	}, true
 }
 
@@ -36,7 +36,7 @@ func (p *Partition) Position(leaderEpoch int32) (FollowerFetch, bool) {
 // they are already durable or need no flush. do must not wait for the disk.
 func (p *Partition) WhenFlushed(do func()) {
 	if log := p.Replica(); log != nil {
-		p.m.dir.WhenFlushed(log, do)
+		p.manager.dir.WhenFlushed(log, do)
 	}
 }
 
@@ -45,12 +45,12 @@ func (p *Partition) WhenFlushed(do func()) {
 func (p *Partition) Joining() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Contains(p.want.state.Adding, p.m.o.NodeID)
+	return slices.Contains(p.want.state.Adding, p.manager.opts.NodeID)
 }
 
 func (p *Partition) followsLocked(leaderEpoch int32) bool {
 	return p.log != nil && p.failed == nil && p.log.Err() == nil && !p.want.deleted && p.want.epoch == leaderEpoch &&
-		p.want.leader != metadata.NoLeader && p.want.leader != p.m.o.NodeID
+		p.want.leader != metadata.NoLeader && p.want.leader != p.manager.opts.NodeID
 }
 
 // Fetched is a leader's fetch response for one partition.
@@ -64,7 +64,7 @@ type Fetched struct {
 	// Err is why the response was not applied: ErrNotFollower, or an error of the log.
 	Err error
 
-	taking bool // this response has set Partition.applyingFetch, and must clear it
+	reserved bool // this response has set Partition.applyingFetch, and must clear it
 }
 
 // TakeFetched applies fetch responses: each log appends the records, or is truncated where it diverges from the
@@ -80,7 +80,7 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 
 // QueueFetched is TakeFetched for a caller that starts the directory's round itself.
 func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
-	defer endTaking(list)
+	defer releaseLogs(list)
 	appends, appendOf := make([]storage.Replicated, 0, len(list)), make([]*Fetched, 0, len(list))
 	var cuts []storage.Truncation
 	var cutOf []*Fetched
@@ -102,7 +102,7 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 			if f.Leader.recopies() {
 				m.noteRecopy(f)
 			}
-			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Anew: act == startAnew, Prefix: f.Leader.Prefix, LeaderEpoch: f.LeaderEpoch})
+			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Anew: act == resetLog, Prefix: f.Leader.Prefix, LeaderEpoch: f.LeaderEpoch})
 			cutOf = append(cutOf, f)
 		case len(f.Batches) > 0:
 			appends = append(appends, storage.Replicated{Log: log, Batches: f.Batches, LeaderEpoch: f.LeaderEpoch, PurgeOffset: f.Leader.PurgeOffset})
@@ -141,12 +141,12 @@ func (f *Fetched) begin() *storage.Log {
 	p := f.Partition
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	f.Err, f.taking = nil, false
-	if !p.followsLocked(f.LeaderEpoch) || p.log.End() != f.Asked || p.taking {
+	f.Err, f.reserved = nil, false
+	if !p.followsLocked(f.LeaderEpoch) || p.log.End() != f.Asked || p.applyingFetch {
 		f.Err = f.notFollower()
 		return nil
 	}
-	p.taking, f.taking = true, true
+	p.applyingFetch, f.reserved = true, true
 	if f.Leader.Legacy {
 		p.checkPurgesLocked(f)
 	}
@@ -165,13 +165,13 @@ func (f *Fetched) notFollower() error {
 	return fmt.Errorf("%w: %s-%d, epoch %d, offset %d", ErrNotFollower, f.Partition.Topic, f.Partition.Index, f.LeaderEpoch, f.Asked)
 }
 
-// endTaking releases the logs that begin has reserved. Without the reservation, a late response from an earlier
+// releaseLogs releases the logs that begin has reserved. Without the reservation, a late response from an earlier
 // stream could truncate records that a later stream has appended.
-func endTaking(list []Fetched) {
+func releaseLogs(list []Fetched) {
 	for i := range list {
-		if f := &list[i]; f.taking {
+		if f := &list[i]; f.reserved {
 			f.Partition.mu.Lock()
-			f.Partition.taking = false
+			f.Partition.applyingFetch = false
 			f.Partition.mu.Unlock()
 		}
 	}

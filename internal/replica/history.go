@@ -104,7 +104,7 @@ type action int
 const (
 	takeRecords action = iota
 	truncate           // truncate the log, and fetch again
-	startAnew          // empty the log, and continue at an offset
+	resetLog           // empty the log, and continue at an offset
 )
 
 // follow returns the action that a response requires of a follower, and its offset. first is the base offset of
@@ -113,7 +113,7 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 	start, end := log.LocalStart(), log.End()
 	switch {
 	case a.Prefix != nil:
-		return startAnew, a.Prefix.End
+		return resetLog, a.Prefix.End
 	case a.Diverges:
 		at := cutAt(log, a.Epoch, a.EpochEnd)
 		if at == start && at > max(log.Start(), a.Start) {
@@ -121,19 +121,19 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 		}
 		if begin := max(start, a.Start); at <= begin {
 			// No common record remains. Truncating is no option, because either log may start inside a batch.
-			return startAnew, begin
+			return resetLog, begin
 		}
 		return truncate, max(start, at)
 	case a.OutOfRange && end < a.Start:
-		return startAnew, a.Start // the leader has deleted the records in between
+		return resetLog, a.Start // the leader has deleted the records in between
 	case a.OutOfRange && a.End < start:
-		return startAnew, a.End // after an unclean election, the leader's log ends below this log's start
+		return resetLog, a.End // after an unclean election, the leader's log ends below this log's start
 	case a.OutOfRange:
 		return truncate, min(end, a.End)
 	case first >= 0 && first < min(end, a.Start) && start < end:
 		// The leader's log starts inside this batch. It no longer has the epochs that would show whether the
 		// local records diverge, so they are discarded.
-		return startAnew, end
+		return resetLog, end
 	}
 	return takeRecords, end
 }

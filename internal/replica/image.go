@@ -46,7 +46,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 
 // resolve returns the settings of a topic.
 func (m *Manager) resolve(t *metadata.Topic) *config.Topic {
-	c := m.o.Resolve(t.Configs)
+	c := m.opts.Resolve(t.Configs)
 	c.IndexThrottled()
 	if t.Restore.Active() || t.ReadOnly() { // a partition opens only after its ISR has flushed the copied records
 		c.WriteCaching = false
@@ -58,7 +58,7 @@ func (m *Manager) resolve(t *metadata.Topic) *config.Topic {
 // reassigned. changed holds the topic's settings if they have changed, and is nil otherwise. resolve always
 // returns them.
 func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *metadata.Partition, changed *config.Topic, resolve func() *config.Topic) {
-	directory, here := part.Directory(m.o.NodeID)
+	directory, here := part.Directory(m.opts.NodeID)
 	m.table.RLock()
 	p := m.ids[t.ID].at(part.Index)
 	m.table.RUnlock()
@@ -72,7 +72,7 @@ func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *met
 		p.update(n, part, directory, changed)
 		return
 	}
-	p = &Partition{Topic: t.Name, TopicID: t.ID, Index: part.Index, m: m, copyEpoch: noEpoch}
+	p = &Partition{Topic: t.Name, TopicID: t.ID, Index: part.Index, manager: m, copyEpoch: noEpoch}
 	p.view.Store(&view{err: ErrOpening, leader: metadata.NoLeader, epoch: -1})
 	p.update(n, part, directory, resolve())
 	m.enter(t, p)
@@ -100,30 +100,30 @@ func (m *Manager) enter(t *metadata.Topic, p *Partition) {
 func (p *Partition) update(n *Notifications, part *metadata.Partition, directory metadata.ID, resolved *config.Topic) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.m.mark(p) // first, so that Busy is true by the time a request sees the opening state
-	if p.damaged != nil && directory == metadata.LostDirectory {
-		p.failLocked(n, p.damaged) // another replica has taken over
+	p.manager.mark(p) // first, so that Busy is true by the time a request sees the opening state
+	if p.corrupt != nil && directory == metadata.LostDirectory {
+		p.failLocked(n, p.corrupt) // another replica has taken over
 	}
 	if p.urgentLocked(part) {
-		p.m.urgent.Store(true)
+		p.manager.urgent.Store(true)
 	}
 	w := want{leader: part.Leader, epoch: part.LeaderEpoch, state: part, directory: directory, topic: p.want.topic}
 	if resolved != nil {
 		w.topic = resolved
 	}
-	w.minISR = p.m.minISR(p.TopicID, part, w.topic)
+	w.minISR = p.manager.minISR(p.TopicID, part, w.topic)
 	p.want = w
 	p.followPointerLocked()
-	p.kept = p.kept || keeps(part, p.m.o.NodeID)
+	p.wasInSync = p.wasInSync || provesInSync(part, p.manager.opts.NodeID)
 	v := *p.view.Load()
 	v.inSync, v.shared, v.moving = w.inSync(), len(part.Replicas) > 1, len(part.Adding)+len(part.Removing) > 0
 	wasInISR := v.inISR
-	v.inISR = slices.Contains(part.ISR, p.m.o.NodeID)
+	v.inISR = slices.Contains(part.ISR, p.manager.opts.NodeID)
 	if wasInISR && !v.inISR {
 		defer n.moved(p.subs, Everything) // after the view is stored: waiting consumers must return to the leader
 	}
 	if p.failed != nil {
-		p.m.enqueueFailed(p)
+		p.manager.enqueueFailed(p)
 	}
 	if v.leader == w.leader && v.epoch == w.epoch {
 		if p.lead != nil {
@@ -144,11 +144,11 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	v.leader, v.epoch, v.phase = w.leader, w.epoch, part.Mirror().GetPhase()
 	v.restoring = part.Restoring || v.phase == phaseTruncating
 	switch {
-	case p.failed != nil && v.shared && w.leader != metadata.NoLeader && w.leader != p.m.o.NodeID:
+	case p.failed != nil && v.shared && w.leader != metadata.NoLeader && w.leader != p.manager.opts.NodeID:
 		v.err, v.log = ErrNotLeader, nil // redirects clients to the new leader
 	case p.failed != nil:
 		v.err = p.failed
-	case w.leader == p.m.o.NodeID:
+	case w.leader == p.manager.opts.NodeID:
 		v.err = ErrOpening
 	default:
 		v.err = ErrNotLeader
@@ -163,7 +163,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 // when a leader epoch starts, because the new leader needs both its own log and its followers. It is also the
 // case when this replica has joined the ISR and must switch to the stream for in-sync replicas.
 func (p *Partition) urgentLocked(part *metadata.Partition) bool {
-	inSync := func(part *metadata.Partition) bool { return slices.Contains(part.ISR, p.m.o.NodeID) }
+	inSync := func(part *metadata.Partition) bool { return slices.Contains(part.ISR, p.manager.opts.NodeID) }
 	return p.log != nil && p.failed == nil && part.Leader != metadata.NoLeader && (part.LeaderEpoch != p.want.epoch || inSync(part) && !inSync(p.want.state))
 }
 

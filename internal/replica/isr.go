@@ -30,8 +30,8 @@ type ISRChange struct {
 	NewPartitionEpoch int32
 	NewISR            []int32
 
-	of  *Partition
-	was []int32
+	partition *Partition
+	oldISR    []int32
 }
 
 // ISRMember is a member of a proposed ISR.
@@ -53,20 +53,20 @@ func (p *Partition) changeISRLocked(m *moment, keep bool) {
 	if members == nil {
 		return
 	}
-	c := &ISRChange{TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, PartitionEpoch: p.lead.partitionEpoch, Durable: p.lead.askedDurable, of: p, was: p.lead.isr}
+	c := &ISRChange{TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, PartitionEpoch: p.lead.partitionEpoch, Durable: p.lead.proposedDurable, partition: p, oldISR: p.lead.isr}
 	c.Recovering = p.lead.inherited
 	for _, member := range members {
 		c.ISR = append(c.ISR, ISRMember{member.id, member.brokerEpoch})
 	}
-	p.m.mu.Lock()
-	p.m.isrChanges = append(p.m.isrChanges, c)
-	p.m.mu.Unlock()
-	signal(p.m.isrWake)
+	p.manager.mu.Lock()
+	p.manager.isrChanges = append(p.manager.isrChanges, c)
+	p.manager.mu.Unlock()
+	signal(p.manager.isrWake)
 }
 
 // changeISRs sends the queued changes and scans for lagging followers, until ctx ends.
 func (m *Manager) changeISRs(ctx context.Context) {
-	scan := time.NewTicker(max(m.o.MaxLag/2, time.Millisecond))
+	scan := time.NewTicker(max(m.opts.MaxLag/2, time.Millisecond))
 	defer scan.Stop()
 	for {
 		select {
@@ -84,7 +84,7 @@ func (m *Manager) changeISRs(ctx context.Context) {
 		m.isrChanges = nil
 		m.mu.Unlock()
 		for changes = current(changes); len(changes) > 0; changes = current(changes) {
-			if err := m.o.ChangeISRs(ctx, changes); err == nil {
+			if err := m.opts.ChangeISRs(ctx, changes); err == nil {
 				if changes = m.takeISRs(changes); len(changes) == 0 {
 					break
 				}
@@ -102,11 +102,11 @@ func (m *Manager) changeISRs(ctx context.Context) {
 func current(changes []*ISRChange) []*ISRChange {
 	var left []*ISRChange
 	for _, c := range changes {
-		c.of.mu.Lock()
-		if l := c.of.lead; l != nil && c.of.want.epoch == c.LeaderEpoch && l.partitionEpoch == c.PartitionEpoch {
+		c.partition.mu.Lock()
+		if l := c.partition.lead; l != nil && c.partition.want.epoch == c.LeaderEpoch && l.partitionEpoch == c.PartitionEpoch {
 			left = append(left, c)
 		}
-		c.of.mu.Unlock()
+		c.partition.mu.Unlock()
 	}
 	return left
 }
@@ -124,7 +124,7 @@ func joinersChanged(before, img *metadata.Image) bool {
 
 // scanISRs checks the ISR of every replicated partition that this broker leads. For keep, see changeISRLocked.
 func (m *Manager) scanISRs(keep bool) {
-	n, slow := new(Notifications), m.o.Slow()
+	n, slow := new(Notifications), m.opts.Slow()
 	for _, p := range m.all() {
 		p.mu.Lock()
 		if v := p.view.Load(); p.lead != nil && len(p.lead.followers) > 0 && v.err == nil {
@@ -153,15 +153,15 @@ func (m *Manager) minISR(topic metadata.ID, part *metadata.Partition, c *config.
 // noteISR counts and logs a change that the controller has accepted.
 func (m *Manager) noteISR(c *ISRChange) (entered, left bool) {
 	lacks := func(of []int32) func(int32) bool { return func(id int32) bool { return !slices.Contains(of, id) } }
-	entered, left = slices.ContainsFunc(c.NewISR, lacks(c.was)), slices.ContainsFunc(c.was, lacks(c.NewISR))
+	entered, left = slices.ContainsFunc(c.NewISR, lacks(c.oldISR)), slices.ContainsFunc(c.oldISR, lacks(c.NewISR))
 	if left {
-		m.m.isrShrinks.Inc()
+		m.metrics.isrShrinks.Inc()
 	}
 	if entered {
-		m.m.isrExpands.Inc()
+		m.metrics.isrExpands.Inc()
 	}
 	if left || entered {
-		m.o.Logger.Debug("partition ISR changed", "topic", c.of.Topic, "partition", c.Partition, "old_isr", c.was, "new_isr", c.NewISR)
+		m.opts.Logger.Debug("partition ISR changed", "topic", c.partition.Topic, "partition", c.Partition, "old_isr", c.oldISR, "new_isr", c.NewISR)
 	}
 	return entered, left
 }
@@ -171,7 +171,7 @@ func (m *Manager) takeISRs(changes []*ISRChange) (again []*ISRChange) {
 	n := new(Notifications)
 	grown, shrunk := 0, 0
 	for _, c := range changes {
-		p := c.of
+		p := c.partition
 		p.mu.Lock()
 		if p.lead != nil && p.want.epoch == c.LeaderEpoch {
 			if c.Code == metadata.CodeNone {
@@ -183,7 +183,7 @@ func (m *Manager) takeISRs(changes []*ISRChange) (again []*ISRChange) {
 					shrunk++
 				}
 			}
-			if p.lead.answered(c.PartitionEpoch, c.NewPartitionEpoch, c.Code) {
+			if p.lead.handleResponse(c.PartitionEpoch, c.NewPartitionEpoch, c.Code) {
 				again = append(again, c)
 			}
 			p.advanceLocked(n)
@@ -192,7 +192,7 @@ func (m *Manager) takeISRs(changes []*ISRChange) (again []*ISRChange) {
 	}
 	n.Send()
 	if grown+shrunk > 0 {
-		m.o.Logger.Info("ISRs changed", "expanded", grown, "shrunk", shrunk)
+		m.opts.Logger.Info("ISRs changed", "expanded", grown, "shrunk", shrunk)
 	}
 	return again
 }

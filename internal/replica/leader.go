@@ -64,7 +64,7 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 	if q.Damaged {
 		v.log.Suspect(q.End)
 	}
-	p.m.starts.signal()
+	p.manager.starts.signal()
 	p.advanceLocked(n)
 	p.changeISRLocked(&m, true)
 	l.Watermark = p.hw.Load()

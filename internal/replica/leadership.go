@@ -40,12 +40,12 @@ type leadership struct {
 	// proposed is the ISR of the pending request to the controller, or nil. Until the outcome is known, the
 	// high watermark waits for the members of both sets, because the controller may elect any of them
 	// (KIP-497). proposedDurable is that request's value for durable.
-	asked        []int32
-	askedDurable bool
+	proposed        []int32
+	proposedDurable bool
 	// proposedOn is the image on which the pending proposal is based, and rejectedOn the image of the last
 	// rejected one. A rejection means that the controller had a newer image, so the leader waits for another
 	// image before it proposes again.
-	askedOn, refusedOn *metadata.Image
+	proposedOn, rejectedOn *metadata.Image
 
 	followers []follower
 }
@@ -62,8 +62,8 @@ type follower struct {
 	// leader's log end offset at the time of an earlier fetch, fetched. A fetch that reaches endAtFetch proves
 	// that the follower was caught up as of that time.
 	caughtUp, fetched time.Time
-	endThen           int64
-	kept              time.Time // when a fetch last showed the follower caught up, or only slightly behind
+	endAtFetch        int64
+	keptUp            time.Time // when a fetch last showed the follower caught up, or only slightly behind
 	heard             time.Time // time of the last fetch
 
 	// copier is the broker epoch of the process that is copying the log from empty and has not flushed up to
@@ -91,7 +91,7 @@ type moment struct {
 // durable. A replica that has not flushed the last transaction marker counts only with its flushed offset, so
 // that the high watermark never passes a marker that a power failure could erase.
 func (l *leadership) claim(m *moment, end, synced int64) int64 {
-	if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable)) {
+	if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.proposed == nil || !l.proposedDurable)) {
 		return end
 	}
 	return synced
@@ -125,14 +125,14 @@ func (l *leadership) follow(p *metadata.Partition, minISR int) {
 		return
 	}
 	before, known := l.isr, l.followers
-	l.partitionEpoch, l.isr, l.elr, l.durable, l.asked = p.PartitionEpoch, p.ISR, p.ELR, p.Durable, nil
+	l.partitionEpoch, l.isr, l.elr, l.durable, l.proposed = p.PartitionEpoch, p.ISR, p.ELR, p.Durable, nil
 	l.recovering, l.confirmed = p.Recovering, false
 	l.followers = make([]follower, 0, max(0, len(p.Replicas)-1))
 	for _, id := range p.Replicas {
 		if id == l.self {
 			continue
 		}
-		f := follower{id: id, end: -1, synced: -1, start: -1, endThen: -1}
+		f := follower{id: id, end: -1, synced: -1, start: -1, endAtFetch: -1}
 		if i := slices.IndexFunc(known, func(f follower) bool { return f.id == id }); i >= 0 {
 			f = known[i]
 		}
@@ -146,7 +146,7 @@ func (l *leadership) follow(p *metadata.Partition, minISR int) {
 // outOfSync forgets that the follower had caught up. It must prove that again, so that the high watermark does
 // not wait for a follower that returns with fewer records.
 func (f *follower) outOfSync() {
-	f.caughtUp, f.kept, f.fetched, f.endThen = time.Time{}, time.Time{}, time.Time{}, -1
+	f.caughtUp, f.keptUp, f.fetched, f.endAtFetch = time.Time{}, time.Time{}, time.Time{}, -1
 }
 
 func (l *leadership) find(id int32) *follower {
@@ -178,26 +178,26 @@ func (l *leadership) note(q *FollowerFetch, m *moment) error {
 		return ErrStaleBroker
 	}
 	if q.BrokerEpoch != f.brokerEpoch {
-		f.fetched, f.endThen = time.Time{}, -1 // the previous process's progress says nothing about this one
+		f.fetched, f.endAtFetch = time.Time{}, -1 // the previous process's progress says nothing about this one
 		if !slices.Contains(l.isr, f.id) {
-			f.caughtUp, f.kept = time.Time{}, time.Time{}
+			f.caughtUp, f.keptUp = time.Time{}, time.Time{}
 		}
 	}
 	claim := l.claim(m, q.End, q.Flushed)
-	reached := f.endThen >= 0 && claim >= f.endThen
+	reached := f.endAtFetch >= 0 && claim >= f.endAtFetch
 	switch {
 	case claim >= m.end:
-		f.caughtUp, f.kept = m.now, m.now
+		f.caughtUp, f.keptUp = m.now, m.now
 	case reached && f.fetched.After(f.caughtUp):
 		f.caughtUp = f.fetched
 		if m.now.Sub(f.fetched) <= m.lag/10 { // a follower that is always seconds behind does not keep up
-			f.kept = m.now
+			f.keptUp = m.now
 		}
 	}
 	// A follower fetches several times while it flushes. Its target stays fixed until it is reached, because
 	// the follower might never reach a moving one.
-	if reached || f.endThen < 0 {
-		f.fetched, f.endThen = m.now, m.end
+	if reached || f.endAtFetch < 0 {
+		f.fetched, f.endAtFetch = m.now, m.end
 	}
 	f.brokerEpoch, f.end, f.synced, f.start, f.early, f.heard = q.BrokerEpoch, q.End, q.Flushed, q.Start, nil, m.now
 	return nil
@@ -230,7 +230,7 @@ func (l *leadership) inSync(f *follower, m *moment) bool {
 // within a third of the maximum lag, which a slow but sufficient disk achieves. Below the minimum ISR, any
 // in-sync follower qualifies.
 func (l *leadership) keepsUp(f *follower, m *moment) bool {
-	return l.inSync(f, m) && (l.claim(m, f.end, f.synced) >= m.end || m.now.Sub(f.kept) <= m.lag/3 || len(l.isr) < l.minISR)
+	return l.inSync(f, m) && (l.claim(m, f.end, f.synced) >= m.end || m.now.Sub(f.keptUp) <= m.lag/3 || len(l.isr) < l.minISR)
 }
 
 // eligible reports whether the controller would admit the follower to the ISR, and whether the recorded
@@ -244,7 +244,7 @@ func (l *leadership) eligible(f *follower, m *moment) bool {
 // or has caught up and is about to be proposed. Without the last case, the high watermark could stay ahead of a
 // follower forever.
 func (l *leadership) waitsFor(f *follower, m *moment) bool {
-	if slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) {
+	if slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) {
 		return true
 	}
 	return f.end >= 0 && l.keepsUp(f, m) && l.eligible(f, m)
@@ -281,7 +281,7 @@ func (l *leadership) enough() bool { return len(l.isr) >= l.minISR }
 // has waited for them.
 func (l *leadership) stillEnough() bool {
 	n := len(l.isr)
-	for _, id := range l.asked {
+	for _, id := range l.proposed {
 		if !slices.Contains(l.isr, id) {
 			n++
 		}
@@ -302,10 +302,10 @@ func (l *leadership) stillEnough() bool {
 func (l *leadership) change(hw int64, m *moment, keep bool) []member {
 	for i := range l.followers { // while the log does not grow, no fetch refreshes these times
 		if f := &l.followers[i]; f.end >= 0 && l.claim(m, f.end, f.synced) >= m.end {
-			f.caughtUp, f.kept = m.now, m.now
+			f.caughtUp, f.keptUp = m.now, m.now
 		}
 	}
-	if l.asked != nil || l.refusedOn == m.img {
+	if l.proposed != nil || l.rejectedOn == m.img {
 		return nil
 	}
 	extended := l.inherited && l.confirmed
@@ -318,14 +318,14 @@ func (l *leadership) change(hw int64, m *moment, keep bool) []member {
 		return nil
 	}
 	members := []member{{id: l.self}}
-	l.asked, l.askedOn = []int32{l.self}, m.img
+	l.proposed, l.proposedOn = []int32{l.self}, m.img
 	for i := range l.followers {
 		if f := &l.followers[i]; l.belongs(f, hw, m, keep) {
 			members = append(members, member{f.id, f.brokerEpoch})
-			l.asked = append(l.asked, f.id)
+			l.proposed = append(l.proposed, f.id)
 		}
 	}
-	l.askedDurable = l.durableWith(l.asked, m)
+	l.proposedDurable = l.durableWith(l.proposed, m)
 	return members
 }
 
@@ -357,26 +357,26 @@ func (l *leadership) lowWatermark(start int64, img *metadata.Image) int64 {
 	for i := range l.followers {
 		f := &l.followers[i]
 		b := img.Broker(f.id)
-		if b != nil && !b.Fenced || slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) || slices.Contains(l.elr, f.id) {
+		if b != nil && !b.Fenced || slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id) {
 			start = min(start, f.start)
 		}
 	}
 	return start
 }
 
-// answered handles the controller's response to a proposal for partition epoch before. after is the resulting
+// handleResponse handles the controller's response to a proposal for partition epoch before. after is the resulting
 // partition epoch. It reports whether to send the same proposal again, because the controller was overloaded or
 // is no longer the controller. If a member was ineligible, a different ISR may be proposed. Any other proposal
 // that changes the ISR stays pending until an image shows its outcome.
-func (l *leadership) answered(before, after int32, code int16) (again bool) {
+func (l *leadership) handleResponse(before, after int32, code int16) (again bool) {
 	switch {
 	case code == metadata.CodeRequestTimedOut, code == metadata.CodeNotController:
 		return true
 	case before != l.partitionEpoch:
 	case code == metadata.CodeNone && after == before: // there was nothing to change
-		l.asked, l.confirmed = nil, true
+		l.proposed, l.confirmed = nil, true
 	case code == metadata.CodeIneligibleReplica:
-		l.asked, l.refusedOn = nil, l.askedOn
+		l.proposed, l.rejectedOn = nil, l.proposedOn
 	}
 	return false
 }

@@ -105,8 +105,8 @@ func TestASlowLeaderKeepsWhoFetches(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if !slices.Equal(l.asked, []int32{1, 2}) {
-		t.Errorf("asked for %v", l.asked)
+	if !slices.Equal(l.proposed, []int32{1, 2}) {
+		t.Errorf("asked for %v", l.proposed)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestTheISRIsThatOfTheImage(t *testing.T) {
 	if got := l.change(90, m, false); !slices.Equal(got, []member{{id: 1}, {id: 2, brokerEpoch: 12}}) {
 		t.Fatalf("asked for %v", got)
 	}
-	l.answered(7, 8, metadata.CodeNone)
+	l.handleResponse(7, 8, metadata.CodeNone)
 	if hw, _ := l.watermark(m); hw > 90 {
 		t.Errorf("the watermark is %d, and broker 3 may lead with 90 records", hw)
 	}
@@ -180,7 +180,7 @@ func TestAFollowerEntersWhenItHasCaughtUp(t *testing.T) {
 	if l.enough() || !l.stillEnough() {
 		t.Error("a follower that was asked for counts after an append, not before it")
 	}
-	l.answered(7, 0, metadata.CodeIneligibleReplica)
+	l.handleResponse(7, 0, metadata.CodeIneligibleReplica)
 	if got := l.change(50, m, false); got != nil {
 		t.Errorf("asked again on the same image: %v", got)
 	}
@@ -239,8 +239,8 @@ func TestWriteCachingWaitsForTheController(t *testing.T) {
 	if hw, _ := l.watermark(m); hw != 95 {
 		t.Errorf("the watermark is %d before the controller knows of write.caching", hw)
 	}
-	if got := l.change(0, m, true); len(got) != 3 || l.askedDurable {
-		t.Fatalf("asked for %v, durable: %v", got, l.askedDurable)
+	if got := l.change(0, m, true); len(got) != 3 || l.proposedDurable {
+		t.Fatalf("asked for %v, durable: %v", got, l.proposedDurable)
 	}
 	if hw, _ := l.watermark(m); hw != 95 {
 		t.Errorf("the watermark is %d before the controller has answered", hw)
@@ -258,8 +258,8 @@ func TestWriteCachingWaitsForTheController(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := l.change(100, m, true); len(got) != 3 || !l.askedDurable {
-		t.Errorf("all is flushed: asked for %v, durable: %v", got, l.askedDurable)
+	if got := l.change(100, m, true); len(got) != 3 || !l.proposedDurable {
+		t.Errorf("all is flushed: asked for %v, durable: %v", got, l.proposedDurable)
 	}
 }
 

@@ -79,7 +79,7 @@ func (m *Manager) watchLinks(ctx context.Context) {
 		silent := m.findSilent(img, time.Since(due) > linkCheckInterval/2)
 		m.checkDeposed(img)
 		before := load(&m.links.silent)
-		m.links.slowDisk.Store(len(silent) > 0 && m.o.Slow())
+		m.links.slowDisk.Store(len(silent) > 0 && m.opts.Slow())
 		m.links.silent.Store(&silent)
 		m.reportLinks(img, silent)
 		if len(silent) > 0 || len(before) > 0 {
@@ -95,7 +95,7 @@ func (m *Manager) watchLinks(ctx context.Context) {
 // findSilent counts one check and returns the silent brokers. A late check means that this process was paused
 // or starved and may not have read its streams, so the count restarts for every link that was healthy.
 func (m *Manager) findSilent(img *metadata.Image, late bool) (silent []int32) {
-	self := img.Broker(m.o.NodeID)
+	self := img.Broker(m.opts.NodeID)
 	for _, b := range img.Brokers() {
 		l := m.Link(b.ID)
 		expected := img.Replicates() && self != nil && self.Active() && b != self && b.Active()
@@ -115,7 +115,7 @@ func (m *Manager) findSilent(img *metadata.Image, late bool) (silent []int32) {
 // link: it has been fenced without knowing it, and the other brokers have closed their idle streams to it.
 func (m *Manager) reportLinks(img *metadata.Image, silent []int32) {
 	broken := silent
-	if len(silent) > 0 && !m.o.Lease() {
+	if len(silent) > 0 && !m.opts.Lease() {
 		controller, _ := img.Controller()
 		broken = slices.DeleteFunc(slices.Clone(silent), func(id int32) bool { return id != controller })
 	}
@@ -123,14 +123,14 @@ func (m *Manager) reportLinks(img *metadata.Image, silent []int32) {
 	m.links.broken.Store(&broken)
 	for _, id := range broken {
 		if !slices.Contains(before, id) {
-			m.o.Logger.Warn("link to broker is down",
-				"broker", m.o.NodeID, "peer", id, "peer_address", img.Broker(id).RaftAddr,
+			m.opts.Logger.Warn("link to broker is down",
+				"broker", m.opts.NodeID, "peer", id, "peer_address", img.Broker(id).RaftAddr,
 				"advice", "check the network between the two nodes")
 		}
 	}
 	for _, id := range before {
 		if b := img.Broker(id); b != nil && b.Active() && !slices.Contains(silent, id) {
-			m.o.Logger.Info("link to broker is up again", "broker", m.o.NodeID, "peer", id)
+			m.opts.Logger.Info("link to broker is up again", "broker", m.opts.NodeID, "peer", id)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 func TestLateChecksDoNotCountAsSilence(t *testing.T) {
 	_, at := ledPartition(t, 1, 2, 3)
 	img, _ := at.img.Apply(2, []*metadata.Record{metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelReplication)})
-	m := &Manager{o: Options{NodeID: 1}}
+	m := &Manager{opts: Options{NodeID: 1}}
 	for i, check := range []struct {
 		late, heard bool
 		want        []int32

@@ -21,12 +21,12 @@ func (p *Partition) LogEnd() (LogEnd, bool) {
 	if p.log == nil || p.failed != nil || p.want.deleted {
 		return LogEnd{}, false
 	}
-	return LogEnd{Epoch: lastEpoch(p.log), Offset: p.log.End(), Start: p.log.DurableStart(), Kept: p.kept || p.m.o.Kept && p.log.Intact()}, true
+	return LogEnd{Epoch: lastEpoch(p.log), Offset: p.log.End(), Start: p.log.DurableStart(), Kept: p.wasInSync || p.manager.opts.Kept && p.log.Intact()}, true
 }
 
-// keeps reports whether an image proves that a broker's current process has had all committed records. The
+// provesInSync reports whether an image proves that a broker's current process has had all committed records. The
 // image must not be older than the broker's registration. Without a leader, the ISR dates from before the
 // registration and proves nothing: the disk may be an older copy, or may have lost unwritten records.
-func keeps(p *metadata.Partition, broker int32) bool {
+func provesInSync(p *metadata.Partition, broker int32) bool {
 	return p.Leader != metadata.NoLeader && slices.Contains(p.ISR, broker)
 }

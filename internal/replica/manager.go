@@ -69,9 +69,9 @@ type Created struct {
 
 // Manager keeps the partitions of which this broker has a replica.
 type Manager struct {
-	o   Options
-	dir *storage.Directory
-	m   *metrics
+	opts    Options
+	dir     *storage.Directory
+	metrics *metrics
 
 	tier Tier // nil without an object store
 
@@ -130,14 +130,14 @@ func New(o Options) (*Manager, error) {
 		return nil, errors.New("replica: Resolve, Created, Follow, ChangeISRs, Failed, Slow, Lease, MaxLag, Logger and Registerer are required")
 	}
 	m := &Manager{
-		o:     o,
+		opts:  o,
 		names: map[string]*topic{}, ids: map[metadata.ID]*topic{}, byLog: map[*storage.Log]*Partition{},
 		dirty: map[*Partition]struct{}{}, unreported: map[*Partition]struct{}{}, failed: map[*Partition]struct{}{}, trims: map[*Partition]leaderStart{},
 		wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1), isrWake: make(chan struct{}, 1), failedWake: make(chan struct{}, 1), trimWake: make(chan struct{}, 1),
 		unopened: map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
 	}
 	m.linger.flush = func() { m.dir.StartRound() }
-	m.m = newMetrics(o.Registerer, m)
+	m.metrics = newMetrics(o.Registerer, m)
 	m.img.Store(metadata.Empty())
 	return m, nil
 }
@@ -152,7 +152,7 @@ func (m *Manager) Open(dir *storage.Directory) {
 func (m *Manager) Directory() *storage.Directory { return m.dir }
 
 // Appended returns how many bytes of batches this broker has appended as leader.
-func (m *Manager) Appended() uint64 { return m.m.appendedBytes.Load() }
+func (m *Manager) Appended() uint64 { return m.metrics.appendedBytes.Load() }
 
 // maxTopicName is the longest name that a topic can have.
 const maxTopicName = 249
@@ -274,7 +274,7 @@ func (m *Manager) OnFail(l *storage.Log, err error) {
 	if p.Shared() {
 		text = "partition log failed; another replica takes over while the log is recovered or copied again"
 	}
-	m.o.Logger.Error(text, "topic", p.Topic, "partition", p.Index, "error", err)
+	m.opts.Logger.Error(text, "topic", p.Topic, "partition", p.Index, "error", err)
 	p.fail(err)
 }
 
@@ -286,6 +286,6 @@ func (m *Manager) Needed(id storage.LogID) bool {
 	if part == nil {
 		return img.Index() == 0 // no metadata has been loaded yet
 	}
-	_, here := part.Directory(m.o.NodeID)
-	return here && !slices.Contains(part.ISR, m.o.NodeID)
+	_, here := part.Directory(m.opts.NodeID)
+	return here && !slices.Contains(part.ISR, m.opts.NodeID)
 }

@@ -71,8 +71,8 @@ func (p *Partition) underReplicated() bool {
 
 // lags collects the maximum lag of each follower across the partitions that this broker leads.
 type lags struct {
-	m    *Manager
-	desc *prometheus.Desc
+	manager *Manager
+	desc    *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -81,7 +81,7 @@ func (l *lags) Describe(c chan<- *prometheus.Desc) { c <- l.desc }
 // Collect implements prometheus.Collector.
 func (l *lags) Collect(c chan<- prometheus.Metric) {
 	most := map[int32]int64{}
-	for _, p := range l.m.all() {
+	for _, p := range l.manager.all() {
 		p.lags(most)
 	}
 	for id, lag := range most {

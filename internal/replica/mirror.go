@@ -29,7 +29,7 @@ func (p *Partition) writable(v *view, epoch int32) error {
 	if err := v.check(epoch); err != nil || v.phase == phaseOpen {
 		return err
 	}
-	t := p.m.img.Load().TopicByID(p.TopicID)
+	t := p.manager.img.Load().TopicByID(p.TopicID)
 	if t != nil && t.Mirroring() && t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_PROMOTING {
 		return ErrMirrored
 	}
@@ -47,10 +47,10 @@ func (p *Partition) Mirror(epoch int32) (*Copy, error) {
 	if err := v.check(epoch); err != nil {
 		return nil, err
 	}
-	if v.phase == phaseOpen || p.lead == nil || p.taking {
+	if v.phase == phaseOpen || p.lead == nil || p.applyingFetch {
 		return nil, ErrNotLeader
 	}
-	return &Copy{p: p, log: v.log, epoch: epoch}, nil
+	return &Copy{partition: p, log: v.log, epoch: epoch}, nil
 }
 
 // CopyState describes the log of a Copy.
@@ -63,7 +63,7 @@ type CopyState struct {
 // State does no I/O. Unlike the other methods, any goroutine may call it.
 func (c *Copy) State() CopyState {
 	s := CopyState{Start: c.log.Start(), LastEpoch: lastEpoch(c.log), CommittedEpoch: -1}
-	s.HighWatermark, s.LastStable = c.p.watermarks(c.log)
+	s.HighWatermark, s.LastStable = c.partition.watermarks(c.log)
 	s.End = c.log.End()
 	if s.HighWatermark > s.Start {
 		s.CommittedEpoch = c.log.EpochAt(s.HighWatermark - 1)
@@ -88,7 +88,7 @@ func (m *Manager) MoveCopies(moves []Move) {
 	var n Notifications
 	defer n.Send()
 	for i, cut := range cuts {
-		p := moves[i].Copy.p
+		p := moves[i].Copy.partition
 		p.mu.Lock()
 		moves[i].Err = cut.Err
 		if cut.Err == nil && p.want.epoch == cut.LeaderEpoch {
@@ -103,14 +103,14 @@ func (m *Manager) MoveCopies(moves []Move) {
 
 // FollowStart deletes the committed records below an offset, in the background.
 func (c *Copy) FollowStart(offset int64) {
-	if offset = min(offset, c.p.hw.Load()); offset > c.log.DurableStart() {
-		c.p.m.followStart(c.p, leaderStart{c.p.m.o.NodeID, offset})
+	if offset = min(offset, c.partition.hw.Load()); offset > c.log.DurableStart() {
+		c.partition.manager.followStart(c.partition, leaderStart{c.partition.manager.opts.NodeID, offset})
 	}
 }
 
 // WriteMarker appends a marker to a sealing partition. It does not wait for the flush.
 func (c *Copy) WriteMarker(m Marker, nowMillis int64) error {
-	v := c.p.view.Load()
+	v := c.partition.view.Load()
 	if err := v.check(c.epoch); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (c *Copy) WriteMarker(m Marker, nowMillis int64) error {
 	var n Notifications
 	defer n.Send()
 	marker := []storage.Append{m.Append(nowMillis)}
-	if err := c.p.append(v, c.epoch, marker, &n); err != nil {
+	if err := c.partition.append(v, c.epoch, marker, &n); err != nil {
 		return err
 	}
 	return marker[0].Err
@@ -166,7 +166,7 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 		p := of[i]
 		if cut.Err != nil {
 			err := fmt.Errorf("cannot truncate %s-%d for a failback: %w", p.Topic, p.Index, cut.Err)
-			m.o.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
+			m.opts.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
 			p.fail(err)
 			continue
 		}

@@ -61,7 +61,7 @@ func (m *modelCluster) noteLosses() {
 		return
 	}
 	for _, b := range m.brokers {
-		if b.worn && b.up && keeps(p, b.id) && (!p.Durable || b.log.synced >= int64(len(m.committed))) {
+		if b.worn && b.up && provesInSync(p, b.id) && (!p.Durable || b.log.synced >= int64(len(m.committed))) {
 			b.worn = false
 		}
 		b.lossy = b.lossy || b.dark && !p.Durable

@@ -250,7 +250,7 @@ func (m *modelCluster) see(b *modelBroker, image int) {
 	b.seen = image
 	p := m.images[image].Partition(m.topic, 0)
 	if p != nil {
-		b.kept = b.kept || keeps(p, b.id)
+		b.kept = b.kept || provesInSync(p, b.id)
 		m.renew(b, p)
 	}
 	switch {
@@ -525,7 +525,7 @@ func (m *modelCluster) serve(f *modelFetch) {
 		f.refused = true
 		return
 	}
-	leaving := l.lead.asked != nil && slices.Contains(l.lead.isr, f.Broker) && !slices.Contains(l.lead.asked, f.Broker)
+	leaving := l.lead.proposed != nil && slices.Contains(l.lead.isr, f.Broker) && !slices.Contains(l.lead.proposed, f.Broker)
 	m.sometimes(leaving && f.Flushed == l.log.End(), "a follower catches up while it is being taken out of the ISR")
 	before := l.watermark
 	m.advance(l)
@@ -566,7 +566,7 @@ func (m *modelCluster) take(b *modelBroker, f *modelFetch) {
 		if !b.log.cut(at) {
 			m.fail("broker %d cuts its log at %d, inside a batch", b.id, at)
 		}
-	case startAnew:
+	case resetLog:
 		m.reached["started anew"]++
 		if at < b.watermark || at > m.deleted {
 			m.fail("broker %d starts anew at %d, its watermark is %d, and records were deleted up to %d", b.id, at, b.watermark, m.deleted)
@@ -601,7 +601,7 @@ func (m *modelCluster) moveRequest(b *modelBroker) string {
 		return "answer is lost"
 	}
 	if r.answer != nil {
-		if b.lead.answered(r.command.Partitions[0].GetPartitionEpoch(), r.answer.GetPartitionEpoch(), int16(r.answer.GetCode())) {
+		if b.lead.handleResponse(r.command.Partitions[0].GetPartitionEpoch(), r.answer.GetPartitionEpoch(), int16(r.answer.GetCode())) {
 			r.answer = nil
 			return "asked again"
 		}
@@ -635,7 +635,7 @@ func (m *modelCluster) request(b *modelBroker) string {
 	if members == nil {
 		return "ISR is right"
 	}
-	part := &clusterv1.AlterPartition_Partition{TopicId: m.topic[:], LeaderEpoch: b.leaderEpoch, PartitionEpoch: b.lead.partitionEpoch, Durable: b.lead.askedDurable}
+	part := &clusterv1.AlterPartition_Partition{TopicId: m.topic[:], LeaderEpoch: b.leaderEpoch, PartitionEpoch: b.lead.partitionEpoch, Durable: b.lead.proposedDurable}
 	for _, member := range members {
 		part.Isr = append(part.Isr, &clusterv1.AlterPartition_Member{BrokerId: member.id, BrokerEpoch: member.brokerEpoch})
 	}

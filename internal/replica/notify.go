@@ -79,10 +79,10 @@ func (n *Notifications) moved(subs []*Subscription, bytes int64) {
 
 // completion is a registration whose wait has ended.
 type completion struct {
-	w      Waiter
-	p      *Partition
-	target int64
-	err    error
+	waiter    Waiter
+	partition *Partition
+	target    int64
+	err       error
 }
 
 // Send delivers the collected notifications, and resets n for reuse.
@@ -93,7 +93,7 @@ func (n *Notifications) Send() {
 	}
 	for i := range n.completed {
 		d := &n.completed[i]
-		if f := d.w.Reached(d.p, d.target, d.err); f != nil {
+		if f := d.waiter.Reached(d.partition, d.target, d.err); f != nil {
 			n.addFlusher(f)
 		}
 	}

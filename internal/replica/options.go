@@ -36,7 +36,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 	}
 	img := m.img.Load()
 	if topic := img.TopicByName(name); topic != nil && topic.Restore != nil {
-		o.RetainUntil = topic.Restore.PausedUntil(m.o.RestorePause())
+		o.RetainUntil = topic.Restore.PausedUntil(m.opts.RestorePause())
 	}
 	if w.state.ReadOnly() { // the log start follows the source's
 		o.RetainUntil = math.MaxInt64

@@ -158,7 +158,7 @@ func TestTheWatermarkDoesNotWaitForNewLogs(t *testing.T) {
 		}}}}})
 		b.settle()
 		z := b.partition("z")
-		if err := z.certain(&storage.CorruptionError{}); !errors.Is(err, storage.ErrStorage) || errors.Is(err, storage.ErrCorrupt) {
+		if err := z.retriableIfSuperseded(&storage.CorruptionError{}); !errors.Is(err, storage.ErrStorage) || errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("records are damaged that another replica has: %v", err)
 		}
 		end := b.append(z, "a")
@@ -172,7 +172,7 @@ func TestTheWatermarkDoesNotWaitForNewLogs(t *testing.T) {
 		}
 		synctest.Wait()
 		b.fence(2)
-		if err := z.certain(&storage.CorruptionError{}); !errors.Is(err, storage.ErrCorrupt) {
+		if err := z.retriableIfSuperseded(&storage.CorruptionError{}); !errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("records are damaged that no other replica has: %v", err)
 		}
 		if hw := z.HighWatermark(); hw != end || !b.partition("new-9").Opening() {

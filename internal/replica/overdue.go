@@ -19,11 +19,11 @@ func (p *Partition) OverdueTransaction() (storage.OpenTransaction, bool) {
 		return storage.OpenTransaction{}, false
 	}
 	t, open := v.log.OldestTransaction()
-	return t, open && p.m.overdue(t)
+	return t, open && p.manager.overdue(t)
 }
 
 func (m *Manager) overdue(t storage.OpenTransaction) bool {
-	return t.Age > m.o.MaxTransactionTimeout+overdueMargin
+	return t.Age > m.opts.MaxTransactionTimeout+overdueMargin
 }
 
 var (
@@ -38,7 +38,7 @@ var (
 )
 
 // transactionMetrics collects the state of transactions in one pass over the partitions.
-type transactionMetrics struct{ m *Manager }
+type transactionMetrics struct{ manager *Manager }
 
 // Describe implements prometheus.Collector.
 func (transactionMetrics) Describe(c chan<- *prometheus.Desc) {
@@ -51,7 +51,7 @@ func (transactionMetrics) Describe(c chan<- *prometheus.Desc) {
 func (tm transactionMetrics) Collect(c chan<- prometheus.Metric) {
 	var open, overdue, lag int64
 	var oldest time.Duration
-	for _, p := range tm.m.all() {
+	for _, p := range tm.manager.all() {
 		v := p.view.Load()
 		if v.err != nil || v.restoring {
 			continue
@@ -60,7 +60,7 @@ func (tm transactionMetrics) Collect(c chan<- prometheus.Metric) {
 		lag = max(lag, hw-stable)
 		if t, ok := v.log.OldestTransaction(); ok {
 			open, oldest = open+1, max(oldest, t.Age)
-			if tm.m.overdue(t) {
+			if tm.manager.overdue(t) {
 				overdue++
 			}
 		}

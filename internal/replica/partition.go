@@ -23,38 +23,38 @@ type Partition struct {
 	TopicID metadata.ID
 	Index   int32
 
-	m    *Manager
-	view atomic.Pointer[view]
-	hw   atomic.Int64
+	manager *Manager
+	view    atomic.Pointer[view]
+	hw      atomic.Int64
 
 	stalled atomic.Bool // see SetStalled
 
 	opened broadcast // signals WaitOpen
 
-	restored bool // a repair has reopened the log without the controller; only Run uses it
-	several  bool // the partition had other replicas at the last reconcile; only Run uses it
+	restored      bool // a repair has reopened the log without the controller; only Run uses it
+	wasReplicated bool // the partition had other replicas at the last reconcile; only Run uses it
 
-	mu          sync.Mutex
-	want        want        // from the newest image
-	lead        *leadership // nil unless this broker leads and the log has started the leader epoch
-	log         *storage.Log
-	taking      bool         // a fetch response is changing the log
-	alignment   *alignment   // nil unless this leader has needed the object store
-	copyBegun   bool         // BeginCopy has prepared the log for the current leader epoch
-	truncated   bool         // see Truncated
-	copyEpoch   int32        // the leader epoch in which the log is being copied from empty from a 0.2.0 leader
-	failed      error        // why the log cannot be used; see failed.go
-	failedIn    int32        // the leader epoch at the failure; the log was not used in a later one
-	damaged     error        // why the log should be replaced, although it is still usable
-	refused     bool         // the controller has responded that no other replica can take over, and that was logged
-	backup      purgeLease   // see KeepTombstones
-	kept        bool         // the replica has been in the ISR since this process started
-	waiters     []registered // in order of arrival
-	subs        []*Subscription
-	read        time.Time       // when the last consumer of this follower unsubscribed
-	onReader    func()          // see OnReader
-	tails       []*Subscription // the followers' subscriptions; see Follow
-	unannounced []appended      // appends of which readers have not been notified
+	mu               sync.Mutex
+	want             want        // from the newest image
+	lead             *leadership // nil unless this broker leads and the log has started the leader epoch
+	log              *storage.Log
+	applyingFetch    bool         // a fetch response is changing the log
+	alignment        *alignment   // nil unless this leader has needed the object store
+	copyBegun        bool         // BeginCopy has prepared the log for the current leader epoch
+	truncated        bool         // see Truncated
+	copyEpoch        int32        // the leader epoch in which the log is being copied from empty from a 0.2.0 leader
+	failed           error        // why the log cannot be used; see failed.go
+	failedIn         int32        // the leader epoch at the failure; the log was not used in a later one
+	corrupt          error        // why the log should be replaced, although it is still usable
+	irreplaceable    bool         // the controller has responded that no other replica can take over, and that was logged
+	backup           purgeLease   // see KeepTombstones
+	wasInSync        bool         // the replica has been in the ISR since this process started
+	waiters          []registered // in order of arrival
+	subs             []*Subscription
+	lastConsumerLeft time.Time       // when the last consumer of this follower unsubscribed
+	onReader         func()          // see OnReader
+	tails            []*Subscription // the followers' subscriptions; see Follow
+	unannounced      []appended      // appends of which readers have not been notified
 }
 
 // view is the state of a partition for appends and reads. It is immutable, and replaced as a whole.
@@ -79,7 +79,7 @@ type view struct {
 
 // acksOneWaitsForISR reports whether acks=1 waits for the high watermark, because another replica is about to
 // become the leader. It does not wait below the minimum ISR, where the high watermark stalls.
-func (v *view) settles() bool { return v.moving && v.inSync }
+func (v *view) acksOneWaitsForISR() bool { return v.moving && v.inSync }
 
 // want is the desired state of a partition on this broker, according to the cluster metadata.
 type want struct {
@@ -100,7 +100,7 @@ type appended struct{ from, end, bytes int64 }
 
 // registered is a waiter and the offset that it waits for.
 type registered struct {
-	w      Waiter
+	waiter Waiter
 	target int64
 	all    bool // wait for the high watermark instead of the local flush
 }
@@ -265,17 +265,17 @@ func (p *Partition) AppendInEpoch(epoch int32, batches []storage.Append, n *Noti
 }
 
 func (p *Partition) append(v *view, epoch int32, batches []storage.Append, n *Notifications) error {
-	n.appends.linger = &p.m.linger
+	n.appends.linger = &p.manager.linger
 	if err := v.log.AppendQueued(v.epoch, batches); err != nil {
 		return err
 	}
 	for i := range batches {
 		if a := &batches[i]; a.Err != nil {
-			a.Err = p.certain(a.Err)
+			a.Err = p.retriableIfSuperseded(a.Err)
 		}
 	}
 	a := sum(batches)
-	p.m.m.appendedBytes.Add(uint64(a.bytes))
+	p.manager.metrics.appendedBytes.Add(uint64(a.bytes))
 	p.note(a, v.caching, n) // even if the leadership is lost: the records may be readable in the next one
 	now := p.view.Load()
 	switch {
@@ -293,7 +293,7 @@ func (p *Partition) append(v *view, epoch int32, batches []storage.Append, n *No
 // replica may give a better response. After a final error, a producer resets its sequence numbers, which can
 // duplicate records, and a consumer resets its position. Neither must happen because of a deposed leader's
 // stale log.
-func (p *Partition) certain(err error) error {
+func (p *Partition) retriableIfSuperseded(err error) error {
 	if errors.Is(err, storage.ErrCorrupt) && p.replaceable() {
 		return fmt.Errorf("%w: another replica is taking over: %s", storage.ErrStorage, err.Error()) // Java consumers stop at CORRUPT_MESSAGE
 	}
@@ -311,11 +311,11 @@ var finalErrors = []error{
 func (p *Partition) replaceable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.Shared() && !p.refused && len(p.want.state.ISR) > 1
+	return p.Shared() && !p.irreplaceable && len(p.want.state.ISR) > 1
 }
 
 // Superseded reports whether another broker may have become the leader without this broker's knowledge.
-func (p *Partition) Superseded() bool { return p.Shared() && !p.m.o.Lease() }
+func (p *Partition) Superseded() bool { return p.Shared() && !p.manager.opts.Lease() }
 
 // note records an append, so that consumers are notified as soon as it is below the high watermark.
 func (p *Partition) note(a appended, caching bool, n *Notifications) {
@@ -392,7 +392,7 @@ func (p *Partition) Await(target int64, all bool, w Waiter) bool {
 }
 
 func (p *Partition) reached(v *view, target int64, all bool) bool {
-	return target <= p.hw.Load() || !all && !v.settles() && (v.caching || target <= v.log.Flushed())
+	return target <= p.hw.Load() || !all && !v.acksOneWaitsForISR() && (v.caching || target <= v.log.Flushed())
 }
 
 // Cancel removes the registrations of w and returns how many there were.
@@ -400,7 +400,7 @@ func (p *Partition) Cancel(w Waiter) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before := len(p.waiters)
-	p.waiters = slices.DeleteFunc(p.waiters, func(r registered) bool { return r.w == w })
+	p.waiters = slices.DeleteFunc(p.waiters, func(r registered) bool { return r.waiter == w })
 	return before - len(p.waiters)
 }
 
@@ -435,7 +435,7 @@ func (s *Subscription) Unsubscribe() {
 	p.subs = p.subs[:last]
 	s.at = -1
 	if p.onReader != nil {
-		p.read = time.Now()
+		p.lastConsumerLeft = time.Now()
 	}
 }
 
@@ -453,7 +453,7 @@ func (p *Partition) advanceLocked(n *Notifications) {
 	}
 	old := p.hw.Load()
 	hw := old
-	if v.err == nil && p.lead != nil && v.log.Err() == nil && !p.m.hold.active() { // a failed log must not raise the high watermark
+	if v.err == nil && p.lead != nil && v.log.Err() == nil && !p.manager.hold.active() { // a failed log must not raise the high watermark
 		m := p.momentLocked(v)
 		if to, moves := p.lead.watermark(&m); moves {
 			hw = max(old, to)
@@ -508,9 +508,9 @@ func (p *Partition) momentLocked(v *view) moment {
 		}
 	}
 	if len(p.lead.followers) > 0 {
-		m.now, m.lag, m.img = time.Now(), p.m.o.MaxLag, p.m.img.Load()
-		if m.silent = load(&p.m.links.silent); len(m.silent) > 0 {
-			m.slow = p.m.links.slowDisk.Load()
+		m.now, m.lag, m.img = time.Now(), p.manager.opts.MaxLag, p.manager.img.Load()
+		if m.silent = load(&p.manager.links.silent); len(m.silent) > 0 {
+			m.slow = p.manager.links.slowDisk.Load()
 		}
 	}
 	return m
@@ -518,10 +518,10 @@ func (p *Partition) momentLocked(v *view) moment {
 
 // completeWaitersLocked moves the waiters whose offset is reached to n.
 func (p *Partition) completeWaitersLocked(n *Notifications, hw, flushed int64) {
-	kept, settles := p.waiters[:0], p.view.Load().settles()
+	kept, waitsForISR := p.waiters[:0], p.view.Load().acksOneWaitsForISR()
 	for _, w := range p.waiters {
-		if w.target <= hw || !w.all && !settles && w.target <= flushed {
-			n.completed = append(n.completed, completion{w.w, p, w.target, nil})
+		if w.target <= hw || !w.all && !waitsForISR && w.target <= flushed {
+			n.completed = append(n.completed, completion{w.waiter, p, w.target, nil})
 		} else {
 			kept = append(kept, w)
 		}
@@ -540,7 +540,7 @@ func (p *Partition) failWaitersLocked(n *Notifications, err error) {
 // endWaitsLocked fails all waiters with err, and makes consumers read the partition again.
 func (p *Partition) endWaitsLocked(n *Notifications, err error) {
 	for _, w := range p.waiters {
-		n.completed = append(n.completed, completion{w.w, p, w.target, err})
+		n.completed = append(n.completed, completion{w.waiter, p, w.target, err})
 	}
 	p.waiters = nil
 	n.moved(p.subs, Everything)

@@ -11,7 +11,7 @@ import (
 // Problems implements problem.Source.
 func (m *Manager) Problems() (problems []problem.Problem) {
 	for _, peer := range m.BrokenLinks() {
-		problems = append(problems, problem.BrokenLink(m.o.NodeID, peer))
+		problems = append(problems, problem.BrokenLink(m.opts.NodeID, peer))
 	}
 	for _, p := range m.all() {
 		problems = p.appendProblems(problems)
@@ -44,15 +44,15 @@ func (p *Partition) offlineProblem() problem.Problem {
 	offline := problem.OfflineLog(p.Topic, p.Index)
 	if errors.Is(p.view.Load().err, storage.ErrIncomplete) {
 		offline.Message = fmt.Sprintf("offline because the write-ahead log of node %d has lost records; "+
-			"stop that node and run 'chronik-server repair-log DATA-DIR' to list the offsets", p.m.o.NodeID)
+			"stop that node and run 'chronik-server repair-log DATA-DIR' to list the offsets", p.manager.opts.NodeID)
 	}
 	return offline
 }
 
 // byRole rewords a problem of the leader if this broker is not the leader.
 func (p *Partition) byRole(ofLeader problem.Problem, ofFollower string) problem.Problem {
-	self := p.m.o.NodeID
-	if state := p.m.img.Load().Partition(p.TopicID, p.Index); state == nil || state.Leader != self {
+	self := p.manager.opts.NodeID
+	if state := p.manager.img.Load().Partition(p.TopicID, p.Index); state == nil || state.Leader != self {
 		ofLeader.Message = fmt.Sprintf("%s on node %d; see that node's log", ofFollower, self)
 	}
 	return ofLeader

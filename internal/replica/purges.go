@@ -37,8 +37,8 @@ func (l *LeaderLog) recopies() bool { return l.Diverges && l.Epoch < 0 }
 
 func (m *Manager) noteRecopy(f *Fetched) {
 	invariant.Sometimes(true, "a replica that may have missed a tombstone copies the log again")
-	m.m.recopied.Inc()
-	m.o.Logger.Warn("replica may have missed a tombstone or transaction marker; copying the log again",
+	m.metrics.recopied.Inc()
+	m.opts.Logger.Warn("replica may have missed a tombstone or transaction marker; copying the log again",
 		"topic", f.Partition.Topic, "partition", f.Partition.Index, "log_end", f.Asked, "leader_log_end", f.Leader.End)
 }
 
@@ -90,7 +90,7 @@ func (p *Partition) purgeLimit() int64 {
 	if p.lead == nil {
 		return math.MaxInt64
 	}
-	limit := p.lead.purgeLimit(p.m.img.Load())
+	limit := p.lead.purgeLimit(p.manager.img.Load())
 	if time.Now().Before(p.backup.until) {
 		limit = min(limit, p.backup.from)
 	}

@@ -64,13 +64,13 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	epoch, end, diverges, err := diverging(v.log, q.LastFetchedEpoch, q.Offset)
 	switch {
 	case err != nil:
-		return res, p.certain(err)
+		return res, p.retriableIfSuperseded(err)
 	case diverges:
 		res.DivergingEpoch, res.DivergingEnd = epoch, end
 		return res, nil
 	}
 	if err = res.read(p, v.log, &q); err != nil {
-		err = p.certain(err)
+		err = p.retriableIfSuperseded(err)
 	}
 	return res, err
 }

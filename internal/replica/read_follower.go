@@ -15,8 +15,8 @@ import (
 // Nearest returns an in-sync follower in a consumer's rack that has the records from offset on. It returns -1
 // if there is none, or if this leader is in that rack itself.
 func (p *Partition) Nearest(rack string, offset int64) int32 {
-	img := p.m.img.Load()
-	if self := img.Broker(p.m.o.NodeID); self == nil || self.Rack == rack {
+	img := p.manager.img.Load()
+	if self := img.Broker(p.manager.opts.NodeID); self == nil || self.Rack == rack {
 		return metadata.NoLeader
 	}
 	p.mu.Lock()
@@ -32,7 +32,7 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 		if b == nil || b.Fenced || b.Rack != rack || !slices.Contains(p.lead.isr, f.id) || offset < f.start && !remote || offset > f.end {
 			continue
 		}
-		if p.m.silent(f.id) || !slices.ContainsFunc(p.tails, func(s *Subscription) bool { return s.broker == f.id }) {
+		if p.manager.silent(f.id) || !slices.ContainsFunc(p.tails, func(s *Subscription) bool { return s.broker == f.id }) {
 			continue // it is not fetching, and would send the consumer back
 		}
 		if best == nil || f.end > best.end {
@@ -57,7 +57,7 @@ func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 		return res, ErrNotLeader
 	case err != ErrNotLeader:
 		return res, err // the epochs differ
-	case !v.inISR || p.stalled.Load() || p.m.silent(v.leader):
+	case !v.inISR || p.stalled.Load() || p.manager.silent(v.leader):
 		return res, ErrNotLeader
 	}
 	res.LogStart = v.log.Start()
@@ -131,5 +131,5 @@ func (p *Partition) refreshLeader() {
 
 // watchedLocked reports whether consumers are waiting for records of this replica, or were recently.
 func (p *Partition) watchedLocked() bool {
-	return len(p.subs) > 0 || !p.read.IsZero() && time.Since(p.read) < watchedFor
+	return len(p.subs) > 0 || !p.lastConsumerLeft.IsZero() && time.Since(p.lastConsumerLeft) < watchedFor
 }

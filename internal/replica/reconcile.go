@@ -146,7 +146,7 @@ func comparePartitions(a, b *Partition) int {
 func (m *Manager) delete(p *Partition) {
 	delete(m.unopened, p)
 	delete(m.renewals, p)
-	m.o.Follow(p, metadata.NoLeader, 0)
+	m.opts.Follow(p, metadata.NoLeader, 0)
 	p.mu.Lock()
 	log := p.log
 	p.mu.Unlock()
@@ -158,17 +158,17 @@ func (m *Manager) delete(p *Partition) {
 	}
 	m.forget(log)
 	if err := m.dir.Delete(log); err != nil {
-		m.o.Logger.Error("cannot delete partition log", "topic", p.Topic, "partition", p.Index, "error", err)
+		m.opts.Logger.Error("cannot delete partition log", "topic", p.Topic, "partition", p.Index, "error", err)
 		return
 	}
-	m.m.deleted.Inc()
-	m.o.Logger.Info("deleted partition log", "topic", p.Topic, "partition", p.Index)
+	m.metrics.deleted.Inc()
+	m.opts.Logger.Info("deleted partition log", "topic", p.Topic, "partition", p.Index)
 }
 
 // reconcile brings one partition to its state in the newest image.
 func (m *Manager) reconcile(p *Partition) {
 	p.mu.Lock()
-	w, log, failed, anew := p.want, p.log, p.failed != nil, p.renewableLocked()
+	w, log, failed, renew := p.want, p.log, p.failed != nil, p.renewableLocked()
 	p.mu.Unlock()
 	_, again := m.unopened[p]
 	repairing, restored := m.repairState(p)
@@ -181,25 +181,25 @@ func (m *Manager) reconcile(p *Partition) {
 			return
 		}
 		log = nil
-	case failed && !anew && (!again || log != nil):
+	case failed && !renew && (!again || log != nil):
 		return
-	case anew && !m.renewalDue(p):
+	case renew && !m.renewalDue(p):
 		if !again {
 			m.unopened[p] = "" // Run retries it together with the unopened logs
 		}
 		return
 	}
-	if r := m.renewals[p]; r != nil && slices.Contains(w.state.ISR, m.o.NodeID) {
+	if r := m.renewals[p]; r != nil && slices.Contains(w.state.ISR, m.opts.NodeID) {
 		r.behind = false
 	}
-	if log == nil || anew {
+	if log == nil || renew {
 		var err error
-		if log, again, err = m.open(p, &w, anew, restored); err != nil {
+		if log, again, err = m.open(p, &w, renew, restored); err != nil {
 			m.notOpened(p, again, err)
 			return
 		}
-		m.opened(p, log, anew)
-		p.restored = restored && !anew
+		m.opened(p, log, renew)
+		p.restored = restored && !renew
 		m.enqueueNew(p, &w)
 	} else {
 		log.SetOptions(m.logOptions(p.Topic, &w))
@@ -211,10 +211,10 @@ func (m *Manager) reconcile(p *Partition) {
 	log.SetReplicated(len(w.state.Replicas) > 1)
 	log.SetProducerBarrier(storage.ProducerBarrier(w.state.Barrier))
 	log.SetOwnEpoch(w.state.Mirror().GetOwnEpoch())
-	if w.leader != m.o.NodeID || w.state.Copying() { // copied batches keep their epochs, like a follower's
+	if w.leader != m.opts.NodeID || w.state.Copying() { // copied batches keep their epochs, like a follower's
 		log.Follow(w.epoch)
 	} else if err := beginEpoch(log, &w); err != nil {
-		m.o.Logger.Error("cannot become partition leader: the log rejected the leader epoch",
+		m.opts.Logger.Error("cannot become partition leader: the log rejected the leader epoch",
 			"topic", p.Topic, "partition", p.Index, "epoch", w.epoch, "error", err)
 		p.fail(err)
 		return
@@ -228,13 +228,13 @@ func (m *Manager) reconcile(p *Partition) {
 	if p.aligned(log, &w) {
 		p.publish(&w, log)
 	}
-	if several := len(w.state.Replicas) > 1; several || p.several {
-		p.several = several
+	if replicated := len(w.state.Replicas) > 1; replicated || p.wasReplicated {
+		p.wasReplicated = replicated
 		leader := w.leader
-		if leader == m.o.NodeID {
+		if leader == m.opts.NodeID {
 			leader = metadata.NoLeader
 		}
-		m.o.Follow(p, leader, w.epoch)
+		m.opts.Follow(p, leader, w.epoch)
 	}
 }
 
@@ -251,7 +251,7 @@ func beginEpoch(log *storage.Log, w *want) error {
 // publish lets requests see the state that reconcile has prepared. If a newer image has changed the leadership, it does
 // nothing: the partition is queued again.
 func (p *Partition) publish(w *want, log *storage.Log) {
-	if w.leader == p.m.o.NodeID && w.state.Recovering {
+	if w.leader == p.manager.opts.NodeID && w.state.Recovering {
 		log.LostTail()
 	}
 	n := new(Notifications)
@@ -263,7 +263,7 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	v := *p.view.Load()
 	v.log, v.topic, v.caching = log, w.topic, w.topic.Caches()
 	v.inSync = p.want.inSync()
-	if p.lead == nil && w.leader == p.m.o.NodeID {
+	if p.lead == nil && w.leader == p.manager.opts.NodeID {
 		// The log may just have been truncated below the old high watermark.
 		p.hw.Store(max(log.LocalStart(), min(max(p.hw.Load(), w.state.Tier().End), log.End())))
 		log.SetRetentionBound(p.hw.Load())
@@ -277,12 +277,12 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	if p.lead != nil {
 		v.inSync = p.lead.enough()
 		if start := w.state.Tier().Start; start > log.DurableStart() {
-			p.m.followStart(p, leaderStart{w.leader, start})
+			p.manager.followStart(p, leaderStart{w.leader, start})
 		}
 	}
 	if v.err == ErrOpening {
 		v.err = nil
-		if w.leader != p.m.o.NodeID {
+		if w.leader != p.manager.opts.NodeID {
 			v.err = ErrNotLeader
 		}
 	}
@@ -296,20 +296,20 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 // open finds or creates the log of a partition. With renew, it recovers a failed log or replaces it with an
 // empty one. After an error, again reports that a retry may succeed: the log does not exist yet, so creating it
 // later loses nothing.
-func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage.Log, again bool, err error) {
+func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storage.Log, again bool, err error) {
 	id := storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID}
-	if anew && !restored && !m.reopen(p) {
+	if renew && !restored && !m.reopen(p) {
 		if err := m.setAside(p); err != nil {
 			return nil, true, err
 		}
 	}
 	log = m.dir.Log(p.Topic, p.Index)
 	if log != nil && log.ID().Known() && log.ID().TopicID != p.TopicID {
-		if !anew && created(w.directory) {
+		if !renew && created(w.directory) {
 			return nil, false, fmt.Errorf("%w: partition.metadata of %s has topic id %s instead of %s; correct that file or restore the log, and restart this node",
 				storage.ErrStorage, id, metadata.FormatID(log.ID().TopicID), metadata.FormatID(p.TopicID))
 		}
-		m.o.Logger.Warn("moving aside log of an earlier topic with the same name",
+		m.opts.Logger.Warn("moving aside log of an earlier topic with the same name",
 			"topic", p.Topic, "partition", p.Index, "log_topic_id", metadata.FormatID(log.ID().TopicID))
 		if err := m.dir.Stray(log); err != nil {
 			return nil, true, fmt.Errorf("move the log of an earlier %s-%d aside: %w", p.Topic, p.Index, err)
@@ -319,16 +319,16 @@ func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage
 	if log == nil {
 		// A log that was never reported has no directory in the metadata, but may have had records.
 		there := w.directory != metadata.ID{} || slices.Contains(m.dir.Missing(), id)
-		if there && !anew {
+		if there && !renew {
 			return nil, false, m.lost(p, w)
 		}
 		if log, err = m.dir.Create(id, m.logOptions(p.Topic, w)); err != nil {
 			return nil, true, err
 		}
-		if !anew && w.state.Mirror() == nil { // the source's producers have written to its log before
+		if !renew && w.state.Mirror() == nil { // the source's producers have written to its log before
 			log.SetNewProducers(m.img.Load().NextProducerID())
 		}
-		m.m.created.Inc()
+		m.metrics.created.Inc()
 	} else {
 		if err := log.Err(); err != nil {
 			return nil, false, err
@@ -342,7 +342,7 @@ func (m *Manager) open(p *Partition, w *want, anew, restored bool) (log *storage
 	p.mu.Lock()
 	p.log = log
 	p.followPointerLocked()
-	if anew {
+	if renew {
 		p.hw.Store(min(p.hw.Load(), log.End()))
 	}
 	known := log.Flushed()
@@ -374,16 +374,16 @@ func (m *Manager) enqueueNew(p *Partition, w *want) {
 
 // lost logs that the log of a partition is missing, and returns the error for it.
 func (m *Manager) lost(p *Partition, w *want) error {
-	m.m.lost.Inc()
-	attrs := []any{"topic", p.Topic, "partition", p.Index, "directory", metadata.FormatID(w.directory), "this_directory", metadata.FormatID(m.o.DirectoryID)}
+	m.metrics.lost.Inc()
+	attrs := []any{"topic", p.Topic, "partition", p.Index, "directory", metadata.FormatID(w.directory), "this_directory", metadata.FormatID(m.opts.DirectoryID)}
 	if len(w.state.Replicas) > 1 {
-		m.o.Logger.Error("partition log is missing; another replica takes over while the log is copied again", attrs...)
+		m.opts.Logger.Error("partition log is missing; another replica takes over while the log is copied again", attrs...)
 	} else {
 		name := fmt.Sprintf("%s:%d", p.Topic, p.Index)
 		advice := fmt.Sprintf("restore the log's files and restart this node; the log is not recreated, because an empty log would hide the loss. "+
 			"To accept the loss, stop this node and run 'chronik-server partition move %s --from %d', then "+
-			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", name, m.o.NodeID, name)
-		m.o.Logger.Error("partition log is missing; the partition is offline", append(attrs, "advice", advice)...)
+			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", name, m.opts.NodeID, name)
+		m.opts.Logger.Error("partition log is missing; the partition is offline", append(attrs, "advice", advice)...)
 	}
 	return fmt.Errorf("%w: the log of %s-%d is missing from its data directory", storage.ErrStorage, p.Topic, p.Index)
 }
@@ -398,23 +398,23 @@ func (m *Manager) SetStraysAside(img *metadata.Image) error {
 			continue
 		}
 		if t := img.TopicByID(id.TopicID); t != nil && t.Name != id.Topic {
-			m.o.Logger.Warn("ignoring log that is a copy of another topic's log", "log", id.String(), "topic", t.Name)
+			m.opts.Logger.Warn("ignoring log that is a copy of another topic's log", "log", id.String(), "topic", t.Name)
 			continue
 		}
 		part := img.Partition(id.TopicID, id.Partition)
 		if part != nil {
-			if _, here := part.Directory(m.o.NodeID); here {
+			if _, here := part.Directory(m.opts.NodeID); here {
 				continue
 			}
 		}
 		if t := img.TopicByName(id.Topic); t != nil {
 			if namesake := img.Partition(t.ID, id.Partition); namesake != nil {
-				if directory, here := namesake.Directory(m.o.NodeID); here && created(directory) {
+				if directory, here := namesake.Directory(m.opts.NodeID); here && created(directory) {
 					continue
 				}
 			}
 		}
-		m.o.Logger.Warn("log is not assigned to this broker; moving it aside for later deletion", "log", id.String(), "topic_id", metadata.FormatID(id.TopicID))
+		m.opts.Logger.Warn("log is not assigned to this broker; moving it aside for later deletion", "log", id.String(), "topic_id", metadata.FormatID(id.TopicID))
 		if err := m.dir.Stray(log); err != nil {
 			return fmt.Errorf("move log %s aside: %w", id, err)
 		}

@@ -68,7 +68,7 @@ func isRemote(log *storage.Log, offset int64) bool {
 
 // TierPointer returns the partition's pointer in the newest image.
 func (p *Partition) TierPointer() metadata.TierPointer {
-	if state := p.m.img.Load().Partition(p.TopicID, p.Index); state != nil {
+	if state := p.manager.img.Load().Partition(p.TopicID, p.Index); state != nil {
 		return state.Tier()
 	}
 	return metadata.TierPointer{}
@@ -84,8 +84,8 @@ func (p *Partition) remoteLog(log *storage.Log) RemoteLog {
 // checkRemote returns an error unless this broker can request an offset from the store.
 func (p *Partition) checkRemote(l *RemoteLog, offset int64) error {
 	switch {
-	case p.m.remote == nil:
-		return fmt.Errorf("%w: node %d has no object store; set remote.storage.url", ErrRemote, p.m.o.NodeID)
+	case p.manager.remote == nil:
+		return fmt.Errorf("%w: node %d has no object store; set remote.storage.url", ErrRemote, p.manager.opts.NodeID)
 	case offset >= l.Pointer.End:
 		return fmt.Errorf("%w: offset %d is above the tiered end that this broker knows", ErrRemote, offset)
 	}
@@ -109,7 +109,7 @@ func (p *Partition) readRemote(log *storage.Log, q RemoteRead) (storage.Slice, [
 		return storage.Slice{}, nil, err
 	}
 	q.Wake = p.wakeReaders
-	s, aborted, err := p.m.remote.Read(l, q)
+	s, aborted, err := p.manager.remote.Read(l, q)
 	return s, aborted, remoteError(err)
 }
 
@@ -145,7 +145,7 @@ func (p *Partition) remoteOffsetForTime(ctx context.Context, l RemoteLog, timest
 	if err := p.checkRemote(&l, l.Start); err != nil {
 		return local, err
 	}
-	found, err := p.m.remote.OffsetForTime(ctx, l, timestamp)
+	found, err := p.manager.remote.OffsetForTime(ctx, l, timestamp)
 	if err != nil || found.Offset < 0 {
 		return local, remoteError(err)
 	}
@@ -161,7 +161,7 @@ func (p *Partition) remoteMaxTimestampOffset(ctx context.Context, l RemoteLog, l
 	if err := p.checkRemote(&l, l.Start); err != nil {
 		return local, err
 	}
-	greatest, err := p.m.remote.MaxTimestamp(ctx, l)
+	greatest, err := p.manager.remote.MaxTimestamp(ctx, l)
 	if err != nil || greatest < least {
 		return local, remoteError(err)
 	}
@@ -176,7 +176,7 @@ func (p *Partition) batchTimestamp(ctx context.Context, log *storage.Log, from, 
 		if err := p.checkRemote(&l, from); err != nil {
 			return record.NoTimestamp, false, err
 		}
-		if timestamp, found, err = p.m.remote.BatchTimestamp(ctx, l, from); found || err != nil {
+		if timestamp, found, err = p.manager.remote.BatchTimestamp(ctx, l, from); found || err != nil {
 			return timestamp, found, err
 		}
 		from = l.LocalStart

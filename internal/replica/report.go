@@ -39,16 +39,16 @@ func (m *Manager) report(ctx context.Context) bool {
 		return true
 	}
 	if err := m.dir.SyncCreated(); err != nil {
-		m.o.Logger.Error("cannot sync new logs; they stay unassigned", "logs", len(parts), "error", err)
+		m.opts.Logger.Error("cannot sync new logs; they stay unassigned", "logs", len(parts), "error", err)
 		return false
 	}
 	created := make([]Created, len(parts))
 	for i, p := range parts {
 		created[i] = Created{p.Topic, p.TopicID, p.Index}
 	}
-	if err := m.o.Created(ctx, created); err != nil {
+	if err := m.opts.Created(ctx, created); err != nil {
 		if ctx.Err() == nil {
-			m.o.Logger.Warn("cannot report new logs to the controller; retrying", "logs", len(parts), "error", err, "retry_in", reportPause)
+			m.opts.Logger.Warn("cannot report new logs to the controller; retrying", "logs", len(parts), "error", err, "retry_in", reportPause)
 		}
 		return false
 	}

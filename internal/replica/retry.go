@@ -55,7 +55,7 @@ func (m *Manager) notOpened(p *Partition, again bool, err error) {
 	if again {
 		m.unopened[p] = err.Error()
 		if before != err.Error() {
-			m.o.Logger.Error("cannot create partition log; the replica is offline until a retry succeeds",
+			m.opts.Logger.Error("cannot create partition log; the replica is offline until a retry succeeds",
 				"topic", p.Topic, "partition", p.Index, "error", err,
 				"advice", "check the free space and permissions of the data directory")
 		}
@@ -64,25 +64,25 @@ func (m *Manager) notOpened(p *Partition, again bool, err error) {
 }
 
 // opened clears the failure, if any, of a partition whose log is now open. renew is set if the log was renewed.
-func (m *Manager) opened(p *Partition, log *storage.Log, anew bool) {
+func (m *Manager) opened(p *Partition, log *storage.Log, renew bool) {
 	delete(m.unopened, p)
 	p.mu.Lock()
-	p.kept = p.kept && !anew // this log has not been in sync
+	p.wasInSync = p.wasInSync && !renew // this log has not been in sync
 	failed := p.failed != nil
-	p.failed, p.damaged, p.refused = nil, nil, false
+	p.failed, p.corrupt, p.irreplaceable = nil, nil, false
 	if failed && !p.want.deleted {
 		v := *p.view.Load()
 		v.err, v.offline = ErrNotLeader, false
-		if p.want.leader == m.o.NodeID {
+		if p.want.leader == m.opts.NodeID {
 			v.err = ErrOpening
 		}
 		p.showLocked(&v)
 	}
 	p.mu.Unlock()
 	switch {
-	case anew:
+	case renew:
 		m.renewed(p, log)
 	case failed:
-		m.o.Logger.Info("opened partition log after retrying", "topic", p.Topic, "partition", p.Index)
+		m.opts.Logger.Info("opened partition log after retrying", "topic", p.Topic, "partition", p.Index)
 	}
 }

@@ -71,7 +71,7 @@ func (m *Manager) trim() (done bool) {
 	for i, t := range trims {
 		if t.Err == nil {
 			of[i].refreshLeader()
-			of[i].tellFollowers(&n)
+			of[i].notifyFollowers(&n)
 			continue
 		}
 		failed = t.Err
@@ -82,7 +82,7 @@ func (m *Manager) trim() (done bool) {
 		m.mu.Unlock()
 	}
 	if failed != nil {
-		m.o.Logger.Warn("cannot advance log start offsets to those of the leaders; retrying", "error", failed, "retry_in", trimPause)
+		m.opts.Logger.Warn("cannot advance log start offsets to those of the leaders; retrying", "error", failed, "retry_in", trimPause)
 	}
 	return failed == nil
 }

@@ -51,17 +51,17 @@ func (p *Partition) followPointerLocked() {
 		return
 	}
 	// A follower's image may be older than its log, which would then forget the epochs of the remote records.
-	if t := p.want.state.Tier(); t.Version > 0 || p.want.leader == p.m.o.NodeID {
+	if t := p.want.state.Tier(); t.Version > 0 || p.want.leader == p.manager.opts.NodeID {
 		p.log.SetTiered(t.Start, t.End)
 	}
 }
 
 // raiseTieredStart commits the new log start of a tiered partition, before its local records are deleted.
 func (p *Partition) raiseTieredStart(ctx context.Context, leaderEpoch int32, offset int64) error {
-	if p.m.tier == nil {
+	if p.manager.tier == nil {
 		return errNoStore
 	}
-	switch err := p.m.tier.RaiseStart(ctx, p, leaderEpoch, offset); {
+	switch err := p.manager.tier.RaiseStart(ctx, p, leaderEpoch, offset); {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
@@ -94,7 +94,7 @@ func (p *Partition) restartOffset(log *storage.Log, q *FollowerFetch) (offset in
 func (p *Partition) electable(broker int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.lead == nil || slices.Contains(slices.Concat(p.lead.isr, p.lead.asked, p.lead.elr), broker)
+	return p.lead == nil || slices.Contains(slices.Concat(p.lead.isr, p.lead.proposed, p.lead.elr), broker)
 }
 
 // Prefix returns the state with which a follower restarts at an offset. It reads from the disk, not from the store.

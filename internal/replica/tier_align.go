@@ -60,7 +60,7 @@ func (p *Partition) aligned(log *storage.Log, w *want) bool {
 	defer p.mu.Unlock()
 	a := p.alignment
 	switch {
-	case w.leader != p.m.o.NodeID || p.lead != nil:
+	case w.leader != p.manager.opts.NodeID || p.lead != nil:
 		p.alignment = nil
 		return true
 	case w.state.Restoring:
@@ -68,12 +68,12 @@ func (p *Partition) aligned(log *storage.Log, w *want) bool {
 	case a != nil && a.epoch == w.epoch:
 		return a.done
 	}
-	changing := a != nil && !a.done || p.taking && w.state.Recovering && !w.state.Tier().Empty()
+	changing := a != nil && !a.done || p.applyingFetch && w.state.Recovering && !w.state.Tier().Empty()
 	if !changing && !lacksTiered(log, w) && !lacksMarkers(log, w) {
 		return true
 	}
 	p.alignment = &alignment{epoch: w.epoch}
-	signal(p.m.alignWake)
+	signal(p.manager.alignWake)
 	return false
 }
 
@@ -102,13 +102,13 @@ func (m *Manager) alignLogs(ctx context.Context) {
 
 func (p *Partition) tryAlignment(ctx context.Context) error {
 	p.mu.Lock()
-	a, w, log, taking := p.alignment, p.want, p.log, p.taking
+	a, w, log, applyingFetch := p.alignment, p.want, p.log, p.applyingFetch
 	due := a != nil && !a.done && a.epoch == w.epoch && log != nil
 	p.mu.Unlock()
 	switch {
 	case !due:
 		return nil
-	case taking: // a fetch response from the previous leader is still changing the log
+	case applyingFetch: // a fetch response from the previous leader is still changing the log
 		return storage.ErrTruncating
 	}
 	err := p.align(ctx, log, &w)
@@ -117,10 +117,10 @@ func (p *Partition) tryAlignment(ctx context.Context) error {
 	a.done, a.err = err == nil, err
 	p.mu.Unlock()
 	if err == nil {
-		p.m.mark(p)
-		signal(p.m.wake)
+		p.manager.mark(p)
+		signal(p.manager.wake)
 	} else if first && ctx.Err() == nil {
-		p.m.o.Logger.Error("cannot align the leader's log with the object store; the partition is unavailable",
+		p.manager.opts.Logger.Error("cannot align the leader's log with the object store; the partition is unavailable",
 			"topic", p.Topic, "partition", p.Index, "error", err, "retry_in", alignPause)
 	}
 	return err
@@ -134,12 +134,12 @@ func (p *Partition) align(ctx context.Context, log *storage.Log, w *want) error 
 	if end := log.End(); lacksTiered(log, w) {
 		prefix := &storage.Prefix{End: state.End, Epochs: state.Epochs, Producers: state.Producers}
 		cut := []storage.Truncation{{Log: log, Prefix: prefix, LeaderEpoch: w.epoch}}
-		p.m.dir.TruncateTo(cut)
+		p.manager.dir.TruncateTo(cut)
 		if cut[0].Err != nil {
 			return cut[0].Err
 		}
 		invariant.Sometimes(true, "a leader that lacks uploaded records continues at the tiered end")
-		p.m.o.Logger.Warn("leader lacks uploaded records; continuing at the tiered end",
+		p.manager.opts.Logger.Warn("leader lacks uploaded records; continuing at the tiered end",
 			"topic", p.Topic, "partition", p.Index, "log_end", end, "tiered_end", state.End)
 	}
 	if err := log.BeginEpoch(w.epoch); err != nil {
@@ -160,10 +160,10 @@ func (p *Partition) tieredState(ctx context.Context, w *want) (TieredState, erro
 	switch t := w.state.Tier(); {
 	case t.Empty():
 		return TieredState{End: t.End, Producers: producers.New().Encode()}, nil
-	case p.m.tier == nil:
+	case p.manager.tier == nil:
 		return TieredState{}, errNoStore
 	}
-	return p.m.tier.EndState(ctx, p)
+	return p.manager.tier.EndState(ctx, p)
 }
 
 // lostMarkers returns markers for the open transactions that span the tiered end. Consumers have seen their

@@ -25,7 +25,7 @@ func (p *Partition) Guard(producerID int64, epoch int16, sequence int32) (*Guard
 	}
 	g, err := v.log.Guard(producerID, epoch, sequence)
 	if err != nil {
-		err = p.certain(err)
+		err = p.retriableIfSuperseded(err)
 	}
 	return g, err
 }

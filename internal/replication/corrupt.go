@@ -57,10 +57,10 @@ func (f *fetcher) bypass(ctx context.Context, p *followed, t replica.Fetched) {
 	}
 	f.cutting.Go(func() {
 		parts := []*followed{p}
-		if t.Batches = f.o.ReadCommitted(ctx, p.Partition, t.LeaderEpoch, t.Asked); len(t.Batches) > 0 {
-			f.o.Logger.Warn("leader cannot send records; copying them from another replica",
+		if t.Batches = f.opts.ReadCommitted(ctx, p.Partition, t.LeaderEpoch, t.Asked); len(t.Batches) > 0 {
+			f.opts.Logger.Warn("leader cannot send records; copying them from another replica",
 				"topic", p.Topic, "partition", p.Index, "leader", f.leader, "offset", t.Asked)
-			f.o.Replicas.TakeFetched([]replica.Fetched{t}, func() { f.all.acknowledge(parts) })
+			f.opts.Replicas.TakeFetched([]replica.Fetched{t}, func() { f.all.acknowledge(parts) })
 		}
 		f.all.endCut(parts)
 	})
@@ -85,7 +85,7 @@ func (f *fetcher) appendProblems(list []problem.Problem) []problem.Problem {
 		}
 		list = append(list, problem.Problem{
 			Kind: problem.Reassignments, Topic: p.Topic, Partition: p.Index,
-			Message: fmt.Sprintf("that cannot be copied from node %d to node %d; see the logs of both nodes", f.leader, f.o.NodeID),
+			Message: fmt.Sprintf("that cannot be copied from node %d to node %d; see the logs of both nodes", f.leader, f.opts.NodeID),
 			Detail:  fmt.Sprintf("at offset %d (%v)", p.Replica().End(), p.stall),
 		})
 	}

@@ -42,23 +42,23 @@ type source struct {
 // fetcher follows the partitions of one source.
 type fetcher struct {
 	source
-	o    *Options
+	opts *Options
 	all  *Fetchers
 	wake chan struct{} // capacity 1: changed is not empty, or the result of wanted may have changed
 	news chan struct{} // capacity 1: a partition was added or standby was set, so the leader may be back
 
-	mu      sync.Mutex
-	parts   map[*replica.Partition]*followed
-	numbers map[uint32]*followed
-	changed []*followed // partitions for the next Fetch message
-	next    uint32      // the last partition number assigned
-	taking  bool        // a response is being applied and a Fetch will follow, so sendUpdates need not be woken
-	settled int         // how many partitions in parts are not joining
-	standby bool        // the stream stays open without partitions
+	mu       sync.Mutex
+	parts    map[*replica.Partition]*followed
+	numbers  map[uint32]*followed
+	changed  []*followed // partitions for the next Fetch message
+	next     uint32      // the last partition number assigned
+	applying bool        // a response is being applied and a Fetch will follow, so sendUpdates need not be woken
+	settled  int         // how many partitions in parts are not joining
+	standby  bool        // the stream stays open without partitions
 
-	asking  chan struct{} // a mutex, locked by sending, that serializes messages to the leader
-	message []byte        // the buffer of the last message, for reuse
-	asked   atomic.Bool   // a fetch was sent since the last tick of sendUpdates
+	sending   chan struct{} // a mutex, locked by sending, that serializes messages to the leader
+	message   []byte        // the buffer of the last message, for reuse
+	fetchSent atomic.Bool   // a fetch was sent since the last tick of sendUpdates
 
 	pace    pace           // of the current stream
 	cutting sync.WaitGroup // goroutines that truncate logs or bypass the leader
@@ -75,7 +75,7 @@ type followed struct {
 	listed    bool      // in changed
 	dropped   bool
 	held      bool          // paused after a failure, or for exceeding its quota
-	damaged   bool          // the last records were corrupt, which the next fetch must report
+	corrupt   bool          // the last records were corrupt, which the next fetch must report
 	joining   bool          // a reassignment is adding the replica
 	early     bool          // it has caught up, but is not in the image's ISR yet; see place
 	leaderEnd int64         // the leader's log end in the last response; 0 before the first
@@ -86,7 +86,7 @@ type followed struct {
 
 func newFetcher(all *Fetchers, from source) *fetcher {
 	return &fetcher{
-		source: from, o: &all.o, all: all, wake: make(chan struct{}, 1), news: make(chan struct{}, 1), asking: make(chan struct{}, 1),
+		source: from, opts: &all.opts, all: all, wake: make(chan struct{}, 1), news: make(chan struct{}, 1), sending: make(chan struct{}, 1),
 		parts: map[*replica.Partition]*followed{}, numbers: map[uint32]*followed{},
 	}
 }
@@ -123,7 +123,7 @@ func (f *fetcher) add(p *replica.Partition, epoch int32, early bool) {
 		p.SetStalled(false)
 		part.since, part.missed = time.Now(), true // a response for the previous epoch may be in flight, and will be dropped
 	}
-	part.epoch, part.early, part.held, part.damaged, part.pause = epoch, early, false, false, 0
+	part.epoch, part.early, part.held, part.corrupt, part.pause = epoch, early, false, false, 0
 	f.listLocked(part)
 	signal(f.wake)
 	signal(f.news)
@@ -192,7 +192,7 @@ func (f *fetcher) run(ctx context.Context) {
 		if time.Since(began) > f.lastPause() {
 			pause = firstPause
 		}
-		f.o.Logger.Debug("replication stream to leader closed; reconnecting", "leader", f.leader, "catch_up", f.catchUp, "error", err, "retry_in", pause)
+		f.opts.Logger.Debug("replication stream to leader closed; reconnecting", "leader", f.leader, "catch_up", f.catchUp, "error", err, "retry_in", pause)
 		select {
 		case <-ctx.Done():
 		case <-f.news:
@@ -202,7 +202,7 @@ func (f *fetcher) run(ctx context.Context) {
 	}
 }
 
-func (f *fetcher) lastPause() time.Duration { return max(f.o.Backoff, firstPause) }
+func (f *fetcher) lastPause() time.Duration { return max(f.opts.Backoff, firstPause) }
 
 func (f *fetcher) wanted() bool {
 	f.mu.Lock()
@@ -218,23 +218,23 @@ func (f *fetcher) idle() bool {
 
 // stream fetches on one stream until it breaks or ctx ends. It returns nil if the stream is no longer wanted.
 func (f *fetcher) stream(ctx context.Context) error {
-	c, err := f.o.Open(ctx, f.leader)
+	c, err := f.opts.Open(ctx, f.leader)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // a leader that does not read must not delay a shutdown
 	f.begin()
-	f.pace = newPace(f.o.MaxBytes, time.Now())
-	telling, cancel := context.WithCancel(ctx)
+	f.pace = newPace(f.opts.MaxBytes, time.Now())
+	updates, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
 	defer c.Close() // first: the other goroutine may be writing
-	r := newReader(c, f.all.buffers, func(quiet time.Duration) { f.greet(c, quiet) })
-	running.Go(func() { f.tell(telling, c, r) })
+	r := newReader(c, f.all.buffers, func(quiet time.Duration) { f.probe(c, quiet) })
+	running.Go(func() { f.sendUpdates(updates, c, r) })
 
-	for err = f.ask(c, true); err == nil; err = f.ask(c, true) {
-		var a *answer
+	for err = f.sendFetch(c, true); err == nil; err = f.sendFetch(c, true) {
+		var a *response
 		if a, err = r.next(ctx, f.all.share()); err != nil {
 			break
 		}
@@ -244,15 +244,15 @@ func (f *fetcher) stream(ctx context.Context) error {
 		r.release(a)
 		rest := time.Duration(0)
 		if bytes > 0 && f.catchUp && f.joining() {
-			if rate := f.o.CopyRate(); rate > 0 {
+			if rate := f.opts.CopyRate(); rate > 0 {
 				rest = f.all.joining.atRate(bytes, rate, now)
 			} else {
 				rest = f.all.joining.took(bytes, now.Sub(began), f.all.written(), now)
 			}
 		}
-		f.pace.most = f.o.MaxBytes
+		f.pace.most = f.opts.MaxBytes
 		if rest > 0 {
-			f.pace.most = min(joiningBytes, f.o.MaxBytes)
+			f.pace.most = min(joiningBytes, f.opts.MaxBytes)
 		}
 		f.pace.took(bytes, now.Sub(began), now)
 		if rest > 0 {
@@ -291,7 +291,7 @@ func (f *fetcher) joinLocked(p *followed, joining bool) {
 //
 // While a slow link or a slow disk delays the next fetch, it also reports that the follower is busy. Otherwise
 // the leader would consider the link broken.
-func (f *fetcher) tell(ctx context.Context, c net.Conn, r *reader) {
+func (f *fetcher) sendUpdates(ctx context.Context, c net.Conn, r *reader) {
 	tick := time.NewTimer(clock.UntilTick(watermarkEvery))
 	defer tick.Stop()
 	var reads uint64
@@ -301,13 +301,13 @@ func (f *fetcher) tell(ctx context.Context, c net.Conn, r *reader) {
 			return
 		case <-tick.C:
 			tick.Reset(clock.UntilTick(watermarkEvery))
-			if asked := f.asked.Swap(false); r.busy(&reads) && !asked {
+			if asked := f.fetchSent.Swap(false); r.busy(&reads) && !asked {
 				f.ping(c, true)
 			}
 			continue
 		case <-f.wake:
 		}
-		if !f.wanted() || f.ask(c, false) != nil {
+		if !f.wanted() || f.sendFetch(c, false) != nil {
 			_ = c.Close()
 			return
 		}
@@ -318,7 +318,7 @@ func (f *fetcher) tell(ctx context.Context, c net.Conn, r *reader) {
 func (f *fetcher) begin() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.changed, f.taking = f.changed[:0], false
+	f.changed, f.applying = f.changed[:0], false
 	for _, p := range f.parts {
 		p.announced, p.listed = false, false
 		f.listLocked(p)
@@ -326,17 +326,17 @@ func (f *fetcher) begin() {
 }
 
 // sendFetch sends the leader the changed partitions. With ready, it also requests the next response.
-func (f *fetcher) ask(c net.Conn, ready bool) error {
-	f.asking <- struct{}{}
-	defer func() { <-f.asking }()
-	m := &replicav1.Fetch{BrokerEpoch: f.o.BrokerEpoch(), Ready: ready}
+func (f *fetcher) sendFetch(c net.Conn, ready bool) error {
+	f.sending <- struct{}{}
+	defer func() { <-f.sending }()
+	m := &replicav1.Fetch{BrokerEpoch: f.opts.BrokerEpoch(), Ready: ready}
 	if ready {
-		f.asked.Store(true)
-		m.MaxBytes, m.MaxPartitionBytes = uint32(f.share()), uint32(max(f.o.MaxPartitionBytes, 1))
+		f.fetchSent.Store(true)
+		m.MaxBytes, m.MaxPartitionBytes = uint32(f.share()), uint32(max(f.opts.MaxPartitionBytes, 1))
 	}
 	f.mu.Lock()
 	if ready {
-		f.taking = false
+		f.applying = false
 	}
 	m.Partitions = make([]*replicav1.Fetch_Partition, 0, len(f.changed))
 	for _, p := range f.changed {
@@ -373,8 +373,8 @@ func (f *fetcher) share() int {
 // probe sends a quiet leader an empty message. A stream without partitions is closed after the second quiet
 // interval instead: it has nothing to lose, and partitions added to it would wait for the next TCP
 // retransmission.
-func (f *fetcher) greet(c net.Conn, quiet time.Duration) {
-	if quiet > greetAfter && f.idle() {
+func (f *fetcher) probe(c net.Conn, quiet time.Duration) {
+	if quiet > probeAfter && f.idle() {
 		_ = c.Close()
 		return
 	}
@@ -384,12 +384,12 @@ func (f *fetcher) greet(c net.Conn, quiet time.Duration) {
 // ping sends a message without partitions, unless another one is being sent.
 func (f *fetcher) ping(c net.Conn, busy bool) {
 	select {
-	case f.asking <- struct{}{}:
+	case f.sending <- struct{}{}:
 	default:
 		return
 	}
-	defer func() { <-f.asking }()
-	if b, err := appendMessage(nil, &replicav1.Fetch{BrokerEpoch: f.o.BrokerEpoch(), Busy: busy}); err == nil {
+	defer func() { <-f.sending }()
+	if b, err := appendMessage(nil, &replicav1.Fetch{BrokerEpoch: f.opts.BrokerEpoch(), Busy: busy}); err == nil {
 		_ = c.SetWriteDeadline(time.Now().Add(writeTimeout))
 		_, _ = c.Write(b) // the reader notices a broken connection
 	}
@@ -413,10 +413,10 @@ func (p *followed) fetch(cut bool) *replicav1.Fetch_Partition {
 		return nil // the newest image has another leader: Follow will be called
 	}
 	q := &replicav1.Fetch_Partition{
-		Number: p.number, LeaderEpoch: p.epoch, End: at.End, LastEpoch: at.LastEpoch, Flushed: at.Flushed, Start: at.Start, Watched: at.Watched, Damaged: p.damaged,
+		Number: p.number, LeaderEpoch: p.epoch, End: at.End, LastEpoch: at.LastEpoch, Flushed: at.Flushed, Start: at.Start, Watched: at.Watched, Damaged: p.corrupt,
 		SkipsTiered: at.SkipsTiered,
 	}
-	p.damaged = false
+	p.corrupt = false
 	if !p.announced || p.missed {
 		q.TopicId, q.Index, p.announced, p.missed = p.TopicID[:], p.Index, true, false
 	}
@@ -429,7 +429,7 @@ func (f *fetcher) listNew(p *replica.Partition) {
 	defer f.mu.Unlock()
 	if part := f.parts[p]; part != nil {
 		f.listLocked(part)
-		if !f.taking {
+		if !f.applying {
 			signal(f.wake)
 		}
 	}
@@ -437,13 +437,13 @@ func (f *fetcher) listNew(p *replica.Partition) {
 
 // succeeded records that a partition has applied a response with bytes of records, or has missed it because its
 // log changed after the fetch. It ends the backoff and applies the throttle.
-func (f *fetcher) well(p *followed, bytes int, missed bool) {
+func (f *fetcher) succeeded(p *followed, bytes int, missed bool) {
 	wait := time.Duration(0)
-	if bytes > 0 && p.Config().FollowerThrottled(p.Index, f.o.NodeID) {
+	if bytes > 0 && p.Config().FollowerThrottled(p.Index, f.opts.NodeID) {
 		if f.catchUp {
-			wait = f.o.Throttle.Charge(bytes)
+			wait = f.opts.Throttle.Charge(bytes)
 		} else {
-			f.o.Throttle.Use(bytes)
+			f.opts.Throttle.Use(bytes)
 		}
 	}
 	f.mu.Lock()
@@ -458,14 +458,14 @@ func (f *fetcher) well(p *followed, bytes int, missed bool) {
 	}
 	f.mu.Unlock()
 	if before >= f.lastPause() {
-		f.o.Logger.Info("partition is replicating from its leader again", "topic", p.Topic, "partition", p.Index, "leader", f.leader)
+		f.opts.Logger.Info("partition is replicating from its leader again", "topic", p.Topic, "partition", p.Index, "leader", f.leader)
 	}
 }
 
 // endThrottle resumes a throttled partition once it is within its quota.
 func (f *fetcher) endThrottle(p *followed) {
-	if p.Config().FollowerThrottled(p.Index, f.o.NodeID) {
-		if wait := f.o.Throttle.Charge(0); wait > 0 {
+	if p.Config().FollowerThrottled(p.Index, f.opts.NodeID) {
+		if wait := f.opts.Throttle.Charge(0); wait > 0 {
 			time.AfterFunc(min(wait, throttleCheck), func() { f.endThrottle(p) })
 			return
 		}
@@ -481,16 +481,16 @@ func (f *fetcher) release(p *followed) {
 	if !p.dropped {
 		f.listLocked(p)
 	}
-	if !f.taking {
+	if !f.applying {
 		signal(f.wake)
 	}
 }
 
 // failed holds a partition for a backoff, without delaying the others. corrupt means that its records arrived
 // corrupt.
-func (f *fetcher) failed(p *followed, err error, damaged bool) {
+func (f *fetcher) failed(p *followed, err error, corrupt bool) {
 	f.mu.Lock()
-	p.damaged, p.stall = damaged, err
+	p.corrupt, p.stall = corrupt, err
 	if errors.Is(err, errNotLeader) || vfs.OutOfSpace(err) {
 		p.stall = nil
 	}
@@ -502,12 +502,12 @@ func (f *fetcher) failed(p *followed, err error, damaged bool) {
 	p.pause = min(max(2*p.pause, first), longest)
 	last := p.pause == f.lastPause() && before < p.pause
 	pause := p.pause
-	full := vfs.OutOfSpace(err) && !p.InISR(f.o.NodeID) // an ISR member retries sooner, because writes wait for it
+	full := vfs.OutOfSpace(err) && !p.InISR(f.opts.NodeID) // an ISR member retries sooner, because writes wait for it
 	p.held = true
 	f.listLocked(p) // tells the leader to stop sending it
 	f.mu.Unlock()
 	if last { // only at the maximum backoff, so that an election logs no warning
-		f.o.Logger.Warn("cannot replicate partition from its leader; retrying", "topic", p.Topic, "partition", p.Index, "leader", f.leader, "error", err)
+		f.opts.Logger.Warn("cannot replicate partition from its leader; retrying", "topic", p.Topic, "partition", p.Index, "leader", f.leader, "error", err)
 	}
 	if full {
 		time.AfterFunc(pause, func() { f.awaitSpace(p, fullPause-pause) })

@@ -46,7 +46,7 @@ const trimEvery = 10 * time.Second
 
 // Fetchers makes this broker's replicas follow their leaders.
 type Fetchers struct {
-	o        Options
+	opts     Options
 	buffers  *buffers
 	joining  joining
 	streams  atomic.Int64  // number of streams that have partitions
@@ -54,17 +54,17 @@ type Fetchers struct {
 	received prometheus.Counter
 	cut      sync.Map // set of *replica.Partition whose logs are being truncated; none is fetched meanwhile
 
-	mu      sync.Mutex
-	sources map[source]*fetcher
-	of      map[*replica.Partition]source
-	waiting []*fetcher    // fetchers that Run has yet to start
-	start   chan struct{} // capacity 1: waiting is not empty
+	mu       sync.Mutex
+	sources  map[source]*fetcher
+	sourceOf map[*replica.Partition]source
+	waiting  []*fetcher    // fetchers that Run has yet to start
+	start    chan struct{} // capacity 1: waiting is not empty
 }
 
 // NewFetchers returns the fetchers of a node. They do nothing until Run is called.
 func NewFetchers(o Options) *Fetchers {
 	f := &Fetchers{
-		o: o, buffers: newBuffers(o.Memory), sources: map[source]*fetcher{}, of: map[*replica.Partition]source{},
+		opts: o, buffers: newBuffers(o.Memory), sources: map[source]*fetcher{}, sourceOf: map[*replica.Partition]source{},
 		start: make(chan struct{}, 1),
 	}
 	f.received = newMetrics(o.Registerer, f)
@@ -82,7 +82,7 @@ func (f *Fetchers) Follow(p *replica.Partition, leader, epoch int32) {
 		// fetch ensures that the leader learns of their flush.
 		p.WhenFlushed(func() { f.listNew(p) })
 	}
-	inSync := p.InISR(f.o.NodeID)
+	inSync := p.InISR(f.opts.NodeID)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.openLocked(leader)
@@ -97,7 +97,9 @@ func (f *Fetchers) OnImage(img *metadata.Image, d *metadata.Delta) {
 		return
 	}
 	active := func(id int32) bool { return img.Broker(id) != nil && img.Broker(id).Active() }
-	standBy := func(id int32) bool { return img.Replicates() && id != f.o.NodeID && active(id) && active(f.o.NodeID) }
+	standBy := func(id int32) bool {
+		return img.Replicates() && id != f.opts.NodeID && active(id) && active(f.opts.NodeID)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range img.Brokers() {
@@ -123,25 +125,25 @@ func (f *Fetchers) openLocked(leader int32) {
 
 // fetcherLocked returns the fetcher of a partition, nil if it has none.
 func (f *Fetchers) fetcherLocked(p *replica.Partition) *fetcher {
-	if from, ok := f.of[p]; ok { // the zero source is node 0
+	if from, ok := f.sourceOf[p]; ok { // the zero source is node 0
 		return f.sources[from]
 	}
 	return nil
 }
 
 func (f *Fetchers) fetchesLocked(p *replica.Partition, from source) bool {
-	current, ok := f.of[p]
+	current, ok := f.sourceOf[p]
 	return ok && current == from
 }
 
 // followLocked assigns a partition to one source, and removes it from any other. For early, see followed.early.
 func (f *Fetchers) followLocked(p *replica.Partition, from source, epoch int32, early bool) {
-	if before, ok := f.of[p]; ok && before != from {
+	if before, ok := f.sourceOf[p]; ok && before != from {
 		f.sources[before].drop(p)
-		delete(f.of, p)
+		delete(f.sourceOf, p)
 	}
 	if from.leader != metadata.NoLeader {
-		f.of[p] = from
+		f.sourceOf[p] = from
 		f.sources[from].add(p, epoch, early)
 	}
 }
@@ -190,12 +192,12 @@ func (f *Fetchers) listNew(p *replica.Partition) {
 // together.
 func (f *Fetchers) share() int {
 	share := int(f.buffers.account.Limit() / max(f.streams.Load(), 1))
-	return max(min(share, f.o.MaxBytes), min(leastShare, f.o.MaxBytes), 1)
+	return max(min(share, f.opts.MaxBytes), min(leastShare, f.opts.MaxBytes), 1)
 }
 
 // written returns how many bytes of client writes have reached this broker's disk, as leader or as in-sync
 // follower.
-func (f *Fetchers) written() uint64 { return f.o.Replicas.Appended() + f.followed.Load() }
+func (f *Fetchers) written() uint64 { return f.opts.Replicas.Appended() + f.followed.Load() }
 
 // Run fetches until ctx ends.
 func (f *Fetchers) Run(ctx context.Context) error {

@@ -41,7 +41,7 @@ const (
 	silence = 5 * time.Second
 	// probeAfter is how long a follower waits before it probes the leader: the longest gap between two of a
 	// leader's messages.
-	greetAfter = 2 * watermarkEvery
+	probeAfter = 2 * watermarkEvery
 	// writeTimeout is how long one write to a stream may block.
 	writeTimeout = 10 * time.Second
 	// sendPiece is the size of one write from a file. On a slow link, a large batch may take longer than
@@ -62,13 +62,13 @@ type LeaderOptions struct {
 
 // Leader serves the partitions that this broker leads to their followers.
 type Leader struct {
-	o    LeaderOptions
+	opts LeaderOptions
 	sent prometheus.Counter
 }
 
 // NewLeader returns the leader of a node.
 func NewLeader(o LeaderOptions) *Leader {
-	l := &Leader{o: o, sent: prometheus.NewCounter(prometheus.CounterOpts{
+	l := &Leader{opts: o, sent: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "chronik_replication_sent_bytes_total", Help: "Bytes of batches sent to the followers of partitions that this broker leads.",
 	})}
 	o.Registerer.MustRegister(l.sent)
@@ -95,7 +95,7 @@ func (l *Leader) Serve(ctx context.Context, c net.Conn, caller rpc.Caller) {
 	writing.Wait()
 	s.leave()
 	if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-		l.o.Logger.Debug("replication stream from follower closed", "follower", caller.NodeID, "error", err)
+		l.opts.Logger.Debug("replication stream from follower closed", "follower", caller.NodeID, "error", err)
 	}
 }
 

@@ -24,12 +24,12 @@ const (
 
 // reader reads the responses of a stream in sequence.
 type reader struct {
-	conn    net.Conn
-	greet   func(quiet time.Duration) // probes a leader that has been quiet for the given time
-	in      *bufio.Reader
-	buffers *buffers
-	buf     []byte // the buffer of the last message, for reuse
-	answer  answer
+	conn     net.Conn
+	probe    func(quiet time.Duration) // probes a leader that has been quiet for the given time
+	in       *bufio.Reader
+	buffers  *buffers
+	buf      []byte // the buffer of the last message, for reuse
+	response response
 
 	// reads is incremented before and after each read of the connection, so it is odd while the reader waits.
 	reads atomic.Uint64
@@ -42,8 +42,8 @@ func (r *reader) busy(mark *uint64) bool {
 	return *mark != before || *mark%2 == 0
 }
 
-func newReader(c net.Conn, b *buffers, greet func(time.Duration)) *reader {
-	r := &reader{conn: c, buffers: b, greet: greet}
+func newReader(c net.Conn, b *buffers, probe func(time.Duration)) *reader {
+	r := &reader{conn: c, buffers: b, probe: probe}
 	r.in = bufio.NewReaderSize(r, streamBuffer)
 	return r
 }
@@ -53,32 +53,32 @@ func newReader(c net.Conn, b *buffers, greet func(time.Duration)) *reader {
 func (r *reader) Read(p []byte) (int, error) {
 	r.reads.Add(1)
 	defer r.reads.Add(1)
-	for waited := greetAfter; ; waited += greetAfter {
-		_ = r.conn.SetReadDeadline(time.Now().Add(greetAfter))
+	for waited := probeAfter; ; waited += probeAfter {
+		_ = r.conn.SetReadDeadline(time.Now().Add(probeAfter))
 		n, err := r.conn.Read(p)
 		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || waited >= silence {
 			return n, err
 		}
-		r.greet(waited)
+		r.probe(waited)
 	}
 }
 
 // next returns the next response, which must be released before the following call. share is the stream's part
 // of the memory for records.
-func (r *reader) next(ctx context.Context, share int) (*answer, error) {
+func (r *reader) next(ctx context.Context, share int) (*response, error) {
 	var err error
-	if r.buf, err = readMessage(r.in, &r.answer.message, r.buf); err == nil {
+	if r.buf, err = readMessage(r.in, &r.response.message, r.buf); err == nil {
 		err = r.readRecords(ctx, share)
 	}
 	if err != nil {
-		r.release(&r.answer)
+		r.release(&r.response)
 		return nil, err
 	}
-	return &r.answer, nil
+	return &r.response, nil
 }
 
 // release frees the memory of a response's records.
-func (r *reader) release(a *answer) {
+func (r *reader) release(a *response) {
 	r.buffers.put(a.buffer)
 	clear(a.parts)
 	clear(a.batches)
@@ -86,7 +86,7 @@ func (r *reader) release(a *answer) {
 }
 
 func (r *reader) readRecords(ctx context.Context, share int) (err error) {
-	a := &r.answer
+	a := &r.response
 	size := a.layOut()
 	switch {
 	case size == 0:

@@ -850,7 +850,7 @@ func TestARefusalOfAnEarlierEpoch(t *testing.T) {
 		f := b.nodes[2].fetchers.sources[source{leader: 1}]
 		followed := f.parts[b.partition(2, "orders")]
 		for epoch, fails := range []bool{false, true} {
-			a := &answer{parts: make([]part, 1)}
+			a := &response{parts: make([]part, 1)}
 			a.message.Partitions = []*replicav1.Records_Partition{{Number: followed.number, LeaderEpoch: int32(epoch), Refusal: replicav1.Records_REFUSAL_NOT_LEADER}}
 			f.take(t.Context(), a)
 			if followed.held != fails {

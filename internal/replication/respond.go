@@ -45,7 +45,7 @@ func (s *stream) write(ctx context.Context) error {
 			tick.Reset(clock.UntilTick(watermarkEvery))
 			ticks++
 			if ticks%startsEvery == 0 {
-				s.lookAtStarts()
+				s.checkStarts()
 			}
 			s.listWatermarks()
 			beat, s.spoken = !s.spoken, false
@@ -59,7 +59,7 @@ func (s *stream) write(ctx context.Context) error {
 // throttled reports whether a partition must wait, because no write depends on its follower and the quota for
 // such followers is used up. If count is not nil, the caller passes it the bytes that it sends.
 func (s *stream) throttled(p *served) (waits bool, count func(n int)) {
-	o := &s.leader.o
+	o := &s.leader.opts
 	s.mu.Lock()
 	partition := p.partition
 	s.mu.Unlock()
@@ -82,7 +82,7 @@ func (s *stream) listWatermarks() {
 			continue // the follower will fetch again, which checks the partition
 		}
 		if offsets, err := p.partition.FollowerOffsets(); err == nil && (p.partition.HighWatermark() != p.watermark || offsets.Start != p.start) {
-			p.tell = true
+			p.hasNews = true
 			s.listLocked(p)
 		}
 	}
@@ -91,7 +91,7 @@ func (s *stream) listWatermarks() {
 }
 
 // checkStarts finds the partitions whose log start has changed since it was last sent.
-func (s *stream) lookAtStarts() {
+func (s *stream) checkStarts() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.parts {
@@ -171,7 +171,7 @@ func (s *stream) respond(beat bool) error {
 // later schedules another check of a throttled partition. It counts as listed until then, so that nothing else
 // queues it.
 func (s *stream) later(p *served) {
-	pause := min(s.leader.o.Throttle.Charge(0), throttleCheck)
+	pause := min(s.leader.opts.Throttle.Charge(0), throttleCheck)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.rest = time.AfterFunc(pause, func() {
@@ -188,12 +188,12 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	s := p.stream
 	s.mu.Lock()
 	p.listed = false
-	partition, epoch, end, refused, change, tell, forgotten := p.partition, p.epoch, p.end, p.refusal, p.change, p.tell, p.forgotten
-	p.tell = false
+	partition, epoch, end, refused, change, hasNews, forgotten := p.partition, p.epoch, p.end, p.refusal, p.change, p.hasNews, p.forgotten
+	p.hasNews = false
 	s.mu.Unlock()
 	a = &replicav1.Records_Partition{Number: p.number, Asked: end, LeaderEpoch: epoch, Refusal: refused}
 	switch {
-	case forgotten, !tell && (refused != replicav1.Records_REFUSAL_NONE || change != nil): // already reported: the follower is about to fetch again
+	case forgotten, !hasNews && (refused != replicav1.Records_REFUSAL_NONE || change != nil): // already reported: the follower is about to fetch again
 		return nil, storage.Slice{}, false
 	case refused != replicav1.Records_REFUSAL_NONE:
 		return a, storage.Slice{}, false
@@ -224,12 +224,12 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		more = !p.listed // an append may have listed it again
-		p.listed, p.tell = true, p.tell || tell
+		p.listed, p.hasNews = true, p.hasNews || hasNews
 		return nil, records, more
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if records.Len == 0 && !tell && a.Start == p.start {
+	if records.Len == 0 && !hasNews && a.Start == p.start {
 		return nil, records, false
 	}
 	a.Bytes, a.Position, a.Sparse = uint32(records.Len), records.Off, partition.Sparse()

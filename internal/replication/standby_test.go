@@ -46,9 +46,9 @@ func TestStreamsWithoutPartitionsLeaveTheMemoryToOthers(t *testing.T) {
 func TestAQuietStreamWithoutPartitionsIsReplacedSoon(t *testing.T) {
 	threeBrokers(t, func(t *testing.T, b *brokers) {
 		b.impair(1, b.mute)
-		time.Sleep(greetAfter)
+		time.Sleep(probeAfter)
 		before := b.streamsOpened(2, 1)
-		time.Sleep(2 * greetAfter)
+		time.Sleep(2 * probeAfter)
 		if n := b.streamsOpened(2, 1) - before; n != 1 {
 			t.Errorf("%d more streams to a broker that says nothing", n)
 		}

@@ -59,7 +59,7 @@ type served struct {
 	change    *replica.LeaderLog // the truncation or reset that the follower needs first; nil if its log matches
 	watermark int64              // the last high watermark sent
 	start     int64              // the last log start offset sent
-	tell      bool               // there is news besides records
+	hasNews   bool               // there is news besides records
 	listed    bool               // in due
 	rest      *time.Timer        // queues a throttled partition again; otherwise nil
 	rose      bool               // in rose
@@ -115,7 +115,7 @@ func (s *stream) listLocked(p *served) {
 func (s *stream) read() error {
 	in := bufio.NewReaderSize(s.conn, streamBuffer)
 	m, n := new(replicav1.Fetch), new(replica.Notifications)
-	link := s.leader.o.Replicas.Link(s.broker)
+	link := s.leader.opts.Replicas.Link(s.broker)
 	var buf []byte
 	for {
 		var err error
@@ -141,7 +141,7 @@ func (s *stream) read() error {
 		}
 		due, woken := s.ready && len(s.due) > 0, s.woken
 		s.mu.Unlock()
-		if due && (woken || !s.leader.o.Replicas.WakeWithRound(s)) {
+		if due && (woken || !s.leader.opts.Replicas.WakeWithRound(s)) {
 			signal(s.wake)
 		}
 	}
@@ -193,13 +193,13 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	}
 	// A follower can join the ISR only once it has adopted the leader's log start, so a new one is sent
 	// immediately.
-	p.tell = p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil || log.Start > f.Start && log.Start != p.start
+	p.hasNews = p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil || log.Start > f.Start && log.Start != p.start
 	p.listed = p.listed && !announced
 	if p.rest != nil && p.rest.Stop() { // writes may wait for the follower now
 		p.rest, s.due = nil, append(s.due, p)
 	}
 	switch {
-	case p.tell || p.partition.End() > f.End:
+	case p.hasNews || p.partition.End() > f.End:
 		s.listLocked(p)
 	case log.Watermark != p.watermark || log.Start != p.start:
 		s.roseLocked(p)
@@ -211,7 +211,7 @@ func (s *stream) find(p *served) error {
 	if p.partition != nil && !p.partition.Deleted() {
 		return nil
 	}
-	found, err := s.leader.o.Replicas.ByID(p.topic, p.index)
+	found, err := s.leader.opts.Replicas.ByID(p.topic, p.index)
 	if err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func (s *stream) find(p *served) error {
 func (p *served) giveWay() {
 	s := p.stream
 	s.mu.Lock()
-	p.replaced, p.refusal, p.tell = true, replicav1.Records_REFUSAL_NOT_LEADER, true
+	p.replaced, p.refusal, p.hasNews = true, replicav1.Records_REFUSAL_NOT_LEADER, true
 	s.listLocked(p)
 	s.mu.Unlock()
 	s.Wake()

@@ -22,9 +22,9 @@ const fallBack = time.Second
 
 // taken collects the parts of a response that are applied together.
 type taken struct {
-	fetched []replica.Fetched
-	of      []*followed
-	bytes   []int // size of each partition's records
+	fetched    []replica.Fetched
+	partitions []*followed
+	bytes      []int // size of each partition's records
 }
 
 func newTaken(partitions int) taken {
@@ -32,23 +32,23 @@ func newTaken(partitions int) taken {
 }
 
 func (t *taken) add(f replica.Fetched, of *followed, bytes uint32) {
-	t.fetched, t.of, t.bytes = append(t.fetched, f), append(t.of, of), append(t.bytes, int(bytes))
+	t.fetched, t.partitions, t.bytes = append(t.fetched, f), append(t.partitions, of), append(t.bytes, int(bytes))
 }
 
 // take applies a response to the logs, and waits briefly for their flush. The catch-up stream waits until the
 // flush ends, so that the disk never has more than one of its responses queued. Truncations run on a separate
 // goroutine: there may be many after a failover, and the other partitions must continue.
-func (f *fetcher) take(ctx context.Context, a *answer) {
-	answered := a.message.GetPartitions()
-	if len(answered) == 0 {
+func (f *fetcher) take(ctx context.Context, a *response) {
+	entries := a.message.GetPartitions()
+	if len(entries) == 0 {
 		return // a heartbeat
 	}
 	f.mu.Lock()
-	f.taking = true
+	f.applying = true
 	f.mu.Unlock()
-	records, cuts := newTaken(len(answered)), taken{}
-	for i, q := range answered {
-		p, current := f.answeredFor(q)
+	records, cuts := newTaken(len(entries)), taken{}
+	for i, q := range entries {
+		p, current := f.partitionFor(q)
 		if p == nil {
 			continue
 		}
@@ -57,7 +57,7 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 			Diverges: q.GetDiverges(), Epoch: q.GetEpoch(), EpochEnd: q.GetEpochEnd(), Prefix: prefixOf(q.GetPrefix()),
 			PurgeOffset: q.GetPurgeOffset(), Legacy: !a.message.GetChecksPurges(),
 		}}
-		err := refused(q.GetRefusal())
+		err := rejectionError(q.GetRefusal())
 		if err == nil {
 			t.Batches, err = plausible(a.parts[i].batches, q, p.Sparse())
 			err = cmp.Or(err, a.parts[i].err)
@@ -65,7 +65,7 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 		switch {
 		case err != nil && len(t.Batches) == 0: // with some valid batches, apply those; the next fetch starts at the corrupt one
 			if current {
-				corrupt := !errors.Is(err, errRefused)
+				corrupt := !errors.Is(err, errRejected)
 				if corrupt {
 					p.SetStalled(true)
 				}
@@ -80,10 +80,10 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 			records.add(t, p, q.GetBytes())
 		}
 	}
-	if len(cuts.of) > 0 {
+	if len(cuts.partitions) > 0 {
 		f.cutting.Go(func() {
-			f.hand(&cuts, func() {})
-			f.all.endCut(cuts.of)
+			f.apply(&cuts, func() {})
+			f.all.endCut(cuts.partitions)
 			signal(f.wake)
 		})
 	}
@@ -92,11 +92,11 @@ func (f *fetcher) take(ctx context.Context, a *answer) {
 		f.all.followed.Add(uint64(a.bytes))
 	}
 	flushed := make(chan struct{})
-	waiting := f.hand(&records, func() {
-		f.all.acknowledge(records.of)
+	waiting := f.apply(&records, func() {
+		f.all.acknowledge(records.partitions)
 		close(flushed)
 	})
-	if dir := f.o.Replicas.Directory(); waiting && a.bytes < bulkBytes {
+	if dir := f.opts.Replicas.Directory(); waiting && a.bytes < bulkBytes {
 		dir.RunRound()
 	} else {
 		dir.StartRound()
@@ -128,19 +128,19 @@ func (f *fetcher) awaitFlush(ctx context.Context, flushed <-chan struct{}) {
 
 // apply passes the responses to their logs, and schedules the partitions' next fetches. For flushed and
 // waiting, see replica.Manager.QueueFetched.
-func (f *fetcher) hand(t *taken, flushed func()) (waiting bool) {
-	waiting = f.o.Replicas.QueueFetched(t.fetched, flushed)
+func (f *fetcher) apply(t *taken, flushed func()) (waiting bool) {
+	waiting = f.opts.Replicas.QueueFetched(t.fetched, flushed)
 	for i := range t.fetched {
 		if err := t.fetched[i].Err; err != nil && !errors.Is(err, replica.ErrNotFollower) {
-			t.of[i].SetStalled(true)
-			f.failed(t.of[i], err, errors.Is(err, storage.ErrNotContiguous))
+			t.partitions[i].SetStalled(true)
+			f.failed(t.partitions[i], err, errors.Is(err, storage.ErrNotContiguous))
 			if errors.Is(err, storage.ErrCorrupt) { // the truncation point lies in corrupt data
-				t.of[i].Recopy(err)
+				t.partitions[i].Recopy(err)
 			}
 		} else {
-			t.of[i].SetStalled(false)
-			f.well(t.of[i], t.bytes[i], err != nil)
-			f.place(t.of[i], t.fetched[i].Asked, t.fetched[i].Leader.End)
+			t.partitions[i].SetStalled(false)
+			f.succeeded(t.partitions[i], t.bytes[i], err != nil)
+			f.place(t.partitions[i], t.fetched[i].Asked, t.fetched[i].Leader.End)
 		}
 	}
 	return waiting
@@ -184,7 +184,7 @@ func (f *fetcher) place(p *followed, asked, leaderEnd int64) {
 
 // partitionFor returns the partition of a response entry, or nil if it is no longer fetched. current reports
 // whether the entry is for its current leader epoch.
-func (f *fetcher) answeredFor(q *replicav1.Records_Partition) (p *followed, current bool) {
+func (f *fetcher) partitionFor(q *replicav1.Records_Partition) (p *followed, current bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p = f.numbers[q.GetNumber()]
@@ -192,18 +192,18 @@ func (f *fetcher) answeredFor(q *replicav1.Records_Partition) (p *followed, curr
 }
 
 var (
-	errRefused   = errors.New("replication: the leader rejected the fetch")
-	errNotLeader = fmt.Errorf("%w: %s", errRefused, replicav1.Records_REFUSAL_NOT_LEADER)
+	errRejected  = errors.New("replication: the leader rejected the fetch")
+	errNotLeader = fmt.Errorf("%w: %s", errRejected, replicav1.Records_REFUSAL_NOT_LEADER)
 )
 
-func refused(r replicav1.Records_Refusal) error {
+func rejectionError(r replicav1.Records_Refusal) error {
 	switch r {
 	case replicav1.Records_REFUSAL_NONE:
 		return nil
 	case replicav1.Records_REFUSAL_NOT_LEADER:
 		return errNotLeader
 	case replicav1.Records_REFUSAL_STORAGE:
-		return fmt.Errorf("%w because it cannot read its log", errRefused)
+		return fmt.Errorf("%w because it cannot read its log", errRejected)
 	}
-	return fmt.Errorf("%w: %s", errRefused, r)
+	return fmt.Errorf("%w: %s", errRejected, r)
 }

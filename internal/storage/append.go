@@ -59,7 +59,7 @@ func (l *Log) Append(epoch int32, batches []Append) error {
 func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 	if epoch > l.LatestEpoch() {
 		if err := l.BeginEpoch(epoch); err != nil {
-			return refuse(batches, err)
+			return reject(batches, err)
 		}
 	}
 	l.mu.Lock()
@@ -76,7 +76,7 @@ func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 }
 
 // reject sets err as the result of every batch, and returns it.
-func refuse(batches []Append, err error) error {
+func reject(batches []Append, err error) error {
 	for i := range batches {
 		batches[i].Duplicate, batches[i].Err = false, err
 	}
@@ -99,15 +99,15 @@ func (l *Log) writableLocked() error {
 
 func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error {
 	if err := l.writableLocked(); err != nil {
-		return refuse(batches, err)
+		return reject(batches, err)
 	}
 	if latest := max(l.LatestEpoch(), l.mu.leaderEpoch); epoch < latest {
-		return refuse(batches, fmt.Errorf("%w: %d is older than the log's latest epoch %d", ErrFencedEpoch, epoch, latest))
+		return reject(batches, fmt.Errorf("%w: %d is older than the log's latest epoch %d", ErrFencedEpoch, epoch, latest))
 	}
 	o := l.options.Load()
 	hasData := slices.ContainsFunc(batches, func(a Append) bool { return isData(a.Batch) })
 	if err := l.roomFor(o.Internal || !hasData, true); err != nil {
-		return refuse(batches, fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err))
+		return reject(batches, fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err))
 	}
 	begin := l.offsets.end.Load()
 	next := begin
@@ -145,7 +145,7 @@ func (l *Log) failLocked(seen, unseen []Append, begin int64, err error) error {
 			a.Duplicate, a.Err = false, err
 		}
 	}
-	_ = refuse(unseen, err)
+	_ = reject(unseen, err)
 	if end > begin {
 		return nil
 	}

@@ -44,7 +44,7 @@ func (o CleanerOptions) withDefaults() CleanerOptions {
 // when the key's tombstone is purged.
 type cleaner struct {
 	dir      *Directory
-	o        CleanerOptions // fixed for the duration of a pass
+	opts     CleanerOptions // fixed for the duration of a pass
 	throttle throttle
 	watch    *clockWatch // if nil, the clock is trusted
 	points   *offsetFile
@@ -57,7 +57,7 @@ func newCleaner(d *Directory, o CleanerOptions) cleaner {
 	o = o.withDefaults()
 	d.cleanerOptions.Store(&o)
 	points := newOffsetFile(d, cleanPointsName, func(l *Log) int64 { return l.cleaning.point.Load() })
-	return cleaner{dir: d, o: o, throttle: throttle{rate: o.BytesPerSecond}, points: points}
+	return cleaner{dir: d, opts: o, throttle: throttle{rate: o.BytesPerSecond}, points: points}
 }
 
 // SetCleaner changes the options of the cleaner from the next pass on. Disabled cannot be changed.
@@ -68,19 +68,19 @@ func (d *Directory) SetCleaner(o CleanerOptions) {
 
 // applyOptions adopts the options from SetCleaner. The cleaner's goroutine calls it between passes.
 func (c *cleaner) applyOptions() {
-	disabled := c.o.Disabled
-	c.o = *c.dir.cleanerOptions.Load()
-	c.o.Disabled = disabled
-	c.throttle.rate = c.o.BytesPerSecond
+	disabled := c.opts.Disabled
+	c.opts = *c.dir.cleanerOptions.Load()
+	c.opts.Disabled = disabled
+	c.throttle.rate = c.opts.BytesPerSecond
 }
 
 // run cleans until ctx ends.
 func (c *cleaner) run(ctx context.Context) {
-	if c.o.Disabled {
+	if c.opts.Disabled {
 		return
 	}
 	c.watch = &c.dir.clockWatch
-	timer := time.NewTimer(c.o.Backoff)
+	timer := time.NewTimer(c.opts.Backoff)
 	defer timer.Stop()
 	for {
 		select {
@@ -89,7 +89,7 @@ func (c *cleaner) run(ctx context.Context) {
 		case <-timer.C:
 		}
 		c.cleanAll(ctx)
-		timer.Reset(c.o.Backoff)
+		timer.Reset(c.opts.Backoff)
 	}
 }
 
@@ -159,7 +159,7 @@ func (c *cleaner) failed(l *Log, err error) {
 	case errors.Is(err, errLogChanged), errors.Is(err, ErrClosed), errors.Is(err, context.Canceled):
 		c.dir.logger.Debug("compaction interrupted; retrying later", "log", l.id.String(), "reason", err)
 	case vfs.OutOfSpace(err), tooManyFiles(err):
-		c.dir.logger.Warn("cannot compact log: disk full or too many open files; retrying", "log", l.id.String(), "error", err, "retry_in", c.o.Backoff)
+		c.dir.logger.Warn("cannot compact log: disk full or too many open files; retrying", "log", l.id.String(), "error", err, "retry_in", c.opts.Backoff)
 	case errors.As(err, new(*segment.RangeError)):
 		c.dir.logger.Warn("compaction waits for the repair of corrupt records", "log", l.id.String(), "error", err)
 	default:
@@ -185,7 +185,7 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 		return errLogChanged // a repair may have lowered the clean point
 	}
 	l.cleaning.reach.Store(max(l.cleaning.reach.Load(), p.to))
-	r := &cleaning{cleaner: c, plan: p, log: l, ctx: ctx, in: make([]byte, c.o.BufferBytes/2)}
+	r := &cleaning{cleaner: c, plan: p, log: l, ctx: ctx, in: make([]byte, c.opts.BufferBytes/2)}
 	if err := r.prepare(); err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (r *cleaning) prepare() error {
 	epoch := r.log.EpochAt(r.log.LocalStart())
 	r.pass = compaction.New(compaction.Options{
 		From: r.plan.from, To: r.plan.to, Now: r.plan.now, DeleteRetention: r.plan.options.DeleteRetentionMillis,
-		PurgeBelow: r.log.purgeLimit(), MapBytes: r.o.DedupeBytes, LoadFactor: r.o.LoadFactor, Deltas: r.plan.options.Deltas,
+		PurgeBelow: r.log.purgeLimit(), MapBytes: r.opts.DedupeBytes, LoadFactor: r.opts.LoadFactor, Deltas: r.plan.options.Deltas,
 		Needed: func(b record.Batch) bool {
 			first := b.LeaderEpoch() > epoch
 			epoch = max(epoch, b.LeaderEpoch())
@@ -265,7 +265,7 @@ func (r *cleaning) writeGroup(i int) (s *logSegment, n int, err error) {
 			if err := r.take(s, p.segments[i+n], b, last && !more); err != nil {
 				return err
 			}
-			if len(r.out) >= r.o.BufferBytes/2 {
+			if len(r.out) >= r.opts.BufferBytes/2 {
 				return r.flush(f, &at)
 			}
 			return nil

@@ -325,7 +325,7 @@ func (c *committer) syncVolume(jobs []*flushJob) bool {
 	}
 	if err := c.volumeSync.volume.Sync(); err != nil {
 		c.dir.logger.Warn("syncfs failed; flushing logs individually from now on", "error", err)
-		c.volumeSync.giveUp()
+		c.volumeSync.disable()
 		return false
 	}
 	now := time.Now()

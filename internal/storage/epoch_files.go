@@ -69,7 +69,7 @@ func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 			return
 		}
 		if err := c.volumeSync.volume.Sync(); err != nil {
-			c.volumeSync.giveUp()
+			c.volumeSync.disable()
 			return
 		}
 	}

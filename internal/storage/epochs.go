@@ -117,7 +117,7 @@ func (l *Log) enterLocked(epoch int32) (resumed bool) {
 	if l.mu.planned == nil || l.mu.planned.leaderEpoch >= epoch {
 		return false
 	}
-	l.mu.planned.giveUpLocked()
+	l.mu.planned.abandonLocked()
 	return true
 }
 

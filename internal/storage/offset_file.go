@@ -21,9 +21,9 @@ import (
 // checkpoints: a version, the number of entries, and a line per log. It is replaced as a whole, and is not
 // created until there is something to write.
 type offsetFile struct {
-	dir  *Directory
-	name string
-	of   func(*Log) int64 // returns the offset to store for a log, or -1 for no entry
+	dir      *Directory
+	name     string
+	offsetOf func(*Log) int64 // returns the offset to store for a log, or -1 for no entry
 
 	writing ioMutex // held while the file is written
 
@@ -33,7 +33,7 @@ type offsetFile struct {
 }
 
 func newOffsetFile(d *Directory, name string, of func(*Log) int64) *offsetFile {
-	return &offsetFile{dir: d, name: name, of: of, writing: newIOMutex(), written: map[string]int64{}}
+	return &offsetFile{dir: d, name: name, offsetOf: of, writing: newIOMutex(), written: map[string]int64{}}
 }
 
 // load reads the file. A corrupt file counts as missing, and is logged with the consequence that without
@@ -62,7 +62,7 @@ func (f *offsetFile) save() error {
 	defer f.writing.Unlock()
 	offsets := map[string]int64{}
 	for _, l := range f.dir.Logs() {
-		if at := f.of(l); at >= 0 {
+		if at := f.offsetOf(l); at >= 0 {
 			offsets[l.id.String()] = at
 		}
 	}

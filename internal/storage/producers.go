@@ -130,7 +130,7 @@ func (s *logSegment) verifiedBatch(b *segment.Batch, w *segment.Scanner) (record
 		err = whole.Check()
 	}
 	if err != nil {
-		return nil, s.damaged(b.Pos, base, err)
+		return nil, s.dataError(b.Pos, base, err)
 	}
 	return whole, nil
 }

@@ -385,7 +385,7 @@ func (s *logSegment) ending(w *segment.Scanner, last mark, limit, below int64) (
 			return last, nil // the next read starts at the corrupt batch and reports it
 		}
 		if err != nil {
-			return mark{}, s.damaged(w.Pos, last.offset, err)
+			return mark{}, s.dataError(w.Pos, last.offset, err)
 		}
 		if b.NextOffset() > below || b.End() > limit {
 			return mark{offset: min(b.Header.BaseOffset(), below), pos: b.Pos}, nil
@@ -410,7 +410,7 @@ func (s *logSegment) seek(f io.ReaderAt, v indexView, size, offset int64) (*segm
 		s.rejectIndex(fmt.Errorf("no index entry within %d bytes before offset %d", gap, offset))
 	}
 	if err != nil {
-		return nil, segment.Batch{}, s.damaged(found.Pos, found.After, err)
+		return nil, segment.Batch{}, s.dataError(found.Pos, found.After, err)
 	}
 	return w, found.Batch, nil
 }
@@ -441,7 +441,7 @@ func (s *logSegment) rejectIndex(why error) {
 }
 
 // dataError returns the error for data that is unreadable or corrupt.
-func (s *logSegment) damaged(pos, offset int64, err error) error {
+func (s *logSegment) dataError(pos, offset int64, err error) error {
 	if !segment.IsCorrupt(err) {
 		return s.log.readFailed(s.path(logSuffix), err)
 	}

@@ -454,7 +454,7 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 	for first := true; err == nil; b, err = w.Next() {
 		base := b.Header.BaseOffset()
 		if base < next && !first || b.NextOffset() > end {
-			return s.damaged(b.Pos, next, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, base, next))
+			return s.dataError(b.Pos, next, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, base, next))
 		}
 		if base >= to {
 			return nil
@@ -468,7 +468,7 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 		err = fmt.Errorf("%w %d", segment.ErrMissing, next)
 	}
 	if !errors.Is(err, io.EOF) {
-		return s.damaged(w.Pos, next, err)
+		return s.dataError(w.Pos, next, err)
 	}
 	return nil
 }

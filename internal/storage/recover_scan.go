@@ -43,7 +43,7 @@ func (r *recovery) scan() error {
 		err = r.scanAll(start)
 	}
 	if err != nil {
-		return r.openDamaged(err)
+		return r.openCorrupt(err)
 	}
 	return nil
 }
@@ -491,7 +491,7 @@ func (r *recovery) finish(end int64) error {
 }
 
 // openCorrupt leaves a corrupt log open for reads of everything before the first defect.
-func (r *recovery) openDamaged(err error) error {
+func (r *recovery) openCorrupt(err error) error {
 	l := r.log
 	active := l.active()
 	size, end := active.extent()

@@ -96,7 +96,7 @@ func (s *logSegment) walkIndex(f io.ReaderAt, x *index, from, to int64, left *in
 			continue
 		}
 		if err != nil {
-			return s.damaged(w.Pos, s.base, err)
+			return s.dataError(w.Pos, s.base, err)
 		}
 		expected = b.NextOffset()
 		rel := int32(b.Header.LastOffset() - s.base)
@@ -270,7 +270,7 @@ func (s *logSegment) walkMore(f io.ReaderAt, x *newerIndex, to int64) error {
 			return nil
 		}
 		if err != nil {
-			return s.damaged(w.Pos, s.base, err)
+			return s.dataError(w.Pos, s.base, err)
 		}
 		x.ofRecords = x.ofRecords && !misdated(b.Header)
 		x.add(interval, int32(b.Header.LastOffset()-s.base), int32(b.Pos), int(b.Size), greatestOf(b.Header))

@@ -180,7 +180,7 @@ func (s *logSegment) offsetForTime(ts, start int64, wasted *int) (TimestampOffse
 	if errors.Is(err, io.EOF) {
 		return noTimestamp, nil
 	}
-	return noTimestamp, s.damaged(w.Pos, from, err)
+	return noTimestamp, s.dataError(w.Pos, from, err)
 }
 
 // findTime returns the last entry of the time index with a timestamp at or below ts: the records before its batch are older. It
@@ -427,7 +427,7 @@ func (s *logSegment) walkGreatest(start, left int64) (segment.TimeEntry, error) 
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return greatest, s.damaged(w.Pos, s.base, err)
+		return greatest, s.dataError(w.Pos, s.base, err)
 	}
 	return greatest, nil
 }

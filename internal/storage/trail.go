@@ -31,10 +31,10 @@ type trail struct {
 }
 
 type trailMarks struct {
-	of    *logSegment
-	slot  int // in the directory's trails
-	n     int
-	marks [trailPart]offsetMark
+	segment *logSegment
+	slot    int // in the directory's trails
+	n       int
+	marks   [trailPart]offsetMark
 }
 
 // offsetMark is a mark in the compact form of an index entry, with an offset relative to the segment's base.
@@ -48,7 +48,7 @@ func (s *logSegment) markLocked(m mark) (old *trailMarks) {
 		return nil
 	}
 	if n := len(t.parts); n == 0 || t.parts[n-1].n == trailPart {
-		begun := &trailMarks{of: s}
+		begun := &trailMarks{segment: s}
 		t.parts = append(t.parts, begun)
 		old = s.log.dir.trails.enter(begun)
 	}
@@ -140,9 +140,9 @@ func (t *trails) forget(parts []*trailMarks) {
 
 // drop removes a part from its trail.
 func (p *trailMarks) drop() {
-	p.of.mu.Lock()
-	defer p.of.mu.Unlock()
-	p.of.trail.parts = slices.DeleteFunc(p.of.trail.parts, func(have *trailMarks) bool { return have == p })
+	p.segment.mu.Lock()
+	defer p.segment.mu.Unlock()
+	p.segment.trail.parts = slices.DeleteFunc(p.segment.trail.parts, func(have *trailMarks) bool { return have == p })
 }
 
 // clearTrailLocked drops the segment's trail after the file was truncated or removed.

@@ -159,19 +159,19 @@ func (cut *truncation) failed(err error) {
 func (cut *truncation) plan() error {
 	l := cut.log
 	segments, start := *l.segments.Load(), l.offsets.start.Load()
-	asked, fully := cut.offset, cut.base >= 0
-	cut.start, cut.drop, cut.fresh = min(start, asked), slices.Clone(segments), true
+	requested, fully := cut.offset, cut.base >= 0
+	cut.start, cut.drop, cut.fresh = min(start, requested), slices.Clone(segments), true
 	if fully {
-		cut.start = asked
-	} else if asked >= l.offsets.end.Load() {
+		cut.start = requested
+	} else if requested >= l.offsets.end.Load() {
 		cut.done = true
 		return cut.epochs()
-	} else if i := findSegment(segments, asked); segments[i].base <= asked {
-		pos, end, err := segments[i].positionOf(asked)
+	} else if i := findSegment(segments, requested); segments[i].base <= requested {
+		pos, end, err := segments[i].positionOf(requested)
 		if err != nil {
 			return err
 		}
-		if end >= start || asked < start {
+		if end >= start || requested < start {
 			cut.offset, cut.start = end, min(start, end)
 			cut.keep, cut.pos, cut.drop, cut.fresh = segments[i], pos, slices.Clone(segments[i+1:]), false
 			if err := cut.keep.unshareSealed(); err != nil {
@@ -187,7 +187,7 @@ func (cut *truncation) plan() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := cut.refusedLocked(); err != nil {
+	if err := cut.checkLocked(); err != nil {
 		return err
 	}
 	l.tail.truncations.Add(1) // invalidates a flush in progress
@@ -202,8 +202,8 @@ func (cut *truncation) plan() error {
 	return nil
 }
 
-// refusedLocked returns why the log cannot be truncated, nil if it can.
-func (cut *truncation) refusedLocked() error {
+// checkLocked returns why the log cannot be truncated, nil if it can.
+func (cut *truncation) checkLocked() error {
 	if err := cut.log.Err(); err != nil {
 		return err
 	}
@@ -211,7 +211,7 @@ func (cut *truncation) refusedLocked() error {
 }
 
 // abandonLocked reverts a plan, and leaves the log as it was.
-func (cut *truncation) giveUpLocked() {
+func (cut *truncation) abandonLocked() {
 	l := cut.log
 	l.mu.truncating, l.mu.planned, l.mu.checkpoint.recovery = false, nil, cut.before
 	l.offsets.watermark.Store(max(l.offsets.watermark.Load(), cut.bound))
@@ -222,7 +222,7 @@ func (cut *truncation) abandon(err error) {
 	l := cut.log
 	l.mu.Lock()
 	if l.mu.planned == cut {
-		cut.giveUpLocked()
+		cut.abandonLocked()
 	}
 	l.mu.Unlock()
 	l.dir.committer.enqueue(l) // the committer has skipped the log in the meantime
@@ -255,7 +255,7 @@ func (cut *truncation) epochs() error {
 	l := cut.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := cut.refusedLocked(); err != nil {
+	if err := cut.checkLocked(); err != nil {
 		return err
 	}
 	l.setCutEpochsLocked(l.offsets.end.Load())

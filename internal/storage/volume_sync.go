@@ -49,7 +49,7 @@ func (v *volumeSync) close() error {
 
 // disable stops using the volume after an error. The kernel reports an error only once: the lost data may
 // belong to a log that has not requested a flush yet, and the next sync of the volume would succeed.
-func (v *volumeSync) giveUp() {
+func (v *volumeSync) disable() {
 	_ = v.close()
 	v.volume = nil
 }

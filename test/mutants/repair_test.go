@@ -17,8 +17,8 @@ var repairMutants = []mutant{
 		Tests: tests{"internal/storage": "TestRepairRejectsADivergentReplica"},
 		Edits: []edit{{
 			File: "internal/storage/patch/patch.go",
-			Old:  `case c.Epoch != b.t.EpochAt(c.Next-1),`,
-			New:  `case c.Epoch != b.t.EpochAt(c.Next-1) && !MUTATED,`,
+			Old:  `case c.Epoch != b.target.EpochAt(c.Next-1),`,
+			New:  `case c.Epoch != b.target.EpochAt(c.Next-1) && !MUTATED,`,
 		}},
 	},
 	{

@@ -17,8 +17,8 @@ var replicaMutants = []mutant{
 		Tests: tests{"internal/replica": "TestAssignedAndMissingIsLost"},
 		Edits: []edit{{
 			File: "internal/replica/reconcile.go",
-			Old:  `if there && !anew {`,
-			New:  `if there && !anew && !MUTATED {`,
+			Old:  `if there && !renew {`,
+			New:  `if there && !renew && !MUTATED {`,
 		}},
 	},
 	{
@@ -51,12 +51,12 @@ var replicaMutants = []mutant{
 		Tests: tests{"internal/replica": "TestReplicationModel"},
 		Edits: []edit{{
 			File: "internal/replica/leadership.go",
-			Old:  `if slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) {`,
+			Old:  `if slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) {`,
 			New: `
 				if MUTATED {
 					return f.end >= 0 && l.inSync(f, m)
 				}
-				if slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) {`,
+				if slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) {`,
 		}},
 	},
 	{
@@ -68,8 +68,8 @@ var replicaMutants = []mutant{
 			Old:  `func (l *leadership) waitsFor(f *follower, m *moment) bool {`,
 			New: `
 				func (l *leadership) waitsFor(f *follower, m *moment) bool {
-					if MUTATED && l.asked != nil {
-						return slices.Contains(l.asked, f.id)
+					if MUTATED && l.proposed != nil {
+						return slices.Contains(l.proposed, f.id)
 					}`,
 		}},
 	},
@@ -99,8 +99,8 @@ var replicaMutants = []mutant{
 		Tests: tests{"internal/replica": "TestReplicationModel"},
 		Edits: []edit{{
 			File: "internal/replica/leadership.go",
-			Old:  `if b != nil && !b.Fenced || slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) || slices.Contains(l.elr, f.id) {`,
-			New:  `if b != nil && !b.Fenced || !MUTATED && (slices.Contains(l.isr, f.id) || slices.Contains(l.asked, f.id) || slices.Contains(l.elr, f.id)) {`,
+			Old:  `if b != nil && !b.Fenced || slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id) {`,
+			New:  `if b != nil && !b.Fenced || !MUTATED && (slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id)) {`,
 		}},
 	},
 	{
@@ -109,8 +109,8 @@ var replicaMutants = []mutant{
 		Tests: tests{"internal/replica": "TestReplicationModel"},
 		Edits: []edit{{
 			File: "internal/replica/leadership.go",
-			Old:  `if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable)) {`,
-			New:  `if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.asked == nil || !l.askedDurable) || MUTATED) {`,
+			Old:  `if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.proposed == nil || !l.proposedDurable)) {`,
+			New:  `if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.proposed == nil || !l.proposedDurable) || MUTATED) {`,
 		}},
 	},
 	{
@@ -201,12 +201,12 @@ var replicaMutants = []mutant{
 		Edits: []edit{{
 			File: "internal/replica/leadership.go",
 			Old: `
-					l.asked, l.refusedOn = nil, l.askedOn
+					l.proposed, l.rejectedOn = nil, l.proposedOn
 				}`,
 			New: `
-					l.asked, l.refusedOn = nil, l.askedOn
+					l.proposed, l.rejectedOn = nil, l.proposedOn
 				case code == metadata.CodeNone && MUTATED:
-					l.partitionEpoch, l.isr, l.durable, l.asked = after, l.asked, l.askedDurable, nil
+					l.partitionEpoch, l.isr, l.durable, l.proposed = after, l.proposed, l.proposedDurable, nil
 				}`,
 		}},
 	},

@@ -20,13 +20,13 @@ var storageMutants = []mutant{
 			Old: `
 				if err := c.volumeSync.volume.Sync(); err != nil {
 					c.dir.logger.Warn("syncfs failed; flushing logs individually from now on", "error", err)
-					c.volumeSync.giveUp()
+					c.volumeSync.disable()
 					return false`,
 			New: `
 				if !MUTATED {
 					if err := c.volumeSync.volume.Sync(); err != nil {
 						c.dir.logger.Warn("syncfs failed; flushing logs individually from now on", "error", err)
-						c.volumeSync.giveUp()
+						c.volumeSync.disable()
 						return false
 					}`,
 		}},

@@ -60,8 +60,8 @@ var takeoverMutants = []mutant{
 		Tests: tests{"test/fake/replication": "TestClientsLeaveAnIsolatedLeader"},
 		Edits: []edit{{
 			File: "internal/replica/deposed.go",
-			Old:  `if m.o.Isolated == nil ||`,
-			New:  `if m.o.Isolated == nil || MUTATED ||`,
+			Old:  `if m.opts.Isolated == nil ||`,
+			New:  `if m.opts.Isolated == nil || MUTATED ||`,
 		}},
 	},
 	{

@@ -12,13 +12,13 @@ import (
 // ReadCommitted returns committed batches from an in-sync follower, for a replica whose leader cannot send them.
 // It returns none if no follower has every record, because only the leader can vouch for offset gaps.
 func (r *Repairer) ReadCommitted(ctx context.Context, p *replica.Partition, leaderEpoch int32, from int64) []record.Batch {
-	state := r.o.Image().Partition(p.TopicID, p.Index)
+	state := r.opts.Image().Partition(p.TopicID, p.Index)
 	if state == nil || state.LeaderEpoch != leaderEpoch {
 		return nil
 	}
 	id := storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID}
 	for _, node := range state.ISR {
-		if node == r.o.NodeID || node == state.Leader {
+		if node == r.opts.NodeID || node == state.Leader {
 			continue
 		}
 		c, err := r.source(node, id)(ctx, from, math.MaxInt64)

@@ -50,7 +50,7 @@ type Options struct {
 
 // Repairer repairs the logs of one node.
 type Repairer struct {
-	o        Options
+	opts     Options
 	wake     chan struct{}
 	received prometheus.Counter
 	running  atomic.Bool // the logs have been recovered
@@ -69,7 +69,7 @@ type job struct {
 
 // New returns a Repairer. It does nothing until Run is called.
 func New(o Options) *Repairer {
-	r := &Repairer{o: o, wake: make(chan struct{}, 1), received: prometheus.NewCounter(prometheus.CounterOpts{
+	r := &Repairer{opts: o, wake: make(chan struct{}, 1), received: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "chronik_repair_received_bytes_total", Help: "Bytes of batches received from other replicas in place of corrupt or missing ones.",
 	})}
 	o.Registerer.MustRegister(r.received)
@@ -104,7 +104,7 @@ func (r *Repairer) Run(ctx context.Context) error {
 // pass attempts the repairs that are due, and reports whether any remain.
 func (r *Repairer) pass(ctx context.Context) bool {
 	jobs := map[*storage.Log]job{}
-	for _, log := range r.o.Replicas.Directory().Logs() {
+	for _, log := range r.opts.Replicas.Directory().Logs() {
 		if !log.NeedsRepair() {
 			continue
 		}
@@ -124,8 +124,8 @@ func (r *Repairer) pass(ctx context.Context) bool {
 
 func (r *Repairer) attempt(ctx context.Context, log *storage.Log, j *job) {
 	id := log.ID()
-	state := r.o.Image().Partition(id.TopicID, id.Partition)
-	p, err := r.o.Replicas.ByID(id.TopicID, id.Partition)
+	state := r.opts.Image().Partition(id.TopicID, id.Partition)
+	p, err := r.opts.Replicas.ByID(id.TopicID, id.Partition)
 	if err != nil || state == nil {
 		return // the metadata has not arrived, or the log is about to be deleted
 	}
@@ -139,7 +139,7 @@ func (r *Repairer) attempt(ctx context.Context, log *storage.Log, j *job) {
 	left := log.Corruptions()
 	ranges := describe(left)
 	if err != nil && (j.err == nil || ranges != j.ranges || err.Error() != j.err.Error()) {
-		r.o.Logger.Error("cannot repair corrupt records; retrying", "log", id.String(), "ranges", ranges, "error", err)
+		r.opts.Logger.Error("cannot repair corrupt records; retrying", "log", id.String(), "ranges", ranges, "error", err)
 	}
 	j.pause = min(max(2*j.pause, firstPause), lastPause)
 	j.due, j.ranges, j.err = time.Now().Add(j.pause), ranges, err
@@ -160,7 +160,7 @@ func (r *Repairer) sources(id storage.LogID, state *metadata.Partition) []patch.
 	var inSync, others []patch.Source
 	for _, node := range state.Replicas {
 		switch {
-		case node == r.o.NodeID:
+		case node == r.opts.NodeID:
 		case slices.Contains(state.ISR, node):
 			inSync = append(inSync, r.source(node, id))
 		default:
@@ -192,7 +192,7 @@ func (r *Repairer) Problems() (list []problem.Problem) {
 		}
 		if len(pending) > 0 && j.err != nil {
 			p.Message = "with corrupt records that cannot be repaired yet; make all replicas available, and see the node's log"
-			p.Detail = fmt.Sprintf("%s on node %d", describe(pending), r.o.NodeID)
+			p.Detail = fmt.Sprintf("%s on node %d", describe(pending), r.opts.NodeID)
 			list = append(list, p)
 		}
 	}

@@ -25,11 +25,13 @@ const (
 )
 
 // Register serves this node's records to the repairs of other nodes.
-func (r *Repairer) Register(s grpc.ServiceRegistrar) { repairv1.RegisterRepairServer(s, server{r: r}) }
+func (r *Repairer) Register(s grpc.ServiceRegistrar) {
+	repairv1.RegisterRepairServer(s, server{repairer: r})
+}
 
 type server struct {
 	repairv1.UnimplementedRepairServer
-	r *Repairer
+	repairer *Repairer
 }
 
 // Read implements repairv1.RepairServer.
@@ -38,10 +40,10 @@ func (s server) Read(q *repairv1.ReadRequest, out grpc.ServerStreamingServer[rep
 	if copy(id.TopicID[:], q.GetTopicId()) != len(id.TopicID) || q.GetFrom() < 0 || q.GetFrom() >= q.GetTo() {
 		return status.Error(codes.InvalidArgument, "invalid topic ID or offset range")
 	}
-	if !s.r.running.Load() {
+	if !s.repairer.running.Load() {
 		return status.Error(codes.Unavailable, "the node is recovering its logs")
 	}
-	c, err := s.r.o.Replicas.Directory().ReadCopy(id, q.GetFrom(), q.GetTo())
+	c, err := s.repairer.opts.Replicas.Directory().ReadCopy(id, q.GetFrom(), q.GetTo())
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
@@ -80,7 +82,7 @@ func (r *Repairer) source(node int32, id storage.LogID) patch.Source {
 // tooOld reports whether an error shows that a node lacks the service. A node responds to any unknown service as
 // if it were still starting, but an active broker has registered all of its services.
 func (r *Repairer) tooOld(node int32, err error) bool {
-	b := r.o.Image().Broker(node)
+	b := r.opts.Image().Broker(node)
 	return unknownService(err) && b != nil && b.Active()
 }
 
@@ -93,7 +95,7 @@ func (r *Repairer) read(ctx context.Context, node int32, q *repairv1.ReadRequest
 	defer cancel()
 	timeout := time.AfterFunc(messageTimeout, cancel)
 	defer timeout.Stop()
-	in, err := repairv1.NewRepairClient(r.o.Conn(node)).Read(ctx, q)
+	in, err := repairv1.NewRepairClient(r.opts.Conn(node)).Read(ctx, q)
 	if err != nil {
 		return c, err
 	}

@@ -36,7 +36,7 @@ type Options struct {
 //  2. Learn with each batch of the dirty part, until the pass is full.
 //  3. Append with each batch of the log's segments up to End.
 type Pass struct {
-	o       Options
+	opts    Options
 	end     int64 // the pass knows all records below this offset
 	records int64 // approximate number in the dirty part
 	purged  int64 // see Purged
@@ -60,7 +60,7 @@ type offsetRange struct{ first, last int64 }
 // New begins a pass.
 func New(o Options) *Pass {
 	return &Pass{
-		o: o, end: o.To, open: map[int64]int64{}, aborted: map[int64][]offsetRange{}, transacted: map[int64]bool{},
+		opts: o, end: o.To, open: map[int64]int64{}, aborted: map[int64][]offsetRange{}, transacted: map[int64]bool{},
 		compactor: record.Compactor{Limit: record.MaxDecompressed},
 	}
 }
@@ -77,7 +77,7 @@ func (p *Pass) Purged() int64 { return p.purged }
 
 // Scan records a batch's header.
 func (p *Pass) Scan(h record.Batch) {
-	if h.BaseOffset() >= p.o.To {
+	if h.BaseOffset() >= p.opts.To {
 		return
 	}
 	p.records += int64(h.Count())
@@ -105,14 +105,14 @@ var errFull = errors.New("compaction: the offset map is full")
 // Learn records the keys of a batch. It reports true if the map has no room for another key. The pass then ends
 // before that record.
 func (p *Pass) Learn(b record.Batch) (full bool, err error) {
-	if b.LastOffset() < p.o.From || b.IsControl() || p.isAborted(b) {
+	if b.LastOffset() < p.opts.From || b.IsControl() || p.isAborted(b) {
 		return false, nil
 	}
 	last, learnt := p.lastOffsets(), false
 	err = b.Walk(record.MaxDecompressed, func(r record.Record) error {
 		offset := b.BaseOffset() + int64(r.OffsetDelta)
-		if r.Key == nil || offset < p.o.From || last.put(r.Key, offset) {
-			learnt = learnt || r.Key != nil && offset >= p.o.From
+		if r.Key == nil || offset < p.opts.From || last.put(r.Key, offset) {
+			learnt = learnt || r.Key != nil && offset >= p.opts.From
 			return nil
 		}
 		p.end = offset
@@ -130,7 +130,7 @@ func (p *Pass) Learn(b record.Batch) (full bool, err error) {
 // lastOffsets returns the offset map, which it creates on first use for the number of scanned records.
 func (p *Pass) lastOffsets() *offsetMap {
 	if p.last == nil {
-		p.last = newOffsetMap(p.records, p.o.MapBytes, p.o.LoadFactor)
+		p.last = newOffsetMap(p.records, p.opts.MapBytes, p.opts.LoadFactor)
 	}
 	return p.last
 }
@@ -153,7 +153,7 @@ func (p *Pass) PostponeHorizons(postpone bool) { p.postpone = postpone }
 // its records.
 func (p *Pass) Append(dst []byte, b record.Batch, whole bool) ([]byte, record.Left, error) {
 	fate := p.fate(b)
-	fate.Empty = p.o.Needed(b) || whole
+	fate.Empty = p.opts.Needed(b) || whole
 	dst, left, err := p.compactor.Append(dst, b, fate)
 	if errors.Is(err, record.ErrLimit) || errors.Is(err, record.ErrInvalidRecord) {
 		dst, left, err = append(dst, b...), record.Left{Records: b.Count(), Same: true}, nil
@@ -173,7 +173,7 @@ func (p *Pass) fate(b record.Batch) record.Fate {
 		return f // the pass has not seen all its records, so the next pass sets its horizon
 	}
 	if !p.postpone {
-		f.Horizon = p.o.Now + min(p.o.DeleteRetention, math.MaxInt64-p.o.Now)
+		f.Horizon = p.opts.Now + min(p.opts.DeleteRetention, math.MaxInt64-p.opts.Now)
 	}
 	if b.IsControl() {
 		id := b.ProducerID()
@@ -203,7 +203,7 @@ func (p *Pass) keep(r record.Record) bool {
 		return true
 	case r.Key == nil: // from a time when the topic was not compacted
 		return false
-	case p.lastOffsets().superseded(p.o.Deltas.supersededBy(r.Key), offset):
+	case p.lastOffsets().superseded(p.opts.Deltas.supersededBy(r.Key), offset):
 		return false
 	case r.Value == nil && p.purgeable() && !p.skipped: // a skipped batch may hold the deleted value
 		p.purged = offset + 1
@@ -219,5 +219,5 @@ func (p *Pass) keep(r record.Record) bool {
 // just before.
 func (p *Pass) purgeable() bool {
 	b := p.batch
-	return b.HasDeleteHorizon() && b.BaseTimestamp() <= p.o.Now && b.LastOffset() < min(p.o.From, p.o.PurgeBelow)
+	return b.HasDeleteHorizon() && b.BaseTimestamp() <= p.opts.Now && b.LastOffset() < min(p.opts.From, p.opts.PurgeBelow)
 }

@@ -72,14 +72,14 @@ func (p Patch) Fits(size int64) bool { return p.Size == size && !p.Partial }
 // Build writes the replacement for t to out, taking each part from the first source that has it. In place of a
 // part that none has, it writes invalid bytes, so that the loss remains detectable. It fails if it finds nothing.
 func Build(ctx context.Context, t *Target, sources []Source, out io.WriterAt) (Patch, error) {
-	p, err := (&builder{t: t, sources: sources, out: out}).run(ctx)
+	p, err := (&builder{target: t, sources: sources, out: out}).run(ctx)
 	if !errors.Is(err, ErrCompaction) {
 		return p, err
 	}
 	// Compaction only removes records, so a copy of the original size has the original records, however
 	// differently the rest of its log is compacted.
 	for i := range sources {
-		b := &builder{t: t, sources: sources[i : i+1], out: out, anyCompaction: true}
+		b := &builder{target: t, sources: sources[i : i+1], out: out, anyCompaction: true}
 		if p, err := b.run(ctx); err == nil && p.Fits(t.Size) && p.Size > 0 {
 			return p, nil
 		}
@@ -98,7 +98,7 @@ func BuildPrefix(ctx context.Context, t Target, sources []Source, out io.WriterA
 		}
 		// The source must not purge the tombstone of a value that has already been copied.
 		t.Compaction = Compaction{CleanPoint: max(c.CleanPoint, c.PurgeOffset)}
-		if p, err := (&builder{t: &t, sources: sources[i : i+1], out: out}).run(ctx); err == nil && !p.Partial {
+		if p, err := (&builder{target: &t, sources: sources[i : i+1], out: out}).run(ctx); err == nil && !p.Partial {
 			return p, nil
 		}
 	}
@@ -106,7 +106,7 @@ func BuildPrefix(ctx context.Context, t Target, sources []Source, out io.WriterA
 }
 
 type builder struct {
-	t             *Target
+	target        *Target
 	sources       []Source
 	out           io.WriterAt
 	anyCompaction bool
@@ -117,7 +117,7 @@ type builder struct {
 
 func (b *builder) run(ctx context.Context) (Patch, error) {
 	var missing error
-	t, found := b.t, false
+	t, found := b.target, false
 	b.end = t.From
 	for at := max(t.From, t.Start); at < t.To; {
 		if t.Last && found && b.Size > t.Limit {
@@ -157,17 +157,17 @@ func (b *builder) write(p []byte) error {
 // fetch returns the first usable copy from an offset. With an error, Next is the next offset worth requesting.
 func (b *builder) fetch(ctx context.Context, at int64) (Copy, error) {
 	var errs []error
-	next := b.t.To
+	next := b.target.To
 	for _, read := range b.sources {
-		c, err := read(ctx, at, b.t.To)
+		c, err := read(ctx, at, b.target.To)
 		switch {
 		case err != nil:
-		case c.Next <= at || c.Next > b.t.To:
-			err = fmt.Errorf("a replica responded up to offset %d for the range from %d to %d", c.Next, at, b.t.To)
+		case c.Next <= at || c.Next > b.target.To:
+			err = fmt.Errorf("a replica responded up to offset %d for the range from %d to %d", c.Next, at, b.target.To)
 		case c.Missing:
 			next = min(next, c.Next)
 			continue
-		case c.Epoch != b.t.EpochAt(c.Next-1), b.t.Committed && c.HighWatermark < c.Next:
+		case c.Epoch != b.target.EpochAt(c.Next-1), b.target.Committed && c.HighWatermark < c.Next:
 			continue // these may be different records
 		default:
 			if err = b.accept(&c, at); err == nil {
@@ -189,8 +189,8 @@ func (b *builder) accept(c *Copy, at int64) error {
 		return err
 	}
 	// Either mismatch would bring a deleted key or an aborted record back.
-	restoresPurged := b.t.PurgeOffset > at && c.CleanPoint < b.t.PurgeOffset
-	lacksTombstones := !complete && c.PurgeOffset > at && b.t.CleanPoint < min(c.Next, c.PurgeOffset)
+	restoresPurged := b.target.PurgeOffset > at && c.CleanPoint < b.target.PurgeOffset
+	lacksTombstones := !complete && c.PurgeOffset > at && b.target.CleanPoint < min(c.Next, c.PurgeOffset)
 	if (restoresPurged || lacksTombstones) && !b.anyCompaction {
 		return ErrCompaction
 	}

@@ -51,16 +51,16 @@ func (e *RangeError) Unwrap() error { return e.Err }
 // Verifier divides a segment into intact batches and corrupt ranges. The CRC does not cover the base offset and
 // the leader epoch, so it checks those against the neighboring batches and the Expected values.
 type Verifier struct {
-	r     Reader
-	want  Expected
-	scan  *Scanner
-	next  int64 // the offset after the previous batch or range
-	epoch int32 // of the previous batch
+	reader Reader
+	want   Expected
+	scan   *Scanner
+	next   int64 // the offset after the previous batch or range
+	epoch  int32 // of the previous batch
 }
 
 // Verify returns a Verifier at the start of the segment. The caller closes it.
 func (r Reader) Verify(want Expected) *Verifier {
-	return &Verifier{r: r, want: want, scan: NewScanner(r.File, 0, r.Size, Checksums), next: r.Base, epoch: record.NoLeaderEpoch}
+	return &Verifier{reader: r, want: want, scan: NewScanner(r.File, 0, r.Size, Checksums), next: r.Base, epoch: record.NoLeaderEpoch}
 }
 
 // Close releases the Verifier. It does not close the file.
@@ -108,7 +108,7 @@ func (v *Verifier) UseBuffer(buf []byte) {
 // have been built from corrupt data. matches reports whether the entry agrees with its batch.
 func (v *Verifier) MoveAfter(e OffsetEntry) (moved, matches bool) {
 	f, ok := v.frameAt(int64(e.Pos))
-	if !ok || f.next-1 != v.r.Base+int64(e.Rel) {
+	if !ok || f.next-1 != v.reader.Base+int64(e.Rel) {
 		return false, false
 	}
 	if next, ok := v.frameAt(f.end); !ok || !v.continues(f.next, next) {
@@ -162,13 +162,13 @@ func frameOf(pos int64, h record.Batch) frame {
 
 // frameAt reads a header without invalidating the current batch.
 func (v *Verifier) frameAt(pos int64) (frame, bool) {
-	if pos < 0 || pos+record.HeaderSize > v.r.Size {
+	if pos < 0 || pos+record.HeaderSize > v.reader.Size {
 		return frame{}, false
 	}
 	h := v.scan.heldFrom(pos)
 	if len(h) < record.HeaderSize {
 		h = make([]byte, record.HeaderSize)
-		if ReadFull(v.r.File, h, pos) != nil {
+		if ReadFull(v.reader.File, h, pos) != nil {
 			return frame{}, false
 		}
 	}
@@ -183,7 +183,7 @@ func (v *Verifier) continues(offset int64, f frame) bool {
 
 // fits reports whether the offsets of f lie in the rest of the segment.
 func (v *Verifier) fits(f frame) bool {
-	return f.base >= v.next && f.next > f.base && f.next <= v.want.End && f.base-v.r.Base <= math.MaxInt32
+	return f.base >= v.next && f.next > f.base && f.next <= v.want.End && f.base-v.reader.Base <= math.MaxInt32
 }
 
 func (v *Verifier) checkOffsets(f frame) error {
@@ -241,8 +241,8 @@ func (v *Verifier) resume(pos int64) (at, offset int64) {
 	}
 	for at = pos; ; {
 		var found bool
-		if at, _, found = Resync(v.r.File, at+1, v.r.Size, v.next); !found {
-			return v.r.Size, v.want.End
+		if at, _, found = Resync(v.reader.File, at+1, v.reader.Size, v.next); !found {
+			return v.reader.Size, v.want.End
 		}
 		if f, ok := v.frameAt(at); ok && v.confirmed(f) && !(readable && v.overlaps(bad, at, f)) {
 			return at, f.base
@@ -264,7 +264,7 @@ func (v *Verifier) intactAt(pos int64) (frame, bool) {
 // confirmed reports whether the data after f supports its offsets. A record's value can contain a valid batch, so
 // a batch that is followed by arbitrary bytes proves nothing.
 func (v *Verifier) confirmed(f frame) bool {
-	if f.end == v.r.Size {
+	if f.end == v.reader.Size {
 		return v.fits(f) && (f.next == v.want.End || v.want.End == NoEnd)
 	}
 	_, followed := v.frameAt(f.end)
@@ -276,7 +276,7 @@ func (v *Verifier) confirmed(f frame) bool {
 func (v *Verifier) overlaps(bad frame, at int64, f frame) bool {
 	if at < bad.end {
 		_, followed := v.frameAt(bad.end)
-		return (followed || bad.end == v.r.Size) && f.base != v.next+bad.next-bad.base
+		return (followed || bad.end == v.reader.Size) && f.base != v.next+bad.next-bad.base
 	}
 	if at > bad.end || !v.want.Sparse || !v.fits(bad) || f.base >= bad.next {
 		return false

@@ -46,7 +46,7 @@ const (
 
 // Log is the WAL of a data directory.
 type Log struct {
-	o Options
+	opts Options
 
 	// These belong to the writer.
 	file      vfs.File
@@ -72,7 +72,7 @@ type Log struct {
 // New returns the WAL of a directory, without any I/O.
 func New(o Options) *Log {
 	o.Size = min(max(o.Size/blockSize*blockSize, minSize), maxSize)
-	return &Log{o: o, frame: make([]byte, frameHeaderSize), saving: make(chan struct{}, 1), partitions: map[Key]*partition{}}
+	return &Log{opts: o, frame: make([]byte, frameHeaderSize), saving: make(chan struct{}, 1), partitions: map[Key]*partition{}}
 }
 
 // Prepare creates the files if there are none.
@@ -80,14 +80,14 @@ func (w *Log) Prepare() (err error) {
 	w.mu.Lock()
 	create := w.state == absent && !time.Now().Before(w.retryAt)
 	if create {
-		w.state, w.ring, w.end = active, ring{salt: rand.Uint64(), size: w.o.Size}, 0
+		w.state, w.ring, w.end = active, ring{salt: rand.Uint64(), size: w.opts.Size}, 0
 	}
 	w.mu.Unlock()
 	if !create {
 		return nil
 	}
 	w.allocated = 0
-	if w.file, err = w.o.FS.Create(filepath.Join(w.o.Dir, FileName)); err == nil {
+	if w.file, err = w.opts.FS.Create(filepath.Join(w.opts.Dir, FileName)); err == nil {
 		err = w.grow(0)
 	}
 	if err == nil {
@@ -102,10 +102,10 @@ func (w *Log) Add(e *Entry) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	size := len(w.frame) + e.size()
-	if w.state != active || size > w.o.MaxFrame || w.end+padded(size) > w.ring.start+w.ring.size {
+	if w.state != active || size > w.opts.MaxFrame || w.end+padded(size) > w.ring.start+w.ring.size {
 		return false
 	}
-	if w.held >= w.o.MaxHeld && !w.partitions[e.Key].held() {
+	if w.held >= w.opts.MaxHeld && !w.partitions[e.Key].held() {
 		return false
 	}
 	w.holdLocked(e.Key, w.end)
@@ -140,10 +140,10 @@ func (w *Log) Commit() error {
 // grow durably extends the file beyond position end before a frame is written there. A file that ends with or inside
 // a frame has therefore been truncated, unless it has the size of the ring.
 func (w *Log) grow(end int64) error {
-	if w.allocated >= min(end+blockSize, w.o.Size) {
+	if w.allocated >= min(end+blockSize, w.opts.Size) {
 		return nil
 	}
-	from, to := w.allocated, min(end+min(max(end, minSize), growStep), w.o.Size)
+	from, to := w.allocated, min(end+min(max(end, minSize), growStep), w.opts.Size)
 	for at := from; at < to; at += growStep {
 		if _, err := w.file.WriteAt(zeros[:min(growStep, to-at)], at); err != nil {
 			return err

@@ -131,13 +131,13 @@ func (c *checkpoint) visitRemains(frame []byte, pos int64, visit Visitor) {
 // Recover is Scan for the process that owns the directory, and must precede all other calls. The visited entries
 // are held. If the WAL is corrupt, Recover visits nothing, and the caller must use Salvage and SetAside.
 func (w *Log) Recover(visit Visitor) error {
-	c, err := loadCheckpoint(w.o.FS, w.o.Dir)
+	c, err := loadCheckpoint(w.opts.FS, w.opts.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		removeLeftovers(w.o.FS, w.o.Dir)
+		removeLeftovers(w.opts.FS, w.opts.Dir)
 		return nil
 	}
 	if err == nil {
-		_, err = c.scan(w.o.FS, w.o.Dir, c.start+c.size, func(int64, *Entry) {})
+		_, err = c.scan(w.opts.FS, w.opts.Dir, c.start+c.size, func(int64, *Entry) {})
 	}
 	if err != nil {
 		return err
@@ -148,7 +148,7 @@ func (w *Log) Recover(visit Visitor) error {
 		w.partitions[key] = &partition{key: key, added: below, released: below, revoked: below}
 	}
 	w.mu.Unlock()
-	end, err := c.scan(w.o.FS, w.o.Dir, c.start+c.size, func(pos int64, e *Entry) {
+	end, err := c.scan(w.opts.FS, w.opts.Dir, c.start+c.size, func(pos int64, e *Entry) {
 		w.mu.Lock()
 		w.holdLocked(e.Key, pos)
 		w.mu.Unlock()
@@ -171,7 +171,7 @@ func (w *Log) Replay(key Key, visit Visitor) error {
 	c, limit := checkpoint{ring: w.ring, end: unknownEnd}, min(p.added, w.end)
 	c.start = p.first
 	w.mu.Unlock()
-	end, err := c.scan(w.o.FS, w.o.Dir, limit, func(pos int64, e *Entry) {
+	end, err := c.scan(w.opts.FS, w.opts.Dir, limit, func(pos int64, e *Entry) {
 		if e.Key == key {
 			visit(pos, e)
 		}

@@ -50,7 +50,7 @@ func (w *Log) Due() (keys []Key) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := int64(w.queue.Len())
-	quota := 1 + n/dueSteps + n*w.committed/(w.o.Size/4)
+	quota := 1 + n/dueSteps + n*w.committed/(w.opts.Size/4)
 	w.committed = 0
 	for range min(quota, n) {
 		if w.untilDueLocked() > 0 {
@@ -146,13 +146,13 @@ func (w *Log) save() error {
 	if !exists {
 		return nil
 	}
-	if err := w.o.FS.SyncDir(w.o.Dir); err != nil { // see Release; it also covers the name of a new WAL file
+	if err := w.opts.FS.SyncDir(w.opts.Dir); err != nil { // see Release; it also covers the name of a new WAL file
 		return err
 	}
-	if err := w.o.Replace(filepath.Join(w.o.Dir, CheckpointName), c.encode()); err != nil {
+	if err := w.opts.Replace(filepath.Join(w.opts.Dir, CheckpointName), c.encode()); err != nil {
 		return err
 	}
-	if err := w.o.FS.SyncDir(w.o.Dir); err != nil {
+	if err := w.opts.FS.SyncDir(w.opts.Dir); err != nil {
 		return err
 	}
 	w.mu.Lock()
@@ -184,7 +184,7 @@ func (w *Log) nextCheckpoint() (c checkpoint, exists bool) {
 func (w *Log) remove() error {
 	w.saving <- struct{}{}
 	defer func() { <-w.saving }()
-	if err := Remove(w.o.FS, w.o.Dir); err != nil {
+	if err := Remove(w.opts.FS, w.opts.Dir); err != nil {
 		return err
 	}
 	w.mu.Lock()

@@ -41,7 +41,7 @@ func commit(t *testing.T, w *Log, key Key, end int64, data []byte) {
 func wantEntries(t *testing.T, w *Log, wantErr error, want ...int64) {
 	t.Helper()
 	var got []int64
-	err := Scan(w.o.FS, ".", func(_ int64, e *Entry) { got = append(got, e.End) })
+	err := Scan(w.opts.FS, ".", func(_ int64, e *Entry) { got = append(got, e.End) })
 	if !errors.Is(err, wantErr) || !slices.Equal(got, want) {
 		t.Fatalf("entries %v and error %v, want %v and %v", got, err, want, wantErr)
 	}
@@ -49,10 +49,10 @@ func wantEntries(t *testing.T, w *Log, wantErr error, want ...int64) {
 
 func flip(t *testing.T, w *Log, name string, at int) {
 	t.Helper()
-	p, err := vfs.ReadFile(w.o.FS, name)
+	p, err := vfs.ReadFile(w.opts.FS, name)
 	must(t, err)
 	p[at] ^= 1
-	must(t, w.o.Replace(name, p))
+	must(t, w.opts.Replace(name, p))
 }
 
 func TestFormat(t *testing.T) {
@@ -109,7 +109,7 @@ func TestTornWriteOrCorruption(t *testing.T) {
 	flip(t, w, CheckpointName, 22)
 	wantEntries(t, w, ErrCorrupt)
 	flip(t, w, CheckpointName, 22)
-	must(t, w.o.FS.Remove(FileName))
+	must(t, w.opts.FS.Remove(FileName))
 	wantEntries(t, w, ErrCorrupt)
 }
 
@@ -142,7 +142,7 @@ func TestWriteBackKeepsUpInSmallSteps(t *testing.T) {
 		commit(t, w, orders, i, nil)
 		must(t, w.Reclaim())
 	}
-	if info, _ := w.o.FS.Stat(FileName); info.Size != size || syncs > 7*partitions {
+	if info, _ := w.opts.FS.Stat(FileName); info.Size != size || syncs > 7*partitions {
 		t.Errorf("after four laps: %d bytes, want %d; %d syncs of %d partitions", info.Size, size, syncs, partitions)
 	}
 }

@@ -20,7 +20,7 @@ func TestManyRecordsAreAlignedAsInTheirFile(t *testing.T) {
 		{streamBuffer, -1, 2*streamBuffer + 3*cacheLine - 1},
 		{streamBuffer, math.MinInt64, 3*streamBuffer + 3*cacheLine},
 	}
-	var a answer
+	var a response
 	for _, c := range cases {
 		a.message.Partitions = append(a.message.Partitions, &replicav1.Records_Partition{Bytes: c.bytes, Position: c.position})
 	}

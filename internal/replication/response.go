@@ -12,7 +12,7 @@ import (
 const cacheLine = 64
 
 // response is a Records message from the leader, with the records that follow it.
-type answer struct {
+type response struct {
 	message replicav1.Records
 	bytes   int    // total size of the records
 	buffer  []byte // the records of all partitions, in message order
@@ -31,7 +31,7 @@ type part struct {
 // layOut assigns each partition's records a range in the buffer, and returns the buffer's size. Large ranges
 // get the alignment that they have in the leader's file. A replica with the same segments has that alignment
 // too, so both copies are fast.
-func (a *answer) layOut() (size int) {
+func (a *response) layOut() (size int) {
 	a.parts, a.batches, a.bytes = a.parts[:0], a.batches[:0], 0
 	for _, p := range a.message.GetPartitions() {
 		n := int(p.GetBytes())
@@ -46,7 +46,7 @@ func (a *answer) layOut() (size int) {
 
 // check validates the complete batches of a part, once the buffer is filled up to read. The earlier parts must
 // have been checked.
-func (a *answer) check(p *part, read int) {
+func (a *response) check(p *part, read int) {
 	first := len(a.batches) - len(p.batches)
 	for p.err == nil && p.checked < read {
 		b, _, err := record.Next(a.buffer[p.checked:read])
