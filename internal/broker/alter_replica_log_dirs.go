@@ -29,7 +29,7 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 					rp.ErrorCode = code(refused)
 				case filepath.Clean(d.Dir) != b.logDir():
 					rp.ErrorCode = codeLogDirNotFound
-				case missing != nil || p.Replica() == nil && !p.Offline():
+				case missing != nil || p.LocalLog() == nil && !p.Offline():
 					rp.ErrorCode = codeReplicaNotAvailable // clients ask again: it may be on its way here
 				case failed != nil || p.Offline():
 					rp.ErrorCode = codeKafkaStorageError

@@ -314,7 +314,7 @@ func TestTopicConfigsReachTheOpenLog(t *testing.T) {
 		b.settle()
 		p, err := b.broker.o.Replicas.ByName([]byte("x"), 0)
 		b.must(err)
-		log := p.Replica()
+		log := p.LocalLog()
 		o := log.Options()
 		wantEqual(t, "log", []any{o.SegmentBytes, o.SegmentMillis, o.RetentionMillis, o.RetentionBytes, o.FlushMessages, o.FlushMillis, o.WriteCaching, o.LogAppendTime, o.FileDeleteDelay.Milliseconds(), o.IndexIntervalBytes},
 			[]any{1 << 20, 7, 8, 9, 10, 11, true, true, 12, 13})

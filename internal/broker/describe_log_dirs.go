@@ -39,7 +39,7 @@ func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg
 		d.TotalBytes, d.UsableBytes = int64(min(total, math.MaxInt64)), int64(min(free, math.MaxInt64))
 	}
 	for _, p := range b.replicasHere(req.Topics) {
-		log := p.Replica()
+		log := p.LocalLog()
 		if log == nil {
 			continue // not opened yet, or lost
 		}

@@ -460,7 +460,7 @@ func TestAMinimumIsNotWaitedForWhereThereIsMore(t *testing.T) {
 		segments := func(topic string) int {
 			p, err := b.broker.o.Replicas.ByName([]byte(topic), 0)
 			b.must(err)
-			return p.Replica().Segments()
+			return p.LocalLog().Segments()
 		}
 		wantEqual(t, "segments", []any{segments("one-segment"), segments("many-segments") >= 5}, []any{1, true})
 		for _, topic := range []topicRef{single, many} {
@@ -565,7 +565,7 @@ func TestTrap39_OffsetsOutOfRange(t *testing.T) {
 		}
 		p, err := b.broker.o.Replicas.ByID(topic.id, 0)
 		b.must(err)
-		log := p.Replica()
+		log := p.LocalLog()
 		b.must(log.TrimBefore(2))
 		for offset, code := range map[int64]int16{-1: codeOffsetOutOfRange, 0: codeOffsetOutOfRange, 1: codeOffsetOutOfRange, 2: 0, 3: 0, 4: codeOffsetOutOfRange} {
 			r := one(t, fetchFrom(c, 11, fetchOf(topic, offset)))

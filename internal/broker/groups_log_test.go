@@ -67,7 +67,7 @@ func TestALongLogIsLoaded(t *testing.T) {
 		for p := range int32(5) {
 			part, err := b.broker.o.Replicas.ByName([]byte(group.Topic), p)
 			b.must(err)
-			log := part.Replica()
+			log := part.LocalLog()
 			segments += log.Segments()
 		}
 		if segments < 7 {
@@ -118,7 +118,7 @@ func TestADamagedLogOfGroups(t *testing.T) {
 	besideDamage(t, func(t *testing.T, b *box) {
 		part, err := b.broker.o.Replicas.ByName([]byte(group.Topic), coordinator.PartitionFor("g", 5))
 		b.must(err)
-		log := part.Replica()
+		log := part.LocalLog()
 		time.Sleep(time.Second)
 		var damage *storage.CorruptionError
 		if err := log.Unreadable(); !errors.As(err, &damage) || damage.Offset == 0 {

@@ -135,7 +135,7 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 		return reply, 0, nil
 	}
 	l.expectTokens(s, false)
-	s.client.LoggedIn()
+	s.client.MarkAuthenticated()
 	if l.Renewal != nil {
 		lifetime = min(l.Renewal(l.state.Mechanism()), longestLogin)
 	}

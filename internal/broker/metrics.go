@@ -172,8 +172,8 @@ func (m *metrics) answered(t *listener.Timing, took time.Duration) {
 	a.out.Add(uint64(t.Bytes))
 }
 
-// Answered implements listener.Handler.
-func (b *Broker) Answered(t *listener.Timing, took time.Duration) { b.m.answered(t, took) }
+// Responded implements listener.Handler.
+func (b *Broker) Responded(t *listener.Timing, took time.Duration) { b.m.answered(t, took) }
 
 // arrived counts the bytes of requests.
 func (m *metrics) arrived(key int16, bytes int) { m.apis[key].in.Add(uint64(bytes)) }

@@ -87,14 +87,14 @@ func TestAcksAllWithTooFewReplicas(t *testing.T) {
 		n.Send()
 		wantEqual(t, "a replica has left since the append", result(answer()), []any{codeNotEnoughReplicasAfter, -1})
 		wantEqual(t, "a replica is missing", result(send()()), []any{codeNotEnoughReplicas, -1})
-		wantEqual(t, "the log's end", r.p.Replica().End(), 2)
+		wantEqual(t, "the log's end", r.p.LocalLog().End(), 2)
 
 		b.ctl.unfence(2)
 		r.setISR(1, 2)
 		began := time.Now()
 		wantEqual(t, "the follower does not fetch", result(send()()), []any{codeRequestTimedOut, -1})
 		wantEqual(t, "the time that the client has given", time.Since(began), 30*time.Second)
-		wantEqual(t, "the log's end", r.p.Replica().End(), 3)
+		wantEqual(t, "the log's end", r.p.LocalLog().End(), 3)
 	})
 }
 

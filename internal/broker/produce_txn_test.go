@@ -124,7 +124,7 @@ func TestVerificationErrors(t *testing.T) {
 		}
 		coordinator.results, coordinator.hold = nil, make(chan struct{})
 		wantEqual(t, "silent coordinator", one(t, produceTo(c, 12, txnProduceOf(topic, txnBatchOf(t, 7, 0, 0)))).ErrorCode, codeNotEnoughReplicas)
-		wantEqual(t, "log end", b.firstPartition(topic).Replica().End(), 0)
+		wantEqual(t, "log end", b.firstPartition(topic).LocalLog().End(), 0)
 	})
 }
 
@@ -186,7 +186,7 @@ func TestInvalidTransactionalBatches(t *testing.T) {
 		b.ctl.apply(metadata.FeatureRecord(metadata.TransactionVersion, 0))
 		p := one(t, produceTo(c, 12, txnProduceOf(topic, txnBatchOf(t, 10, 0, 0))))
 		wantEqual(t, "at level 0", []any{p.ErrorCode, strings.Contains(orNullText(p.ErrorMessage), "cluster upgrade")}, []any{codeUnsupportedVersion, true})
-		wantEqual(t, "log end and calls", []any{b.firstPartition(topic).Replica().End(), len(coordinator.verified)}, []int{1, 2})
+		wantEqual(t, "log end and calls", []any{b.firstPartition(topic).LocalLog().End(), len(coordinator.verified)}, []int{1, 2})
 	})
 }
 

@@ -48,7 +48,7 @@ func (s *session) answerProduce(requests []produceRequest) {
 	s.timeProduce()
 	if silent > 0 {
 		p := s.pending
-		s.b.Answered(&listener.Timing{Key: produceKey, Requests: silent, Queue: p.queue, Local: p.local}, p.queue+p.local)
+		s.b.Responded(&listener.Timing{Key: produceKey, Requests: silent, Queue: p.queue, Local: p.local}, p.queue+p.local)
 	}
 }
 

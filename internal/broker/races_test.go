@@ -30,7 +30,7 @@ func TestClientsDoNotProduceToInternalTopics(t *testing.T) {
 		for i := range int32(5) {
 			p, err := b.broker.o.Replicas.ByName([]byte(group.Topic), i)
 			b.must(err)
-			log := p.Replica()
+			log := p.LocalLog()
 			wantEqual(t, "end of the log", log.End(), 0)
 		}
 	})

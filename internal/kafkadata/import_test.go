@@ -75,7 +75,7 @@ func TestImportedLogs(t *testing.T) {
 			c.change(f)
 			before := f.tree()
 			f.mustImport()
-			if damage := must(storage.FindDamage(f.fs, "/data", "orders-0")); len(damage) > 0 {
+			if damage := must(storage.FindCorruptLogs(f.fs, "/data", "orders-0")); len(damage) > 0 {
 				t.Fatal(damage[0].Reason)
 			}
 			for _, clean := range []bool{true, false} {

@@ -102,7 +102,7 @@ func TestRepairsDoNotWriteTheOriginals(t *testing.T) {
 		"repair-log": func(f *fixture) {
 			f.remove(ordersFile(18, logSuffix))
 			f.remove(ordersFile(12, logSuffix))
-			f.ok(must(storage.FindDamage(f.fs, "/data", "orders-0"))[0].Repair(f.fs, "/data"))
+			f.ok(must(storage.FindCorruptLogs(f.fs, "/data", "orders-0"))[0].Repair(f.fs, "/data"))
 		},
 		"recovery": func(f *fixture) {
 			for _, name := range []string{"recovery-point", ordersFile(18, logSuffix), ordersFile(12, logSuffix)} {

@@ -128,7 +128,7 @@ func (c *Client) TakeTokens(limit int) { c.tokens = limit }
 
 // MarkAuthenticated records that the client has authenticated. On a SASL port, the connection counts as silent
 // until then, and may be closed to make room for others.
-func (c *Client) LoggedIn() { c.authenticated.Store(true) }
+func (c *Client) MarkAuthenticated() { c.authenticated.Store(true) }
 
 // Close ends the connection. It may be called from any goroutine. It frees complete responses immediately,
 // because the reader may be busy for a long time, or be waiting for that very memory.

@@ -26,7 +26,7 @@ type Handler interface {
 	// Responded is called when the responses to requests have been written, or never will be because the
 	// connection has ended. took is the time since Timing.Read. It may be called from any goroutine, with a
 	// lock held, and must not retain t.
-	Answered(t *Timing, took time.Duration)
+	Responded(t *Timing, took time.Duration)
 }
 
 // Session serves the requests of one connection. Only the connection's reader calls its methods.

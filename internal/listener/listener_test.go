@@ -71,7 +71,7 @@ type session struct {
 
 func (h *handler) Connect(c *Client) Session { return &session{h: h, c: c} }
 
-func (h *handler) Answered(t *Timing, took time.Duration) {
+func (h *handler) Responded(t *Timing, took time.Duration) {
 	h.mu.Lock()
 	h.answered = append(h.answered, *t)
 	h.took = append(h.took, took)

@@ -59,7 +59,7 @@ func TestStrangersGiveWay(t *testing.T) {
 			send(t, c, request(keyLater, "hello"))
 			slot := <-f.h.later
 			if i == 0 {
-				slot.Client().LoggedIn()
+				slot.Client().MarkAuthenticated()
 			}
 			slot.Done()
 			slot.Client().Flush()

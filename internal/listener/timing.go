@@ -61,6 +61,6 @@ func (s *Slot) reportTimings() {
 	now := time.Now()
 	for i := range s.timings {
 		t := &s.timings[i]
-		s.client.listener.opts.Handler.Answered(t, now.Sub(t.Read))
+		s.client.listener.opts.Handler.Responded(t, now.Sub(t.Read))
 	}
 }

@@ -128,7 +128,7 @@ func (n *Node) removeCleanMarker() error {
 // knows better than --peers.
 func (d *dataDirectory) checkCluster(node int32, mode config.Mode) error {
 	var others []string
-	for _, f := range d.meta.Founders {
+	for _, f := range d.meta.InitialVoters {
 		if f.NodeID != node {
 			others = append(others, strconv.Itoa(int(f.NodeID)))
 		}
@@ -143,7 +143,7 @@ func (d *dataDirectory) checkCluster(node int32, mode config.Mode) error {
 // identity returns the cluster that the directory belongs to.
 func (d *dataDirectory) identity() cluster.Identity {
 	id := cluster.Identity{ClusterID: d.meta.ClusterID, Joined: d.meta.Joined, Generation: d.meta.Generation, ForkedFrom: d.meta.ForkedFrom}
-	for _, f := range d.meta.Founders {
+	for _, f := range d.meta.InitialVoters {
 		id.Founders = append(id.Founders, metadata.Founder{Node: f.NodeID, Directory: f.DirectoryID})
 	}
 	return id
@@ -156,9 +156,9 @@ func (d *dataDirectory) saveIdentity(id cluster.Identity) error {
 	defer func() { <-d.saving }()
 	meta := d.meta
 	meta.ClusterID, meta.Joined, meta.Generation, meta.ForkedFrom = id.ClusterID, id.Joined, id.Generation, id.ForkedFrom
-	meta.Founders = nil
+	meta.InitialVoters = nil
 	for _, f := range id.Founders {
-		meta.Founders = append(meta.Founders, datadir.Founder{NodeID: f.Node, DirectoryID: f.Directory})
+		meta.InitialVoters = append(meta.InitialVoters, datadir.InitialVoter{NodeID: f.Node, DirectoryID: f.Directory})
 	}
 	if err := datadir.SaveMeta(d.fs, d.path, &meta); err != nil {
 		return err

@@ -26,7 +26,7 @@ func TestTheClusterOfADirectory(t *testing.T) {
 		d := &dataDirectory{path: "data"}
 		for _, id := range c.founders {
 			d.meta.ClusterID = "some"
-			d.meta.Founders = append(d.meta.Founders, datadir.Founder{NodeID: id})
+			d.meta.InitialVoters = append(d.meta.InitialVoters, datadir.InitialVoter{NodeID: id})
 		}
 		err := d.checkCluster(1, c.mode)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {

@@ -30,8 +30,8 @@ func TestExhaustedInodesAreAFullDisk(t *testing.T) {
 			d.check()
 			time.Sleep(time.Minute)
 			err, full := d.err(), free < 50
-			if d.reserve.Refuses(false) != full || (err != nil) != full || full && !strings.Contains(err.Error(), "inodes") {
-				t.Errorf("%d free inodes: rejects writes %t, health %v", free, d.reserve.Refuses(false), err)
+			if d.reserve.Rejects(false) != full || (err != nil) != full || full && !strings.Contains(err.Error(), "inodes") {
+				t.Errorf("%d free inodes: rejects writes %t, health %v", free, d.reserve.Rejects(false), err)
 			}
 		}
 	})

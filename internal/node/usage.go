@@ -30,7 +30,7 @@ func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) *clusterv1.DiskUsageRe
 	}
 	logs := map[metadata.ID][]log{}
 	n.replicas.Partitions(func(p *replica.Partition) bool {
-		if open := p.Replica(); open != nil {
+		if open := p.LocalLog(); open != nil {
 			size := open.Size()
 			resp.Volume.LogBytes += size
 			if req.GetAll() || wanted[key{string(p.TopicID[:]), p.Index}] {

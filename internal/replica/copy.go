@@ -48,7 +48,7 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 		return nil, err
 	}
 	if inherits := start.Producers != nil; !begun && (c.log.End() < start.End || inherits && c.log.End() == start.End) {
-		cut := []storage.Truncation{{Log: c.log, Offset: start.End, Anew: true, LeaderEpoch: epoch}}
+		cut := []storage.Truncation{{Log: c.log, Offset: start.End, Reset: true, LeaderEpoch: epoch}}
 		if inherits {
 			cut[0].Prefix = &start
 		}

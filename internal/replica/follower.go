@@ -35,7 +35,7 @@ func (p *Partition) Position(leaderEpoch int32) (FollowerFetch, bool) {
 // WhenFlushed arranges for do to be called once the replica's current records are durable. It never calls do if
 // they are already durable or need no flush. do must not wait for the disk.
 func (p *Partition) WhenFlushed(do func()) {
-	if log := p.Replica(); log != nil {
+	if log := p.LocalLog(); log != nil {
 		p.manager.dir.WhenFlushed(log, do)
 	}
 }
@@ -57,7 +57,7 @@ func (p *Partition) followsLocked(leaderEpoch int32) bool {
 type Fetched struct {
 	Partition   *Partition
 	LeaderEpoch int32 // of the fetch
-	Asked       int64 // the log end offset when the fetch was sent
+	FetchOffset int64 // the log end offset when the fetch was sent
 	Leader      LeaderLog
 	Batches     []record.Batch // already validated
 
@@ -102,7 +102,7 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 			if f.Leader.recopies() {
 				m.noteRecopy(f)
 			}
-			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Anew: act == resetLog, Prefix: f.Leader.Prefix, LeaderEpoch: f.LeaderEpoch})
+			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Reset: act == resetLog, Prefix: f.Leader.Prefix, LeaderEpoch: f.LeaderEpoch})
 			cutOf = append(cutOf, f)
 		case len(f.Batches) > 0:
 			appends = append(appends, storage.Replicated{Log: log, Batches: f.Batches, LeaderEpoch: f.LeaderEpoch, PurgeOffset: f.Leader.PurgeOffset})
@@ -142,7 +142,7 @@ func (f *Fetched) begin() *storage.Log {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f.Err, f.reserved = nil, false
-	if !p.followsLocked(f.LeaderEpoch) || p.log.End() != f.Asked || p.applyingFetch {
+	if !p.followsLocked(f.LeaderEpoch) || p.log.End() != f.FetchOffset || p.applyingFetch {
 		f.Err = f.notFollower()
 		return nil
 	}
@@ -162,7 +162,7 @@ func (f *Fetched) end(err error) {
 }
 
 func (f *Fetched) notFollower() error {
-	return fmt.Errorf("%w: %s-%d, epoch %d, offset %d", ErrNotFollower, f.Partition.Topic, f.Partition.Index, f.LeaderEpoch, f.Asked)
+	return fmt.Errorf("%w: %s-%d, epoch %d, offset %d", ErrNotFollower, f.Partition.Topic, f.Partition.Index, f.LeaderEpoch, f.FetchOffset)
 }
 
 // releaseLogs releases the logs that begin has reserved. Without the reservation, a late response from an earlier

@@ -52,8 +52,8 @@ func (b *bed) change(p *Partition, change func(*metadata.Partition)) {
 // fetched is an answer of the leader of p, with batches of some records each.
 func (b *bed) fetched(p *Partition, leader LeaderLog, batches ...int) Fetched {
 	_, epoch := p.LeaderEpoch()
-	f := Fetched{Partition: p, LeaderEpoch: epoch, Asked: p.Replica().End(), Leader: leader}
-	next := f.Asked
+	f := Fetched{Partition: p, LeaderEpoch: epoch, FetchOffset: p.LocalLog().End(), Leader: leader}
+	next := f.FetchOffset
 	for _, records := range batches {
 		batch := b.batch(make([]string, records)...)
 		batch.SetBaseOffset(next)
@@ -95,7 +95,7 @@ func TestALeadershipBeginsWhileLogsAreCut(t *testing.T) {
 		<-done
 		b.must(answers[0].Err)
 		synctest.Wait()
-		if hw, end := cut.HighWatermark(), cut.Replica().End(); hw != 2 || end != 2 {
+		if hw, end := cut.HighWatermark(), cut.LocalLog().End(); hw != 2 || end != 2 {
 			t.Errorf("the log that was cut at 2 ends at %d, its watermark is %d", end, hw)
 		}
 		b.append(cut, "of the new leader")
@@ -116,8 +116,8 @@ func TestLateAnswersOfALeader(t *testing.T) {
 		synctest.Wait()
 		for i := range late {
 			b.m.TakeFetched(late[i:i+1], func() {})
-			if !errors.Is(late[i].Err, ErrNotFollower) || p.Replica().End() != 2 {
-				t.Errorf("%v, the log ends at %d", late[i].Err, p.Replica().End())
+			if !errors.Is(late[i].Err, ErrNotFollower) || p.LocalLog().End() != 2 {
+				t.Errorf("%v, the log ends at %d", late[i].Err, p.LocalLog().End())
 			}
 		}
 	})
@@ -130,8 +130,8 @@ func TestAFollowerTakesItsLeadersBounds(t *testing.T) {
 		expect := func(start, end, hw int64) {
 			t.Helper()
 			at, _ := p.Position(0)
-			if at.Start != start || at.End != end || p.HighWatermark() != hw || p.Replica().RetentionBound() != hw {
-				t.Errorf("%+v, watermark %d, retention bound %d, want %d to %d and %d", at, p.HighWatermark(), p.Replica().RetentionBound(), start, end, hw)
+			if at.Start != start || at.End != end || p.HighWatermark() != hw || p.LocalLog().RetentionBound() != hw {
+				t.Errorf("%+v, watermark %d, retention bound %d, want %d to %d and %d", at, p.HighWatermark(), p.LocalLog().RetentionBound(), start, end, hw)
 			}
 		}
 		b.take(b.fetched(p, LeaderLog{End: 20, Watermark: 20}, 4, 4))
@@ -250,7 +250,7 @@ func TestRetentionOfAFollower(t *testing.T) {
 		b.take(f)
 		for range 2 {
 			time.Sleep(6 * time.Minute) // log.retention.check.interval.ms is five
-			if log := b.partition("t").Replica(); log.Start() != 2 || log.End() != 4 {
+			if log := b.partition("t").LocalLog(); log.Start() != 2 || log.End() != 4 {
 				t.Errorf("the log has %d to %d", log.Start(), log.End())
 			}
 			b.stop()
@@ -264,7 +264,7 @@ func TestRecordsOfALaterLeaderAreNotTaken(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
 		p := b.followed("t")
 		b.take(b.fetched(p, LeaderLog{End: 5}, 5))
-		log := p.Replica()
+		log := p.LocalLog()
 		for _, base := range []int64{5, 3} {
 			later := b.fetched(p, LeaderLog{End: 7}, 1, 1)
 			later.Batches[0].SetBaseOffset(base)

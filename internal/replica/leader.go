@@ -23,7 +23,7 @@ type FollowerFetch struct {
 	Start       int64 // durable log start offset
 	LastEpoch   int32 // leader epoch of the last record, or -1
 	Watched     bool  // consumers are reading from the follower
-	Damaged     bool  // the records that the follower last received at End were corrupt
+	Corrupt     bool  // the records that the follower last received at End were corrupt
 	SkipsTiered bool  // follower.fetch.last.tiered.offset.enable
 }
 
@@ -61,7 +61,7 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 	if err := p.lead.note(q, &m); err != nil {
 		return l, err
 	}
-	if q.Damaged {
+	if q.Corrupt {
 		v.log.Suspect(q.End)
 	}
 	p.manager.starts.signal()

@@ -82,7 +82,7 @@ type Move struct {
 func (m *Manager) MoveCopies(moves []Move) {
 	cuts := make([]storage.Truncation, len(moves))
 	for i, move := range moves {
-		cuts[i] = storage.Truncation{Log: move.Copy.log, Offset: move.Offset, Anew: true, LeaderEpoch: move.Copy.epoch}
+		cuts[i] = storage.Truncation{Log: move.Copy.log, Offset: move.Offset, Reset: true, LeaderEpoch: move.Copy.epoch}
 	}
 	m.dir.TruncateTo(cuts)
 	var n Notifications
@@ -186,7 +186,7 @@ func failbackCut(log *storage.Log, w *want) storage.Truncation {
 	}
 	// Compaction may have removed a value in favor of a discarded one, and the source may have purged a tombstone.
 	if offset <= log.Start() || w.topic.Compacted() {
-		return storage.Truncation{Log: log, Anew: true, LeaderEpoch: w.epoch}
+		return storage.Truncation{Log: log, Reset: true, LeaderEpoch: w.epoch}
 	}
 	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}
 }

@@ -42,7 +42,7 @@ func (p *Partition) FollowerOffsets() (Offsets, error) {
 
 // LogStart returns the log start offset of a leader or a follower, or -1 if the log is not open.
 func (p *Partition) LogStart() int64 {
-	if log := p.Replica(); log != nil {
+	if log := p.LocalLog(); log != nil {
 		return offsetsOf(log).Start
 	}
 	return -1
@@ -126,7 +126,7 @@ func (p *Partition) MaxTimestampOffset(ctx context.Context) (storage.TimestampOf
 // "kafka-transactions find-hanging --broker-id" requests all partitions of a broker.
 func (p *Partition) Producers() ([]producers.Producer, error) {
 	log, err := p.leaderLog()
-	if follower := p.Replica(); errors.Is(err, ErrNotLeader) && follower != nil && follower.Err() == nil {
+	if follower := p.LocalLog(); errors.Is(err, ErrNotLeader) && follower != nil && follower.Err() == nil {
 		log, err = follower, nil
 	}
 	if err != nil {

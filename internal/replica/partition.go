@@ -119,7 +119,7 @@ func (p *Partition) leaderLog() (*storage.Log, error) {
 
 // LocalLog returns the partition's log even if this broker is not the leader, or nil if the log is not open. It
 // is for questions about local storage, such as its size. Reads and offset lookups go through the Partition.
-func (p *Partition) Replica() *storage.Log {
+func (p *Partition) LocalLog() *storage.Log {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.log
@@ -212,7 +212,7 @@ func (p *Partition) Offline() bool { return p.view.Load().offline }
 
 // Unreadable returns the error of the last read of the partition's records, or nil if that read succeeded.
 func (p *Partition) Unreadable() error {
-	if l := p.Replica(); l != nil {
+	if l := p.LocalLog(); l != nil {
 		return l.Unreadable()
 	}
 	return nil

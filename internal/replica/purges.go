@@ -39,7 +39,7 @@ func (m *Manager) noteRecopy(f *Fetched) {
 	invariant.Sometimes(true, "a replica that may have missed a tombstone copies the log again")
 	m.metrics.recopied.Inc()
 	m.opts.Logger.Warn("replica may have missed a tombstone or transaction marker; copying the log again",
-		"topic", f.Partition.Topic, "partition", f.Partition.Index, "log_end", f.Asked, "leader_log_end", f.Leader.End)
+		"topic", f.Partition.Topic, "partition", f.Partition.Index, "log_end", f.FetchOffset, "leader_log_end", f.Leader.End)
 }
 
 // missedPurge reports whether a follower must discard its log, and tracks copies that start from an empty log.
@@ -123,10 +123,10 @@ func (p *Partition) mayReadPurged(broker, leaderEpoch int32) bool {
 // checkPurgesLocked applies the first rule on behalf of a leader of version 0.2.0, which does not report its
 // purge offset. Any gap in the fetched records may have held a tombstone or a marker.
 func (p *Partition) checkPurgesLocked(f *Fetched) {
-	if f.Asked <= p.log.Start() {
+	if f.FetchOffset <= p.log.Start() {
 		p.copyEpoch = f.LeaderEpoch
 	}
-	end, gaps := extent(f.Asked, f.Batches)
+	end, gaps := extent(f.FetchOffset, f.Batches)
 	switch {
 	case gaps && p.copyEpoch == f.LeaderEpoch:
 		f.Leader.PurgeOffset = max(f.Leader.Watermark, end)

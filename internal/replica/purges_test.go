@@ -79,9 +79,9 @@ func TestFollowingALeaderThatReportsNoPurges(t *testing.T) {
 		p := b.followed("t")
 		fetch := func(gap, leaderEnd int64) (end int64) {
 			f := b.fetched(p, LeaderLog{Legacy: true, End: leaderEnd, Watermark: leaderEnd}, 2)
-			f.Batches[0].SetBaseOffset(f.Asked + gap)
+			f.Batches[0].SetBaseOffset(f.FetchOffset + gap)
 			b.take(f)
-			return p.Replica().End()
+			return p.LocalLog().End()
 		}
 		for _, step := range []struct {
 			name                 string
@@ -98,7 +98,7 @@ func TestFollowingALeaderThatReportsNoPurges(t *testing.T) {
 				t.Fatalf("%s: the log ends at %d, want %d", step.name, end, step.want)
 			}
 		}
-		if got := p.Replica().PurgeOffset(); got != 7 {
+		if got := p.LocalLog().PurgeOffset(); got != 7 {
 			t.Errorf("the purge offset of the copy is %d, want 7", got)
 		}
 	})

@@ -91,7 +91,7 @@ func (p *Partition) Read(from, below int64, maxBytes int, minOne bool) (storage.
 
 // Suspect schedules a check of the batch at an offset, which a reader has found corrupt.
 func (p *Partition) Suspect(offset int64) {
-	if log := p.Replica(); log != nil && !isRemote(log, offset) {
+	if log := p.LocalLog(); log != nil && !isRemote(log, offset) {
 		log.Suspect(offset)
 	}
 }

@@ -91,7 +91,7 @@ func (m *Manager) pass(ctx context.Context) bool {
 	}
 	var there, missing []*Partition
 	for _, p := range closed {
-		if p.Replica() == nil && m.dir.Log(p.Topic, p.Index) != nil {
+		if p.LocalLog() == nil && m.dir.Log(p.Topic, p.Index) != nil {
 			there = append(there, p)
 		} else {
 			missing = append(missing, p) // or due for renewal

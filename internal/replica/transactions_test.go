@@ -72,7 +72,7 @@ func (b *bed) acknowledge(p *Partition, end, flushed int64) {
 	synctest.Wait()
 	var n Notifications
 	_, epoch := p.LeaderEpoch()
-	q := FollowerFetch{Broker: 2, BrokerEpoch: b.img.Broker(2).Epoch, LeaderEpoch: epoch, End: end, Flushed: flushed, LastEpoch: p.Replica().EpochAt(end - 1)}
+	q := FollowerFetch{Broker: 2, BrokerEpoch: b.img.Broker(2).Epoch, LeaderEpoch: epoch, End: end, Flushed: flushed, LastEpoch: p.LocalLog().EpochAt(end - 1)}
 	_, err := p.Fetched(&q, &n)
 	b.must(err)
 	n.Send()
@@ -84,10 +84,10 @@ func (b *bed) takeBatches(p *Partition, watermark int64, batches ...record.Batch
 	b.t.Helper()
 	f := b.fetched(p, LeaderLog{Watermark: watermark})
 	for i, batch := range batches {
-		batch.SetBaseOffset(f.Asked + int64(i))
+		batch.SetBaseOffset(f.FetchOffset + int64(i))
 		batch.SetLeaderEpoch(f.LeaderEpoch)
 	}
-	f.Batches, f.Leader.End = batches, f.Asked+int64(len(batches))
+	f.Batches, f.Leader.End = batches, f.FetchOffset+int64(len(batches))
 	b.take(f)
 }
 
@@ -196,9 +196,9 @@ func TestAMarkerIsFlushedDespiteWriteCaching(t *testing.T) {
 		inBed(t, func(t *testing.T, b *bed) {
 			p := b.shared(2, caching)
 			b.takeBatches(p, 0, b.transactional(0))
-			before := p.Replica().Flushed()
+			before := p.LocalLog().Flushed()
 			b.takeBatches(p, 0, commitMarker.Append(1).Batch)
-			if after := p.Replica().Flushed(); before != 0 || after != 2 {
+			if after := p.LocalLog().Flushed(); before != 0 || after != 2 {
 				t.Errorf("flushed to %d after the record and to %d after the marker, want 0 and 2", before, after)
 			}
 		})
@@ -236,8 +236,8 @@ func TestARepeatedMarkerWaitsForTheFirst(t *testing.T) {
 		bumped := Marker{ProducerID: testProducer, ProducerEpoch: 1, Version2: true}
 		first := mark(t.Context(), p, bumped)
 		second := mark(t.Context(), p, bumped)
-		if b.acknowledge(p, 1, 1); len(first)+len(second) > 0 || p.Replica().End() != 2 {
-			t.Fatalf("%d results before the marker was replicated; the log ends at %d", len(first)+len(second), p.Replica().End())
+		if b.acknowledge(p, 1, 1); len(first)+len(second) > 0 || p.LocalLog().End() != 2 {
+			t.Fatalf("%d results before the marker was replicated; the log ends at %d", len(first)+len(second), p.LocalLog().End())
 		}
 		b.acknowledge(p, 2, 2)
 		b.must(<-first)

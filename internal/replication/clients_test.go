@@ -70,7 +70,7 @@ func TestDeletedRecordsGoFromAllReplicas(t *testing.T) {
 		}
 		starts := func() (all []int64) {
 			for id := int32(1); id <= 3; id++ {
-				all = append(all, b.partition(id, "t").Replica().Start())
+				all = append(all, b.partition(id, "t").LocalLog().Start())
 			}
 			return all
 		}
@@ -146,7 +146,7 @@ func TestConsumersReadFromFollowers(t *testing.T) {
 			defer r.Records.Release()
 			return fmt.Sprintf("%d bytes, next %d, watermark %d, start %d, %v", r.Records.Len, r.Records.Next, r.HighWatermark, r.LogStart, err)
 		}
-		whole, _ := follower.Replica().Read(0, 3, 1<<20, true)
+		whole, _ := follower.LocalLog().Read(0, 3, 1<<20, true)
 		defer whole.Release()
 		for _, x := range []struct {
 			name string
@@ -259,7 +259,7 @@ func TestConsumersAreNotSentToDeletedRecords(t *testing.T) {
 		b.write(1, "t", "a", "b", "c")
 		time.Sleep(time.Second) // the followers learn the high watermark
 		leader, follower := b.partition(1, "t"), b.partition(2, "t")
-		b.must(follower.Replica().TrimBefore(2))
+		b.must(follower.LocalLog().TrimBefore(2))
 		if _, err := follower.ReadReplica(replica.ReadRequest{LeaderEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1 << 20}); !errors.Is(err, storage.ErrOutOfRange) {
 			t.Errorf("deleted records: %v", err)
 		}

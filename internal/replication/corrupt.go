@@ -49,7 +49,7 @@ func (f *fetcher) bypass(ctx context.Context, p *followed, t replica.Fetched) {
 	f.mu.Lock()
 	stalled := p.pause >= f.lastPause()
 	f.mu.Unlock()
-	if !stalled || t.Asked >= t.Leader.Watermark {
+	if !stalled || t.FetchOffset >= t.Leader.Watermark {
 		return
 	}
 	if _, busy := f.all.cut.LoadOrStore(p.Partition, nil); busy {
@@ -57,9 +57,9 @@ func (f *fetcher) bypass(ctx context.Context, p *followed, t replica.Fetched) {
 	}
 	f.cutting.Go(func() {
 		parts := []*followed{p}
-		if t.Batches = f.opts.ReadCommitted(ctx, p.Partition, t.LeaderEpoch, t.Asked); len(t.Batches) > 0 {
+		if t.Batches = f.opts.ReadCommitted(ctx, p.Partition, t.LeaderEpoch, t.FetchOffset); len(t.Batches) > 0 {
 			f.opts.Logger.Warn("leader cannot send records; copying them from another replica",
-				"topic", p.Topic, "partition", p.Index, "leader", f.leader, "offset", t.Asked)
+				"topic", p.Topic, "partition", p.Index, "leader", f.leader, "offset", t.FetchOffset)
 			f.opts.Replicas.TakeFetched([]replica.Fetched{t}, func() { f.all.acknowledge(parts) })
 		}
 		f.all.endCut(parts)
@@ -86,7 +86,7 @@ func (f *fetcher) appendProblems(list []problem.Problem) []problem.Problem {
 		list = append(list, problem.Problem{
 			Kind: problem.Reassignments, Topic: p.Topic, Partition: p.Index,
 			Message: fmt.Sprintf("that cannot be copied from node %d to node %d; see the logs of both nodes", f.leader, f.opts.NodeID),
-			Detail:  fmt.Sprintf("at offset %d (%v)", p.Replica().End(), p.stall),
+			Detail:  fmt.Sprintf("at offset %d (%v)", p.LocalLog().End(), p.stall),
 		})
 	}
 	return list

@@ -518,7 +518,7 @@ func (f *fetcher) failed(p *followed, err error, corrupt bool) {
 
 // awaitSpace resumes a partition when the disk has room for its records, or at the latest after most.
 func (f *fetcher) awaitSpace(p *followed, most time.Duration) {
-	if log := p.Replica(); log != nil && most > 0 && !log.HasRoomToFollow() {
+	if log := p.LocalLog(); log != nil && most > 0 && !log.HasRoomToFollow() {
 		time.AfterFunc(spaceCheck, func() { f.awaitSpace(p, most-spaceCheck) })
 		return
 	}

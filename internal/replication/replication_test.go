@@ -406,7 +406,7 @@ func (b *brokers) has(id int32, topic string) (values []string) {
 
 func (b *brokers) batches(id int32, topic string) (all []record.Batch) {
 	b.t.Helper()
-	log := b.partition(id, topic).Replica()
+	log := b.partition(id, topic).LocalLog()
 	for at := log.Start(); at < log.End(); {
 		s, err := log.Read(at, log.End(), 1<<20, true)
 		b.must(err)

@@ -171,7 +171,7 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	}
 	f := replica.FollowerFetch{
 		Via: &p.sub, Broker: s.broker, BrokerEpoch: s.brokerEpoch, LeaderEpoch: q.GetLeaderEpoch(),
-		End: q.GetEnd(), Flushed: q.GetFlushed(), Start: q.GetStart(), LastEpoch: q.GetLastEpoch(), Damaged: q.GetDamaged(),
+		End: q.GetEnd(), Flushed: q.GetFlushed(), Start: q.GetStart(), LastEpoch: q.GetLastEpoch(), Corrupt: q.GetDamaged(),
 		SkipsTiered: q.GetSkipsTiered(),
 	}
 	var log replica.LeaderLog

@@ -52,7 +52,7 @@ func (f *fetcher) take(ctx context.Context, a *response) {
 		if p == nil {
 			continue
 		}
-		t := replica.Fetched{Partition: p.Partition, LeaderEpoch: q.GetLeaderEpoch(), Asked: q.GetAsked(), Leader: replica.LeaderLog{
+		t := replica.Fetched{Partition: p.Partition, LeaderEpoch: q.GetLeaderEpoch(), FetchOffset: q.GetAsked(), Leader: replica.LeaderLog{
 			Start: q.GetStart(), End: q.GetEnd(), Watermark: q.GetWatermark(), OutOfRange: q.GetOutOfRange(),
 			Diverges: q.GetDiverges(), Epoch: q.GetEpoch(), EpochEnd: q.GetEpochEnd(), Prefix: prefixOf(q.GetPrefix()),
 			PurgeOffset: q.GetPurgeOffset(), Legacy: !a.message.GetChecksPurges(),
@@ -140,7 +140,7 @@ func (f *fetcher) apply(t *taken, flushed func()) (waiting bool) {
 		} else {
 			t.partitions[i].SetStalled(false)
 			f.succeeded(t.partitions[i], t.bytes[i], err != nil)
-			f.place(t.partitions[i], t.fetched[i].Asked, t.fetched[i].Leader.End)
+			f.place(t.partitions[i], t.fetched[i].FetchOffset, t.fetched[i].Leader.End)
 		}
 	}
 	return waiting

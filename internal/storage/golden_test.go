@@ -53,7 +53,7 @@ func writeGolden(t *testing.T, fsys vfs.FS, dir string) {
 		t.Fatal(err)
 	}
 	m := &datadir.Meta{
-		NodeID: 1, ClusterID: "Zm91bmRlZF9ieV8xXzJfMw", DirectoryID: [16]byte{1, 1}, Founders: []datadir.Founder{
+		NodeID: 1, ClusterID: "Zm91bmRlZF9ieV8xXzJfMw", DirectoryID: [16]byte{1, 1}, InitialVoters: []datadir.InitialVoter{
 			{NodeID: 1, DirectoryID: [16]byte{1, 1}}, {NodeID: 2, DirectoryID: [16]byte{2, 2}}, {NodeID: 3, DirectoryID: [16]byte{3, 3}},
 		},
 	}
@@ -146,7 +146,7 @@ func TestGoldenFilesAreRead(t *testing.T) {
 				t.Errorf("marker: %d, %v, %v", epoch, was, err)
 			}
 			m, err := datadir.LoadMeta(fsys, dataDir)
-			if err != nil || m.NodeID != 1 || len(m.Founders) != 3 {
+			if err != nil || m.NodeID != 1 || len(m.InitialVoters) != 3 {
 				t.Errorf("meta: %+v, %v", m, err)
 			}
 			d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.Clean, o.Defaults.IndexIntervalBytes = clean, 200 })

@@ -137,7 +137,7 @@ func (l *Log) TruncateTo(offset int64) error {
 
 // TruncateFullyAndStartAt empties the log and lets it go on at offset.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
-	cut := []Truncation{{Log: l, Offset: offset, Anew: true, LeaderEpoch: anyEpoch}}
+	cut := []Truncation{{Log: l, Offset: offset, Reset: true, LeaderEpoch: anyEpoch}}
 	l.dir.TruncateTo(cut)
 	return cut[0].Err
 }

@@ -23,8 +23,8 @@ import (
 // name.
 const cutSuffix = ".cut"
 
-// Damage describes a corrupt log of a stopped node.
-type Damage struct {
+// CorruptLog describes a corrupt log of a stopped node.
+type CorruptLog struct {
 	ID         LogID
 	Start, End int64                // the intact records before the first defect
 	Ranges     []segment.RangeError // the lost offsets
@@ -45,9 +45,9 @@ type edit struct {
 	with []byte
 }
 
-// FindDamage inspects a data directory that no process uses, and changes nothing. It verifies the named logs and
+// FindCorruptLogs inspects a data directory that no process uses, and changes nothing. It verifies the named logs and
 // those that the last run could not open, or all logs if the recovery points are lost.
-func FindDamage(fsys vfs.FS, dir string, names ...string) ([]*Damage, error) {
+func FindCorruptLogs(fsys vfs.FS, dir string, names ...string) ([]*CorruptLog, error) {
 	points, err := loadCheckpoint(fsys, dir)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
 		return nil, err
@@ -70,11 +70,11 @@ func FindDamage(fsys vfs.FS, dir string, names ...string) ([]*Damage, error) {
 		}
 		defer flushed.close()
 	}
-	var found []*Damage
+	var found []*CorruptLog
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[name]
 		e.id = points.identify(fsys, dir, e.id)
-		d := &Damage{ID: e.id, Start: e.start, edits: map[int64][]edit{}}
+		d := &CorruptLog{ID: e.id, Start: e.start, edits: map[int64][]edit{}}
 		if err := d.scan(fsys, filepath.Join(dir, name), max(e.point.offset, flushed.previous[e.id.flushedKey()].offset)); err != nil {
 			return nil, fmt.Errorf("read log %s: %w", name, err)
 		}
@@ -102,7 +102,7 @@ func allLogs(fsys vfs.FS, dir string, entries map[string]checkpointEntry) error 
 }
 
 // scan verifies a log whose records were flushed up to an offset.
-func (d *Damage) scan(fsys vfs.FS, dir string, flushed int64) (err error) {
+func (d *CorruptLog) scan(fsys vfs.FS, dir string, flushed int64) (err error) {
 	if d.layout, err = ReadLayout(fsys, dir); err != nil {
 		return err
 	}
@@ -124,14 +124,14 @@ func (d *Damage) scan(fsys vfs.FS, dir string, flushed int64) (err error) {
 	return nil
 }
 
-func (d *Damage) lose(r segment.RangeError) {
+func (d *CorruptLog) lose(r segment.RangeError) {
 	r.From = max(r.From, d.Start)
 	if r.From < r.To {
 		d.Ranges, d.Lost, d.Reason = append(d.Ranges, r), r.To, cmp.Or[error](d.Reason, &r)
 	}
 }
 
-func (d *Damage) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error {
+func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error {
 	f, err := fsys.Open(filepath.Join(dir, s.name()))
 	if err != nil {
 		return err
@@ -165,7 +165,7 @@ func (d *Damage) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error {
 }
 
 // placeholders returns empty batches that occupy a range, one for each leader epoch.
-func (d *Damage) placeholders(from, to int64) (p []byte) {
+func (d *CorruptLog) placeholders(from, to int64) (p []byte) {
 	for _, e := range append(cutEpochs(d.epochs, to), Epoch{Start: to}) {
 		if e.Start > from {
 			p = append(p, record.Empty(from, e.Start-1, max(0, epochAt(d.epochs, from)))...)
@@ -178,8 +178,8 @@ func (d *Damage) placeholders(from, to int64) (p []byte) {
 // Repair accepts the loss of the ranges, and keeps every intact record at its offset. Empty batches replace the
 // ranges inside the log, and those at its ends are cut off. The corrupt bytes move to files beside the log.
 //
-// After a failure, FindDamage and Repair can be repeated. ReplayWAL must precede both.
-func (d *Damage) Repair(fsys vfs.FS, dir string) error {
+// After a failure, FindCorruptLogs and Repair can be repeated. ReplayWAL must precede both.
+func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
 	at := filepath.Join(dir, d.ID.String())
 	if err := d.changeEntry(fsys, dir, func(e *checkpointEntry) { e.corrupt = true; d.lowerPoint(e) }); err != nil {
 		return err
@@ -202,7 +202,7 @@ func (d *Damage) Repair(fsys vfs.FS, dir string) error {
 }
 
 // changeEntry updates the log's recovery point.
-func (d *Damage) changeEntry(fsys vfs.FS, dir string, change func(*checkpointEntry)) error {
+func (d *CorruptLog) changeEntry(fsys vfs.FS, dir string, change func(*checkpointEntry)) error {
 	points, err := loadCheckpoint(fsys, dir)
 	if err == nil && points == nil || errors.Is(err, ErrCorrupt) {
 		return nil // the next start reads the whole log
@@ -217,7 +217,7 @@ func (d *Damage) changeEntry(fsys vfs.FS, dir string, change func(*checkpointEnt
 }
 
 // lowerPoint moves the recovery point to the start of a segment, because the repair changes positions.
-func (d *Damage) lowerPoint(e *checkpointEntry) {
+func (d *CorruptLog) lowerPoint(e *checkpointEntry) {
 	first, base := d.Start, d.Start
 	for i, s := range d.layout.files {
 		if i == 0 {
@@ -285,7 +285,7 @@ func freeName(fsys vfs.FS, at string, offset int64) (string, error) {
 }
 
 // forgetFlushed removes the flushed offset of the log.
-func (d *Damage) forgetFlushed(fsys vfs.FS, dir string) error {
+func (d *CorruptLog) forgetFlushed(fsys vfs.FS, dir string) error {
 	o, err := openFlushed(fsys, dir)
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ func TestRepair(t *testing.T) {
 			if err := d.Close(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			found, err := FindDamage(fsys, dataDir)
+			found, err := FindCorruptLogs(fsys, dataDir)
 			if err != nil || len(found) != 1 {
 				t.Fatalf("%d found, %v", len(found), err)
 			}
@@ -76,7 +76,7 @@ func TestRepair(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if found, err := FindDamage(fsys, dataDir); err != nil || len(found) != 0 {
+			if found, err := FindCorruptLogs(fsys, dataDir); err != nil || len(found) != 0 {
 				t.Errorf("found again: %v, %v", found, err)
 			}
 			if c.kept != "" {
@@ -89,7 +89,7 @@ func TestRepair(t *testing.T) {
 }
 
 // repaired opens a data directory with a damaged log, repairs the log, and returns it with the damage that was found.
-func repaired(t *testing.T, fsys vfs.FS, topic string) (*Log, *Damage) {
+func repaired(t *testing.T, fsys vfs.FS, topic string) (*Log, *CorruptLog) {
 	t.Helper()
 	d := memDirectory(t, fsys)
 	if d.Log(topic, 0).Err() == nil {
@@ -98,7 +98,7 @@ func repaired(t *testing.T, fsys vfs.FS, topic string) (*Log, *Damage) {
 	if err := d.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	found, err := FindDamage(fsys, dataDir)
+	found, err := FindCorruptLogs(fsys, dataDir)
 	if err != nil || len(found) != 1 {
 		t.Fatalf("%d found, %v", len(found), err)
 	}

@@ -77,7 +77,7 @@ func TestAFollowerOfACompactedLog(t *testing.T) {
 	if err := fsys.Remove(dataDir + "/" + checkpointName); err != nil {
 		t.Fatal(err)
 	}
-	if found, err := FindDamage(fsys, dataDir); err != nil || len(found) > 0 {
+	if found, err := FindCorruptLogs(fsys, dataDir); err != nil || len(found) > 0 {
 		t.Errorf("holes are taken for damage: %v, %v", found, err)
 	}
 }

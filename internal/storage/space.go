@@ -38,7 +38,7 @@ func (l *Log) HasRoomToFollow() bool { return l.roomFor(l.options.Load().Interna
 func (l *Log) roomFor(essential, leads bool) error {
 	lack := l.dir.lack.Load()
 	switch {
-	case l.dir.reserve.Refuses(essential):
+	case l.dir.reserve.Rejects(essential):
 		return errDiskFull
 	case lack != nil && (leads || lack.space == SpaceForNone) && !essential && l.replicated.Load():
 		return lack.why

@@ -252,7 +252,7 @@ func TestARepairReopensTransactionsWhoseMarkersItCuts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	damage, err := FindDamage(l.mem, dataDir)
+	damage, err := FindCorruptLogs(l.mem, dataDir)
 	if err != nil || len(damage) != 1 {
 		t.Fatal(damage, err)
 	}

@@ -17,7 +17,7 @@ type Truncation struct {
 	Log    *Log
 	Offset int64
 	// Reset empties the log, including its leader epochs, and makes it start and end at Offset.
-	Anew bool
+	Reset bool
 	// Prefix, if set, overrides Offset and Reset: the log is emptied, and continues after the prefix.
 	Prefix *Prefix
 	// LeaderEpoch is the epoch for which the truncation is requested. If the log enters a later epoch before
@@ -38,7 +38,7 @@ func (d *Directory) TruncateTo(truncations []Truncation) {
 	cuts := make([]*truncation, 0, len(truncations))
 	for _, t := range truncations {
 		cut := &truncation{log: t.Log, leaderEpoch: t.LeaderEpoch, offset: t.Offset, base: -1}
-		if t.Anew {
+		if t.Reset {
 			cut.base = t.Offset
 		}
 		if t.Prefix != nil {

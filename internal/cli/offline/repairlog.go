@@ -42,7 +42,7 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 }
 
 // lostOffsets lists the lost ranges with their first and last offsets.
-func lostOffsets(x *storage.Damage) string {
+func lostOffsets(x *storage.CorruptLog) string {
 	var list []string
 	for _, r := range x.Ranges {
 		list = append(list, fmt.Sprintf("%d-%d", r.From, r.To-1))
@@ -61,12 +61,12 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 	if err != nil {
 		return err
 	}
-	found, err := storage.FindDamage(fsys, dir, names...)
+	found, err := storage.FindCorruptLogs(fsys, dir, names...)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if !slices.ContainsFunc(found, func(x *storage.Damage) bool { return x.ID.String() == name }) {
+		if !slices.ContainsFunc(found, func(x *storage.CorruptLog) bool { return x.ID.String() == name }) {
 			return command.NotFoundf("%s is not among the corrupt logs of %s", name, dir)
 		}
 	}

@@ -218,7 +218,7 @@ func TestOnlyTheCurrentEpochLoadsAndAppends(t *testing.T) {
 		if err := appendIn(led); !errors.Is(err, coordinator.ErrNotCoordinator) {
 			t.Errorf("append without leadership: %v", err)
 		}
-		if end := p.Replica().End(); end != 1 {
+		if end := p.LocalLog().End(); end != 1 {
 			t.Errorf("the log ends at %d, want 1", end)
 		}
 	})

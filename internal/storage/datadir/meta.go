@@ -29,21 +29,21 @@ var (
 	ErrIdentity = errors.New("storage: wrong data directory")
 )
 
-// Founder is an initial voter of the cluster, with the data directory that it had at bootstrap.
-type Founder struct {
+// InitialVoter is an initial voter of the cluster, with the data directory that it had at bootstrap.
+type InitialVoter struct {
 	NodeID      int32
 	DirectoryID [16]byte
 }
 
 // Meta is the identity of a data directory: the content of meta.properties.
 type Meta struct {
-	NodeID      int32
-	ClusterID   string // empty until the cluster is bootstrapped
-	DirectoryID [16]byte
-	Founders    []Founder // empty until the cluster is bootstrapped
-	Joined      bool      // the node joined an existing cluster with this directory, instead of bootstrapping it
-	Generation  uint64    // of the cluster; each quorum recovery raises it, and both 0 and 1 mean the first
-	ForkedFrom  []string  // the cluster's ids before it was forked, oldest first
+	NodeID        int32
+	ClusterID     string // empty until the cluster is bootstrapped
+	DirectoryID   [16]byte
+	InitialVoters []InitialVoter // empty until the cluster is bootstrapped
+	Joined        bool           // the node joined an existing cluster with this directory, instead of bootstrapping it
+	Generation    uint64         // of the cluster; each quorum recovery raises it, and both 0 and 1 mean the first
+	ForkedFrom    []string       // the cluster's ids before it was forked, oldest first
 	// Guarded selects version 2, which Apache Kafka and Chronik 0.3.0 reject. Kafka would accept version 1, start
 	// without metadata, and set every log aside.
 	Guarded bool
@@ -58,11 +58,11 @@ func (m *Meta) encode() []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# whose data this is; do not edit\nversion=%d\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n",
 		version, m.NodeID, m.ClusterID, encodeID(m.DirectoryID))
-	founders := make([]string, len(m.Founders))
-	for i, f := range m.Founders {
-		founders[i] = fmt.Sprintf("%d@%s", f.NodeID, encodeID(f.DirectoryID))
+	voters := make([]string, len(m.InitialVoters))
+	for i, f := range m.InitialVoters {
+		voters[i] = fmt.Sprintf("%d@%s", f.NodeID, encodeID(f.DirectoryID))
 	}
-	fmt.Fprintf(&b, "founders=%s\n", strings.Join(founders, ","))
+	fmt.Fprintf(&b, "founders=%s\n", strings.Join(voters, ","))
 	if m.Joined {
 		b.WriteString("joined=true\n")
 	}
@@ -100,19 +100,19 @@ func decodeMeta(p []byte) (*Meta, error) {
 	if m.DirectoryID, err = decodeID(fields["directory.id"]); err != nil {
 		return nil, err
 	}
-	for founder := range strings.SplitSeq(fields["founders"], ",") {
-		if founder == "" {
+	for voter := range strings.SplitSeq(fields["founders"], ",") {
+		if voter == "" {
 			continue
 		}
-		node, directory, _ := strings.Cut(founder, "@")
-		var f Founder
+		node, directory, _ := strings.Cut(voter, "@")
+		var f InitialVoter
 		if f.NodeID, err = decodeNodeID(node); err != nil {
 			return nil, err
 		}
 		if f.DirectoryID, err = decodeID(directory); err != nil {
 			return nil, err
 		}
-		m.Founders = append(m.Founders, f)
+		m.InitialVoters = append(m.InitialVoters, f)
 	}
 	if text, ok := fields["forked.from"]; ok {
 		m.ForkedFrom = strings.Split(text, ",")

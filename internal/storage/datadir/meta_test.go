@@ -35,7 +35,7 @@ func TestMetaRoundTrip(t *testing.T) {
 	}
 	for _, m := range []*Meta{
 		{NodeID: 7, DirectoryID: [16]byte{1, 2, 3}},
-		{NodeID: 7, ClusterID: "abc", DirectoryID: [16]byte{255}, Founders: []Founder{{1, [16]byte{4}}, {7, [16]byte{255}}}},
+		{NodeID: 7, ClusterID: "abc", DirectoryID: [16]byte{255}, InitialVoters: []InitialVoter{{1, [16]byte{4}}, {7, [16]byte{255}}}},
 		{NodeID: 7, ClusterID: "abc", Joined: true, Generation: 2},
 	} {
 		if err := SaveMeta(fsys, dataDir, m); err != nil {

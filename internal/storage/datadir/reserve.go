@@ -88,7 +88,7 @@ func (r *Reserve) Full() bool { return r != nil && r.full.Load() }
 
 // Rejects reports whether an append must be rejected for lack of space. Appends to internal topics, such as
 // offset commits, may use half of the reserve.
-func (r *Reserve) Refuses(internal bool) bool {
+func (r *Reserve) Rejects(internal bool) bool {
 	return r.Full() && (!internal || r.low.Load())
 }
 

@@ -29,7 +29,7 @@ func TestReserve(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			info, err := fsys.Stat(dataDir + "/reserve")
-			if err != nil || info.Size != bytes || r.Full() != full || r.Refuses(false) != full {
+			if err != nil || info.Size != bytes || r.Full() != full || r.Rejects(false) != full {
 				t.Fatalf("the reserve has %d bytes, full %t: want %d, %t (%v)", info.Size, r.Full(), bytes, full, err)
 			}
 		}
@@ -38,14 +38,14 @@ func TestReserve(t *testing.T) {
 		fsys.SetUsage(disk, size)
 		r.ReportFull()
 		want(true, 0)
-		if r.Refuses(true) {
+		if r.Rejects(true) {
 			t.Error("internal topics may use half of the reserve")
 		}
 		fsys.SetUsage(disk, size/4)
 		time.Sleep(3*time.Second + 1)
 		want(true, 0)
-		if !r.Refuses(true) || freed < 3 {
-			t.Errorf("internal topics refused: %t; asked for space %d times", r.Refuses(true), freed)
+		if !r.Rejects(true) || freed < 3 {
+			t.Errorf("internal topics refused: %t; asked for space %d times", r.Rejects(true), freed)
 		}
 
 		if again := OpenReserve(fsys, dataDir, slog.New(slog.DiscardHandler)); !again.Full() {

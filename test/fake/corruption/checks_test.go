@@ -157,7 +157,7 @@ func (t *trial) checkKept(intact map[string]bool) {
 func (t *trial) acceptLoss(intact map[string]bool) {
 	testcluster.Must(t, t.victim.Stop())
 	testcluster.Must(t, storage.ReplayWAL(t.victim.Files(), testcluster.DataDir))
-	found, err := storage.FindDamage(t.victim.Files(), testcluster.DataDir, orders.String(), prices.String())
+	found, err := storage.FindCorruptLogs(t.victim.Files(), testcluster.DataDir, orders.String(), prices.String())
 	testcluster.Must(t, err)
 	for _, damage := range found {
 		testcluster.Must(t, damage.Repair(t.victim.Files(), testcluster.DataDir))

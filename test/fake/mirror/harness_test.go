@@ -85,7 +85,7 @@ func readLog(n *testcluster.Node, topic string, partition int32) (l replicaLog, 
 	if err != nil {
 		return l, err
 	}
-	log := p.Replica()
+	log := p.LocalLog()
 	if log == nil {
 		return l, errors.New("the log is not open")
 	}

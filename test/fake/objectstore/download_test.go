@@ -107,7 +107,7 @@ func TestAPartitionOpensAfterItsISRHasTheRecords(t *testing.T) {
 		c.AwaitImage("the end of the restore", func(img *metadata.Image) bool { return !img.TopicByName("copy").Restore.Active() })
 		replica, err := follower.Node().Replicas().ByID(c.Image().TopicByName("copy").ID, 0)
 		testcluster.Must(t, err)
-		if flushed := replica.Replica().Flushed(); flushed != 1 {
+		if flushed := replica.LocalLog().Flushed(); flushed != 1 {
 			t.Errorf("the partition is open, but a member of its ISR has flushed %d records", flushed)
 		}
 		follower.HealDisk()

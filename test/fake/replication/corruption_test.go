@@ -239,7 +239,7 @@ func TestOnlyRecordsWithoutACopyAreLost(t *testing.T) {
 		// The operator accepts the loss on one node, and the others follow.
 		n := c.Nodes[1]
 		c.Must(n.Stop())
-		found, err := storage.FindDamage(n.Files(), "/data", "t-0")
+		found, err := storage.FindCorruptLogs(n.Files(), "/data", "t-0")
 		c.Must(err)
 		c.Must(found[0].Repair(n.Files(), "/data"))
 		c.want = c.content(n)

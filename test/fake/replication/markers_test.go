@@ -42,7 +42,7 @@ func TestAMarkerThatAReplicaHasMissed(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 		}
 		p, err := stays.Node().Replicas().ByName([]byte("accounts"), 0)
-		if c.Must(err); p.Replica().PurgeOffset() == 0 {
+		if c.Must(err); p.LocalLog().PurgeOffset() == 0 {
 			t.Fatal("the abort marker was not purged")
 		}
 		away.Start()

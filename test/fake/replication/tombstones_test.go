@@ -58,7 +58,7 @@ func TestDeletionsThatAReplicaHasMissed(t *testing.T) {
 		}
 		for _, topic := range []string{"accounts", group.Topic} {
 			p, err := stays.Node().Replicas().ByName([]byte(topic), 0)
-			if c.Must(err); p.Replica().PurgeOffset() == 0 {
+			if c.Must(err); p.LocalLog().PurgeOffset() == 0 {
 				t.Fatalf("%s still has its tombstone", topic)
 			}
 		}

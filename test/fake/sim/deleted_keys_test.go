@@ -93,10 +93,10 @@ func (d *deletedKeys) checkNow(t *testing.T) {
 			continue
 		}
 		p, err := process.Replicas().ByName([]byte(deletedKeysTopic), 0)
-		if err != nil || p.Replica() == nil {
+		if err != nil || p.LocalLog() == nil {
 			continue
 		}
-		live, readTo := liveKeys(p.Replica(), p.HighWatermark())
+		live, readTo := liveKeys(p.LocalLog(), p.HighWatermark())
 		d.mu.Lock()
 		for key, offset := range live {
 			if at, deleted := d.tombstones[key]; deleted && offset < at && at < readTo {

@@ -109,7 +109,7 @@ func (a *asker) check(t *testing.T) {
 
 // stateOf returns what a process knows of a partition, and false while that changes.
 func stateOf(p *replica.Partition) (s replicaState, settled bool) {
-	log := p.Replica()
+	log := p.LocalLog()
 	if log == nil || log.Err() != nil || p.Deleted() || p.Opening() {
 		return s, false
 	}

@@ -107,7 +107,7 @@ func (v *replicas) seen(p *replica.Partition, truncatedIn int32) *partitionSeen 
 }
 
 func (v *replicas) sample(t *testing.T, n *testcluster.Node, process *node.Node, p *replica.Partition) {
-	log := p.Replica()
+	log := p.LocalLog()
 	if log == nil || log.Err() != nil || p.Deleted() {
 		return
 	}
@@ -189,7 +189,7 @@ func (v *replicas) vouched(t *testing.T, n *testcluster.Node, p *replica.Partiti
 		if err != nil {
 			continue
 		}
-		log := r.Replica()
+		log := r.LocalLog()
 		if log == nil || log.Err() != nil {
 			continue
 		}
@@ -357,7 +357,7 @@ func (v *replicas) logs(topic *metadata.Topic, p *metadata.Partition) (logs []*s
 		var log *storage.Log
 		if process := v.c.Node(id).Node(); process != nil {
 			if r, err := process.Replicas().ByID(topic.ID, p.Index); err == nil {
-				log = r.Replica()
+				log = r.LocalLog()
 			}
 		}
 		logs = append(logs, log)
