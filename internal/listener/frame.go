@@ -83,7 +83,7 @@ func (c *Client) garbage(have []byte, why error) error {
 	return fmt.Errorf("listener: %w", why)
 }
 
-// guess names what the first bytes of a connection look like.
+// guess describes the protocol that a connection's first bytes resemble.
 func guess(have []byte) string {
 	if isHTTP(have) {
 		return "HTTP: this is the Kafka port, not the admin port"

@@ -32,8 +32,8 @@ var (
 )
 
 // handshake is a client's TLS handshake in progress. The reader holds a turn while it computes, and releases it
-// while it waits for the client. No number of handshakes can therefore take all CPU time from established
-// connections.
+// while it waits for the client. That keeps even a flood of handshakes from starving established connections of
+// CPU time.
 type handshake struct {
 	client *Client
 	host   string

@@ -68,7 +68,7 @@ func (c *Client) writeReadyLocked(p patience) {
 				c.writerRuns.Store(true)
 				c.listener.wg.Go(c.writer)
 				c.mu.Lock()
-				return // the goroutine has the role
+				return // the new goroutine now holds the writer role
 			}
 			c.session.Waits()
 			c.idle()

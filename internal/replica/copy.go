@@ -32,8 +32,8 @@ type Copy struct {
 	epoch     int32
 }
 
-// BeginCopy lets followers fetch from the leader of a restoring partition. A log without copied batches first moves to
-// start.End, and inherits the state in start if that has any.
+// BeginCopy prepares the leader of a restoring partition for copied batches, and lets its followers fetch. A
+// log that has none yet is first reset to start.End, and inherits the producer state in start, if any.
 func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Prefix) (*Copy, error) {
 	c := &Copy{partition: p, epoch: epoch}
 	var begun bool

@@ -6,12 +6,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// A broker whose link to the controller is down gets fenced and cannot learn of it: its image still names it
+// A broker whose link to the controller is down gets fenced without learning of it: its image still names it
 // the leader, while the followers have moved on. Its clients would wait for their request timeouts, so the
-// broker sends them away while Options.Deposed reports that state.
+// broker redirects them with ErrNotLeader while Options.Deposed reports that state.
 //
-// A broker that hears no other node cannot tell whether it was replaced or the others have failed. It still serves the
-// records that it has. Requests that would wait for a follower that it does not hear are sent away.
+// A broker that hears no other node cannot know whether it was replaced or the others have failed. It still
+// serves the records that it has, but redirects the requests that would wait for an unreachable follower.
 
 // lostChecks is how many consecutive link checks must find no message before a follower counts as lost: 1 to
 // 1.5 seconds of silence.

@@ -107,7 +107,7 @@ func (p *Partition) ReadFollower(broker, leaderEpoch int32, from int64, maxBytes
 		return storage.Slice{}, err
 	}
 	read := v.log.Read
-	if from < p.hw.Load() { // no write waits for this follower, and it cannot detect every corrupt header
+	if from < p.hw.Load() { // a follower that is behind delays no write, and cannot detect every corrupt header itself
 		read = v.log.ReadVerified
 	}
 	s, err := read(from, v.log.End(), maxBytes, minOne)

@@ -22,8 +22,9 @@ type Reader interface {
 	// another way, bytes is Everything; see also WatermarkRose. Moved marks the subscription and reports whether the reader wants
 	// to be woken.
 	Moved(s *Subscription, bytes int64) (wake bool)
-	// Wake is called with no lock held after a Moved that asked for it, once for all partitions that moved together. It may
-	// complete a response and write it, but must not block: it reads only with ReadRequest.NoWait.
+	// Wake is called with no lock held after Moved has returned true, once for all partitions that moved
+	// together. It may complete a response and write it, but must not block: it reads only with
+	// ReadRequest.NoWait.
 	Wake()
 }
 

@@ -332,7 +332,7 @@ func (p *Partition) note(a appended, caching bool, n *Notifications) {
 	if caching {
 		p.advanceLocked(n)
 	} else {
-		p.announceReadableLocked(n) // the flush may have moved the watermark before this note
+		p.announceReadableLocked(n) // the flush may already have moved the high watermark past this append
 	}
 }
 
@@ -477,8 +477,8 @@ func (p *Partition) advanceLocked(n *Notifications) {
 	p.announceReadableLocked(n)
 }
 
-// announceReadableLocked notifies readers of appends that are below the high watermark. The watermark may pass an append
-// before that is noted, so note calls this too.
+// announceReadableLocked notifies readers of the appends that are below the high watermark. The high watermark
+// may pass an append before note records it, so note calls this too.
 func (p *Partition) announceReadableLocked(n *Notifications) {
 	hw, bytes := p.hw.Load(), int64(0)
 	kept := p.unannounced[:0]
@@ -530,7 +530,7 @@ func (p *Partition) completeWaitersLocked(n *Notifications, hw, flushed int64) {
 	p.waiters = kept
 }
 
-// failWaitersLocked is endWaitsLocked for a leadership that is over.
+// failWaitersLocked is endWaitsLocked for a lost leadership. It also wakes the followers' streams.
 func (p *Partition) failWaitersLocked(n *Notifications, err error) {
 	p.endWaitsLocked(n, err)
 	p.unannounced = nil

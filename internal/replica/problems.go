@@ -49,7 +49,8 @@ func (p *Partition) offlineProblem() problem.Problem {
 	return offline
 }
 
-// byRole rewords a problem of the leader if this broker is not the leader.
+// byRole returns ofLeader on the partition's leader. On any other broker, it replaces the message with
+// ofFollower.
 func (p *Partition) byRole(ofLeader problem.Problem, ofFollower string) problem.Problem {
 	self := p.manager.opts.NodeID
 	if state := p.manager.img.Load().Partition(p.TopicID, p.Index); state == nil || state.Leader != self {

@@ -102,7 +102,8 @@ type purgeLease struct {
 	until time.Time
 }
 
-// KeepTombstones extends the second rule to an unfinished copy in a backup, for a limited time. It replaces earlier calls.
+// KeepTombstones keeps the cleaner from purging at or above from for the duration d, because a backup is still
+// copying those records. It replaces earlier calls.
 func (p *Partition) KeepTombstones(from int64, d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

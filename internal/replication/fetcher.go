@@ -72,7 +72,7 @@ type followed struct {
 	since     time.Time // when this broker started to follow in the epoch
 	announced bool      // the leader knows its number on the current stream
 	missed    bool      // a response was dropped; announce it again, because the leader sends each watermark and log start only once
-	listed    bool      // in changed
+	listed    bool      // in fetcher.changed
 	dropped   bool
 	held      bool          // paused after a failure, or for exceeding its quota
 	corrupt   bool          // the last records were corrupt, which the next fetch must report

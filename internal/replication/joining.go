@@ -14,7 +14,7 @@ const (
 	// joiningRate is the base rate, in bytes per second, for all new replicas of a broker together. A faster
 	// disk copies as much as it can in its share of the time.
 	joiningRate = 30 << 20
-	// joiningRest is how many times longer than a write took the disk is then left to others. Writing and
+	// joiningRest is the length of the rest after a write, as a multiple of the write's duration. Writing and
 	// flushing joiningBytes takes 5 to 10 ms on a busy virtual disk. At that speed the rate should be the
 	// limit, not the rests.
 	joiningRest = 4

@@ -33,7 +33,7 @@ type stream struct {
 	head      []byte // the buffer of the last message, for reuse
 
 	mu    sync.Mutex
-	parts map[uint32]*served // by the follower's numbers
+	parts map[uint32]*served // keyed by the numbers that the follower assigned
 	due   []*served          // partitions for the writer to check
 	ready bool               // the follower has requested another message
 	woken bool               // the next message must not wait for another round
@@ -60,9 +60,9 @@ type served struct {
 	watermark int64              // the last high watermark sent
 	start     int64              // the last log start offset sent
 	hasNews   bool               // there is news besides records
-	listed    bool               // in due
-	rest      *time.Timer        // queues a throttled partition again; otherwise nil
-	rose      bool               // in rose
+	listed    bool               // in stream.due
+	rest      *time.Timer        // while throttled, the timer that queues the partition again
+	rose      bool               // in stream.rose
 	watched   bool               // the follower needs the high watermark promptly: consumers read there, or the topic is internal
 	replaced  bool               // the follower has announced it on another stream
 	forgotten bool
@@ -195,7 +195,7 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	// immediately.
 	p.hasNews = p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil || log.Start > f.Start && log.Start != p.start
 	p.listed = p.listed && !announced
-	if p.rest != nil && p.rest.Stop() { // writes may wait for the follower now
+	if p.rest != nil && p.rest.Stop() { // this fetch may have ended the throttle, by catching up
 		p.rest, s.due = nil, append(s.due, p)
 	}
 	switch {

@@ -32,7 +32,7 @@ type Log struct {
 	options    atomic.Pointer[LogOptions]
 	segments   atomic.Pointer[[]*logSegment] // never empty; ascending; the last is active
 	epochs     atomic.Pointer[[]Epoch]
-	txns       atomic.Pointer[producers.Transactions] // of mu.producers
+	txns       atomic.Pointer[producers.Transactions] // the part of mu.producers that readers use without the lock
 	size       atomic.Int64
 	replicated atomic.Bool                 // other brokers have replicas, so the high watermark is checkpointed
 	skipped    atomic.Pointer[skippedRuns] // cache of BatchTimestamp
@@ -172,7 +172,7 @@ func (m ioMutex) Unlock() { <-m }
 // point is a batch boundary: an offset, and its segment and byte position.
 type point struct {
 	offset int64
-	base   int64 // of the segment
+	base   int64 // base offset of the segment
 	pos    int64
 }
 

@@ -16,10 +16,12 @@ import (
 // crash interrupts it, the next start completes or undoes the swap (finishReplacements). Each step is synced
 // before the next:
 //
-//  1. The file is renamed from .cleaned to .swap, durably: from here on it counts.
-//  2. The files of the old segments are renamed to .deleted, and the new indexes are written, durably. Without that the old segments could be
-//     back after a crash, beside the new one, with all records that compaction has removed.
-//  3. The file gets its name, durably: a .swap file that a crash brought back later would replace newer data.
+//  1. The file is renamed from .cleaned to .swap, which commits the swap.
+//  2. The files of the old segments are renamed to .deleted, and the new indexes are written. Without the
+//     sync, a crash could restore the old segments next to the new one, with all records that compaction
+//     has removed.
+//  3. The file gets its final name. Without the sync, a crash could restore the .swap file, which would then
+//     replace newer data.
 //
 // Slices of the old segments stay valid; later reads find the new one.
 func (r *cleaning) replace(group []*logSegment, s *logSegment) error {

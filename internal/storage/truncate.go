@@ -56,7 +56,7 @@ func (d *Directory) TruncateTo(truncations []Truncation) {
 	}
 }
 
-// minTogether is the smallest number of logs to which a chunk of truncations is limited.
+// minTogether is the minimum chunk size of TruncateTo, however few files may be kept open.
 const minTogether = 64
 
 // truncation is the state of one log's truncation across its steps.

@@ -22,7 +22,7 @@ type replay struct {
 	dir    string
 	room   func(write func() error) error // see datadir.Reserve.Room
 	logs   map[wal.Key]*replayedLog
-	points *checkpoint // of the last run; may be nil
+	points *checkpoint // the recovery points that the previous process left; may be nil
 }
 
 // replayedLog is one log's part in a replay.

@@ -29,10 +29,10 @@ var replicaMutants = []mutant{
 			File: "internal/replica/partition.go",
 			Old: `
 				} else {
-					p.announceReadableLocked(n) // the flush may have moved the watermark before this note`,
+					p.announceReadableLocked(n) // the flush may already have moved the high watermark past this append`,
 			New: `
 				} else if !MUTATED {
-					p.announceReadableLocked(n) // the flush may have moved the watermark before this note`,
+					p.announceReadableLocked(n) // the flush may already have moved the high watermark past this append`,
 		}},
 	},
 	{

@@ -29,7 +29,7 @@ var (
 	ErrIdentity = errors.New("storage: wrong data directory")
 )
 
-// InitialVoter is an initial voter of the cluster, with the data directory that it had at bootstrap.
+// InitialVoter is a node that bootstrapped the cluster, with the data directory that it had then.
 type InitialVoter struct {
 	NodeID      int32
 	DirectoryID [16]byte

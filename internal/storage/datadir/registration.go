@@ -27,7 +27,7 @@ type Registration struct {
 	Stopped int64
 }
 
-// maxBegun bounds Begun. It is not expected that more processes in a row exit before recording their epochs.
+// maxBegun bounds Begun. It covers this many consecutive processes that exit before recording their epochs.
 const maxBegun = 100
 
 // Begin returns r with a process added that is starting to register or to shut down.

@@ -33,7 +33,7 @@ func (s *State) checkLostMarker(p *producer, b record.Batch, rules Rules) error 
 	if p.txnStart < rules.ImportedEnd && s.lostFrom <= p.txnStart {
 		return nil
 	}
-	// So the election that follows a crash of Kafka does not make an open transaction of the same epoch suspect.
+	// The election that follows a crash of Kafka does not make an open transaction of the same epoch suspect.
 	suspect := p.txnStart < s.lostFrom && !s.lostInKafka(rules)
 	epoch := b.ProducerEpoch()
 	if b.IsControl() {

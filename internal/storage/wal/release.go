@@ -169,7 +169,7 @@ func (w *Log) nextCheckpoint() (c checkpoint, exists bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c = checkpoint{ring: w.ring, revoked: map[Key]int64{}, end: w.end}
-	if w.state != active { // an earlier release may have written the file
+	if w.state != active { // an older Chronik version may have written the file
 		c.end = unknownEnd
 	}
 	c.start = w.oldestLocked()
