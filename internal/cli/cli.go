@@ -63,7 +63,11 @@ type Events struct {
 func (p *Program) Main(ctx context.Context, args []string) int {
 	ctx, stop := p.untilSignal(ctx)
 	defer stop()
-	cmd, code := p.Execute(ctx, p.root(), args)
+	root := p.root()
+	if isCompletionRequest(args) {
+		completeValues(root)
+	}
+	cmd, code := p.Execute(ctx, root, args)
 	if code == command.ExitUsage && startsNode(cmd) {
 		return command.ExitConfig
 	}
@@ -130,7 +134,6 @@ func (p *Program) root() *cobra.Command {
 	}
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	addNameFlags(root)
-	completeValues(root)
 	for _, path := range [][]string{{"dump-log"}, {"config", "validate"}, {"cert", "show"}} {
 		if cmd, _, err := root.Find(path); err == nil {
 			cmd.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveDefault) // their arguments are files

@@ -16,6 +16,12 @@ var (
 	directories = map[string]bool{"data-dir": true}
 )
 
+// isCompletionRequest reports whether a shell is asking for completions. Other command lines skip completeValues,
+// which takes longer than building all commands.
+func isCompletionRequest(args []string) bool {
+	return len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd)
+}
+
 // completeValues adds completions to the flags of a command and its subcommands: the words of a choice, files for flags that name one,
 // and nothing for others. Completions that a command has registered itself stay.
 func completeValues(cmd *cobra.Command) {
