@@ -13,13 +13,18 @@ var embedded = regexp.MustCompile(`(ssl|sasl)\.[a-z.]*(password|secret|jaas\.con
 	`|([\s,;]|\\[nr])[a-z]+(\.[a-z0-9_-]+)+\s*=` + // any other property
 	`|PRIVATE KEY-----`)
 
+// hasEmbedded skips the slow pattern for values without a separator, which every alternative of the pattern needs.
+func hasEmbedded(value string) bool {
+	return strings.ContainsAny(value, "=: \t\n\f\r") && embedded.MatchString(value)
+}
+
 var errEmbedded = errors.New("the value appears to contain other properties or a secret, and is not shown; " +
 	"put each property on a separate line, and give a path where a file is expected")
 
 // CheckNoSecret returns an error if the value of a property that is not secret appears to contain a secret. Such a
 // value must be rejected where it is read, because errors, logs and reports quote ordinary values.
 func CheckNoSecret(value string) error {
-	if embedded.MatchString(value) {
+	if hasEmbedded(value) {
 		return errEmbedded
 	}
 	return nil
@@ -27,7 +32,7 @@ func CheckNoSecret(value string) error {
 
 // Redacted returns what an error may quote of a value that should not be secret, such as a path.
 func Redacted(value string) string {
-	if embedded.MatchString(value) {
+	if hasEmbedded(value) {
 		return "***"
 	}
 	return value
