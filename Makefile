@@ -37,8 +37,10 @@ check: ## 1 min | - | format, vet and run the short tests of cmd/ and internal/
 	$(GO) vet -tags $(TAGS) ./...
 	$(GO) test -vet=off -short -p 4 -tags $(TAGS) ./cmd/... ./internal/... ./test/mutants
 
+# The slowest packages start first, so that no core idles at the end. Tests and the linker allocate much and keep little.
+test: export GOGC ?= 400
 test: build ## 5 min | - | run the unit, integration and simulation tests
-	$(TEST) -vet=off -p 4 -timeout 30m -tags $(TAGS) $(TESTFLAGS) ./...
+	$(TEST) -vet=off -p 4 -timeout 30m -tags $(TAGS) $(TESTFLAGS) ./test/process/... ./test/fake/... ./cmd/... ./...
 
 demo: build ## 10 s | - | kill the Raft leader of a local three-node cluster under load
 	$(BIN) demo

@@ -85,6 +85,7 @@ func awaitUnhealthy(ctx context.Context, t *testing.T, cl *proctest.Cluster, wan
 
 // TestTheEndWithoutARecord reads logs whose last offsets hold nothing any more, by compaction and by DeleteRecords.
 func TestTheEndWithoutARecord(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}
@@ -135,6 +136,7 @@ func TestTheEndWithoutARecord(t *testing.T) {
 
 // TestTruncateKeepsWhatHasNoTime: records without a timestamp are not known to be older than anything.
 func TestTruncateKeepsWhatHasNoTime(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}
@@ -175,6 +177,7 @@ func sizeOf(ctx context.Context, t *testing.T, adm *kadm.Client, topic string) i
 
 // TestFollowOutlivesTheCoordinator restarts the only node, which keeps the group, under a member that follows a topic.
 func TestFollowOutlivesTheCoordinator(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}
@@ -212,6 +215,7 @@ func TestFollowOutlivesTheCoordinator(t *testing.T) {
 
 // TestLargeRecords writes a record that is larger than the client library's batches: the topic decides whether it is taken.
 func TestLargeRecords(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}
@@ -247,6 +251,7 @@ func TestLargeRecords(t *testing.T) {
 // TestUnreadableRecordsAreTold damages the first batch of a partition behind the node's back: consumers get an error, and whoever asks how
 // the node or the cluster is learns which partition it is.
 func TestUnreadableRecordsAreTold(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}
@@ -283,6 +288,7 @@ func TestUnreadableRecordsAreTold(t *testing.T) {
 
 // TestAnOfflinePartitionIsTold takes the files of a partition away: whoever asks how the cluster is learns of it.
 func TestAnOfflinePartitionIsTold(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}

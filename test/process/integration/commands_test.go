@@ -72,6 +72,7 @@ func (n *shellNode) kill() {
 // TestTheThreeCommands runs the documented command lines from one folder, in a
 // random order, on a machine where all ports are free, and reads the logs.
 func TestTheThreeCommands(t *testing.T) {
+	t.Parallel()
 	inNamespace(t, func(t *testing.T) {
 		built, err := proctest.Binary()
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 )
 
 func TestCommandsReachTheEndOfATransactionalLog(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	s.want(0, "config set --group strict share.isolation.level=read_committed", "")
 	for _, group := range []string{"strict", "lax"} {

@@ -32,6 +32,7 @@ func admin(t *testing.T, seeds ...string) *kadm.Client {
 // serves; at the end every acknowledged topic is known on every node.
 // TEST_KILLS sets the number of rounds.
 func TestLeaderKilledUnderMetadataLoad(t *testing.T) {
+	t.Parallel()
 	rounds := 3
 	if s := os.Getenv("TEST_KILLS"); s != "" {
 		n, err := strconv.Atoi(s)
@@ -162,6 +163,7 @@ func sameDigest(ctx context.Context, t *testing.T, cl *proctest.Cluster) {
 
 // TestNoMajorityNoSuccess kills two of three nodes and asks the third for a topic.
 func TestNoMajorityNoSuccess(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}

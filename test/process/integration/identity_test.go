@@ -38,6 +38,7 @@ func check(t *testing.T, errs ...error) {
 
 // A backup is restored beside its cluster. It exits until it is forked, and is a separate cluster afterwards.
 func TestARestoreDrill(t *testing.T) {
+	t.Parallel()
 	ctx, live := threeWithOrders(t)
 	bin, err := proctest.Binary()
 	check(t, err)
@@ -83,6 +84,7 @@ func TestARestoreDrill(t *testing.T) {
 }
 
 func TestAnAddressOfTwoNodesIsReported(t *testing.T) {
+	t.Parallel()
 	ctx, cl := threeWithOrders(t)
 	n, address := cl.Nodes[2], cl.Nodes[1].Addr()
 	check(t, n.Stop())
@@ -106,6 +108,7 @@ func TestAnAddressOfTwoNodesIsReported(t *testing.T) {
 
 // The cluster may append an entry of its own at any time. A command is to blame only if that happens each time it runs.
 func TestReadsAppendNothingToTheMetadataLog(t *testing.T) {
+	t.Parallel()
 	ctx, cl := threeWithOrders(t)
 	chronik(ctx, t, cl, "consume", "orders", "--group", "billing", "-n", "1")
 	lastIndex := func() string {

@@ -12,6 +12,7 @@ import (
 
 // TestKafkaExportCommand needs no Kafka; test/interop/migration starts one on the result.
 func TestKafkaExportCommand(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs the binary")
 	}

@@ -11,6 +11,7 @@ import (
 
 // TestTheLimitOfAContainer runs the binary where the control groups are those of a container of 256 MiB: nine tenths are for it.
 func TestTheLimitOfAContainer(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}

@@ -14,6 +14,7 @@ import (
 
 // A page of the metadata log that cannot be read any more ends a node in order, with a reason: not by a signal, with the stacks of all its goroutines.
 func TestMetadataLogThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}

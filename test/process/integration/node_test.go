@@ -13,6 +13,7 @@ import (
 
 // The node commands and cluster balance, as an operator uses them.
 func TestNodeCommands(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts four nodes and waits for a rebalance")
 	}

@@ -12,6 +12,7 @@ import (
 
 // A node locks its program and the store of its metadata log in memory, or says that it may not.
 func TestANodeIsLockedInMemory(t *testing.T) {
+	t.Parallel()
 	n := proctest.Run(t, proctest.Config{Nodes: 1}).Nodes[0]
 	if log := n.Log(); strings.Contains(log, "memlock_error=") {
 		if !strings.Contains(log, "mlock2: ") {

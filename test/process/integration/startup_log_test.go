@@ -10,6 +10,7 @@ import (
 
 // A normal start of a single node logs at most six lines at info level, with an empty data directory and with data.
 func TestSingleNodeStartsQuietly(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes")
 	}

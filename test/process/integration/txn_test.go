@@ -84,6 +84,7 @@ func (s *shell) begin(id, value string) *producer {
 }
 
 func TestTransactionCommands(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	s.want(0, "txn list", "^no transactions\n$")
 	s.want(0, "produce orders --transactional-id first a b", "wrote 2 records")
@@ -123,6 +124,7 @@ func TestTransactionCommands(t *testing.T) {
 }
 
 func TestAHangingTransactionIsFoundAndAborted(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	s.want(0, "produce orders before", "offset 0")
 
