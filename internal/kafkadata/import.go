@@ -92,7 +92,10 @@ func (j *journal) moveOriginals() error {
 			return err
 		}
 		entries, err := brokerEntries(j.fs, dir)
-		if err := cmp.Or(err, vfs.ReplaceFile(j.fs, filepath.Join(originals(dir), metaName), j.Identities[i])); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := vfs.ReplaceFile(j.fs, filepath.Join(originals(dir), metaName), j.Identities[i]); err != nil {
 			return err
 		}
 		if err := moveAll(j.fs, dir, originals(dir), entries); err != nil {
@@ -150,7 +153,10 @@ func (p *Plan) convert(ctx context.Context, j *journal) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(storage.WriteImported(p.fs, j.dir, logs), datadir.WriteCleanShutdown(p.fs, j.dir, -1)); err != nil {
+	if err := storage.WriteImported(p.fs, j.dir, logs); err != nil {
+		return err
+	}
+	if err := datadir.WriteCleanShutdown(p.fs, j.dir, -1); err != nil {
 		return err
 	}
 	return j.enter(datadir.Imported)

@@ -45,7 +45,13 @@ func (l *logPlan) write(ctx context.Context, target string) (err error) {
 		}
 	}
 	for _, s := range l.segments {
-		if err := cmp.Or(ctx.Err(), w.linkSegment(s), w.indexSegment(s)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := w.linkSegment(s); err != nil {
+			return err
+		}
+		if err := w.indexSegment(s); err != nil {
 			return err
 		}
 	}
