@@ -3,7 +3,6 @@ package replication
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -31,9 +30,10 @@ type shop struct {
 // newShop returns a shop whose nodes are not running yet.
 func newShop(t *testing.T, o testcluster.Options, partitions int) *shop {
 	o.Flush, o.RaftWrite = time.Millisecond, time.Millisecond
-	properties := map[string]string{"offsets.topic.num.partitions": "2"}
-	maps.Copy(properties, o.Properties)
-	o.Properties = properties
+	if o.Properties == nil {
+		o.Properties = map[string]string{}
+	}
+	o.Properties["offsets.topic.num.partitions"] = "2" // in the caller's map, which may change between starts
 	return &shop{Fixture: testcluster.NewFixture(t, o), written: make([]int, partitions)}
 }
 
