@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -299,10 +300,16 @@ func TestLargeImportResumes(t *testing.T) {
 			r.log = append(r.log, topic(fmt.Sprint("topic", i), slices.Repeat([]kraft.Partition{inSync(r.a, r.b, r.c)}, partitions)...)...)
 		}
 		r.writeMetadata(1, r.log, r.Node(1))
+		// Gathering metrics every millisecond is costly, and there is no entry before the first write.
+		var written atomic.Bool
+		r.Node(1).OnRaftWrite(func() error {
+			written.Store(true)
+			return nil
+		})
 		for _, n := range r.Nodes[:3] {
 			n.Start()
 		}
-		for began := time.Now(); r.entries(1) < 2; time.Sleep(time.Millisecond) {
+		for began := time.Now(); !written.Load() || r.entries(1) < 2; time.Sleep(time.Millisecond) {
 			if time.Since(began) > 10*time.Second {
 				r.T.Fatal("node 1 does not load the metadata")
 			}
