@@ -70,7 +70,7 @@ func (c *Cluster) PreviewBalance(ctx context.Context, change *clusterv1.BalanceC
 	})
 }
 
-// callController repeats a call that changes nothing until the controller has responded, or ctx ends.
+// callController retries a read-only call until the controller responds or ctx is done.
 func callController[T any](ctx context.Context, c *Cluster, call func(ctx context.Context, leader int32) (*T, error)) (*T, error) {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()

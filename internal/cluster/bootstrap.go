@@ -18,32 +18,29 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// A cluster is founded once, by the nodes that name each other in --peers. A founder
-// waits for two things: it has met all other founders, and each of them has met the
-// same ones. Then all know one founding set F, the pairs of node id and directory id.
-// Without the second condition, two processes started with one node id would make two
-// clusters, each with a majority.
+// A cluster is bootstrapped once, by the initial voters: the nodes that list each other in --peers. An initial
+// voter waits until it has reached all the others, and until each of them reports the same set F of (node id,
+// directory id) pairs. Without the second condition, two processes started with the same node id could create
+// two clusters, each with a majority.
 //
-// The first entry of the log follows from F alone, and so does the cluster's id unless it is preset.
-// The entry is the
-// Raft configuration at (index 1, term 0), and every founder writes the same bytes by
-// itself. There is no vote about F and no coordinator, so a founder may stop between any
-// two steps and continue after a restart.
+// F alone determines the bootstrap entry, and also the cluster id unless that is preset. The entry is the Raft
+// configuration at (index 1, term 0), and every initial voter writes the same bytes independently. There is no
+// vote on F and no coordinator, so an initial voter may stop between any two steps and continue after a
+// restart.
 //
-// The entry has term 0 because the first leader then has term 1, and because "no entry
-// is newer than the current term" holds. Any two founders compare (1, 0) with (1, 0)
-// when they vote; the first leader's own entry (2, 1) commits the founding entry.
+// The entry has term 0 so that the first leader has term 1, and so that no entry is newer than the current
+// term. In the first election all logs end at (1, 0). The first leader's own entry (2, 1) commits the bootstrap
+// entry.
 //
-// The entry is written before meta.properties gets the cluster's id. A directory that
-// has the id and no log has therefore lost its log, and with it its vote: the node
-// refuses to start on it. A directory that has the log and no id belongs to a founder
-// that stopped in between; it reads F from the entry.
+// The entry is written before the cluster id is stored in meta.properties. A directory with the id but no log
+// has therefore lost its log, and with it its vote, and the node refuses to start on it. A directory with the
+// log but no id belongs to an initial voter that stopped in between, which reads F from the entry.
 
-// maxVoters is how many of the founders vote at most: at first those with the lowest ids, until their
+// maxVoters limits how many of the initial voters actually vote. The nodes with the lowest ids vote until the
 // racks are registered (voting.go).
 const maxVoters = 5
 
-// clusterID derives the id of a cluster from its founders.
+// clusterID derives the id of a cluster from its initial voters.
 func clusterID(founders []metadata.Founder) string {
 	h := sha256.New()
 	for _, f := range founders {
@@ -55,8 +52,8 @@ func clusterID(founders []metadata.Founder) string {
 	return base64.RawURLEncoding.EncodeToString(h.Sum(nil)[:16])
 }
 
-// configurationOf is the Raft configuration that founders begin with. The number of
-// voters is odd if there are three founders or more.
+// configurationOf returns the Raft configuration of a new cluster. With three or more initial voters, an odd
+// number of them vote.
 func configurationOf(founders []metadata.Founder) raft.Configuration {
 	voters := min(len(founders), maxVoters)
 	if voters > 2 && voters%2 == 0 {
@@ -73,7 +70,7 @@ func configurationOf(founders []metadata.Founder) raft.Configuration {
 	return c
 }
 
-// foundersOf reads a founding set from the configuration of the founding entry.
+// foundersOf reads the initial voters from the configuration in the bootstrap entry.
 func foundersOf(c raft.Configuration) ([]metadata.Founder, error) {
 	var founders []metadata.Founder
 	for _, s := range c.Servers {
@@ -91,8 +88,9 @@ func sortFounders(f []metadata.Founder) {
 	slices.SortFunc(f, func(a, b metadata.Founder) int { return int(a.Node) - int(b.Node) })
 }
 
-// networkID is the id by which nodes recognize the members of their cluster. Operators copy a preset cluster id from
-// one deployment to the next, so the id that the founders yield is added to any other.
+// networkID returns the id by which nodes recognize the members of their cluster. Operators copy a preset
+// cluster id from one deployment to the next, so a preset id is extended with the id derived from the initial
+// voters.
 func networkID(id string, founders []metadata.Founder) string {
 	if derived := clusterID(founders); id != derived {
 		return id + "#" + derived
@@ -108,14 +106,14 @@ func checkPreset(preset string, member *clusterv1.Hello) error {
 	return nil
 }
 
-// bootstrap is what a pristine node knows of the other founders. Only the goroutine of
-// discover uses it.
+// bootstrap is what a node with an empty data directory knows about the other initial voters. Only the
+// goroutine of discover uses it.
 type bootstrap struct {
 	o        *Options
-	founders []int32                    // ids, sorted, this node's too
-	heard    map[int32]*clusterv1.Hello // the last Hello of each founder that answers
-	silent   map[int32]error            // why the other founders have not answered
-	met      []metadata.Founder         // all founders, as they were when the last one had answered; nil before
+	founders []int32                    // sorted node ids, including this node's
+	heard    map[int32]*clusterv1.Hello // the last Hello of each peer that responds
+	silent   map[int32]error            // the last error of each peer that does not
+	met      []metadata.Founder         // fixed when all initial voters have responded; nil until then
 
 	restore     RestorePoint // nil until it is loaded
 	restoreWait string       // what a restore waits for, or ""
@@ -125,7 +123,7 @@ func newBootstrap(o *Options) *bootstrap {
 	return &bootstrap{o: o, founders: o.founders(), heard: map[int32]*clusterv1.Hello{}, silent: map[int32]error{}}
 }
 
-// record keeps the outcome of a handshake with a peer that is not a member.
+// record stores the outcome of a handshake with a peer that is not a cluster member yet.
 func (b *bootstrap) record(s sighting) {
 	if s.err != nil {
 		b.silent[s.peer] = s.err
@@ -146,8 +144,8 @@ func (b *bootstrap) unlisted() bool {
 	return !b.o.Listed && len(b.heard) > 0
 }
 
-// decision returns the founding set once all founders agree on it, or an error that
-// ends the process. While founders are missing, it returns neither.
+// decision returns the initial voters once all of them agree on the set, or a fatal error. It returns neither
+// while some are missing.
 func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 	if b.unlisted() {
 		return nil, nil
@@ -190,13 +188,13 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 	}
 	sortFounders(all)
 	if b.met == nil {
-		b.met = all // never changed again: other founders may already rely on it
+		b.met = all // never changed again: other nodes may already rely on it
 	}
 	return b.agree(all)
 }
 
-// agree returns the decision once all founders have been heard: their set, if each of
-// them has met the same founders.
+// agree is called once all initial voters have responded. It returns their set if each of them reports the same
+// set.
 func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 	if at := differ(b.met, all); at >= 0 {
 		return nil, errDuplicateNodeID(b.o.NodeID, b.met[at], b.o.NodeID, all[at])
@@ -207,7 +205,7 @@ func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 		}
 		theirs := foundingSet(b.heard[id].GetFoundingSet())
 		if len(theirs) != len(b.met) {
-			return nil, nil // that founder has not met all others yet
+			return nil, nil // that node has not reached all the others yet
 		}
 		if at := differ(b.met, theirs); at >= 0 {
 			return nil, errDuplicateNodeID(b.o.NodeID, b.met[at], id, theirs[at])
@@ -216,7 +214,7 @@ func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 	return b.met, nil
 }
 
-// differ returns the first place at which two founding sets of one length differ; -1 if they are equal.
+// differ returns the first index at which two sets of equal length differ, or -1 if they are equal.
 func differ(a, b []metadata.Founder) int {
 	for i := range a {
 		if a[i] != b[i] {
@@ -226,14 +224,15 @@ func differ(a, b []metadata.Founder) int {
 	return -1
 }
 
-// errDuplicateNodeID is the error when one founder was met on two directories.
+// errDuplicateNodeID returns the error for an initial voter that was seen with two different data directories.
 func errDuplicateNodeID(one int32, a metadata.Founder, other int32, b metadata.Founder) error {
 	return fatalf(ReasonFounders, "node %d saw node %d with data directory %s, but node %d saw it with %s: "+
 		"two processes use --node-id %d; stop one or give it another id. If its directory was replaced, restart the initial voters",
 		one, a.Node, rpc.FormatUUID(a.Directory), other, rpc.FormatUUID(b.Directory), a.Node)
 }
 
-// foundingSet reads the founding set that a node has sent: that of its cluster, or in its Hello the one that it is about to found a cluster with.
+// foundingSet decodes and sorts the initial voters that a node has sent: those of its cluster, or of the
+// cluster that it is about to bootstrap.
 func foundingSet(list []*clusterv1.Founder) []metadata.Founder {
 	var founders []metadata.Founder
 	for _, f := range list {
@@ -245,9 +244,10 @@ func foundingSet(list []*clusterv1.Founder) []metadata.Founder {
 	return founders
 }
 
-// meetMember returns the decision when another node is already a member of a cluster. If this directory is one of
-// that cluster's founders, the others have finished first, and this node founds the same cluster. That is safe: a
-// pristine node has never voted. Otherwise it returns no founders, and this node joins.
+// meetMember decides what to do when another node is already a member of a cluster. If this directory is one of
+// that cluster's initial voters, the others merely finished first, and this node bootstraps the same cluster.
+// That is safe because a node with an empty directory has never voted. Otherwise it returns nil, and this node
+// joins.
 func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.Founder, error) {
 	founders := foundingSet(h.GetFoundingSet())
 	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.o.NodeID })
@@ -256,7 +256,7 @@ func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.Founder, error) {
 	case err != nil, at < 0:
 		return nil, err
 	case founders[at].Directory != b.o.DirectoryID && registered && !b.o.mayReplaceDisk():
-		// The controller would say the same, but there may be none while volumes are missing.
+		// The controller would reject this node too, but there may be no controller while volumes are missing.
 		return nil, fatalf(ReasonNotMember, "node %d bootstrapped cluster %s with data directory %s, but this is the empty directory %s; "+
 			"mount the volume or, if the disk is permanently lost, start the node with --replace-disk",
 			b.o.NodeID, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.o.DirectoryID))
@@ -270,7 +270,7 @@ func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.Founder, error) {
 	return founders, nil
 }
 
-// disagree returns the error for a founder that names another set than this node.
+// disagree returns the error for a peer that lists different initial voters than this node.
 func (b *bootstrap) disagree(h *clusterv1.Hello) error {
 	var parts []string
 	only := func(a, b []int32, who string) {
@@ -285,7 +285,7 @@ func (b *bootstrap) disagree(h *clusterv1.Hello) error {
 		b.o.NodeID, h.GetNodeId(), b.o.NodeID, idList(b.founders), h.GetNodeId(), idList(h.GetFounders()), strings.Join(parts, ", "))
 }
 
-// missing lists the founders that are still missing, each with the reason.
+// missing lists the initial voters that the bootstrap is waiting for, each with the reason.
 func (b *bootstrap) missing() string {
 	var parts []string
 	for _, id := range b.founders {

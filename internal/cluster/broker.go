@@ -14,7 +14,7 @@ import (
 type Broker struct {
 	// Directories are the data directories that are online.
 	Directories [][16]byte
-	// Listeners are the endpoints of the Kafka protocol; the first is the one that Metadata shows.
+	// Listeners are the Kafka endpoints. Metadata responses show the first one.
 	Listeners []metadata.Listener
 	Rack      string
 	// Cordoned is whether the static cordoned.log.dirs is set.
@@ -25,13 +25,14 @@ type Broker struct {
 	Registry bool
 	// PreviousEpoch is the broker epoch in the clean-shutdown file; -1 without one.
 	PreviousEpoch int64
-	// DirectoryEpochs are the broker epochs that Directories have noted (Options.NoteEpoch), 0 where none was. Interrupted are the incarnations of the
-	// processes that have begun to register or to stop since, the last one first.
+	// DirectoryEpochs are the broker epochs recorded in Directories (Options.NoteEpoch), 0 where there is none.
+	// Interrupted lists the incarnations that have started to register or to shut down since then, newest
+	// first.
 	DirectoryEpochs []int64
 	Interrupted     [][16]byte
 	// BootID changes whenever the host's page cache is lost; it is compared for equality only.
 	BootID string
-	// InitialUsers are the users that this node, as a founder, wants the cluster to begin with.
+	// InitialUsers are the SCRAM users that this node, as an initial voter, proposes for a new cluster.
 	InitialUsers []*metadata.ScramCredential
 }
 
@@ -57,8 +58,8 @@ func (c *Cluster) Register(ctx context.Context, b Broker) (epoch int64, err erro
 		return 0, fatalf(ReasonUnwanted, "the controller runs a release without process.roles; remove that property until all nodes "+
 			"are upgraded and 'chronik-server cluster upgrade' has run")
 	}
-	// The image holds this broker's registration, so it is not older than this start, and
-	// subscribers may act on it.
+	// The image contains this broker's registration, so it is at least as new as this process. Subscribers can
+	// safely act on it.
 	c.images.startDelivery()
 	if err := c.images.await(ctx, func() bool { return c.images.delivered.Load() >= uint64(r.GetBrokerEpoch()) }); err != nil {
 		return 0, c.stoppedOr(err)
@@ -70,8 +71,9 @@ func (c *Cluster) Register(ctx context.Context, b Broker) (epoch int64, err erro
 	return r.GetBrokerEpoch(), nil
 }
 
-// noteEpoch has the data directories note the broker's epoch. Below metadata.LevelReplication none is noted: the node may return to a version that
-// would not note the next one.
+// noteEpoch records the broker epoch in the data directories. It records nothing below
+// metadata.LevelReplication, because the node could be downgraded to a release that would leave the value
+// stale.
 func (c *Cluster) noteEpoch(epoch int64) error {
 	if !c.Image().Replicates() {
 		return nil
@@ -115,10 +117,10 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 // controller to unfence the broker.
 func (c *Cluster) Serve() { c.lifecycle.setWant(clusterv1.Want_WANT_UNFENCE) }
 
-// Drain begins a clean stop. This node gives the Raft leadership to another one. The controller
-// gives the partitions of the broker other leaders, where there are some, and fences it, so that
-// clients notice. Drain returns when all active brokers know of it, when ctx ends, or after 5 s.
-// The listeners should go on answering until it returns.
+// Drain starts a controlled shutdown. This node transfers Raft leadership. The controller moves the broker's
+// partition leaderships where it can, and fences the broker so that clients notice. Drain returns when all
+// active brokers know of the shutdown, when ctx is done, or after 5 s. The listeners should keep serving until
+// then.
 func (c *Cluster) Drain(ctx context.Context) error {
 	select {
 	case <-c.lifecycle.registered:

@@ -26,16 +26,14 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// NoNode stands where a node is not known. 0 is an id like any other.
+// NoNode means that the node is unknown. 0 is a valid node id.
 const NoNode = rpc.NoNode
 
-// Cluster is this node as a member of its cluster: its copy of the metadata log,
-// the controller when this node leads, and this node's registration and session
-// as a broker.
+// Cluster is this node as a member of its cluster: its copy of the metadata log, the controller while this node
+// leads, and this node's registration and session as a broker.
 //
-// The order of a start is New, Subscribe, Listen, Run (on a goroutine of its
-// own); then Register when the logs are recovered, and Serve when the listeners
-// are open. The order of a stop is Drain, then the end of Run's context.
+// To start, call New, Subscribe, Listen and Run (on a separate goroutine), then Register when the logs are
+// recovered, and Serve when the listeners are open. To shut down, call Drain and then cancel Run's context.
 type Cluster struct {
 	o   Options
 	log *slog.Logger
@@ -63,33 +61,34 @@ type Cluster struct {
 	restoreCallers sync.Map // node id to its *clusterv1.RestoreOffer_Broker
 
 	location  atomic.Pointer[location] // nil before locate, and without a Raft port
-	relocated chan struct{}            // one token: location is to be saved
+	relocated chan struct{}            // signals that location must be saved
 
 	admission admission
 	leaving   sync.Map // node id to the time.Time when takeVote demoted it
 
-	id          atomic.Pointer[Identity]           // nil while pristine
-	metFounders atomic.Pointer[[]metadata.Founder] // set when a pristine node has met all other founders
-	formed      chan struct{}                      // closed when id is set
+	id atomic.Pointer[Identity] // nil until this node belongs to a cluster
+	// metInitialVoters is set during the bootstrap, when this node has reached all other initial voters.
+	metFounders atomic.Pointer[[]metadata.Founder]
+	formed      chan struct{} // closed when id is set
 
 	ownDivergence chan ownDivergence // capacity 1
 
 	began    time.Time
-	touched  atomic.Int64 // when after began this node was in touch with the others last; see touch.go
-	bypassed atomic.Int64 // when after began a peer last reported a Raft leader that this node does not hear
+	touched  atomic.Int64 // time of the last contact with the cluster, relative to began; see lease.go
+	bypassed atomic.Int64 // when a peer last reported a Raft leader that this node cannot hear, relative to began
 	reads    quorumReads
 
 	callMetrics      *rpc.Metrics
 	transportMetrics *raftrpc.Metrics
 	storeMetrics     *raftstore.Metrics
 
-	runCtx context.Context // ends when Run stops, and with it every wait in Submit, Register and Quorum
+	runCtx context.Context // canceled when Run stops, which interrupts Submit, Register and Quorum
 	endRun context.CancelFunc
-	fatals chan error // the first one ends Run
+	fatals chan error // the first error stops Run
 	ran    atomic.Bool
 }
 
-// New checks the options and makes a Cluster. It starts nothing and opens no file.
+// New validates the options and creates a Cluster. It starts no goroutine and opens no file.
 func New(o Options) (*Cluster, error) {
 	o.setDefaults()
 	if err := o.check(); err != nil {
@@ -134,8 +133,8 @@ func New(o Options) (*Cluster, error) {
 	return c, nil
 }
 
-// Listen binds the Raft port, so that a port in use is noticed before anything else
-// is started. Nothing is served before Run. A node without a Raft port need not call it.
+// Listen binds the Raft port, so that a port conflict is detected before anything else starts. Nothing is
+// served before Run. A node without a Raft port need not call it.
 func (c *Cluster) Listen(ctx context.Context) error {
 	if c.o.RaftListen == "" {
 		return nil
@@ -156,10 +155,10 @@ func (c *Cluster) Listen(ctx context.Context) error {
 	return nil
 }
 
-// SetNewNodes takes the place of Options.NewNodes.
+// SetNewNodes replaces Options.NewNodes.
 func (c *Cluster) SetNewNodes(hosts map[int32][]string) { c.book.SetNewcomers(hosts) }
 
-// Addr is where the Raft port is bound; nil before Listen, and without one.
+// Addr returns the bound address of the Raft port. It is nil before Listen, and if the node has no such port.
 func (c *Cluster) Addr() net.Addr {
 	if c.server == nil {
 		return nil
@@ -167,7 +166,7 @@ func (c *Cluster) Addr() net.Addr {
 	return c.server.Addr()
 }
 
-// Close gives back what Listen took, if Run is never called.
+// Close releases the port that Listen bound. It is only needed if Run is never called.
 func (c *Cluster) Close() error {
 	c.endRun()
 	if c.server != nil {
@@ -176,16 +175,15 @@ func (c *Cluster) Close() error {
 	return nil
 }
 
-// Subscribe calls s with every new image, from one goroutine. Subscribers are called
-// in the order in which they subscribed. Subscribe must be called before Run. The first
-// image that s gets is the one that holds this node's registration, with all of it in
-// the delta, so that no subscriber acts on a half-replayed log.
+// Subscribe registers s to be called with every new image. It must be called before Run. Subscribers are called
+// from one goroutine, in the order of subscription. The first image that s receives contains this node's
+// registration, and its delta covers the whole image, so no subscriber acts on a partly replayed log.
 func (c *Cluster) Subscribe(s metadata.Subscriber) {
 	c.images.subscribers = append(c.images.subscribers, s)
 }
 
-// Image is the newest metadata that this node's subscribers have seen.
-// It is never nil, and its index never falls.
+// Image returns the newest metadata that this node's subscribers have seen. It is never nil, and its index
+// never decreases.
 func (c *Cluster) Image() *metadata.Image { return c.images.current.Load() }
 
 // Leader is the Raft leader as this node knows it, and the term; NoNode if none is known.
@@ -199,9 +197,9 @@ func (c *Cluster) ClusterID() string { return c.identity().ClusterID }
 
 func (c *Cluster) networkID() string { return c.identity().networkID }
 
-// Run forms or rejoins the cluster and takes part in it until ctx ends. It
-// returns when everything it started has ended: nil after ctx, else the error
-// for which the process must end, a *FatalError in most cases.
+// Run bootstraps, joins or rejoins the cluster, and participates in it until ctx is done. It returns after all
+// its goroutines have exited. The result is nil if ctx stopped it. Otherwise the process must exit with the
+// error, which is usually a *FatalError.
 func (c *Cluster) Run(ctx context.Context) error {
 	if c.ran.Swap(true) {
 		return errors.New("cluster: Run was called twice")
@@ -215,12 +213,12 @@ func (c *Cluster) Run(ctx context.Context) error {
 	if err := c.checkMark(); err != nil {
 		return errors.Join(err, c.Close())
 	}
-	if err := c.seeds.restore(); err != nil { // before a handshake can report that there is none
+	if err := c.seeds.restore(); err != nil { // before a handshake can report that this node has no seed
 		return errors.Join(err, c.Close())
 	}
 	c.loadNamedNodes()
-	// The port must outlive everything that answers on it, and the publisher everything
-	// that publishes, so both have a context of their own and end last.
+	// The server must outlive everything that responds through it, and the publisher everything that publishes,
+	// so both get a separate context and stop last.
 	last, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var outer sync.WaitGroup
 	outer.Go(func() { c.images.run(last, c.brokersChanged) })
@@ -244,7 +242,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 func (c *Cluster) runWithStores(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// The guard turns the first fatal error into the end of ctx. It ends with this call.
+	// The guard cancels ctx on the first fatal error.
 	ended := make(chan struct{})
 	var guard sync.WaitGroup
 	guard.Go(func() {
@@ -264,7 +262,7 @@ func (c *Cluster) runWithStores(ctx context.Context) error {
 	}
 	close(ended)
 	guard.Wait()
-	// A fatal error is the reason why everything else ended, so it is the one to return.
+	// A fatal error is the cause of all other errors, so it takes precedence.
 	cause := context.Cause(ctx)
 	select {
 	case late := <-c.fatals:
@@ -280,15 +278,15 @@ func (c *Cluster) runWithStores(ctx context.Context) error {
 	return err
 }
 
-// fail ends Run with err. It does not block.
+// fail makes Run stop and return err. It does not block.
 func (c *Cluster) fail(err error) {
 	select {
 	case c.fatals <- err:
-	default: // another reason came first
+	default: // an earlier error is already pending
 	}
 }
 
-// open opens the stores and makes the transport.
+// open opens the stores and creates the transport.
 func (c *Cluster) open() error {
 	t := c.o.Timing
 	stores, err := c.o.OpenStores(raftstore.Options{
@@ -319,11 +317,9 @@ func (c *Cluster) open() error {
 	return nil
 }
 
-// formAndRun forms the cluster if it is not formed, then runs this node's parts.
-//
-// The parts end in the reverse order of their dependence: first the goroutines that
-// send something to the controller, then raft (which transfers leadership before it
-// stops), then the controller.
+// formAndRun forms the cluster if necessary, and then runs this node's components. They stop in reverse order
+// of dependency: first the goroutines that call the controller, then Raft (which first transfers leadership),
+// then the controller.
 func (c *Cluster) formAndRun(ctx context.Context) error {
 	if err := c.form(ctx); err != nil {
 		return err
@@ -336,7 +332,7 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 	coreCtx, stopCore := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopCore()
 
-	// parts send commands and heartbeats to the controller, so they end before core.
+	// parts send commands and heartbeats to the controller, so they stop before core.
 	var core, parts sync.WaitGroup
 	core.Go(func() { c.ctl.Run(coreCtx) })
 	raftEnded := make(chan error, 1)
@@ -371,8 +367,8 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 	return err
 }
 
-// watchOwnDivergence ends Run when the controller on this node finds that its own image
-// differs from the majority's.
+// watchOwnDivergence stops Run if the controller on this node finds that its own image differs from the
+// majority's.
 func (c *Cluster) watchOwnDivergence(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -381,7 +377,7 @@ func (c *Cluster) watchOwnDivergence(ctx context.Context) {
 	}
 }
 
-// checkClusterID returns an error if an image is that of another cluster than the data directory.
+// checkClusterID returns an error if an image and the data directory belong to different clusters.
 func (c *Cluster) checkClusterID(img *metadata.Image) error {
 	id := c.identity()
 	if theirs := img.ClusterID(); theirs != "" && theirs != id.ClusterID && !slices.Contains(id.ForkedFrom, theirs) {
@@ -391,8 +387,8 @@ func (c *Cluster) checkClusterID(img *metadata.Image) error {
 	return nil
 }
 
-// setMembers takes the members and their directories from the Raft configuration of a
-// new instance. It returns an error if this node is not one of them.
+// setMembers copies the members and their directories from the Raft configuration of a new instance into the
+// address book. It returns an error if this node is not a member, or if its flags contradict the configuration.
 func (c *Cluster) setMembers(conf raft.Configuration) error {
 	members := make(map[int32][16]byte)
 	for _, s := range conf.Servers {
@@ -402,7 +398,7 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 		}
 		members[node] = dir
 	}
-	if dir, ok := members[c.o.NodeID]; (!ok || dir != c.o.DirectoryID) && !c.identity().Joined { // one that has joined may have a part of the log only
+	if dir, ok := members[c.o.NodeID]; (!ok || dir != c.o.DirectoryID) && !c.identity().Joined { // a node that joined may have only part of the log
 		return fatalf(ReasonNotMember, "the metadata log in this directory lists node %d as %s, but this directory's id is %s: "+
 			"the log was copied from another directory; restore the whole directory", c.o.NodeID, c.describeMember(members), rpc.FormatUUID(c.o.DirectoryID))
 	}
@@ -427,7 +423,7 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 	return nil
 }
 
-// describeMember says what the members hold about this node.
+// describeMember describes this node's entry in members, for an error message.
 func (c *Cluster) describeMember(members map[int32][16]byte) string {
 	if dir, ok := members[c.o.NodeID]; ok {
 		return "a member with directory " + rpc.FormatUUID(dir)
@@ -435,8 +431,8 @@ func (c *Cluster) describeMember(members map[int32][16]byte) string {
 	return "a non-member"
 }
 
-// brokersChanged copies the addresses of registered brokers into the address book. On
-// the controller it also logs what has become of the brokers.
+// brokersChanged copies the addresses of registered brokers into the address book. On the controller it also
+// logs the brokers' state changes.
 func (c *Cluster) brokersChanged(from, img *metadata.Image) {
 	if slices.Equal(from.Brokers(), img.Brokers()) {
 		return
@@ -463,7 +459,7 @@ func (c *Cluster) brokersChanged(from, img *metadata.Image) {
 	}
 	c.book.SetRegistered(entries)
 	if own := img.Broker(c.o.NodeID); own != nil && own.Incarnation == c.o.Incarnation {
-		c.book.SetLogged(nil) // what this process has found at its start is older than its registration
+		c.book.SetLogged(nil) // the addresses found in the log at startup are now out of date
 	}
 }
 

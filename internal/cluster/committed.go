@@ -10,17 +10,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// A leader never lacks an entry that was committed, unless the disk of a voter was replaced by an older copy of itself: with that voter, nodes that have
-// missed the same entries are a majority. Raft would then have the others delete theirs. So each node notes from time to time up to where its log is committed,
-// and ends rather than delete what is below. Then people decide what counts.
+// A leader has every committed entry, unless a voter's disk was restored from an older copy. That voter can
+// form a majority with nodes that missed the same entries, and Raft would then make the other nodes delete
+// them. Each node therefore records its commit index periodically, and exits rather than delete entries up to
+// it. The operator then decides which history to keep.
 
 const (
 	committedName = "committed"
-	// noteCommitted is how often it is noted, if there are new entries. An older copy of a disk lacks more than what is committed in between.
+	// noteCommitted is how often the commit index is recorded, if it has advanced. That is often enough: an
+	// older copy of a disk lacks more than the entries of one interval.
 	noteCommitted = 5 * time.Second
 )
 
-// loadCommitted reads the note. Without one, or if it cannot be read, nothing is protected.
+// loadCommitted reads the recorded commit index. If the file is missing or unreadable, no entry is protected.
 func (m *member) loadCommitted() {
 	text, err := vfs.ReadFile(m.o.FS, filepath.Join(m.o.Path, committedName))
 	if err != nil {
@@ -34,10 +36,10 @@ func (m *member) loadCommitted() {
 	if snapshots, _ := m.stores.Snapshots.List(); len(snapshots) > 0 {
 		last = max(last, snapshots[0].Index)
 	}
-	m.committed.Store(min(index, last)) // the file has no checksum, and must not protect entries that are yet to come
+	m.committed.Store(min(index, last)) // the file has no checksum, and must not protect future entries
 }
 
-// keepCommitted notes up to where the log of an instance is committed, until ctx ends.
+// keepCommitted periodically records the commit index of an instance, until ctx is done.
 func (m *member) keepCommitted(ctx context.Context, inst *instance) {
 	for clock.Sleep(ctx, noteCommitted) == nil {
 		index := inst.raft.AppliedIndex()
@@ -45,14 +47,15 @@ func (m *member) keepCommitted(ctx context.Context, inst *instance) {
 			continue
 		}
 		if err := vfs.ReplaceFileDurable(m.o.FS, filepath.Join(m.o.Path, committedName), strconv.AppendUint(nil, index, 10)); err != nil {
-			m.log.Debug("cannot record the commit index of the metadata log", "error", err) // the store tells of a disk that fails
+			m.log.Debug("cannot record the commit index of the metadata log", "error", err) // the store reports disk failures
 			continue
 		}
 		m.committed.Store(index)
 	}
 }
 
-// mayDelete returns an error, and ends the node, if entries from an index on were committed.
+// mayDelete returns an error, and stops the node, if deleting the log from an index on would delete committed
+// entries.
 func (m *member) mayDelete(from uint64) error {
 	committed := m.committed.Load()
 	if from > committed {

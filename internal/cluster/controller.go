@@ -71,7 +71,8 @@ func (n nodes) LogEnds(ctx context.Context, node int32, req *clusterv1.LogEndsRe
 	return clusterv1.NewClusterClient(n.c.conn(node)).LogEnds(ctx, req)
 }
 
-// LogEnds tells how far this node's logs of partitions without a leader reach. Its image must show that, so that they follow no leader any more.
+// LogEnds returns the log ends of this node's replicas of leaderless partitions. It first waits for an image in
+// which they are leaderless, so that the replicas no longer fetch from any leader.
 func (s service) LogEnds(ctx context.Context, req *clusterv1.LogEndsRequest) (*clusterv1.LogEndsResponse, error) {
 	if err := s.c.images.awaitIndex(ctx, req.GetShown()); err != nil {
 		return nil, err

@@ -14,15 +14,15 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// All nodes may have the same --peers. A node with an empty data directory finds out what to do: it joins as soon as
-// it meets a member of a cluster, and it bootstraps (bootstrap.go) only if all its peers are empty too and list it.
+// All nodes may have the same --peers, so a node with an empty data directory has to discover what to do. It
+// joins as soon as it reaches a member of a cluster. It bootstraps (bootstrap.go) only if all its peers are
+// empty too and list it.
 //
-// That alone would allow a second cluster. The initial voters may all have lost their disks or have been removed,
-// while nodes that joined later are alive. Two checks find those nodes:
-//
-//   - No node bootstraps until every address of --join is known to lead to no member.
-//   - A cluster whose initial voters are all away calls them (claimPeers), and a node that was called does not
-//     bootstrap. A node that is listed in its own --peers waits claimWait for such a call.
+// That rule alone would allow a second cluster: all initial voters may have lost their disks or been removed,
+// while nodes that joined later are still running. Two checks detect those nodes:
+//   - No node bootstraps until every --join address is known not to lead to a member.
+//   - A cluster whose initial voters are all out of service calls them (claimPeers), and a node that received
+//     such a call does not bootstrap. A node that is listed in its own --peers waits claimWait for the call.
 
 const (
 	// claimEvery is how often a cluster calls its initial voters while none of them is in service.
@@ -31,7 +31,7 @@ const (
 	claimWait = 4 * claimEvery
 )
 
-// sighting is the outcome of one handshake of a node that looks for its cluster.
+// sighting is the outcome of one handshake during discovery.
 type sighting struct {
 	peer    int32 // from --peers, or NoNode
 	address string
@@ -122,7 +122,7 @@ func (c *Cluster) retrySeed(err error) bool {
 	return true
 }
 
-// obstacle returns why a cluster may exist already, or "".
+// obstacle returns the reason to suspect that a cluster already exists, or "".
 func (c *Cluster) obstacle(unknown map[string]error) string {
 	if who, ok := c.book.Claimant(); ok {
 		return fmt.Sprintf("node %d of the running cluster %s has called this node; add that node's address to --join, "+
@@ -190,8 +190,9 @@ func report(ctx context.Context, seen chan<- sighting, s sighting) {
 	}
 }
 
-// claimPeers calls the nodes of --peers while none of them is in service, so that they join this cluster if they
-// return with empty disks. The controller does that, or every node if there is none. It runs until ctx ends.
+// claimPeers calls the nodes in --peers while none of them is in service, so that they join this cluster if
+// they return with empty disks. The controller makes the calls, or every node if there is no controller. It
+// runs until ctx is done.
 func (c *Cluster) claimPeers(ctx context.Context) {
 	if len(c.o.Peers) == 0 || !c.identity().Joined { // while an initial voter has its disk, its peers cannot bootstrap
 		return

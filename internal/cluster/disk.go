@@ -14,25 +14,20 @@ import (
 	"github.com/chronik-stream/chronik/internal/raftstore"
 )
 
-// A slow disk makes a node slow and has no other effect. Three rules follow from that.
-//
-// A leader steps down because of a late write of the metadata log only if the other
-// voters can do without it: a majority of all voters must have completed a write to their
-// own disks since the write became late, while it still has not returned. So the only
-// voter of a cluster waits for its disk, and so does each of three voters on equally
-// slow volumes.
-//
-// A leader does not miss its followers while they write: the gate of raftrpc answers
-// heartbeats for them.
-//
-// An election lasts as long as votes take to become durable (timeouts.go).
+// A slow disk must only slow a node down. Three rules ensure that:
+//   - A leader steps down over a late write to the metadata log only if the other voters can do without it.
+//     While the write is still pending, a majority of all voters must complete a write to their own disks. So a
+//     sole voter waits for its disk, and so do three voters on equally slow volumes.
+//   - A follower that is busy writing does not look dead to the leader, because raftrpc's gate responds to
+//     heartbeats for it.
+//   - The election timeout grows with the time that votes take to become durable (timeouts.go).
 
 const (
-	// stopWait is how long the stop of a raft instance waits for a late write.
+	// stopWait is how long a stopping Raft instance waits for a late write.
 	stopWait = 2 * time.Second
-	// probeRetry is the pause between two probes of a voter that does not answer.
+	// probeRetry is the pause between probes of a voter that does not respond.
 	probeRetry = 50 * time.Millisecond
-	// stepDownMemory is how long a step-down because of a slow disk counts for maxStall.
+	// stepDownMemory is how long a step-down caused by a slow disk increases maxStall.
 	stepDownMemory = 10 * time.Minute
 	// maxGrowth bounds the growth of maxStall and of the election timeout, as a power of two.
 	maxGrowth = 6
@@ -42,10 +37,10 @@ const (
 type lateWrites struct {
 	mu     sync.Mutex
 	latest *raftstore.LateWrite
-	token  chan struct{} // one token: latest has changed
+	token  chan struct{} // signals that latest has changed
 }
 
-// add notes a late write. It does not block.
+// add records a late write. It does not block.
 func (l *lateWrites) add(w *raftstore.LateWrite) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,8 +63,8 @@ func (l *lateWrites) current() *raftstore.LateWrite {
 	}
 }
 
-// hungFor returns how long the current write has taken, if the disk may never answer:
-// after half of DiskStall. It returns 0 otherwise.
+// hungFor returns how long the current write has been pending, once that exceeds half of DiskStall and the disk
+// may be hung. Otherwise it returns 0.
 func (m *member) hungFor() time.Duration {
 	if w := m.late.current(); w != nil && time.Since(w.Since) > m.o.Timing.DiskStall/2 {
 		return time.Since(w.Since)
@@ -77,8 +72,8 @@ func (m *member) hungFor() time.Duration {
 	return 0
 }
 
-// watchLateWrites waits for late writes, and steps down as the leader when one is to be
-// given up. It runs until raft has ended.
+// watchLateWrites abandons a late write when awaitLateWrite decides so, which makes a leader step down. It runs
+// until Raft has stopped.
 func (m *member) watchLateWrites(inst *instance) {
 	for {
 		select {
@@ -105,8 +100,8 @@ func (m *member) watchLateWrites(inst *instance) {
 	}
 }
 
-// awaitLateWrite waits until a late write has returned or is to be given up. If it is to be
-// given up, successor is the voter that should lead next, if there is one.
+// awaitLateWrite waits until a late write completes or must be abandoned. In the second case, successor is the
+// voter that should lead next, if there is one.
 func (m *member) awaitLateWrite(inst *instance, w *raftstore.LateWrite) (giveUp bool, successor raft.ServerAddress) {
 	ctx, cancel := context.WithCancel(inst.ctx)
 	defer cancel()
@@ -139,9 +134,8 @@ func (m *member) awaitLateWrite(inst *instance, w *raftstore.LateWrite) (giveUp 
 	}
 }
 
-// maxStall is how long a leader waits for its own disk at least. It doubles with every
-// recent step-down: otherwise disks that are slow now and then would pass the leadership
-// around for ever.
+// maxStall is the minimum time that a leader waits for its own disk. It doubles with every recent step-down.
+// Otherwise intermittently slow disks would pass the leadership around forever.
 func (m *member) maxStall() time.Duration {
 	if time.Since(m.lastStepDown) > stepDownMemory {
 		m.stepDowns = 0
@@ -152,13 +146,13 @@ func (m *member) maxStall() time.Duration {
 // fasterVoters describes a majority of voters, without this node, that have written to
 // their disks while this node's write is late.
 type fasterVoters struct {
-	first   raft.ServerAddress // the voter that answered first
-	slowest time.Duration      // the longest time that one of them took
+	first   raft.ServerAddress // the voter that responded first
+	slowest time.Duration      // the latency of the slowest probe
 }
 
-// probeVoters makes the other voters write to their disks, one goroutine for each, and
-// sends a result when a majority of all voters has done so. If the other voters are too few
-// for that, it never sends. The goroutines end with ctx.
+// probeVoters makes the other voters write to their disks concurrently, and sends a result when a majority of
+// all voters has done so. It never sends if the other voters are too few for that. Its goroutines exit when ctx
+// is done.
 func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterVoters {
 	others := map[int32]raft.ServerAddress{}
 	voters := 0
@@ -182,7 +176,7 @@ func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterV
 			for ctx.Err() == nil {
 				start := time.Now()
 				err := m.probe(ctx, node)
-				// A node whose version does not know Probe counts as healthy.
+				// A node whose release lacks Probe is considered healthy.
 				if err == nil || status.Code(err) == codes.Unimplemented {
 					answers <- fasterVoters{address, time.Since(start)}
 					return

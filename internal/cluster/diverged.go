@@ -31,7 +31,7 @@ func divergedStatus(e *loop.DivergedError) error {
 	return s.Err()
 }
 
-// asDiverged returns the index that a loop.DivergedError carried, over the network or not.
+// asDiverged returns the index in a loop.DivergedError, whether the error is local or came over the network.
 func asDiverged(err error) (index uint64, ok bool) {
 	var own *loop.DivergedError
 	if errors.As(err, &own) {
@@ -60,14 +60,14 @@ type Divergence struct {
 	Index       uint64
 	Node, Other int32
 	Digest      uint64
-	OtherDigest uint64   // 0 if the other node could not be asked
-	Shards      []uint64 // parts of Digest, as metadata.Image.ShardDigests gives them
+	OtherDigest uint64   // 0 if the other node could not be reached
+	Shards      []uint64 // components of Digest; see metadata.Image.ShardDigests
 	OtherShards []uint64
 	DumpFile    string // this node's image as a snapshot; empty if it could not be written
-	NotCompared error  // why the other node's parts are not known
+	NotCompared error  // why OtherShards is missing
 }
 
-// Error names the parts in which the images differ.
+// Error names the shards in which the images differ.
 func (d *Divergence) Error() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "the metadata image of node %d differs from the majority's at index %d (digest %016x, node %d has %016x)",
@@ -87,7 +87,8 @@ func (d *Divergence) Error() string {
 	return s.String()
 }
 
-// divergenceError makes the error with which this node stops. It has the digests of both sides.
+// divergenceError builds the error with which this node exits. It collects the digests of both sides and dumps
+// the image.
 func (c *Cluster) divergenceError(ctx context.Context, index uint64, other int32) error {
 	d := &Divergence{Index: index, Node: c.o.NodeID, Other: other}
 	if own, ok := c.images.digestAt(index); ok {

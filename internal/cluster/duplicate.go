@@ -11,15 +11,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/rpc"
 )
 
-// A process exits when it learns that its node is alive elsewhere, on another copy of the data directory. It marks
-// its directory first. Otherwise a supervisor would start it again and again, until it meets a moment in which the
-// other process is being restarted, and takes that one's place with a log and votes that are out of date.
+// A process exits when it learns that its node is running elsewhere, on another copy of the data directory. It
+// first marks its directory. Otherwise a supervisor would keep restarting it until the other process happens to
+// be down, and it would then replace that process with an outdated log and outdated votes.
 
 // duplicateName is the file that marks a directory, beside the metadata log. It holds the other process's address.
 const duplicateName = "duplicate"
 
-// checkDuplicate ends this node if the error of a call says that it is a duplicate. A registered broker yields only
-// to a later registration: the node that has refused it may not know of its own yet.
+// checkDuplicate stops this node if the error of a call reports that it is a duplicate. A registered broker
+// yields only to a later registration, because the rejecting node may not have seen this broker's registration
+// yet.
 func (c *Cluster) checkDuplicate(err error) {
 	address, epoch, ok := rpc.AsDuplicate(err)
 	if own := c.lifecycle.epoch.Load(); ok && (own == 0 || own < epoch) {

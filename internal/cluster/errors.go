@@ -10,18 +10,18 @@ import (
 	"github.com/chronik-stream/chronik/internal/controller/loop"
 )
 
-// Reason says why a node cannot go on as a member of its cluster.
+// Reason classifies why a node cannot continue as a member of its cluster.
 type Reason int
 
-// The reasons for which Run ends with a FatalError.
+// The reasons for which Run returns a FatalError.
 const (
-	// ReasonFounders: the peers do not agree on the founders of the cluster.
+	// ReasonFounders: the peers disagree about the initial voters or about how to bootstrap.
 	ReasonFounders Reason = iota + 1
 	// ReasonNotMember: this node or its directory is not a member of the cluster that its peers form.
 	ReasonNotMember
-	// ReasonUnwanted: the cluster has no use for this node as it was started, now or later.
+	// ReasonUnwanted: the cluster will never accept this node with its current settings and data directory.
 	ReasonUnwanted
-	// ReasonStorage: a file of __raft_metadata has failed, so its content is not certain any more.
+	// ReasonStorage: a file of __raft_metadata has failed, so its content can no longer be trusted.
 	ReasonStorage
 	// ReasonDiverged: this node's image differs from the majority's at the same index.
 	ReasonDiverged
@@ -53,8 +53,8 @@ func (r Reason) String() string {
 	}
 }
 
-// FatalError ends the process. Run returns it when going on could lose or falsify data, or
-// when only an operator can help. Its text says what has happened, why, and what to do.
+// FatalError makes the process exit. Run returns it when continuing could lose or corrupt data, or when only an
+// operator can help. Its text states what happened, why, and what to do.
 type FatalError struct {
 	Reason Reason
 	Err    error
@@ -63,10 +63,11 @@ type FatalError struct {
 // Error implements error.
 func (e *FatalError) Error() string { return e.Err.Error() }
 
-// Unwrap gives the cause to errors.Is and errors.As.
+// Unwrap returns the cause, for errors.Is and errors.As.
 func (e *FatalError) Unwrap() error { return e.Err }
 
-// Mistake reports whether a restart cannot help, because the node would be called in the same way.
+// Mistake reports whether the error is an operator's mistake, which a restart with the same settings cannot
+// fix.
 func (e *FatalError) Mistake() bool { return e.Reason == ReasonUnwanted }
 
 func fatalf(r Reason, format string, args ...any) error {
@@ -75,10 +76,10 @@ func fatalf(r Reason, format string, args ...any) error {
 
 // The errors of Submit, Register and Quorum, besides those of the context.
 var (
-	// ErrStopped: the node is stopping and takes no further commands.
+	// ErrStopped: the node is shutting down and accepts no more commands.
 	ErrStopped = loop.ErrStopped
-	// ErrTimedOut: no controller answered within the caller's deadline. The
-	// command may have been applied, or may still be.
+	// ErrTimedOut: no controller responded before the caller's deadline. The command may have been applied, or
+	// may still be.
 	ErrTimedOut = errors.New("cluster: timed out waiting for the controller")
 )
 
@@ -86,7 +87,7 @@ var (
 // As after loop.ErrNotController, the command is sent again with the same RequestId.
 var errUnknownOutcome = errors.New("cluster: leadership lost while the entry was in flight")
 
-// errorText is the text of an error of a call to another node, without the text that gRPC adds.
+// errorText returns the message of an RPC error without gRPC's prefixes.
 func errorText(err error) string {
 	text := err.Error()
 	const dialing = "transport: Error while dialing: "

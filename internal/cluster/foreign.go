@@ -6,16 +6,15 @@ import (
 	"sync"
 )
 
-// foreignPeers remembers which peers belong to another cluster than this node. A data
-// directory that was moved between two clusters, or a wrong --peers, gives a node such
-// peers: without this check it would wait for ever for a majority that refuses it.
+// foreignPeers remembers which peers belong to a different cluster. A node has such peers if its data directory
+// was moved between clusters, or if --peers is wrong. Without this check it would wait forever for a majority
+// that rejects it.
 type foreignPeers struct {
 	mu       sync.Mutex
-	clusters map[int32]string // the cluster of a peer, for those of another one
+	clusters map[int32]string // cluster id by node id, for foreign peers only
 }
 
-// record notes the cluster that a peer belongs to, "" if it has none yet, and reports
-// whether it is another one than this node's.
+// record stores the cluster id of a peer ("" if it has none yet), and reports whether the peer is foreign.
 func (s *foreignPeers) record(peer int32, clusterID, own string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -30,8 +29,9 @@ func (s *foreignPeers) record(peer int32, clusterID, own string) bool {
 	return true
 }
 
-// checkStrangers returns an error that ends the process if none of --peers is a member of this node's cluster, and they are the majority of another one. Without
-// them this node may have a majority, and would serve what its directory holds in the place of what it was meant to.
+// checkStrangers returns a fatal error if no node in --peers is a member of this node's cluster, and a majority
+// belongs to another cluster. This node may have a quorum without them, and would then serve the wrong
+// cluster's data.
 func (c *Cluster) checkStrangers(ctx context.Context) error {
 	conf := c.configuration()
 	if slices.ContainsFunc(c.o.Peers, func(p Peer) bool { return serverOf(conf, p.ID) != nil }) {
@@ -45,8 +45,8 @@ func (c *Cluster) checkStrangers(ctx context.Context) error {
 	return c.foreign.checkMajority(c.networkID(), c.o.Peers)
 }
 
-// checkMajority returns an error that ends the process if so many peers belong to another
-// cluster that this node and the remaining ones are no majority.
+// checkMajority returns a fatal error if so many peers belong to another cluster that this node and the
+// remaining peers are not a majority.
 func (s *foreignPeers) checkMajority(own string, peers []Peer) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,11 +12,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-// A fork makes copies of a cluster's data directories a separate cluster, whose calls the original refuses.
+// A fork turns copies of a cluster's data directories into a separate cluster, whose calls the original
+// rejects.
 //
-// Only meta.properties changes while the nodes are stopped, so each directory is forked on its own, in one step. The
-// metadata logs stay as they are, with their uncommitted ends. The first controller of the fork finds the former id
-// in its image, and commits the new one like any other change.
+// Only meta.properties changes while the nodes are stopped, so each directory is forked independently and
+// atomically. The metadata logs are untouched, including their uncommitted tails. The fork's first controller
+// finds the former id in its image, and commits the new id like any other change.
 
 // NewClusterID returns a random cluster id in Kafka's form. Like Kafka's, it never looks like a flag.
 func NewClusterID() string {
@@ -36,8 +37,8 @@ func CheckClusterID(id string) error {
 	return nil
 }
 
-// CheckFork returns an error if a data directory cannot be forked to a cluster id. One that has the id already can:
-// a fork may be repeated.
+// CheckFork returns an error if a data directory cannot be forked to clusterID. A directory that was already
+// forked to that id passes, so that a fork can be repeated.
 func CheckFork(meta *datadir.Meta, clusterID string) error {
 	switch {
 	case meta.ClusterID == "":

@@ -17,18 +17,16 @@ import (
 )
 
 const (
-	// pollEvery is how often a founder repeats its handshake with another founder;
-	// handshakeTimeout bounds one handshake.
+	// pollEvery is how often an initial voter repeats its handshake with another; handshakeTimeout bounds one
+	// handshake.
 	pollEvery        = 20 * time.Millisecond
 	handshakeTimeout = 500 * time.Millisecond
-	// lateVoterWait is how long the founding campaign waits for voters beyond the
-	// majority, so that they too take part in the first election. It is well below the
-	// timeout after which another founder would campaign.
+	// lateVoterWait is how long the first election waits for the remaining voters once a majority is ready, so
+	// that they can take part too. It is well below the timeout after which another voter would campaign.
 	lateVoterWait = 100 * time.Millisecond
 )
 
-// found makes this node a member of the cluster of founders. It writes the founding
-// entry first and the identity second.
+// found makes this node a member of a new cluster. It writes the bootstrap entry first and the identity second.
 func (c *Cluster) found(founders []metadata.Founder) error {
 	entry := &raft.Log{Index: 1, Term: 0, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(founders))}
 	if err := c.member.stores.Log.StoreLog(entry); err != nil {
@@ -37,7 +35,7 @@ func (c *Cluster) found(founders []metadata.Founder) error {
 	return c.saveIdentity(founders)
 }
 
-// saveIdentity stores the id and the founders of this node's cluster in its data directory.
+// saveIdentity stores the cluster id and the initial voters in the data directory.
 func (c *Cluster) saveIdentity(founders []metadata.Founder) error {
 	id := Identity{ClusterID: cmp.Or(c.o.ClusterID, clusterID(founders)), Founders: founders, Generation: 1}
 	if err := c.o.SaveIdentity(id); err != nil {
@@ -55,8 +53,8 @@ func (c *Cluster) saveIdentity(founders []metadata.Founder) error {
 	return nil
 }
 
-// resumeFounding reads the founding set from the founding entry of a node that stopped before it saved
-// its identity. Such a node has neither led nor followed yet: raft starts after that.
+// resumeFounding reads the initial voters from the bootstrap entry of a node that stopped before it saved its
+// identity. Such a node has never been a leader or a follower, because Raft starts later.
 func (c *Cluster) resumeFounding() error {
 	var entry raft.Log
 	if err := c.member.stores.Log.GetLog(1, &entry); err != nil || entry.Type != raft.LogConfiguration || entry.Term != 0 {
@@ -75,10 +73,9 @@ func (c *Cluster) resumeFounding() error {
 	return c.saveIdentity(founders)
 }
 
-// campaignAtOnce makes a new raft instance a candidate without waiting for the election
-// timeout, where no other node would campaign: the only voter always, and the founder with the
-// lowest id in a cluster without a term, as soon as a majority has founded. So the first
-// election is neither late nor split.
+// campaignAtOnce starts an election without waiting for the election timeout, in the two cases where no other
+// node would campaign: this node is the only voter, or it has the lowest id in a cluster that has no term yet
+// and a majority has bootstrapped. The first election is then neither delayed nor split.
 func (c *Cluster) campaignAtOnce(inst *instance) {
 	conf := inst.configuration()
 	untouched := func() bool {
@@ -98,11 +95,11 @@ func (c *Cluster) campaignAtOnce(inst *instance) {
 	}
 }
 
-// majorityFounded waits until all voters have founded the cluster, or until a majority
-// has and lateVoterWait is over. It returns false if a term has begun meanwhile.
+// majorityFounded waits until all voters have bootstrapped, or until a majority has and lateVoterWait has
+// passed. It returns false if a term starts in the meantime.
 func (c *Cluster) majorityFounded(inst *instance, conf raft.Configuration) bool {
 	id := c.networkID()
-	var enough time.Time // since when a majority has founded
+	var enough time.Time // when a majority was first seen to be ready
 	for inst.ctx.Err() == nil && inst.raft.CurrentTerm() == 0 {
 		voters, ready := 0, 0
 		for _, s := range conf.Servers {
@@ -134,8 +131,8 @@ func (c *Cluster) majorityFounded(inst *instance, conf raft.Configuration) bool 
 	return false
 }
 
-// form makes this node a member of the cluster that its directory names, or of the one
-// that it founds with its peers.
+// form makes this node a cluster member. It resumes the membership in its data directory, joins an existing
+// cluster, or bootstraps a new one with its peers.
 func (c *Cluster) form(ctx context.Context) error {
 	stores := c.member.stores
 	has, err := raft.HasExistingState(stores.Log, stores.Stable, stores.Snapshots)
@@ -175,7 +172,7 @@ func (c *Cluster) form(ctx context.Context) error {
 	return c.found(founders)
 }
 
-// setIdentity makes id this node's cluster.
+// setIdentity publishes the identity of this node's cluster. It must be called only once.
 func (c *Cluster) setIdentity(id Identity) {
 	id.Generation = max(id.Generation, 1)
 	id.networkID = networkID(id.ClusterID, id.Founders)
@@ -184,7 +181,7 @@ func (c *Cluster) setIdentity(id Identity) {
 	close(c.formed)
 }
 
-// identity returns the identity of this node's cluster; it is empty while the node is pristine.
+// identity returns the identity of this node's cluster. It is empty until the node belongs to one.
 func (c *Cluster) identity() Identity {
 	if id := c.id.Load(); id != nil {
 		return *id

@@ -13,8 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// errFenced is the result of an entry that was decided in another term than the one it
-// stands in. No node applies such an entry.
+// errFenced is the result of an entry that was decided in one term and appended in another. No node applies
+// such an entry.
 var errFenced = errors.New("cluster: the entry was decided in another term")
 
 // applied is the FSM's response to the proposer of an entry.
@@ -23,28 +23,27 @@ type applied struct {
 	err   error
 }
 
-// fsm turns entries into images. Each raft instance has its own, which begins with the empty
-// image: raft restores the newest snapshot and replays the entries after it.
+// fsm turns entries into images. Each Raft instance has its own, which starts with the empty image: Raft
+// restores the newest snapshot and replays the later entries.
 //
-// Raft calls Apply, Snapshot and Restore from one goroutine, which owns the struct. (NewRaft
-// calls Restore too, before that goroutine runs.) image is an atomic pointer because the
-// controller reads it.
+// Raft calls Apply, Snapshot and Restore from one goroutine, which owns the struct. (NewRaft also calls
+// Restore, before that goroutine starts.) image is atomic because the controller reads it.
 type fsm struct {
 	images *images
 	m      *metrics
-	// fatal ends the process, when this node can no longer know the state of the cluster.
+	// fatal stops the process. It is called when this node can no longer determine the cluster's state.
 	fatal func(error)
-	// check, if not nil, is called with each new image; an error ends the process.
+	// check, if not nil, is called with each new image. An error is fatal.
 	check func(*metadata.Image) error
 
 	image  atomic.Pointer[metadata.Image]
-	failed error // if set, nothing is applied any more
+	failed error // once set, no more entries are applied
 
 	// bytes and entries since the last snapshot, for member.snapshots.
 	bytes   atomic.Int64
 	entries atomic.Int64
 	onEntry func() // called after each entry; must not block
-	// onRestore, if not nil, is called when a snapshot has taken the place of the image.
+	// onRestore, if not nil, is called after a snapshot has replaced the image.
 	onRestore func()
 }
 
@@ -54,7 +53,7 @@ func newFSM(i *images, m *metrics, fatal func(error), check func(*metadata.Image
 	return f
 }
 
-// Apply implements raft.FSM. Its answer is an applied.
+// Apply implements raft.FSM. It returns a value of type applied.
 func (f *fsm) Apply(l *raft.Log) any {
 	if f.failed != nil {
 		return applied{err: f.failed}
@@ -136,7 +135,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// reasonOf returns the reason for a record that cannot be read: damage, or a newer version.
+// reasonOf classifies an unreadable record as corrupt or as written by a newer release.
 func reasonOf(err error) Reason {
 	if errors.Is(err, metadata.ErrUnknown) {
 		return ReasonRecord
@@ -155,8 +154,8 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (snapshot) Release() {}
 
-// lastChange returns the index of the last entry that this node has and that changes the image, whether it is committed or not. Behind a snapshot that was just
-// installed, the log may still be the old one, which ends before it.
+// lastChange returns the index of the last local entry that changes the image, whether or not it is committed.
+// Right after a snapshot is installed, the log may still be the old one, which ends before the snapshot.
 func (m *member) lastChange(inst *instance) uint64 {
 	applied := inst.fsm.image.Load().Index()
 	if last, err := m.stores.Log.LastIndex(); err == nil && last <= applied {
@@ -165,9 +164,9 @@ func (m *member) lastChange(inst *instance) uint64 {
 	stored := uint64(0)
 	for l, err := range backwards(m.stores.Log) {
 		if err != nil {
-			return l.Index // there may be one
+			return l.Index // the unreadable entry may be a change
 		}
-		if e, err := metadata.Decode(l.Data); err != nil || e.GetTerm() == l.Term { // others are not applied
+		if e, err := metadata.Decode(l.Data); err != nil || e.GetTerm() == l.Term { // see errFenced
 			stored = l.Index
 			break
 		}
@@ -175,7 +174,8 @@ func (m *member) lastChange(inst *instance) uint64 {
 	return max(stored, inst.fsm.image.Load().Index())
 }
 
-// backwards yields the commands in a log, the last one first, and entries that cannot be read.
+// backwards yields the command entries of a log, newest first. It also yields unreadable entries, with their
+// errors.
 func backwards(logs raft.LogStore) iter.Seq2[*raft.Log, error] {
 	return func(yield func(*raft.Log, error) bool) {
 		first, errFirst := logs.FirstIndex()

@@ -4,17 +4,18 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// A cluster that was recovered without a majority of its voters is in a new generation (survivor.go). The disks that were given up may be found again,
-// and by what these have, two of three nodes are a majority. Package rpc refuses the calls of nodes of an earlier generation. They may still reach each
-// other, so each of them also ends as soon as it meets a node of a later one.
+// Quorum recovery starts a new generation of the cluster (quorum_recovery.go). The abandoned disks may
+// reappear, and according to their old configuration they can form a majority. Package rpc rejects calls from
+// nodes of an earlier generation. Those nodes can still reach each other, so each of them also exits as soon as
+// it meets a node of a later generation.
 
-// generationOf is the generation that begins with the recovery of a node. No two recoveries have the same: if two nodes were recovered, the one that was first
-// ends when it meets the other.
+// generationOf returns the generation that a recovery starts, which is unique to its time and node. If two
+// nodes were recovered separately, the one that was recovered first exits when it meets the other.
 func generationOf(millis int64, node int32) uint64 {
 	return uint64(millis)<<20 | uint64(node)&(1<<20-1)
 }
 
-// checkGeneration ends this node if the sender of a Hello belongs to a later generation of the same cluster.
+// checkGeneration stops this node if the sender of a Hello belongs to a later generation of the same cluster.
 func (c *Cluster) checkGeneration(h *clusterv1.Hello) {
 	id := c.identity()
 	if id.ClusterID == "" || h.GetClusterId() != id.networkID || h.GetGeneration() <= id.Generation {

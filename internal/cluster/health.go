@@ -11,7 +11,7 @@ import (
 // Check is one line of a readiness report.
 type Check struct {
 	Name string
-	Run  func() error // nil: well
+	Run  func() error // returns nil if the check passes
 }
 
 var errNoRaft = errors.New("this node is not running Raft")
@@ -44,8 +44,9 @@ func (c *Cluster) checkLeader() error {
 	return nil
 }
 
-// imageGrace is how long the image may take to hold what was committed when it is checked. Each entry is committed a
-// moment before it is applied, and a node to whose metadata something is written all the time is well.
+// imageGrace is how long checkImage waits for the image to catch up with the commit index. An entry is
+// committed shortly before it is applied, so without the wait a node with constant metadata changes would look
+// unhealthy.
 const imageGrace = 500 * time.Millisecond
 
 // checkImage compares the image that this broker uses with the committed log.
@@ -63,7 +64,8 @@ func (c *Cluster) checkImage() error {
 	}
 }
 
-// imageHolds returns an error unless the log is applied up to committed, and this node's parts know the image of index made.
+// imageHolds returns an error unless the log is applied up to committed, and the subscribers have seen the
+// image at index made.
 func (c *Cluster) imageHolds(inst *instance, committed, made uint64) error {
 	if applied := inst.raft.AppliedIndex(); applied < committed {
 		return fmt.Errorf("the metadata image is %d entries behind", committed-applied)
@@ -91,8 +93,8 @@ func (c *Cluster) checkBroker() error {
 // maxImagePending is how long a new image may wait for the subscribers before the heartbeats stop.
 const maxImagePending = 2 * time.Second
 
-// health is the state that the next heartbeat reports: what Options.Health says, and the
-// state of the metadata log's disk and of the subscribers.
+// health returns the state that the next heartbeat reports. It combines Options.Health with the state of the
+// metadata log's disk and of the subscribers.
 func (c *Cluster) health() Health {
 	h := c.o.Health()
 	hung := c.member.hungFor()
@@ -108,7 +110,7 @@ func (c *Cluster) health() Health {
 	return h
 }
 
-// lastContact is how long ago the leader last sent something, in milliseconds.
+// lastContact returns the milliseconds since the last message from the leader.
 func lastContact(i *instance) float64 {
 	last := i.raft.LastContact()
 	if i.raft.State() == raft.Leader || last.IsZero() {

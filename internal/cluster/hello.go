@@ -48,7 +48,7 @@ func (c *Cluster) handshake(ctx context.Context, id int32) (*clusterv1.Hello, er
 	return h, nil
 }
 
-// noteHello takes what the answer to a handshake says.
+// noteHello processes the response to a handshake.
 func (c *Cluster) noteHello(h *clusterv1.Hello) {
 	c.checkGeneration(h)
 	c.learnAddress(h)
@@ -60,14 +60,14 @@ func (c *Cluster) noteHello(h *clusterv1.Hello) {
 		c.book.Vouch(m.GetNodeId(), m.GetRaftAddress())
 		told[m.GetNodeId()] = m.GetRaftAddress()
 	}
-	if c.astray() { // any of them may lead, and has to know where this node is
+	if c.astray() { // any of them may be the leader, which needs this node's address
 		c.book.SetTold(told)
 	}
 }
 
-// learnAddress enters the sender of a Hello into the address book. A sender that belongs
-// to another cluster, or that runs on another data directory than the known node of that
-// id, is left out: it must not take the real node's place. Package rpc has refused a second process on the same directory.
+// learnAddress adds the sender of a Hello to the address book. It ignores a sender that belongs to another
+// cluster, or that runs on a different data directory than the known node with that id, because such a sender
+// must not displace the real node. Package rpc has already rejected a second process on the same directory.
 func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 	e := rpc.Entry{Address: h.GetRaftAddress()}
 	copy(e.Directory[:], h.GetDirectoryId())
@@ -91,31 +91,33 @@ func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 	}
 }
 
-// introduceEvery is how often a member repeats its handshake with a node that has not answered yet, or with all while it knows no leader.
+// introduceEvery is how often a member repeats its handshake with a node that has not responded yet, or with
+// all nodes while it knows no leader.
 const introduceEvery = time.Second
 
-// unheardOf reports whether this node has joined the cluster, and its address is not in the metadata yet.
+// unheardOf reports whether this node has joined the cluster but its address is not in the metadata yet.
 func (c *Cluster) unheardOf() bool {
 	own := c.Image().Broker(c.o.NodeID)
 	return c.identity().Joined && (own == nil || own.Awaited())
 }
 
-// astray reports whether this node knows no leader, and may find a member by --join alone: it may have no log yet that tells where they are, or all nodes have moved
-// while it was down.
+// astray reports whether this node knows no leader and should look for members at the --join addresses. It may
+// have no log with their addresses yet, or all nodes may have moved while it was down.
 func (c *Cluster) astray() bool {
 	leader, _ := c.Leader()
 	return leader == NoNode && len(c.o.Join) > 0
 }
 
-// outside reports whether a node is neither a member of the cluster nor a broker. The leader never is: this node may not have the entry yet that made it one.
+// outside reports whether a node is neither a Raft member nor a registered broker. The leader is never outside,
+// because this node may still lack the entry that added it.
 func (c *Cluster) outside(node, leader int32) bool {
 	conf := c.configuration()
 	return node != leader && len(conf.Servers) > 0 && serverOf(conf, node) == nil && c.Image().Broker(node) == nil
 }
 
-// introduce makes a handshake with every known node, so that both ends learn each
-// other's present address, whatever --peers says. Nodes that were removed are left alone. A
-// node that knows no leader may have been removed itself, and learns it here. It runs until ctx ends.
+// introduce performs a handshake with every known node, so that both sides learn each other's current address
+// regardless of --peers. It skips removed nodes. A node that knows no leader may itself have been removed, and
+// learns that here. It runs until ctx is done.
 func (c *Cluster) introduce(ctx context.Context) {
 	met, removed := make(map[int32]bool), 0
 	for ctx.Err() == nil {
@@ -125,7 +127,7 @@ func (c *Cluster) introduce(ctx context.Context) {
 		}
 		for _, id := range c.book.Known() {
 			if leader != NoNode && c.outside(id, leader) {
-				if c.lifecycle.epoch.Load() != 0 { // until this node is registered, checkStrangers may wait for the answer
+				if c.lifecycle.epoch.Load() != 0 { // until this node is registered, checkStrangers may be using the connection
 					c.peers.Disconnect(id)
 				}
 				delete(met, id) // it may join again

@@ -14,16 +14,18 @@ import (
 // digests in other nodes' heartbeats.
 const digestRing = 1024
 
-// images delivers the images that the FSM makes to the subscribers.
+// images delivers the FSM's images to the subscribers.
 //
-// There are three images. The FSM has the image after the last entry it applied; that one
-// goes back when a snapshot is restored and entries are replayed. publish ignores images
-// that are not newer, so latest never goes back; it is the image to deliver next. current is
-// the image that Cluster.Image returns. Every subscriber has seen it, so a broker never shows
-// a client a partition that its own replica manager does not know.
+// Three images are involved:
+//   - The FSM holds the image after the last applied entry. It moves backward when a snapshot is restored and
+//     entries are replayed.
+//   - latest is the next image to deliver. It never moves backward, because publish ignores images that are not
+//     newer.
+//   - current is the image that Cluster.Image returns. Every subscriber has seen it, so a broker never shows a
+//     client a partition that its own replica manager does not know.
 //
-// Only the publisher, the goroutine of run, calls subscribers and writes current and
-// delivered. While a subscriber is slow, the deltas of new images are merged, not queued.
+// Only the publisher, the goroutine of run, calls subscribers and writes current and delivered. While a
+// subscriber is slow, the deltas of new images are merged, not queued.
 type images struct {
 	current     atomic.Pointer[metadata.Image]
 	delivered   atomic.Uint64         // index of the last image that subscribers were called with
@@ -35,18 +37,18 @@ type images struct {
 	// the publisher then computes it with metadata.Diff.
 	delta     *metadata.Delta
 	lastTaken *metadata.Image // the image that the publisher took last
-	// pendingSince is since when latest waits for its delivery; zero if it does not wait.
+	// pendingSince is when latest started to wait for delivery, or zero if nothing is waiting.
 	pendingSince time.Time
-	// delivering: the subscribers are called. It is false until this broker is registered, so
-	// that no subscriber sees a half-replayed log.
+	// delivering enables the calls to subscribers. It is false until this broker is registered, so that no
+	// subscriber sees a partly replayed log.
 	delivering bool
 	changed    chan struct{} // closed and replaced when current has changed
 	digests    [digestRing]digests
 
-	wake chan struct{} // one token: the publisher has work
+	wake chan struct{} // signals that the publisher has work
 }
 
-// digests are those of the image at an index.
+// digests holds the overall and per-shard digests of the image at an index.
 type digests struct {
 	index  uint64
 	sum    uint64
@@ -61,8 +63,8 @@ func newImages() *images {
 	return i
 }
 
-// publish takes an image that the FSM has made from the image from, with delta between them.
-// delta is nil for an image that was restored from a snapshot.
+// publish queues img for delivery. The FSM derived it by applying delta to from. delta is nil if img was
+// restored from a snapshot.
 func (i *images) publish(from, img *metadata.Image, delta *metadata.Delta) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -106,8 +108,8 @@ func (i *images) startDelivery() {
 	signal(i.wake)
 }
 
-// run is the publisher: it calls onImage, from the first image on, and then the subscribers, in the order of
-// indexes. It ends with ctx, as the last goroutine of the package.
+// run is the publisher. For each image, in index order, it calls onImage and then, once delivery has started,
+// the subscribers. It exits when ctx is done, as the last goroutine of the package.
 func (i *images) run(ctx context.Context, onImage func(from, img *metadata.Image)) {
 	first := true // no subscriber was called yet
 	last := metadata.Empty()

@@ -17,22 +17,25 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// A node joins a cluster that is formed in these steps. It may end between any two of them, and does them again at its next start:
+// A node joins an existing cluster in these steps. It may exit between any two of them, and repeats them at its
+// next start:
+//   - It sends a join request to any member. It is a member by the time the response arrives (members.go).
+//   - It stores the Raft term from the response, and never participates in an earlier term.
+//   - It stores the cluster id. From here on, a missing metadata log means that the log was lost.
+//   - Raft starts, and receives the log from the leader. The node registers as a broker, which publishes its
+//     address to all other nodes.
 //
-//  1. It asks any member, and is a member itself when the answer comes (members.go).
-//  2. It stores the Raft term of the answer, and takes part in none before that.
-//  3. It stores the cluster's id. From here on, a directory without a metadata log has lost it.
-//  4. Raft starts, and gets the log from the leader. The node registers as a broker like any other; the registration tells all others its address.
-//
-// Until the node is registered, a leader that was not the one it asked may not know its address. So it introduces itself to all members again and again.
+// Until the node is registered, a new leader may not know its address, so the node keeps introducing itself to
+// all members.
 
-// The bounds of the pause before a node asks again to join. Each try opens a connection.
+// The bounds of the pause between join attempts. Each attempt opens a connection.
 const (
 	joinRetry        = 100 * time.Millisecond
 	longestJoinRetry = time.Second
 )
 
-// join makes this node a member of the cluster that one of the addresses leads to. It tries all of them at the same time: any of them may hang.
+// join makes this node a member of the cluster that one of the addresses leads to. It tries all addresses
+// concurrently, because any of them may hang.
 func (c *Cluster) join(ctx context.Context, found ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	met := make(chan sighting)
@@ -67,7 +70,7 @@ func (c *Cluster) join(ctx context.Context, found ...string) error {
 	}
 }
 
-// joinAddresses are where members may be, beside those that were found.
+// joinAddresses returns found together with the addresses in --join and --peers, without duplicates.
 func (c *Cluster) joinAddresses(found []string) []string {
 	all := slices.Concat(found, c.o.Join)
 	for _, p := range c.o.Peers {
@@ -77,8 +80,11 @@ func (c *Cluster) joinAddresses(found []string) []string {
 	return slices.Compact(all)
 }
 
-// askToJoin asks the node that was met once. An error that is not fatal may go away. takenSince is since when another process is said to have this node's id: a
-// controller that is new, perhaps after a long time without one, says so of each process that has ended meanwhile, until it has missed it.
+// askToJoin sends one join request to the node in m. Any error but a *FatalError may be temporary.
+//
+// takenSince records when the cluster first reported that another process has this node's id. That report is
+// retried for a while: a new controller considers a process that exited before its election alive until the
+// session expires.
 func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Time) (*clusterv1.JoinResponse, error) {
 	h := m.hello
 	if m.err != nil {
@@ -118,7 +124,8 @@ func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Ti
 	return nil, fatalf(ReasonNotMember, "%s", r.GetMessage())
 }
 
-// meet makes a handshake with the node at an address. Most of the time is for resolving its name: package rpc notices sooner that nobody is there.
+// meet performs a handshake with the node at an address. The long timeout is for name resolution; package rpc
+// detects an unreachable address sooner.
 func (c *Cluster) meet(ctx context.Context, address string) (*clusterv1.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
@@ -139,7 +146,7 @@ func errNodeZero(address string) error {
 		"upgrade all nodes and run 'chronik-server cluster upgrade', or give this node another --node-id", address)
 }
 
-// becomeMember stores that this node belongs to a cluster.
+// becomeMember stores the term and the cluster identity from a successful join response.
 func (c *Cluster) becomeMember(r *clusterv1.JoinResponse) error {
 	id := Identity{ClusterID: r.GetClusterId(), Generation: r.GetGeneration(), Joined: true, Founders: foundingSet(r.GetFounders()), ForkedFrom: r.GetForkedFrom()}
 	for _, m := range r.GetMembers() {
@@ -168,8 +175,9 @@ func (c *Cluster) serverID() raft.ServerID {
 	return raftrpc.ServerID(c.o.NodeID)
 }
 
-// findAddresses looks in the metadata log for the newest addresses of the members. A node needs them before it knows what is committed: without a majority there
-// is no leader who could tell, and --peers may name hosts that they have left.
+// findAddresses searches the metadata log for the members' newest addresses. A node needs them before it knows
+// what is committed: no leader can be elected until a majority is connected, and the addresses in --peers may
+// be out of date.
 func (c *Cluster) findAddresses(members map[int32][16]byte) {
 	others := maps.Clone(members)
 	delete(others, c.o.NodeID)
@@ -185,7 +193,7 @@ func (c *Cluster) findAddresses(members map[int32][16]byte) {
 		if len(others) == 0 || l.Index <= img.Index() {
 			break
 		}
-		if e, err := metadata.Decode(l.Data); err == nil && e.GetTerm() == l.Term { // others are not applied
+		if e, err := metadata.Decode(l.Data); err == nil && e.GetTerm() == l.Term { // see errFenced
 			for _, r := range slices.Backward(e.GetRecords()) {
 				found(r.GetBroker().GetId(), r.GetBroker().GetRaftAddress())
 			}

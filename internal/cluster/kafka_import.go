@@ -70,7 +70,8 @@ func (c *Cluster) checkKafkaCaller(h *clusterv1.Hello) *string {
 	return &err.Message
 }
 
-// rejectedCallers reports the nodes that have shown the imported metadata to be stale, until they register.
+// rejectedCallers reports the nodes whose Kafka metadata is newer than the imported metadata, until they
+// register.
 func (c *Cluster) rejectedCallers() (problems []problem.Problem) {
 	img := c.Image()
 	for _, caller := range c.kafkaCallers.Range {

@@ -18,8 +18,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// Unregister takes a node out of the cluster that is dead and has no replicas. It retries until ctx ends, like Submit. A refusal is a field of the answer. tried: an
-// earlier try had no answer, and may have done what this one refuses.
+// Unregister removes a dead node without replicas from the cluster. It retries until ctx is done, like Submit.
+// A rejection is reported in answer, not in err. tried reports that an earlier attempt got no response, so that
+// attempt may have succeeded and caused the rejection.
 func (c *Cluster) Unregister(ctx context.Context, node int32) (answer *clusterv1.Answer, tried bool, err error) {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()
@@ -53,16 +54,17 @@ func (c *Cluster) unregisterOnce(ctx context.Context, node int32) (*clusterv1.An
 	return clusterv1.NewClusterClient(c.conn(leader)).Leave(ctx, &clusterv1.LeaveRequest{NodeId: node})
 }
 
-// Leave is answered by the Raft leader.
+// Leave implements clusterv1.ClusterServer. Only the Raft leader can serve it.
 func (s service) Leave(ctx context.Context, req *clusterv1.LeaveRequest) (*clusterv1.Answer, error) {
 	a, err := s.c.expel(ctx, req.GetNodeId())
 	return a, unavailable(err)
 }
 
-// expel removes a node, first from the Raft configuration and then from the registered brokers. If this controller ends in between, the command can be
-// repeated.
+// expel removes a node, first from the Raft configuration and then from the registered brokers. If this
+// controller fails in between, the command can be repeated.
 //
-// The node must be dead. One of two voters cannot be: the other one alone could not remove it. So it first gives its vote back while it lives.
+// The node must be dead. But if one of two voters is dead, the other has no quorum to remove it, so such a
+// voter is demoted first, while it is still running.
 func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, error) {
 	if err := c.admission.enter(ctx); err != nil {
 		return nil, err
@@ -87,7 +89,7 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 	}
 	s := serverOf(c.configuration(), node)
 	a, err := unregister(true)
-	neverServed := int16(a.GetCode()) == metadata.CodeBrokerIDNotRegistered && s != nil // it has joined, and got no further
+	neverServed := int16(a.GetCode()) == metadata.CodeBrokerIDNotRegistered && s != nil // it joined but never registered
 	if err != nil || a.GetCode() != 0 && !neverServed {
 		return a, err
 	}
@@ -110,8 +112,8 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 	return a, nil
 }
 
-// fenceRemoved fences a broker that is no member any more. It may have returned between the check that it is dead
-// and its removal; since the removal it can neither register nor be unfenced.
+// fenceRemoved fences a broker that is no longer a Raft member. The broker may have returned between the
+// liveness check and its removal. After the removal it can neither register nor be unfenced.
 func (c *Cluster) fenceRemoved(ctx context.Context, node int32) error {
 	img := c.ctl.Image()
 	if img == nil {
@@ -131,8 +133,9 @@ func refusal(format string, args ...any) *clusterv1.Answer {
 	return &clusterv1.Answer{Code: int32(metadata.CodeInvalidRequest), Message: fmt.Sprintf(format, args...)}
 }
 
-// takeVote has a live node give back its vote, if it is the only voter or one of two. Then it can be stopped, and the answer says so. There is none for
-// a node that can be stopped as it is.
+// takeVote demotes a live node that is the only voter or one of two, and returns a response that tells the
+// operator to stop it, or why it cannot be demoted. It returns nil for a node that can be stopped without a
+// demotion.
 func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32) (*clusterv1.Answer, error) {
 	conf := c.configuration()
 	voters := otherVoters(conf, NoNode)
@@ -164,7 +167,7 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 		}
 	}
 	if node == c.o.NodeID {
-		c.member.handOver() // the next leader goes on
+		c.member.handOver() // the next leader continues
 		return nil, loop.ErrNotController
 	}
 	if err := c.demote(ctx, serverOf(conf, node)); err != nil {
@@ -186,7 +189,8 @@ func (c *Cluster) heir(img *metadata.Image, conf raft.Configuration) *raft.Serve
 	return nil
 }
 
-// answersSoon reports whether a node answers this leader. It waits a second for it: this node may lead for so short a time that nobody has answered yet.
+// answersSoon reports whether a node responds to this leader within a second. It waits because this node may
+// have been elected so recently that no node has responded yet.
 func (c *Cluster) answersSoon(ctx context.Context, node int32) bool {
 	alive := func() bool { return node == c.o.NodeID || c.answers(node) }
 	for end := time.Now().Add(time.Second); time.Now().Before(end) && !alive(); {
@@ -197,8 +201,9 @@ func (c *Cluster) answersSoon(ctx context.Context, node int32) bool {
 	return alive()
 }
 
-// removed reports whether the sender of a Hello is no member of this cluster any more, or only with another data directory, which it returns. Nobody but the
-// Raft leader knows the newest members.
+// removed reports whether the sender of a Hello is no longer a member of this cluster. If the node is now a
+// member with another data directory, replacedBy is that directory's id. Only the Raft leader knows the current
+// members, so other nodes return false.
 func (c *Cluster) removed(h *clusterv1.Hello) (removed bool, replacedBy []byte) {
 	if c.ctl.Image() == nil || h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER || h.GetClusterId() != c.networkID() {
 		return false, nil
@@ -214,10 +219,12 @@ func (c *Cluster) removed(h *clusterv1.Hello) (removed bool, replacedBy []byte) 
 	return true, dir[:]
 }
 
-// removedTwice is how many answers in a row must say that this node is no member any more: a leader may be one no longer, and not know of a new member.
+// removedTwice is how many responses must report that this node was removed before it exits. One is not enough,
+// because a deposed leader may not know of a new member.
 const removedTwice = 2
 
-// errRemoved is the end of a node that was removed from its cluster, which can be reached at an address. Another data directory may have taken its place.
+// errRemoved returns the error with which a removed node exits. cluster is the address of a member. replacedBy,
+// if set, is the id of the data directory that has replaced this one.
 func (c *Cluster) errRemoved(cluster string, replacedBy []byte) error {
 	if len(replacedBy) == len(c.o.DirectoryID) {
 		return fatalf(ReasonUnwanted, "the disk of node %d was replaced: in cluster %s the node now has data directory %s, so this "+

@@ -17,23 +17,24 @@ import (
 )
 
 const (
-	// registerRetry is the pause after a registration that was refused temporarily.
+	// registerRetry is the pause after a registration was rejected with a temporary error.
 	registerRetry = 50 * time.Millisecond
-	// registerTimeout bounds one try. A registration is an entry of the metadata log, and may have to wait for another entry.
+	// registerTimeout bounds one attempt. A registration is an entry in the metadata log, and may have to wait
+	// for another entry.
 	registerTimeout = 30 * time.Second
 	// logEvery is how often a long wait is logged.
 	logEvery = 5 * time.Second
-	// drainTimeout bounds how long a clean stop waits until the other brokers know of it.
+	// drainTimeout bounds how long a controlled shutdown waits until the other brokers know of it.
 	drainTimeout = 5 * time.Second
 	// goodbyeTimeout bounds the last heartbeat.
 	goodbyeTimeout = 200 * time.Millisecond
-	// drainLeaderWait is how long a clean stop waits for a leader if none is known.
+	// drainLeaderWait is how long a controlled shutdown waits for a Raft leader if none is known.
 	drainLeaderWait = time.Second
 )
 
-// lifecycle registers this node as a broker and sends its heartbeats to the controller. The
-// goroutine of run sends the heartbeats, from the registration on; Register, Serve and Drain
-// only set what the heartbeats ask for.
+// lifecycle registers this node as a broker and sends its heartbeats to the controller. After the registration,
+// the goroutine of run sends all heartbeats. Register, Serve and Drain only set the state that the heartbeats
+// request.
 type lifecycle struct {
 	c   *Cluster
 	log *slog.Logger
@@ -41,18 +42,18 @@ type lifecycle struct {
 	registered  chan struct{} // closed when this node is registered
 	epoch       atomic.Int64
 	want        atomic.Int32  // clusterv1.Want
-	wake        chan struct{} // one token: send a heartbeat now
+	wake        chan struct{} // signals that a heartbeat is due now
 	mayShutdown chan struct{} // closed when the controller allows a draining broker to stop
 	answered    atomic.Pointer[answeredBeat]
 
 	shutdownOnce sync.Once
 }
 
-// answeredBeat is the last heartbeat that the controller has answered.
+// answeredBeat is the last heartbeat that the controller accepted.
 type answeredBeat struct {
 	sent  time.Time
-	index uint64 // of the controller's image; 0 from versions that do not say it
-	// silence is how long the controller had not heard a majority.
+	index uint64 // of the controller's image; 0 if its release does not report it
+	// silence is how long the controller had been out of contact with a majority when it responded.
 	silence time.Duration
 }
 
@@ -66,7 +67,7 @@ func newLifecycle(c *Cluster) *lifecycle {
 func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest) (*clusterv1.RegisterResponse, error) {
 	start := time.Now()
 	logged := start
-	var takenSince time.Time // since when another process holds the node id
+	var takenSince time.Time // when the node id was first reported to be in use
 	for retries := l.c.leaderRetries(); ; {
 		r, err := l.registerOnce(ctx, req)
 		retryAfter := registerRetry
@@ -74,7 +75,7 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 			if err := l.c.foreign.checkMajority(l.c.networkID(), l.c.o.Peers); err != nil {
 				return nil, err
 			}
-			retryAfter = leaderRetry // no controller has answered
+			retryAfter = leaderRetry // no controller has responded
 		}
 		switch code := int16(r.GetCode()); {
 		case err == nil && code == metadata.CodeNone:
@@ -126,23 +127,23 @@ func (l *lifecycle) registerOnce(ctx context.Context, req *clusterv1.RegisterReq
 	return clusterv1.NewClusterClient(l.c.conn(leader)).Register(ctx, req)
 }
 
-// setRegistration notes that this node is registered with epoch.
+// setRegistration records the broker epoch and lets the heartbeats start.
 func (l *lifecycle) setRegistration(epoch int64) {
 	l.epoch.Store(epoch)
 	close(l.registered)
 }
 
-// setWant sets what the next heartbeats ask for, and sends one at once.
+// setWant sets the state that heartbeats request, and triggers a heartbeat immediately.
 func (l *lifecycle) setWant(w clusterv1.Want) {
 	if clusterv1.Want(l.want.Load()) == clusterv1.Want_WANT_SHUTDOWN {
-		return // a controlled shutdown cannot be cancelled
+		return // a controlled shutdown cannot be canceled
 	}
 	l.want.Store(int32(w))
 	signal(l.wake)
 }
 
-// run keeps a session with the current leader, from the registration until ctx ends. It ends
-// with a last heartbeat that says so.
+// run maintains a session with the current leader, from the registration until ctx is done. It then sends a
+// final heartbeat.
 func (l *lifecycle) run(ctx context.Context) error {
 	select {
 	case <-l.registered:
@@ -200,7 +201,7 @@ func (l *lifecycle) session(ctx context.Context, leader int32, leaderCtx context
 		}
 	}
 	for {
-		next := time.After(clock.UntilTick(l.c.o.Timing.Beat)) // first: a late answer does not put the next one off
+		next := time.After(clock.UntilTick(l.c.o.Timing.Beat)) // set first, so that a slow response does not delay the next heartbeat
 		if err := l.beat(ctx, exchange); err != nil {
 			return err
 		}
@@ -228,8 +229,8 @@ func (l *lifecycle) draining() bool {
 	}
 }
 
-// beat sends one heartbeat and handles its answer. An unhealthy node sends none: a heartbeat
-// means that the disk and the listener work, not only that this goroutine runs.
+// beat sends one heartbeat and handles the response. An unhealthy node sends none, because a heartbeat asserts
+// that the disk and the listener work, not just that this goroutine runs.
 func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*clusterv1.BeatReply, error)) error {
 	h := l.c.health()
 	want := clusterv1.Want(l.want.Load())
@@ -273,7 +274,7 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 	return nil
 }
 
-// errRemoved is the error with which this node exits when the controller says that it was removed.
+// errRemoved returns the error with which this node exits when the controller reports that it was removed.
 func (l *lifecycle) errRemoved() error {
 	leader, _, _ := l.c.leader.get()
 	addresses, err := l.c.book.Addresses(leader)
@@ -283,7 +284,7 @@ func (l *lifecycle) errRemoved() error {
 	return l.c.errRemoved(addresses[0], nil)
 }
 
-// goodbye sends the last heartbeat, which says that none follows, if ctx leaves time for it.
+// goodbye tells the controller, in a final heartbeat, that no more will follow. It is best effort.
 func (l *lifecycle) goodbye(ctx context.Context) {
 	leader, _, _ := l.c.leader.get()
 	if leader == NoNode || l.epoch.Load() == 0 {

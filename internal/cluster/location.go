@@ -9,16 +9,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/rpc"
 )
 
-// A data directory that starts at a new address has moved, or is a copy. Either way its metadata name the addresses
-// of the cluster that it came from, and a copy must not call those: wherever its original happens to be down, it
-// would be taken for that node. So, before Raft starts:
+// A data directory that starts at a new address has either moved or been copied. In both cases its metadata
+// contains the addresses of the cluster that it came from. A copy must not call them: if its original happens
+// to be down, the copy would be mistaken for that node. So, before Raft starts:
+//   - If the node is still running at its former address, this is a copy, and it exits (duplicate.go).
+//   - If --peers and --join list only addresses that the cluster has never used, the whole cluster has moved or
+//     was copied. The stored addresses are excluded, even after restarts, until a member turns out to be at one
+//     of them.
+//   - Otherwise only this node has moved.
 //
-//   - If the node still runs at its former address, this is a copy, and it exits (duplicate.go).
-//   - If --peers and --join name only addresses that the cluster has never used, the whole cluster has moved or was
-//     copied. The stored addresses are excluded, also after restarts, until a member turns out to be at one of them.
-//   - Otherwise this node alone has moved.
-//
-// A directory that was forked (fork.go) always excludes the stored addresses.
+// A forked directory (fork.go) always excludes the stored addresses.
 
 // locationName is the file that holds a location, beside the metadata log.
 const locationName = "location"
@@ -37,7 +37,7 @@ func (c *Cluster) locate(ctx context.Context) error {
 	}
 	var last location
 	if err := c.loadNote(locationName, &last); err != nil {
-		last = location{} // the metadata log tells the address too
+		last = location{} // the metadata log has the address too
 	}
 	now := location{ClusterID: c.ClusterID(), RaftAddr: c.o.RaftAddr, Excluded: last.Excluded}
 	if last.ClusterID != now.ClusterID || last.RaftAddr != now.RaftAddr {
@@ -53,7 +53,8 @@ func (c *Cluster) locate(ctx context.Context) error {
 		if len(foreign) == 0 {
 			signal(c.relocated)
 		} else {
-			// This must be durable before the node registers: the next start would not see that it has moved.
+			// This must be durable before the node registers its new address. Afterward, a restart could no
+			// longer detect the move.
 			c.saveNote(locationName, now)
 		}
 	}
@@ -62,8 +63,8 @@ func (c *Cluster) locate(ctx context.Context) error {
 	return nil
 }
 
-// foreignAddresses returns the addresses in the metadata log if they may be those of another cluster than this
-// node's. The error ends a copy whose original is alive.
+// foreignAddresses returns the addresses in the metadata log if they may belong to a different cluster. It
+// returns a fatal error if this directory is a copy whose original is running.
 func (c *Cluster) foreignAddresses(ctx context.Context) ([]rpc.Endpoint, error) {
 	clusterID, stored := storedAddresses(c.member.stores)
 	if slices.Contains(c.identity().ForkedFrom, clusterID) {
@@ -86,7 +87,7 @@ func (c *Cluster) foreignAddresses(ctx context.Context) ([]rpc.Endpoint, error) 
 	return stored, ctx.Err()
 }
 
-// names reports whether --peers or --join name an address of a node.
+// names reports whether --peers or --join lists an endpoint.
 func (o *Options) names(e rpc.Endpoint) bool {
 	return slices.Contains(o.Join, e.Address) || slices.Contains(o.Peers, Peer{e.Node, e.Address})
 }
@@ -113,7 +114,7 @@ func storedAddresses(stores *raftstore.Stores) (clusterID string, all []rpc.Endp
 			addSnapshot()
 			snapshot = metadata.Empty()
 		}
-		if e, err := metadata.Decode(l.Data); err == nil && e.GetTerm() == l.Term { // others are not applied
+		if e, err := metadata.Decode(l.Data); err == nil && e.GetTerm() == l.Term { // see errFenced
 			for _, r := range slices.Backward(e.GetRecords()) {
 				add(r.GetClusterFormed().GetClusterId(), rpc.Endpoint{Node: r.GetBroker().GetId(), Address: r.GetBroker().GetRaftAddress()})
 			}

@@ -7,33 +7,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// logView is the log that raft works on. It adds two rules that raft 1.7.3 does not follow
-// when a snapshot from the leader is installed over a log that ends before the snapshot.
+// logView is the log that Raft uses. It adds two rules that raft 1.7.3 does not follow when a snapshot from the
+// leader is installed over a log that ends before the snapshot.
 //
-// First, no entry from before the snapshot stays. Raft keeps the old entries, leaves a hole
-// after them, and continues after the snapshot. But the old entries may be the uncommitted
-// tail of a deposed leader. As a leader, this node would send them to a follower that lags,
-// and two nodes would apply different entries at one index. Rule 7 of InstallSnapshot in the
-// Raft paper therefore says: discard the entire log.
+// First, all entries from before the snapshot are discarded. Raft would keep them, leave a gap, and continue
+// after the snapshot. But they may be the uncommitted tail of a deposed leader. If this node became leader, it
+// would send them to a lagging follower, and two nodes would apply different entries at the same index. Rule 7
+// of InstallSnapshot in the Raft paper therefore discards the entire log.
 //
-// Second, an entry with the snapshot's index and term stays. If all entries after the
-// snapshot conflict with those of the next leader, this entry is where the two logs match.
-// Raft looks for it only in the log. Without it, raft would refuse the leader's entries and
-// get the same snapshot again, for ever. In a log that was discarded, this entry is a no-op.
-// It is never applied, because the snapshot covers it. It is never sent either, because the
-// entries before it are missing, so that a follower which needs it gets the snapshot.
+// Second, the log keeps an entry with the snapshot's index and term. If all later entries conflict with the
+// next leader's, this entry is where the two logs match, and Raft looks for it only in the log. Without it,
+// Raft would reject the leader's entries and receive the same snapshot forever.
+//
+// In a discarded log this entry is a no-op. It is never applied, because the snapshot covers it. It is never
+// sent either: the preceding entries are missing, so a follower that needs it gets the snapshot.
 type logView struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
-	behind    *atomic.Bool            // all entries are from before a snapshot that was installed
-	mayDelete func(from uint64) error // asked before the end of the log is deleted; nil: always
+	behind    *atomic.Bool            // all entries predate an installed snapshot
+	mayDelete func(from uint64) error // if not nil, can veto the deletion of a suffix
 }
 
 func newLogView(log raft.LogStore, snapshots raft.SnapshotStore) logView {
 	return logView{LogStore: log, snapshots: snapshots, behind: new(atomic.Bool)}
 }
 
-// restored is called when raft has gone to its newest snapshot.
+// restored is called after Raft has restored its newest snapshot.
 func (v logView) restored() {
 	last, err := v.LastIndex()
 	if list, failed := v.snapshots.List(); err == nil && failed == nil && len(list) > 0 {
@@ -41,7 +40,8 @@ func (v logView) restored() {
 	}
 }
 
-// GetLog implements raft.LogStore. The old entries are deleted when the next one is stored. A new leader sends entries before that.
+// GetLog implements raft.LogStore. It hides entries that predate an installed snapshot: they are only deleted
+// when the next entry is stored, and a new leader could send them before that.
 func (v logView) GetLog(index uint64, l *raft.Log) error {
 	if v.behind.Load() {
 		return raft.ErrLogNotFound
@@ -52,8 +52,7 @@ func (v logView) GetLog(index uint64, l *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (v logView) StoreLog(l *raft.Log) error { return v.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. Raft leaves a gap only behind a snapshot
-// that it has installed.
+// StoreLogs implements raft.LogStore. Raft leaves a gap only after a snapshot that it has installed.
 func (v logView) StoreLogs(logs []*raft.Log) error {
 	last, err := v.LastIndex()
 	if err != nil {

@@ -23,9 +23,9 @@ const logCache = 512
 // transferPoll is how often a leader that transfers its leadership checks whether it still leads.
 const transferPoll = 5 * time.Millisecond
 
-// member is this node as a member of the Raft group: it owns the stores and the
-// raft instance over them, and restarts raft in place when the store has been
-// poisoned by a late write or when a snapshot conflicts with the log.
+// member is this node as a member of the Raft group. It owns the stores and the Raft instance that uses them.
+// It restarts Raft in place when an abandoned write has poisoned the store, or when a snapshot conflicts with
+// the log.
 type member struct {
 	o         *Options
 	log       *slog.Logger
@@ -34,27 +34,27 @@ type member struct {
 	stores    *raftstore.Stores
 	ctl       *loop.Loop
 	images    *images
-	// checkImage is called with each new image; an error is final.
+	// checkImage is called with each new image. An error is fatal.
 	checkImage func(*metadata.Image) error
 	// serverID returns this node's name in the Raft configuration.
 	serverID func() raft.ServerID
 	fatal    func(error)
-	// setMembers is called with the Raft configuration of each new instance; an error is final.
+	// setMembers is called with the Raft configuration of each new instance. An error is fatal.
 	setMembers func(raft.Configuration) error
 	// campaignAtOnce may make a new instance a candidate without waiting for the election timeout.
 	campaignAtOnce func(*instance)
-	// heard returns when another node was last heard.
+	// heard returns when a message from another node last arrived.
 	heard func(node int32) time.Time
 	// probe makes another node write to the disk of its metadata log.
 	probe func(ctx context.Context, node int32) error
 
 	committed   atomic.Uint64 // see committed.go
-	stalled     atomic.Bool   // a late write was given up and has not returned
-	storeFailed atomic.Bool   // the store has failed for good
+	stalled     atomic.Bool   // a late write was abandoned and is still pending
+	storeFailed atomic.Bool   // the store has failed permanently
 	late        lateWrites
 
 	// Owned by the goroutine of watchLateWrites.
-	stepDowns    int // recent leaderships given up because of a slow disk
+	stepDowns    int // recent step-downs caused by a slow disk
 	lastStepDown time.Time
 
 	current  atomic.Pointer[instance] // nil while none runs
@@ -62,32 +62,32 @@ type member struct {
 	leader   *leaderView
 }
 
-// restart asks for a new raft instance on the same stores.
+// restart is a request for a new Raft instance on the same stores.
 type restart struct {
 	from uint64    // before the new instance starts, delete the log from this index on; 0: keep all of it
-	term uint64    // of the entry at from. If another one has taken its place since, the log stays
+	term uint64    // of the entry at from; if that entry has been replaced since, nothing is deleted
 	of   *instance // the instance that reported the conflict at from
 }
 
-// instance is one raft with its transport and its FSM.
+// instance is one run of Raft, with its transport and its FSM.
 type instance struct {
 	raft *raft.Raft
 	rpc  *raftrpc.Instance
 	fsm  *fsm
 
-	node    int32         // this one
+	node    int32         // this node's id
 	timeout time.Duration // how long raft may take to accept a request
 
 	notify      chan bool             // raft blocks on it, so it is buffered, and drained by watch
 	observed    chan raft.Observation // a hint that the leader may have changed
-	snapshotDue chan struct{}         // one token: the entries since the last snapshot are many bytes
+	snapshotDue chan struct{}         // signals that the entries since the last snapshot have reached SnapshotBytes
 
-	candidacies atomic.Int32 // elections that this node has stood for since it last knew a leader
+	candidacies atomic.Int32 // elections that this node has started since it last knew a leader
 	reloadMu    sync.Mutex   // held while the configuration is changed
 
-	ctx     context.Context // ends when the instance is being stopped
+	ctx     context.Context // canceled when the instance starts to shut down
 	stop    context.CancelFunc
-	stopped chan struct{} // closed when raft has ended: no future is answered any more
+	stopped chan struct{} // closed when Raft has stopped; no future completes after that
 	work    sync.WaitGroup
 }
 
@@ -107,8 +107,7 @@ func (m *member) requestRestart(r restart) {
 	}
 }
 
-// run keeps a raft instance running until ctx ends. Then it transfers the leadership and
-// stops the instance.
+// run keeps a Raft instance running until ctx is done. It then transfers leadership and stops the instance.
 func (m *member) run(ctx context.Context) error {
 	m.loadCommitted()
 	for {
@@ -125,8 +124,8 @@ func (m *member) run(ctx context.Context) error {
 		case r = <-m.restarts:
 		}
 		if r.of != inst {
-			// An earlier instance reported the conflict while it was stopped for another
-			// reason. Entries that this one has acknowledged since must stay.
+			// An earlier instance reported the conflict while it was being stopped for another reason. The
+			// entries that this instance has acknowledged since must be kept.
 			r.from = 0
 		}
 		m.log.Warn("restarting Raft in place", "node", m.o.NodeID, "delete_from", r.from)
@@ -147,7 +146,7 @@ func (m *member) run(ctx context.Context) error {
 	}
 }
 
-// reset makes the stores usable again. It returns false when ctx has ended, or with an error.
+// reset makes the stores usable again. It returns false if it fails or ctx is done.
 func (m *member) reset(ctx context.Context) (bool, error) {
 	for {
 		err := m.stores.Reset()
@@ -166,7 +165,7 @@ func (m *member) reset(ctx context.Context) (bool, error) {
 	}
 }
 
-// start makes a raft instance over the stores.
+// start creates a Raft instance on the stores.
 func (m *member) start() (*instance, error) {
 	inst := &instance{
 		node: m.o.NodeID, timeout: m.o.Timing.DiskStall,
@@ -205,7 +204,7 @@ func (m *member) start() (*instance, error) {
 	running.Store(true)
 	inst.rpc.Bind(inst.raft)
 	m.current.Store(inst)
-	// All goroutines of an instance have ended when stop returns.
+	// stop waits for these goroutines.
 	inst.work.Go(func() { m.watch(inst) })
 	inst.work.Go(func() { m.watchLateWrites(inst) })
 	inst.work.Go(func() { m.snapshots(inst) })
@@ -224,7 +223,7 @@ func (m *member) config(inst *instance) *raft.Config {
 	c.LocalID = m.serverID()
 	c.HeartbeatTimeout = t.Heartbeat
 	c.ElectionTimeout = m.electionTimeout(0)
-	c.LeaderLeaseTimeout = t.Heartbeat // it begins when raftrpc no longer takes the followers for late
+	c.LeaderLeaseTimeout = t.Heartbeat // starts only when raftrpc stops covering for late followers
 	c.CommitTimeout = t.Commit
 	c.MaxAppendEntries = 64
 	c.BatchApplyCh = false // it breaks the timeout of Apply, and the controller batches anyway
@@ -238,9 +237,8 @@ func (m *member) config(inst *instance) *raft.Config {
 	return c
 }
 
-// stop stops an instance. The order matters. The controller comes first, because a raft
-// that has stopped leaves futures unanswered. Then raft is shut down; it waits for its
-// calls in flight, which the closed transport ends.
+// stop stops an instance. The order matters. The controller stops first, because a stopped Raft never completes
+// its futures. Raft's shutdown then waits for its calls in flight, which closing the transport aborts.
 func (m *member) stop(inst *instance) {
 	m.ctl.EndAndWait(inst)
 	inst.stop()
@@ -255,7 +253,8 @@ func (m *member) stop(inst *instance) {
 	m.leader.set(NoNode, inst.raft.CurrentTerm())
 }
 
-// handOver transfers the leadership while this node goes on running. If nobody takes it, this node keeps it.
+// handOver transfers Raft leadership while this node keeps running. If the transfer fails, this node resumes as
+// the controller.
 func (m *member) handOver() {
 	inst := m.current.Load()
 	if inst == nil {
@@ -266,16 +265,16 @@ func (m *member) handOver() {
 	}
 }
 
-// transfer transfers the leadership to the follower that lags least, if one answers.
+// transfer transfers leadership to the follower that lags least, if one responds.
 func (m *member) transfer(inst *instance) {
-	// After a failure or a stall of the store, raft's main goroutine may have ended.
+	// After a failure or a stall of the store, Raft's main goroutine may have exited.
 	if m.stalled.Load() || m.storeFailed.Load() || inst.raft.State() != raft.Leader ||
 		onlyVoter(inst.configuration(), m.o.NodeID) {
 		return
 	}
 	m.ctl.EndAndWait(inst)
-	// Wait for the loss of leadership and not for the future: raft does not answer a
-	// request that arrives while it writes, if it is stopped afterwards.
+	// Wait for the loss of leadership, not for the future: Raft never completes a request that arrives during a
+	// write if it is stopped afterward.
 	inst.raft.LeadershipTransfer()
 	for end := time.Now().Add(2*m.o.Timing.Election + time.Second); inst.raft.State() == raft.Leader; time.Sleep(transferPoll) {
 		if time.Now().After(end) {
@@ -285,9 +284,9 @@ func (m *member) transfer(inst *instance) {
 	}
 }
 
-// watch drains raft's notifications and keeps the leaderView up to date, until raft has
-// ended. Raft runs before an observer can be registered, and announces a leader only
-// once, so watch also reads the leader itself after it has registered.
+// watch drains Raft's notifications and keeps the leaderView up to date, until Raft has stopped. Raft starts
+// before an observer can be registered, and announces a leader only once, so watch also reads the leader
+// directly after it has registered.
 func (m *member) watch(inst *instance) {
 	ledTerm := uint64(0) // the term that this node leads, 0 if it does not lead
 	update := func() {
@@ -325,8 +324,7 @@ func (m *member) watch(inst *instance) {
 	}
 }
 
-// becameLeader begins a term of the controller and returns that term. It returns 0 if the
-// leadership is already lost.
+// becameLeader activates the controller and returns its term. It returns 0 if leadership is already lost.
 func (m *member) becameLeader(inst *instance) uint64 {
 	term := inst.raft.CurrentTerm()
 	if inst.raft.State() != raft.Leader || inst.raft.CurrentTerm() != term {
@@ -338,7 +336,7 @@ func (m *member) becameLeader(inst *instance) uint64 {
 	return term
 }
 
-// lostLeadership ends the term of the controller and logs why the leadership was lost.
+// lostLeadership deactivates the controller and logs why leadership was lost.
 func (m *member) lostLeadership(inst *instance, term uint64) {
 	now := inst.raft.CurrentTerm()
 	level, cause := slog.LevelWarn, "no majority responded within the leader lease"
@@ -377,7 +375,7 @@ func (m *member) snapshots(inst *instance) {
 	}
 }
 
-// setTrailing sets how many entries stay in the log behind the snapshots from now on.
+// setTrailing sets how many entries future snapshots leave in the log.
 func (m *member) setTrailing(inst *instance, entries uint64) {
 	if err := inst.reload(func(c *raft.ReloadableConfig) bool {
 		changed := c.TrailingLogs != entries
@@ -399,10 +397,10 @@ type leaderView struct {
 	mu   sync.Mutex
 	node int32
 	term uint64
-	// lastNode was the leader in lastTerm. It stays when node is NoNode.
+	// lastNode was the leader in lastTerm. It keeps its value while node is NoNode.
 	lastNode int32
 	lastTerm uint64
-	// ctx ends when node changes, so that calls to that node end too.
+	// ctx is canceled when node changes, which aborts the calls to the former leader.
 	ctx    context.Context
 	cancel context.CancelFunc
 }

@@ -18,19 +18,25 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// The members of a cluster are the servers of its Raft configuration. It begins with the founders; other nodes join later (join.go), or return with an
-// empty disk in the place of a lost one.
+// The members of a cluster are the servers in its Raft configuration. The first members are the initial voters.
+// Other nodes join later (join.go), or return with an empty disk that replaces a lost one.
 //
-// A member is a pair of node id and data directory, because what a node has voted and acknowledged is on its disk. So a node with another disk is another
-// member. The old one leaves before the new one comes:
+// A member is a pair of node id and data directory, because a node's votes and acknowledgments are on its disk.
+// A node with a new disk is therefore a new member, and the old member is removed first. For example:
+//   - Node 3 on disk A is demoted to an observer.
+//   - Node 3 on disk A is removed.
+//   - Node 3 on disk B is added as an observer.
+//   - Node 3 on disk B is promoted to a voter, once it has the log.
 //
-//	node 3 on disk A votes -> has no vote -> is no member -> node 3 on disk B follows -> votes, when it has the log
+// Each step is one log entry, which is committed before the next is written. If the controller or the new node
+// fails in between, the new node repeats its request, and the controller continues from the configuration that
+// it finds.
 //
-// Each arrow is one entry of the log, which a majority has before the next one is made. Whoever ends in between, the controller or the new node, the new
-// node asks again, and the next controller goes on from the configuration that it finds. A node that follows counts for no majority. In the log that it gets,
-// it may find older configurations in which its lost disk votes. Raft does not take that for its own vote, because the names differ (raftrpc.JoinedID).
+// An observer counts toward no majority. The log that it receives may contain older configurations in which its
+// lost disk is a voter. Raft does not mistake that for its own vote, because the server ids differ
+// (raftrpc.JoinedID).
 
-// changeMembers has raft change its configuration between two entries of the controller, and returns when the
+// changeMembers changes the Raft configuration between two of the controller's entries, and returns when the
 // change is committed.
 func (c *Cluster) changeMembers(ctx context.Context, change func(*raft.Raft, time.Duration) raft.IndexFuture) error {
 	inst := c.member.current.Load()
@@ -49,7 +55,8 @@ func serverOf(c raft.Configuration, node int32) *raft.Server {
 	return &c.Servers[i]
 }
 
-// configuration returns the newest Raft configuration that this node knows; it has no servers while there is none.
+// configuration returns the newest Raft configuration that this node knows. It is empty while Raft is not
+// running.
 func (c *Cluster) configuration() raft.Configuration {
 	inst := c.member.current.Load()
 	if inst == nil {
@@ -58,7 +65,7 @@ func (c *Cluster) configuration() raft.Configuration {
 	return inst.configuration()
 }
 
-// admission holds a token while somebody reads the members and changes them.
+// admission is a cancelable mutex. It is held from reading the Raft configuration until changing it.
 type admission chan struct{}
 
 func (a admission) enter(ctx context.Context) error {
@@ -72,7 +79,7 @@ func (a admission) enter(ctx context.Context) error {
 
 func (a admission) leave() { <-a }
 
-// Join is answered by the Raft leader, whoever was asked.
+// Join implements clusterv1.ClusterServer. Any member accepts the request, and forwards it to the Raft leader.
 func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	if s.c.ClusterID() == "" {
 		return joinRefusal(metadata.CodeNotController, "node %d does not belong to a cluster yet", s.c.o.NodeID), nil
@@ -102,7 +109,7 @@ func joinRefusal(code int16, format string, args ...any) *clusterv1.JoinResponse
 	return &clusterv1.JoinResponse{Code: int32(code), Message: fmt.Sprintf(format, args...)}
 }
 
-// admit makes a node a member that follows. It may be called again for the same node.
+// admit adds a node to the cluster as an observer. It is idempotent.
 func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	if err := c.admission.enter(ctx); err != nil {
 		return nil, err
@@ -142,13 +149,14 @@ func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clust
 	return c.welcome(), nil
 }
 
-// answers reports whether the node that stands in the Raft configuration under an id answers this leader.
+// answers reports whether the member with this node id responds to this leader.
 func (c *Cluster) answers(node int32) bool {
 	inst := c.member.current.Load()
 	return inst != nil && inst.rpc.Answers(node)
 }
 
-// nextChange returns the next change on the way to a node that follows on a data directory, nil if it does.
+// nextChange returns the next configuration change toward making node a member with data directory dir. It
+// returns nil if the node already is one.
 func nextChange(conf raft.Configuration, node int32, dir metadata.ID) func(*raft.Raft, time.Duration) raft.IndexFuture {
 	s := serverOf(conf, node)
 	switch {
@@ -164,7 +172,7 @@ func nextChange(conf raft.Configuration, node int32, dir metadata.ID) func(*raft
 	return func(r *raft.Raft, timeout time.Duration) raft.IndexFuture { return r.RemoveServer(s.ID, 0, timeout) }
 }
 
-// welcome tells a new member what it has to know.
+// welcome builds the response to a successful join request.
 func (c *Cluster) welcome() *clusterv1.JoinResponse {
 	id := c.identity()
 	_, term, _ := c.leader.get()
@@ -184,8 +192,8 @@ func (c *Cluster) welcome() *clusterv1.JoinResponse {
 	return r
 }
 
-// watchPeers keeps the address book up to date with the members, and notes when this node was in touch with them last, until ctx ends. One goroutine does
-// both, because an idle node pays for how often it wakes up.
+// watchPeers keeps the members in the address book up to date and renews the lease, until ctx is done. One
+// goroutine does both, because every wakeup costs an idle node CPU time.
 func (c *Cluster) watchPeers(ctx context.Context) {
 	var last []raft.Server
 	for ctx.Err() == nil {
@@ -201,7 +209,7 @@ func (c *Cluster) watchPeers(ctx context.Context) {
 	}
 }
 
-// followMembers takes the directories of the members from a Raft configuration.
+// followMembers copies the members and their directories from a Raft configuration into the address book.
 func (c *Cluster) followMembers(conf raft.Configuration) {
 	members := make(map[int32][16]byte)
 	for _, s := range conf.Servers {

@@ -13,8 +13,8 @@ import (
 // namedNodesName is the file that lists the nodes whose certificates must name them, beside the metadata log.
 const namedNodesName = "named-nodes"
 
-// loadNamedNodes restores which nodes have presented certificates with their URIs. A start without mandatory TLS
-// forgets that: it is how a cluster changes to certificates that have no URIs.
+// loadNamedNodes restores the list of nodes that have presented certificates with their URIs. A start without
+// mandatory TLS clears the list, which is how a cluster switches to certificates without URIs.
 func (c *Cluster) loadNamedNodes() {
 	var nodes []int32
 	switch err := c.loadNote(namedNodesName, &nodes); {

@@ -22,24 +22,24 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// Peer is another founder: its node id and where its Raft port is reached.
+// Peer is another node in --peers: its id and the address of its Raft port.
 type Peer struct {
 	ID      int32
 	Address string // host:port
 }
 
-// LogEnd is how far the log of a replica reaches.
+// LogEnd describes the end of a replica's log.
 type LogEnd = controller.LogEnd
 
-// Identity is what the data directory records of the cluster it belongs to. It is
-// empty until the node has founded or joined a cluster.
+// Identity is what the data directory records about its cluster. It is empty until the node has bootstrapped or
+// joined a cluster.
 type Identity struct {
 	ClusterID string
-	// Founders is the founding set, sorted by node id.
+	// Founders are the nodes that bootstrapped the cluster, sorted by node id.
 	Founders []metadata.Founder
-	// Generation of the cluster; it rises when the cluster is recovered without a lost majority.
+	// Generation increases with every quorum recovery.
 	Generation uint64
-	// Joined: the node was added to the cluster with its data directory, and did not found it.
+	// Joined is set if this data directory joined an existing cluster instead of bootstrapping it.
 	Joined bool
 	// ForkedFrom are the ids that the cluster had before it was forked. Early entries of the metadata log carry them.
 	ForkedFrom []string
@@ -47,38 +47,38 @@ type Identity struct {
 	networkID string // see networkID; set by setIdentity
 }
 
-// Health is the state that the broker's heartbeats report. A heartbeat that is sent
-// while the disk or the listener is dead keeps a broker in service that serves no client.
+// Health is the state that the broker's heartbeats report. Heartbeats must stop when the disk or the listener
+// is dead, or they would keep a broker in service that cannot serve clients.
 type Health struct {
-	// Err, if not nil, suppresses the heartbeat: the session ends unless the error goes away.
+	// Err, if not nil, suppresses the heartbeat. The session expires unless the error clears.
 	Err error
 	// Storage is the state of the data directories.
 	Storage clusterv1.Storage
-	// Flush is how long the disk takes to make something durable at the moment.
+	// Flush is the disk's current flush latency.
 	Flush time.Duration
 	// FailedDirectories are the data directories that have failed.
 	FailedDirectories [][16]byte
 }
 
-// Options is what a Cluster is made from. Fields without a default must be set.
+// Options configures a Cluster. Fields without a default must be set.
 type Options struct {
 	// NodeID is --node-id, 0 or more.
 	NodeID int32
-	// DirectoryID is drawn once per data directory. A wiped disk gets another one, and
-	// has no vote.
+	// DirectoryID is generated once per data directory. A wiped disk gets a new id, and has no vote.
 	DirectoryID [16]byte
-	// Incarnation is drawn at each start of the process.
+	// Incarnation is generated at each start of the process.
 	Incarnation [16]byte
-	// Identity is what the data directory says of the cluster.
+	// Identity is the cluster identity stored in the data directory.
 	Identity Identity
 	// SaveIdentity makes an Identity durable before it returns.
 	SaveIdentity func(Identity) error
 
-	// NoteEpoch makes the broker epoch of a registration durable in the data directories before it returns. Default: it is not noted.
+	// NoteEpoch durably records the broker epoch of a registration in the data directories. Default: it does
+	// nothing.
 	NoteEpoch func(epoch int64) error
 
-	// Peers are the other nodes in --peers, and Listed is set if it has this node too. With neither Peers nor Join the
-	// node is a cluster of its own.
+	// Peers are the other nodes in --peers, and Listed is set if --peers includes this node too. Without Peers
+	// and Join, the node is a single-node cluster.
 	Peers  []Peer
 	Listed bool
 	// Join are addresses (host:port) of members of the cluster that this node joins if it belongs to none yet.
@@ -93,7 +93,7 @@ type Options struct {
 	Seed *metadata.Image
 	// Restore is set if a cluster that this node bootstraps must be restored from a backup.
 	Restore *Restore
-	// ReplaceDisk: this node was a member before, and its disk is lost. It never bootstraps.
+	// ReplaceDisk is set if this node was a member and has lost its disk. Such a node never bootstraps.
 	ReplaceDisk bool
 	// ReplaceDiskAuto lets the node replace a lost disk if it finds a cluster, and bootstrap if it finds none.
 	ReplaceDiskAuto bool
@@ -106,13 +106,15 @@ type Options struct {
 	// RaftListen is where the Raft port is bound (host:port). Empty binds none:
 	// only for a node without peers.
 	RaftListen string
-	// Network gives listeners and dials. Default rpc.TCP.
+	// Network creates listeners and connections. Default rpc.TCP.
 	Network rpc.Network
-	// Authorizer is the digest of the authorizer's settings, which all nodes should have alike; empty without an authorizer.
+	// Authorizer is the digest of the authorizer's settings, which should be equal on all nodes. It is empty
+	// without an authorizer.
 	Authorizer string
 	// Security of the Raft ports; nil: they are plaintext.
 	Security *rpc.Security
-	// NewNodes are the hosts of nodes that may join, or come back from another host, where Security is set.
+	// NewNodes lists the hosts from which nodes may join, or return after a move. It applies only if Security
+	// is set.
 	NewNodes map[int32][]string
 	// Version of the program, for handshakes.
 	Version string
@@ -122,16 +124,16 @@ type Options struct {
 	Path string
 	// OpenStores opens the log, the vote and the snapshots below Path. Default raftstore.OpenBolt.
 	OpenStores raftstore.Opener
-	// MakeRoom is called when the disk is full. It frees space if it can, and reports
-	// whether the write is worth another try. Default: it is not.
+	// MakeRoom is called when the disk is full. It frees space if it can, and reports whether to retry the
+	// write. Default: no retry.
 	MakeRoom func() bool
 
-	// NewID draws the ids of topics, Intn places partitions. Default: at random.
+	// NewID generates topic ids, and Intn randomizes partition placement. Default: both are random.
 	NewID func() [16]byte
 	Intn  func(n int) int
 
-	// What this node was started with: unclean.leader.election.enable, min.insync.replicas and default.replication.factor, the last two 0 if they
-	// are not set. The controller uses them where the cluster's metadata has no value.
+	// This node's static unclean.leader.election.enable, min.insync.replicas and default.replication.factor;
+	// the last two are 0 if unset. The controller uses them where the cluster metadata has no value.
 	UncleanElection   bool
 	MinInsyncReplicas int32
 	ReplicationFactor int32
@@ -148,13 +150,13 @@ type Options struct {
 	// DiskUsage reports this node's volume and logs to the balancer. Default: neither is known.
 	DiskUsage func(*clusterv1.DiskUsageRequest) *clusterv1.DiskUsageResponse
 
-	// LogEnd returns how far the log of a partition reaches here. Default: no log can be used.
+	// LogEnd returns the end of this node's log of a partition. Default: every log is reported as failed.
 	LogEnd func(topic metadata.ID, partition int32) LogEnd
 
-	// HighWatermark returns that of a partition that this node leads, else -1. Default: it leads none.
+	// HighWatermark returns the high watermark of a partition that this node leads, or -1. Default: always -1.
 	HighWatermark func(topic metadata.ID, partition int32) int64
 
-	// Backlogs answers a request for the lag of consumers. Default: an empty response.
+	// Backlogs serves a request for consumer lag. Default: an empty response.
 	Backlogs func(*clusterv1.BacklogsRequest) *clusterv1.BacklogsResponse
 
 	// Quotas are the client quotas; the controller checks changes of partitions against
@@ -164,7 +166,7 @@ type Options struct {
 	Clock clock.Clock
 	// Logger gets a line for every event of interest to an operator. Default: none.
 	Logger *slog.Logger
-	// Registerer takes the metrics. Default: none.
+	// Registerer registers the metrics. Default: they are not exported.
 	Registerer prometheus.Registerer
 	// Health is called before each heartbeat. Default: always healthy.
 	Health func() Health
@@ -177,58 +179,62 @@ type Options struct {
 
 // Timing holds every duration. Zero values take the defaults.
 type Timing struct {
-	// Heartbeat is how long a follower hears nothing before it stands for
-	// election (up to twice that), 200 ms. For links above 30 ms: 1 s.
+	// Heartbeat is how long a follower waits for the leader before it starts an election, randomized up to
+	// twice that. Default 200 ms; use 1 s for links slower than 30 ms.
 	Heartbeat time.Duration
-	// Election is how long a candidate waits for votes, 200 ms.
+	// Election is how long a candidate waits for votes. Default 200 ms.
 	Election time.Duration
-	// Lease is how long a leader without a majority stays one; at most Heartbeat, 160 ms.
+	// Lease is how long a leader remains leader without contact with a majority. It must not exceed Heartbeat.
+	// Default 160 ms.
 	Lease time.Duration
-	// Commit is how late followers learn of a commit that was not announced when no entry follows it, 100 ms. Twice this and a Beat
-	// must be less than Session, or a broker whose connection broke is out of touch for a moment.
+	// Commit is how long followers may take to learn of a commit that was not announced and that no entry
+	// follows. 2*Commit + Beat must be less than Session, or a broker whose connection broke briefly loses its
+	// lease. Default 100 ms.
 	Commit time.Duration
-	// SnapshotInterval is how often the snapshot threshold is checked, 30 s.
+	// SnapshotInterval is how often the snapshot threshold is checked. Default 30 s.
 	SnapshotInterval time.Duration
 
-	// Beat is how often a broker's heartbeat goes out (broker.heartbeat.interval.ms), 100 ms.
+	// Beat is the interval between broker heartbeats (broker.heartbeat.interval.ms). Default 100 ms.
 	Beat time.Duration
-	// Session is how long a broker is silent before it is fenced (broker.session.timeout.ms), 450 ms.
+	// Session is how long a broker may be silent before it is fenced (broker.session.timeout.ms). Default 450
+	// ms.
 	Session time.Duration
 
-	// StorageStall is how long a write of the metadata log may take before a leader steps
-	// down, if the disks of other voters are faster (raft.storage.stall.timeout.ms), 300 ms.
+	// StorageStall is how long a write to the metadata log may take before a leader steps down, if the other
+	// voters' disks are faster (raft.storage.stall.timeout.ms). Default 300 ms.
 	StorageStall time.Duration
-	// DiskStall is how long a write may take before the process ends (disk.stall.timeout.ms), 10 s.
+	// DiskStall is how long a write may take before the process exits (disk.stall.timeout.ms). Default 10 s.
 	DiskStall time.Duration
 
-	// Registration is how long another live process may hold this node id before
-	// Register gives up (initial.broker.registration.timeout.ms), 60 s.
+	// Registration is how long another live process may hold this node id before Register fails
+	// (initial.broker.registration.timeout.ms). Default 60 s.
 	Registration time.Duration
-	// CatchUp is how long Submit waits for this node's own image after the answer, 1 s.
+	// CatchUp is how long Submit waits for the local image after the controller has responded. Default 1 s.
 	CatchUp time.Duration
 
-	// LogEnds is how long an election waits for replicas that may have more records and are down, 30 s.
+	// LogEnds is how long a partition leader election waits for offline replicas that may have more records.
+	// Default 30 s.
 	LogEnds time.Duration
-	// LeaderCheck is how often the controller looks for partitions that their preferred replicas do not lead
-	// (leader.imbalance.check.interval.seconds); negative: never. Default 10 s.
+	// LeaderCheck is how often the controller looks for partitions that are not led by their preferred replica
+	// (leader.imbalance.check.interval.seconds). A negative value disables the check. Default 10 s.
 	LeaderCheck time.Duration
 }
 
 // Limits holds every size. Zero values take the defaults.
 type Limits struct {
-	// SnapshotEntries is after how many entries a snapshot is taken, 8192.
+	// SnapshotEntries is the number of new entries that triggers a snapshot. Default 8192.
 	SnapshotEntries uint64
-	// SnapshotBytes is after how many bytes of entries one is taken, 64 MiB.
+	// SnapshotBytes is the size of new entries that triggers a snapshot. Default 64 MiB.
 	SnapshotBytes int64
-	// TrailingEntries is how many entries stay in the log behind a snapshot, 10240,
-	// unless they are more than SnapshotBytes.
+	// TrailingEntries is how many entries a snapshot leaves in the log, unless they exceed SnapshotBytes.
+	// Default 10240.
 	TrailingEntries uint64
-	// EntryBytes bounds an entry, 1 MiB.
+	// EntryBytes limits the size of an entry. Default 1 MiB.
 	EntryBytes int
-	// DefaultPartitions is the number of partitions of a topic that is created without one, 1.
+	// DefaultPartitions is the partition count of a topic that is created without one. Default 1.
 	DefaultPartitions int32
-	// Imbalance is how many percent of the partitions that prefer a broker may have another leader
-	// (leader.imbalance.per.broker.percentage), 10; negative: none.
+	// Imbalance is the percentage of a broker's preferred partitions that may have another leader
+	// (leader.imbalance.per.broker.percentage). A negative value means 0. Default 10.
 	Imbalance int
 }
 
@@ -311,7 +317,7 @@ func (o *Options) setDefaults() {
 }
 
 func randomID() (id [16]byte) {
-	_, _ = rand.Read(id[:]) // never fails: package crypto/rand ends the process instead
+	_, _ = rand.Read(id[:]) // never fails: crypto/rand crashes the process instead
 	return id
 }
 
@@ -365,7 +371,7 @@ func (o *Options) joins() bool {
 // mayReplaceDisk reports whether this node may take the place of a member whose disk is lost.
 func (o *Options) mayReplaceDisk() bool { return o.ReplaceDisk || o.ReplaceDiskAuto }
 
-// founders are the ids of this node and its peers, sorted.
+// founders returns the sorted ids of this node and its peers.
 func (o *Options) founders() []int32 {
 	ids := []int32{o.NodeID}
 	for _, p := range o.Peers {

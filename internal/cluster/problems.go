@@ -2,7 +2,7 @@ package cluster
 
 import "github.com/chronik-stream/chronik/internal/problem"
 
-// Problems implements problem.Source. Except for a stale import, only the controller reports any.
+// Problems implements problem.Source. Only the controller reports problems, except for a stale import.
 func (c *Cluster) Problems() (problems []problem.Problem) {
 	problems = append(c.rejectedCallers(), c.awaitedBrokers()...)
 	if change := c.pendingVoterChange(); change != "" {

@@ -24,7 +24,7 @@ type QuorumInfo struct {
 	// PendingChange describes the change of the voters that is due, and is empty if none is. It is nil if the
 	// leader runs a release that does not report it.
 	PendingChange *string
-	// RackAtRisk is the rack whose loss would take the quorum although the racks allow better, or "".
+	// RackAtRisk is a rack whose loss would cost the quorum although the voters could be spread better, or "".
 	RackAtRisk string
 }
 
@@ -43,8 +43,8 @@ type QuorumReplica struct {
 	Address string
 }
 
-// Quorum returns the state of the replicas of __raft_metadata as their leader sees it. On another
-// node it asks the leader, and retries until ctx ends.
+// Quorum returns the state of the replicas of __raft_metadata as the Raft leader sees it. Other nodes forward
+// the request to the leader. It retries until ctx is done.
 func (c *Cluster) Quorum(ctx context.Context) (QuorumInfo, error) {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()
@@ -81,7 +81,7 @@ func (c *Cluster) quorumOnce(ctx context.Context) (QuorumInfo, error) {
 	return quorumOf(m), nil
 }
 
-// quorumLocally answers on the leader, when a majority has confirmed that this node leads.
+// quorumLocally serves Quorum on the leader, after a majority has confirmed that this node still leads.
 func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 	term, err := c.ctl.Confirm(ctx)
 	if err != nil {
@@ -104,8 +104,8 @@ func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 			r.LogEnd, r.LastFetch, r.LastCaughtUp = int64(p.Index)+1, p.HeardMillis, p.CaughtUpMillis
 		}
 		if r.LogEnd > int64(image.Index()) {
-			// Heartbeats carry the index of the image. Raft's own entries after the last change,
-			// as those of new members, do not change the image, so add them here.
+			// Heartbeats carry the index of the image. Raft's own entries after the last change, such as
+			// configuration changes, do not advance the image, so add them here.
 			r.LogEnd = max(r.LogEnd, int64(q.HighWatermark)+1)
 		}
 		if node == c.o.NodeID {

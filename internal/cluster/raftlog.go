@@ -27,12 +27,12 @@ func (i *instance) Append(entry []byte) (*metadata.Image, error) {
 	}
 	a := f.Response().(applied)
 	if errors.Is(a.err, errFenced) {
-		return nil, errors.Join(loop.ErrNotController, a.err) // applied nowhere: the next controller decides it
+		return nil, errors.Join(loop.ErrNotController, a.err) // no node applied it, so the next controller decides it again
 	}
 	return a.image, a.err
 }
 
-// Confirm implements loop.Log. The only voter needs no proof.
+// Confirm implements loop.Log. A sole voter needs no confirmation.
 func (i *instance) Confirm(term, index uint64) error {
 	if onlyVoter(i.configuration(), i.node) {
 		return nil
@@ -61,11 +61,11 @@ func (i *instance) configuration() raft.Configuration {
 	return i.raft.GetConfiguration().Configuration()
 }
 
-// await waits for a future of raft. It also returns when the instance has stopped, because a raft that shuts down
-// may leave a future unanswered.
+// await waits for a Raft future. It also returns when the instance has stopped, because Raft may never complete
+// a future during shutdown.
 func (i *instance) await(f raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // ends with raft's answer
+	go func() { done <- f.Error() }() // exits when the future completes
 	select {
 	case err := <-done:
 		return outcome(err)

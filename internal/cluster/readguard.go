@@ -9,17 +9,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// readGuard is the log as raft reads it. Raft panics when it cannot read an entry that it is
-// about to apply. The process must end for that reason, but in order. So the guard reports the
-// error and ends the goroutine that would panic, which is raft's main one. The deferred
-// functions of that goroutine run, its waiting callers get an answer, and Shutdown still works.
+// readGuard wraps the log that Raft reads. Raft panics if it cannot read an entry that it is about to apply.
+// The process must exit in that case, but cleanly. The guard therefore reports the error and terminates the
+// goroutine that would panic, which is Raft's main goroutine. Its deferred functions run, its waiting callers
+// get a response, and Shutdown still works.
 //
-// Everywhere else raft handles the error itself. In particular, a replication goroutine must
-// not be ended: it has to stop the reader of its pipeline first, or Shutdown waits for that
-// reader for ever.
+// Everywhere else Raft handles the error itself. In particular, a replication goroutine must not be terminated:
+// it has to stop its pipeline's reader first, or Shutdown waits for that reader forever.
 type readGuard struct {
 	raft.LogStore
-	running *atomic.Bool // raft's goroutines read; before that, NewRaft's caller does
+	running *atomic.Bool // false while NewRaft reads the log on its caller's goroutine
 	fatal   func(error)
 }
 
@@ -49,7 +48,7 @@ func applying() bool {
 	}
 }
 
-// newRaft is raft.NewRaft, whose panic about an entry that cannot be read is an error.
+// newRaft calls raft.NewRaft, and converts its panic about an unreadable entry into an error.
 func newRaft(c *raft.Config, f *fsm, logs raft.LogStore, s raft.StableStore, snaps raft.SnapshotStore, t raft.Transport) (r *raft.Raft, err error) {
 	defer func() {
 		switch p := recover().(type) {

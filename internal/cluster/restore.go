@@ -43,7 +43,8 @@ func (r *Restore) source() string {
 	return r.Source
 }
 
-// restoreOffer returns Hello.restore. It passes on the callers, because a joining broker may know only one initial voter.
+// restoreOffer returns Hello.restore. It includes the brokers that have called this node, because a joining
+// broker may know only one initial voter.
 func (c *Cluster) restoreOffer() *clusterv1.RestoreOffer {
 	r := c.o.Restore
 	if r == nil {

@@ -6,7 +6,8 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// compareRights warns when another node of the cluster decides by other settings what clients may do. An older version has no authorizer.
+// compareRights warns if another node has different authorizer settings. An older release reports no
+// authorizer.
 func (c *Cluster) compareRights(h *clusterv1.Hello) {
 	if h.GetAuthorizer() != c.o.Authorizer {
 		c.warnings.Warn(c.log, fmt.Sprint("rights of ", h.GetNodeId()), "authorization settings differ between nodes, so permissions depend on the broker", "node", c.o.NodeID, "peer", h.GetNodeId(),

@@ -5,19 +5,18 @@ import (
 	"sync"
 )
 
-// resultRing is how many results of one node's commands the image keeps. A retry is
-// recognized only while the result of the command is kept.
+// resultRing is how many command results the image keeps per node. A retry is recognized only while the
+// command's result is kept.
 const resultRing = 256
 
-// sequences numbers the commands of this incarnation. It gives out a number only while the
-// oldest unanswered number lies less than resultRing behind it. So later commands never push
-// the result of a command out of the image while that is still retried, and every retry gets
-// the same answer.
+// sequences numbers the commands of this incarnation. It issues a number only if that is less than resultRing
+// ahead of the oldest outstanding one. Later commands therefore never evict the result of a command that is
+// still being retried, and every retry gets the same response.
 type sequences struct {
 	mu          sync.Mutex
 	next        uint64              // the next number, from 1
-	outstanding map[uint64]struct{} // given out and not yet released
-	low         uint64              // no live number is below it
+	outstanding map[uint64]struct{} // acquired and not yet released
+	low         uint64              // no outstanding number is below it
 	freed       chan struct{}       // closed and replaced when low rises
 }
 
@@ -46,7 +45,7 @@ func (s *sequences) acquire(ctx context.Context) (uint64, error) {
 	}
 }
 
-// release says that n will not be retried any more.
+// release records that command n will not be retried.
 func (s *sequences) release(n uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

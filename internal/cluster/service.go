@@ -23,7 +23,7 @@ type service struct {
 	c *Cluster
 }
 
-// Handshake learns the caller's address and answers with this node's Hello.
+// Handshake learns the caller's address and responds with this node's Hello.
 func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.Hello, error) {
 	if caller, ok := rpc.CallerFrom(ctx); ok && caller.NodeID != h.GetNodeId() {
 		return nil, status.Error(codes.PermissionDenied, "a node may only introduce itself")
@@ -40,8 +40,8 @@ func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.
 	return answer, nil
 }
 
-// CurrentIndex returns the commit index that this node knows. If the request names an index,
-// it waits until this node's subscribers have seen that one.
+// CurrentIndex returns the commit index that this node knows. If the request contains an index, it first waits
+// until this node's subscribers have seen that index.
 func (s service) CurrentIndex(ctx context.Context, req *clusterv1.CurrentIndexRequest) (*clusterv1.CurrentIndexResponse, error) {
 	if err := s.c.images.awaitIndex(ctx, req.GetShown()); err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (s service) CurrentIndex(ctx context.Context, req *clusterv1.CurrentIndexRe
 	return r, nil
 }
 
-// Register is answered by the controller.
+// Register implements clusterv1.ClusterServer. Only the controller can serve it.
 func (s service) Register(ctx context.Context, req *clusterv1.RegisterRequest) (*clusterv1.RegisterResponse, error) {
 	if caller, ok := rpc.CallerFrom(ctx); !ok || caller.NodeID != req.GetNodeId() || string(caller.Incarnation[:]) != string(req.GetIncarnation()) {
 		return nil, status.Error(codes.PermissionDenied, "a node may only register itself")
@@ -80,7 +80,7 @@ func (c *Cluster) registerLocally(ctx context.Context, req *clusterv1.RegisterRe
 	}, nil
 }
 
-// Session takes a broker's heartbeats for as long as this node is the controller.
+// Session serves a broker's heartbeats for as long as this node is the controller.
 func (s service) Session(stream grpc.BidiStreamingServer[clusterv1.Beat, clusterv1.BeatReply]) error {
 	caller, _ := rpc.CallerFrom(stream.Context())
 	for {
@@ -104,7 +104,8 @@ func (s service) Session(stream grpc.BidiStreamingServer[clusterv1.Beat, cluster
 	}
 }
 
-// answerBeat answers a broker's heartbeat, if this node is the controller. It tells how long no majority was heard.
+// answerBeat handles a broker's heartbeat if this node is the controller. The response includes the time since
+// the controller's last contact with a majority.
 func (c *Cluster) answerBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 	r, err := c.ctl.Beat(b)
 	if err == nil {
@@ -114,8 +115,9 @@ func (c *Cluster) answerBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 	return r, err
 }
 
-// Submit is answered by the controller. It refuses the commands that only the controller
-// itself may issue. The node that sends a command vouches for the user in it, and speaks for no other node.
+// Submit implements clusterv1.ClusterServer. Only the controller can serve it. It rejects the commands that
+// only the controller itself may issue. The sending node is trusted to have authenticated the command's user,
+// but may not act for another node.
 func (s service) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	sender, named := controller.Sender(cmd)
 	if caller, ok := rpc.CallerFrom(ctx); ok && named && sender != caller.NodeID {
@@ -128,7 +130,7 @@ func (s service) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1
 	return a, unavailable(err)
 }
 
-// Probe answers when this node's disk has completed a small write.
+// Probe responds when this node's disk has completed a small write.
 func (s service) Probe(ctx context.Context, _ *clusterv1.ProbeRequest) (*clusterv1.ProbeResponse, error) {
 	if s.c.member.current.Load() == nil {
 		return nil, unavailable(errNoRaft)
@@ -142,7 +144,7 @@ func (c *Cluster) probe(ctx context.Context, node int32) error {
 	return err
 }
 
-// Quorum is answered by the leader.
+// Quorum implements clusterv1.ObserveServer. Only the Raft leader can serve it.
 func (s service) Quorum(ctx context.Context, _ *clusterv1.QuorumRequest) (*clusterv1.QuorumResponse, error) {
 	q, err := s.c.quorumLocally(ctx)
 	if err != nil {
@@ -160,8 +162,8 @@ func (s service) ShardDigests(_ context.Context, req *clusterv1.ShardDigestsRequ
 	return &clusterv1.ShardDigestsResponse{Index: d.index, Digest: d.sum, Shards: d.shards}, nil
 }
 
-// unavailable gives an error of this package a gRPC code that makes the caller try again with
-// the current leader. Errors with a code of their own keep it.
+// unavailable converts an error to a gRPC status that makes the caller retry with the current leader. An error
+// that already has a status keeps it.
 func unavailable(err error) error {
 	if err == nil {
 		return nil

@@ -7,7 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/rpc"
 )
 
-// HandleStreams sets who serves the streams that other nodes open to this one. A single node has no port for them.
+// HandleStreams sets the handler for the streams that other nodes open. It does nothing on a node without a
+// Raft port.
 func (c *Cluster) HandleStreams(h rpc.StreamHandler) {
 	if c.server != nil {
 		c.server.HandleStreams(h)

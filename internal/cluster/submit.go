@@ -19,20 +19,21 @@ import (
 // leaderRetry is the pause before a command is sent to the leader again.
 const leaderRetry = 10 * time.Millisecond
 
-// awaitBrokersTimeout bounds how long an answer waits for the other brokers.
+// awaitBrokersTimeout bounds how long Submit waits for the other brokers to apply a change.
 const awaitBrokersTimeout = 300 * time.Millisecond
 
-// errNoLeader: this node knows no leader.
 var errNoLeader = errors.New("the metadata log has no known leader")
 
-// errImageLate: the controller has answered, and this node still decides by the rights of before.
+// errImageLate: the controller has committed an access change, but this node still enforces the previous
+// permissions.
 var errImageLate = errors.New("the controller has responded, but this node's metadata does not have the change yet")
 
-// Submit sends a command to the controller, on whichever node that is, and returns the
-// answer once this node's own image holds the effect. It retries with the same RequestId
-// until ctx ends, so that the command is applied once at most. A refusal is a field of the
-// answer. The error is ErrTimedOut, ErrStopped or context.Canceled, and means that the
-// outcome is not known.
+// Submit sends a command to the controller, wherever it runs, and returns the response once the local image
+// reflects the change. It retries with the same RequestId until ctx is done, so the command is applied at most
+// once.
+//
+// A rejection is reported in the response. The error is ErrTimedOut, ErrStopped or context.Canceled, and means
+// that the outcome is unknown.
 func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()
@@ -86,7 +87,7 @@ func (c *Cluster) submitOnce(ctx context.Context, cmd *clusterv1.Command) (*clus
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
 	a, err := clusterv1.NewClusterClient(c.conn(leader)).Submit(ctx, cmd)
-	if status.Code(err) == codes.InvalidArgument { // a retry would get the same answer
+	if status.Code(err) == codes.InvalidArgument { // a retry would be rejected too
 		return &clusterv1.Answer{
 			Code:    int32(metadata.CodeUnsupportedVersion),
 			Message: "the controller runs an older version that does not support this command; upgrade all nodes, then run 'chronik-server cluster upgrade'",
@@ -101,8 +102,8 @@ func (c *Cluster) conn(node int32) grpc.ClientConnInterface {
 	return c.peers.Conn(node, directory)
 }
 
-// catchUp waits until this node's own image holds the effect of an answer, so that the caller
-// can read it here. It never fails: the command is done, even if this node's image is late.
+// catchUp waits until the local image has reached index, so that the caller can read its own change. It never
+// fails, because the command has succeeded even if the local image is late.
 func (c *Cluster) catchUp(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.Timing.CatchUp)
 	defer cancel()
@@ -112,9 +113,9 @@ func (c *Cluster) catchUp(ctx context.Context, index uint64) {
 	}
 }
 
-// awaitBrokers waits until all live brokers have the entry at index in their images, but not
-// longer than awaitBrokersTimeout. Otherwise a quick client could go from the answer to the
-// leader of a new partition and be told that the partition does not exist.
+// awaitBrokers waits, for at most awaitBrokersTimeout, until all live brokers have applied the entry at index.
+// Otherwise a fast client could reach the leader of a new partition and be told that the partition does not
+// exist.
 func (c *Cluster) awaitBrokers(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, awaitBrokersTimeout)
 	defer cancel()
@@ -123,14 +124,14 @@ func (c *Cluster) awaitBrokers(ctx context.Context, index uint64) {
 		if b.Fenced || b.ID == c.o.NodeID {
 			continue
 		}
-		asked.Go(func() { // after an error the broker is down or too slow, and is not waited for
+		asked.Go(func() { // an error means that the broker is down or too slow to wait for
 			_, _ = clusterv1.NewClusterClient(c.conn(b.ID)).CurrentIndex(ctx, &clusterv1.CurrentIndexRequest{Shown: index})
 		})
 	}
 	asked.Wait()
 }
 
-// unanswered is the error of a command without an answer.
+// unanswered returns the error for a command that got no response. last is the error of the last attempt.
 func (c *Cluster) unanswered(ctx context.Context, last error) error {
 	switch {
 	case c.runCtx.Err() != nil:

@@ -8,13 +8,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 )
 
-// The end of a node's process is known at once (package rpc), and nobody waits for timeouts then: the controller fences the broker, and if it was the
-// Raft leader, a follower stands for election.
+// Package rpc detects the exit of a node's process immediately, so nothing waits for a timeout: the controller
+// fences the broker and, if the node was the Raft leader, a follower starts an election.
 
-// standPoll is how often a node that may stand for election looks whether it should.
+// standPoll is how often a potential candidate checks whether to start an election.
 const standPoll = 5 * time.Millisecond
 
-// onGone is called when the process of a node has ended.
+// onGone is called when the process of a node has exited.
 func (c *Cluster) onGone(node int32, incarnation [16]byte) {
 	c.ctl.ProcessEnded(node, incarnation)
 	if inst := c.member.current.Load(); inst != nil {
@@ -22,9 +22,12 @@ func (c *Cluster) onGone(node int32, incarnation [16]byte) {
 	}
 }
 
-// succeed makes this node a candidate if the node that is gone was the leader. Two candidates at once would split the votes, which costs several times
-// what an election takes. So the voter with the lowest id comes first, and the others wait until they are asked for their votes: one with entries that
-// the candidate lacks refuses, and stands itself. One that nobody asks follows after the time that an election takes on a busy machine.
+// succeed starts an election if the node that exited was the leader.
+//
+// Two simultaneous candidates would split the vote, which costs several times as much as an election. The voter
+// with the lowest id therefore goes first, and the others wait for its vote request. A voter that has entries
+// which the candidate lacks rejects the request and campaigns itself. A voter that receives no request
+// campaigns after one election timeout per voter ahead of it.
 func (m *member) succeed(inst *instance, gone int32) {
 	term, led := m.lastTerm(inst, gone)
 	if !led {
@@ -49,8 +52,8 @@ func (m *member) succeed(inst *instance, gone int32) {
 	}
 }
 
-// lastTerm returns the term in which a node led, and whether it is the last leader that this node knew. A voter that was asked for its vote already knows
-// none any more.
+// lastTerm reports whether node is the last leader that this node knew, and returns that leader's term. Raft
+// forgets the leader as soon as it receives a vote request, so leaderView is the fallback.
 func (m *member) lastTerm(inst *instance, node int32) (term uint64, led bool) {
 	if _, leader := inst.raft.LeaderWithID(); leader != "" {
 		return inst.raft.CurrentTerm(), raftrpc.IsNode(leader, node)
@@ -59,8 +62,9 @@ func (m *member) lastTerm(inst *instance, node int32) (term uint64, led bool) {
 	return term, last == node && inst.raft.CurrentTerm() <= term+1
 }
 
-// regain makes this node a candidate after its lease has ended, if a majority answers again soon. Then the machine has let this process stand still, or
-// the others, and they may wait long for the leader before one of them stands.
+// regain starts an election after this leader's lease has expired, if a majority responds again soon. In that
+// case this process or the others were only paused, and the followers might wait a long time before one of them
+// campaigns.
 func (m *member) regain(inst *instance, term uint64, lost time.Time) {
 	others := otherVoters(inst.configuration(), m.o.NodeID)
 	for answering := 0; answering < (len(others)+1)/2; {

@@ -16,19 +16,23 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// If the disks of a majority of the voters are lost for good, nobody can lead, and nobody can be admitted in their place. One of the nodes that are left then
-// goes on alone: while it is stopped, it writes two entries to the end of its own metadata log. The first one is a Raft configuration with this node as the
-// only member, the second one begins a new generation of the cluster. At its next start it leads at once, and with these two it commits all entries before
-// them, whether a majority had them or not. Changes that only the lost nodes had are lost. All other nodes join again, with empty disks.
+// If the disks of a majority of the voters are permanently lost, no leader can be elected and no replacement
+// can be admitted. Quorum recovery lets one surviving node continue alone. While the node is stopped, two
+// entries are appended to its metadata log: a Raft configuration with this node as the only member, and a
+// record that starts a new generation of the cluster. At its next start the node becomes leader immediately and
+// commits all earlier entries, whether or not a majority had them. Changes that only the lost nodes had are
+// lost. All other nodes join again with empty disks.
 //
-// raft.RecoverCluster would put a snapshot in the place of the log, in several steps that a crash can divide. The two entries are one write.
+// raft.RecoverCluster would replace the log with a snapshot, in several steps that a crash can interrupt. The
+// two entries are a single write.
 //
-// meta.properties gets the new generation before that. If the process ends in between, the node is still one of several voters, and refuses the others, so it
-// serves nobody; the recovery can be repeated. In the other order, lost disks that are found could lead a node that is already alone.
+// The new generation is stored in meta.properties first. If the process exits in between, the node is still one
+// of several voters and rejects the others, so it serves no clients, and the recovery can be repeated. In the
+// opposite order, lost disks that reappear could become leader of a node that is already recovered.
 
-// SurvivorOptions is what OpenSurvivor needs. Fields without a default must be set.
+// SurvivorOptions configures OpenSurvivor. Fields without a default must be set.
 type SurvivorOptions struct {
-	// FS, DataDir and Path are the data directory of a node that is stopped, and the metadata log in it.
+	// DataDir is the data directory of a stopped node, and Path is the metadata log in it. Both are on FS.
 	FS      vfs.FS
 	DataDir string
 	Path    string
@@ -38,14 +42,15 @@ type SurvivorOptions struct {
 	Clock clock.Clock
 }
 
-// Survivor is the metadata log of a member that is stopped.
+// Survivor is the metadata log of a stopped member, opened for quorum recovery.
 type Survivor struct {
-	// Node is the member's id. Others are those of the other members, Voters of all that vote, by the last configuration in the log.
+	// Node is this member's id. Others lists the other members and Voters all voters, according to the last
+	// configuration in the log.
 	Node   int32
 	Others []int32
 	Voters []int32
-	// LastTerm and LastIndex are those of the last entry. Of several survivors, the one with the highest term has the newest log, of equals that with the
-	// highest index.
+	// LastTerm and LastIndex identify the last entry. Among several survivors, the newest log has the highest
+	// term, and then the highest index.
 	LastTerm  uint64
 	LastIndex uint64
 	// Image is the metadata after the last entry.
@@ -69,12 +74,12 @@ func OpenSurvivor(o SurvivorOptions) (*Survivor, error) {
 	if err != nil {
 		return nil, err
 	}
-	if there, err := vfs.Exists(o.FS, o.Path); err != nil || !there { // it would be made
+	if there, err := vfs.Exists(o.FS, o.Path); err != nil || !there { // opening would create it
 		return nil, errors.Join(err, fmt.Errorf("the metadata log %s does not exist, so the cluster cannot be recovered from this node", o.Path))
 	}
 	stores, err := o.OpenStores(raftstore.Options{
 		FS: o.FS, Dir: o.Path, Clock: o.Clock,
-		OnLate: func(*raftstore.LateWrite) {}, // nobody else could go on meanwhile
+		OnLate: func(*raftstore.LateWrite) {}, // wait: no other node could take over
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open the metadata log: %w", err)
@@ -86,7 +91,7 @@ func OpenSurvivor(o SurvivorOptions) (*Survivor, error) {
 	return s, nil
 }
 
-// read goes through the newest snapshot that is whole, and all entries after it.
+// read loads the newest intact snapshot and applies all later entries.
 func (s *Survivor) read() error {
 	image, snapshot, err := newestSnapshot(s.stores)
 	if err != nil {
@@ -112,7 +117,7 @@ func (s *Survivor) read() error {
 			if err != nil {
 				return fmt.Errorf("entry %d of the metadata log: %w", index, err)
 			}
-			if e.GetTerm() == l.Term { // others have no effect: see fsm.Apply
+			if e.GetTerm() == l.Term { // see errFenced
 				s.Image, _ = s.Image.ApplyEntry(l.Index, e)
 			}
 		}
@@ -120,7 +125,7 @@ func (s *Survivor) read() error {
 	return s.takeMembers(members)
 }
 
-// newestSnapshot reads the newest snapshot that is whole. Without one, and after an error, the image is empty.
+// newestSnapshot reads the newest intact snapshot. If there is none, or on an error, the image is empty.
 func newestSnapshot(stores *raftstore.Stores) (*metadata.Image, raft.SnapshotMeta, error) {
 	list, err := stores.Snapshots.List()
 	if err != nil {
@@ -129,7 +134,7 @@ func newestSnapshot(stores *raftstore.Stores) (*metadata.Image, raft.SnapshotMet
 	for _, m := range list {
 		_, content, err := stores.Snapshots.Open(m.ID)
 		if err != nil {
-			continue // Raft takes the next one too
+			continue // Raft also falls back to the next one
 		}
 		image, err := metadata.ReadSnapshot(content)
 		if err = errors.Join(err, content.Close()); err != nil {
@@ -140,7 +145,7 @@ func newestSnapshot(stores *raftstore.Stores) (*metadata.Image, raft.SnapshotMet
 	return metadata.Empty(), raft.SnapshotMeta{}, nil
 }
 
-// takeMembers finds this node among the members.
+// takeMembers sets self, Voters and Others from a configuration. It fails if this node is not a member.
 func (s *Survivor) takeMembers(members raft.Configuration) error {
 	address := raftrpc.Address(s.Node, s.meta.DirectoryID)
 	i := slices.IndexFunc(members.Servers, func(m raft.Server) bool { return m.Address == address })
@@ -159,19 +164,19 @@ func (s *Survivor) takeMembers(members raft.Configuration) error {
 	return nil
 }
 
-// Alone reports whether the node is the only voter already, and needs nobody to serve.
+// Alone reports whether the node is already the only voter, and so needs no recovery.
 func (s *Survivor) Alone() bool { return len(s.Voters) == 1 && s.Voters[0] == s.Node }
 
 // Recover makes the node the only member of its cluster, in a new generation. It may be called once. After an error the data directory is as it was, or the
 // recovery is complete or can be repeated.
 func (s *Survivor) Recover() error {
 	meta := *s.meta
-	meta.Generation = max(generationOf(s.o.Clock.NowMillis(), s.Node), s.Image.Generation()+1, meta.Generation) // an earlier try may have come as far as to this file
+	meta.Generation = max(generationOf(s.o.Clock.NowMillis(), s.Node), s.Image.Generation()+1, meta.Generation) // an earlier attempt may have written meta.properties
 	term, err := s.stores.Stable.GetUint64([]byte("CurrentTerm"))
 	if err != nil {
 		return fmt.Errorf("read the term of the metadata log: %w", err)
 	}
-	term++ // no leader that this node has heard of has written an entry in it
+	term++ // no leader known to this node has written an entry in this term
 	begin, err := metadata.Encode(&metadatav1.Envelope{
 		Term: term, NowMs: max(s.o.Clock.NowMillis(), s.Image.NowMillis()),
 		Records: []*metadatav1.Record{{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{

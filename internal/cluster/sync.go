@@ -14,7 +14,8 @@ import (
 
 var errNoMajority = errors.New("this node cannot reach a majority of the voters, or lacks their latest metadata")
 
-// hedgeDelay is how long a quorum read waits for the voters that responded last time before it asks the others.
+// hedgeDelay is how long a quorum read waits for the voters that responded last time before it also queries the
+// others.
 const hedgeDelay = 10 * time.Millisecond
 
 // quorumReads lets concurrent calls of Sync share one read.
@@ -52,7 +53,8 @@ func (c *Cluster) Sync(ctx context.Context) error {
 	return err
 }
 
-// readQuorum retries for as long as it takes this node to be cut off.
+// readQuorum performs one quorum read. It retries until it succeeds or this node is cut off, for at most two
+// session timeouts.
 func (c *Cluster) readQuorum(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*c.o.Timing.Session)
 	defer cancel()
@@ -96,8 +98,8 @@ func (c *Cluster) catchUpWithMajority(ctx context.Context, preferred []int32) (m
 	return nil
 }
 
-// catchUpWith waits until Image has the last change in a voter's log. It fails if that node knows other voters,
-// because the majorities of two configurations need not overlap.
+// catchUpWith waits until Image has the last change in a voter's log. It fails if that node has a different set
+// of voters, because the majorities of two configurations need not overlap.
 func (c *Cluster) catchUpWith(ctx context.Context, node int32, voters []int32) bool {
 	var r *clusterv1.CurrentIndexResponse
 	var err error

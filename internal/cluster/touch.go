@@ -12,35 +12,41 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// A broker that is cut off from the others goes on as the leader of its partitions, while the controller gives them other leaders. Records that it
-// acknowledges by itself are lost then, and what it says of its logs is old. So it has to know that it is cut off. It is in touch while one of these
-// holds, and its image lacks nothing that the nodes it hears have in their metadata logs: when it is back, it hears them before it has caught up.
+// A broker that is cut off from the cluster keeps acting as the leader of its partitions while the controller
+// elects new leaders. Records that it acknowledges alone are then lost, and the offsets that it reports are
+// stale. It must therefore detect that it is cut off.
 //
-//   - it hears the Raft leader, who hears a majority;
-//   - it is the Raft leader, and hears a majority;
-//   - a majority, this node included, knows no Raft leader: then nobody can give its partitions to others.
+// A node is in contact with the cluster while one of these holds:
+//   - It hears from the Raft leader, which hears from a majority.
+//   - It is the Raft leader, and hears from a majority.
+//   - A majority, including this node, knows no Raft leader, so no controller can move its partitions.
+//
+// In addition, its image must have every change in the metadata logs of the nodes that it hears from, because a
+// returning node reaches them before it has caught up.
 
-// CutOff reports whether other brokers are likely to lead the partitions that this one led by its newest image: it was out of touch for twice the time
-// after which the controller gives them to others.
+// CutOff reports whether other brokers have probably taken over the partitions that this broker leads according
+// to its image. That is the case after two session timeouts without contact.
 func (c *Cluster) CutOff() bool { return c.sinceTouch() > 2*c.o.Timing.Session }
 
-// Deposed reports whether this node is cut off while the cluster continues without it: a peer has just reported a
-// Raft leader that this node does not hear, and changes that it lacks. That is never so if the quorum is lost.
+// Deposed reports whether this node is cut off while the cluster continues without it: a peer has just reported
+// a Raft leader that this node cannot hear, and changes that it lacks. It is never true if the quorum is lost.
 func (c *Cluster) Deposed() bool {
 	at := time.Duration(c.bypassed.Load())
 	return at > 0 && time.Since(c.began)-at < 2*c.o.Timing.Session && c.CutOff()
 }
 
-// Lease reports whether it is certain that no other broker leads the partitions that this one leads by its newest image: the controller gives them to
-// others when a session has ended, or tells this broker at once.
+// Lease reports whether it is certain that no other broker leads the partitions that this broker leads
+// according to its image. The controller moves a leadership only after the session has expired, or else
+// notifies this broker immediately.
 func (c *Cluster) Lease() bool { return c.sinceTouch() < c.o.Timing.Session }
 
-// sinceTouch returns how long ago this node was in touch with the others last.
+// sinceTouch returns the time since this node's last contact with the cluster.
 func (c *Cluster) sinceTouch() time.Duration {
 	return time.Since(c.began) - time.Duration(c.touched.Load())
 }
 
-// touch notes that this node was in touch with the others at a time; zero: it is not known.
+// touch records that this node was in contact with the cluster at the given time. It ignores the zero time, and
+// never moves the last contact backward.
 func (c *Cluster) touch(at time.Time) {
 	for after := int64(at.Sub(c.began)); !at.IsZero(); {
 		if last := c.touched.Load(); after <= last || c.touched.CompareAndSwap(last, after) {
@@ -49,7 +55,8 @@ func (c *Cluster) touch(at time.Time) {
 	}
 }
 
-// noteTouch finds out whether this node is in touch with the others. It may have to ask them. It returns false if it is not, as far as that can be told.
+// noteTouch checks whether this node is in contact with the cluster, and records the contact. It queries other
+// nodes if necessary. It returns false if it cannot confirm contact.
 func (c *Cluster) noteTouch(ctx context.Context) bool {
 	now := time.Now()
 	leader, _, leaderCtx := c.leader.get()
@@ -63,7 +70,7 @@ func (c *Cluster) noteTouch(ctx context.Context) bool {
 	case !leads && leader != NoNode && answered != nil && now.Sub(answered.sent) < 2*c.o.Timing.Beat && c.touchByBeat(answered):
 		return true
 	}
-	asked, needed := []int32{leader}, 1 // it may not be the controller yet, or this broker sends no heartbeats
+	asked, needed := []int32{leader}, 1 // the leader may not be the controller yet, or heartbeats are suspended
 	if leads || leader == NoNode {
 		asked, needed = majorityWith(inst, c.o.NodeID)
 	}
@@ -76,8 +83,9 @@ func (c *Cluster) noteTouch(ctx context.Context) bool {
 	return agreed
 }
 
-// touchAsLeader notes when this node, the Raft leader, heard a majority last. It returns false if that cannot be told without asking: after a pause of this
-// process, what it hears may have been sent before others took over.
+// touchAsLeader records when this node, the Raft leader, last heard from a majority. It returns false if the
+// voters must be queried instead: after a pause of this process, the messages that it reads may have been sent
+// before another leader took over.
 func (c *Cluster) touchAsLeader() bool {
 	inst := c.member.current.Load()
 	leader, _, _ := c.leader.get()
@@ -101,7 +109,8 @@ func (c *Cluster) touchAsLeader() bool {
 	return true
 }
 
-// touchByBeat notes that the controller has answered a heartbeat. It returns false if this node's image is older than the controller's was.
+// touchByBeat records the contact that an accepted heartbeat proves. It returns false if this node's image is
+// older than the controller's was.
 func (c *Cluster) touchByBeat(b *answeredBeat) bool {
 	if !c.hasImage(b.index) {
 		return false
@@ -116,13 +125,14 @@ func majorityWith(inst *instance, node int32) (others []int32, needed int) {
 	return others, (len(others) + 1) / 2
 }
 
-// hasImage reports whether this node's image is at least as new as that of an index.
+// hasImage reports whether this node's image has reached index.
 func (c *Cluster) hasImage(index uint64) bool { return c.images.current.Load().Index() >= index }
 
-// agree asks nodes for the Raft leader, and reports whether as many as are needed name this one, NoNode for none, and know of no change that this node's image
-// lacks. It waits for no more answers than that takes: one of the nodes may be away.
+// agree queries nodes, and reports whether at least needed of them have the given Raft leader (NoNode for none)
+// and no change that this node's image lacks. It returns as soon as the result is certain, because one of the
+// nodes may be down.
 func (c *Cluster) agree(ctx context.Context, nodes []int32, leader int32, needed int) bool {
-	ctx, cancel := context.WithTimeout(ctx, max(c.o.Timing.Beat, c.o.Timing.Heartbeat/2)) // the second grows with the round trip
+	ctx, cancel := context.WithTimeout(ctx, max(c.o.Timing.Beat, c.o.Timing.Heartbeat/2)) // Heartbeat is configured higher on slow links
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	defer cancel()

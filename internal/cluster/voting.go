@@ -125,7 +125,7 @@ func (c *Cluster) candidates(img *metadata.Image, conf raft.Configuration) (node
 		switch {
 		case roles == metadata.BrokerOnly, img.Departing(id), img.NodeState(id) == metadata.NodeRemoved, c.isLeaving(id):
 			n.Fitness = voters.Barred
-		case roles == metadata.ControllerOnly: // it stays drained after it has changed its roles
+		case roles == metadata.ControllerOnly: // takes precedence: a former broker is still marked as drained
 			n.Fitness = voters.Dedicated
 		case img.NodeState(id).Drains():
 			n.Fitness = voters.Reluctant
@@ -173,7 +173,7 @@ func (c *Cluster) pendingVoterChange() string {
 	return ""
 }
 
-// rackAtRisk returns the rack whose loss would take the quorum although the racks allow better, or "".
+// rackAtRisk returns a rack whose loss would cost the quorum although the voters could be spread better, or "".
 func (c *Cluster) rackAtRisk() string {
 	return voters.RackAtRisk(c.candidates(c.Image(), c.configuration()))
 }
@@ -192,6 +192,6 @@ func (c *Cluster) CheckQuorumWithout() error {
 	return fmt.Errorf("the quorum needs this node, because it has fewer than three voters: %s", idList(all))
 }
 
-// healthy returns the nodes that are unfenced and have the metadata log. That a node has the newest entries is
-// known up to two heartbeats late.
+// healthy returns the nodes that are unfenced and caught up with the metadata log. The controller learns a
+// node's progress up to two heartbeats late, so the window includes that delay.
 func (c *Cluster) healthy() []int32 { return c.ctl.Healthy(voterProbation + 2*c.o.Timing.Beat) }

@@ -7,7 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
-// signal puts a token into a channel of capacity 1, unless it has one: its receiver will see this change too.
+// signal sends a token on a channel of capacity 1 without blocking. If a token is already pending, its receiver
+// will see this change too.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -15,20 +16,20 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// longestRetry bounds the pause between two tries of a call that keeps failing.
+// longestRetry bounds the pause between attempts of a call that keeps failing.
 const longestRetry = 250 * time.Millisecond
 
 // leaderRetries paces the retries of a call to the Raft leader.
 type leaderRetries struct {
 	view  *leaderView
-	to    context.Context // of the leader to which the failed calls went
-	since time.Time       // of the first failure
+	to    context.Context // identifies the leader that the failed calls went to
+	since time.Time       // time of the first failure
 }
 
 func (c *Cluster) leaderRetries() *leaderRetries { return &leaderRetries{view: c.leader} }
 
-// pause waits before the next try, for shortest at first and longer while calls to the same leader keep failing.
-// It returns early when another leader is known, and with an error when ctx ends.
+// pause waits before the next attempt. The wait starts at shortest, and grows while calls to the same leader
+// keep failing. It returns early when the leader changes, and with an error when ctx is done.
 func (r *leaderRetries) pause(ctx context.Context, shortest time.Duration) error {
 	if _, _, leaderCtx := r.view.get(); leaderCtx != r.to {
 		r.to, r.since = leaderCtx, time.Now()
@@ -48,7 +49,7 @@ func (r *leaderRetries) pause(ctx context.Context, shortest time.Duration) error
 // reset makes the next pause the shortest one.
 func (r *leaderRetries) reset() { r.to = nil }
 
-// untilEither returns a context that ends when either of two contexts ends.
+// untilEither returns a context that is canceled when either of two contexts is done.
 func untilEither(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	unhook := context.AfterFunc(other, cancel)
@@ -58,12 +59,12 @@ func untilEither(ctx, other context.Context) (context.Context, context.CancelFun
 	}
 }
 
-// whileRunning returns a context that also ends when Run does.
+// whileRunning returns a context that is also canceled when Run stops.
 func (c *Cluster) whileRunning(ctx context.Context) (context.Context, context.CancelFunc) {
 	return untilEither(ctx, c.runCtx)
 }
 
-// stoppedOr returns ErrStopped instead of err if Run has ended, else err.
+// stoppedOr replaces a non-nil err with ErrStopped if Run has stopped.
 func (c *Cluster) stoppedOr(err error) error {
 	if err != nil && c.runCtx.Err() != nil {
 		return ErrStopped

@@ -11,8 +11,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// HighWatermarks asks another node where the partitions end that it leads. The answer is in the order of the request, -1 for those that it does not lead. The
-// error is errors.ErrUnsupported if the node runs a version that cannot tell.
+// HighWatermarks requests the high watermarks of partitions from another node. The result is in request order,
+// with -1 for partitions that the node does not lead. The error is errors.ErrUnsupported if the node's release
+// lacks the call.
 func (c *Cluster) HighWatermarks(ctx context.Context, node int32, req *clusterv1.HighWatermarksRequest) ([]int64, error) {
 	resp, err := clusterv1.NewClusterClient(c.conn(node)).HighWatermarks(ctx, req)
 	if status.Code(err) == codes.Unimplemented {
@@ -21,7 +22,7 @@ func (c *Cluster) HighWatermarks(ctx context.Context, node int32, req *clusterv1
 	return resp.GetOffsets(), err
 }
 
-// HighWatermarks tells where partitions end that this node leads.
+// HighWatermarks returns the high watermarks of partitions that this node leads.
 func (s service) HighWatermarks(_ context.Context, req *clusterv1.HighWatermarksRequest) (*clusterv1.HighWatermarksResponse, error) {
 	resp := &clusterv1.HighWatermarksResponse{}
 	for _, p := range req.GetPartitions() {

@@ -1,11 +1,12 @@
 // Package voters decides which nodes vote in the metadata quorum. It is pure: the controller describes the
-// members, applies the one change that Next returns, and asks again.
+// members, applies the one change that Next returns, and calls Next again.
 //
 // Raft changes one voter at a time, and any controller may stop after any change. So a plan depends only on the
 // current members, and a new controller continues where the last one stopped.
 //
 // A voter keeps its vote while it is down. Replacing it would move the whole quorum into the surviving racks
-// during an outage. The exception is a voter that fails in the middle of a handover, when there is one too many.
+// during an outage. The exception is a voter that fails in the middle of a handover, when there is one voter
+// too many.
 package voters
 
 import (
@@ -50,9 +51,9 @@ type Action int8
 
 // The actions of a Step.
 const (
-	None    Action = iota // the voters are as good as the healthy nodes allow
+	None    Action = iota // no change would improve the voters
 	Promote               // give Node a vote
-	Demote                // take the vote of Node
+	Demote                // revoke the vote of Node
 	Await                 // Node is promoted when it is stable
 	Blocked               // Node must lose its vote, but the remaining voters would have no healthy majority
 )
@@ -70,21 +71,22 @@ func Next(nodes []Node, p Policy) Step {
 	promote := filter(wanted, func(n Node) bool { return !n.Voter })
 	demote := filter(current, func(n Node) bool { return !slices.Contains(wanted, n) })
 	if slices.ContainsFunc(wanted, unhealthy) {
-		// Improvements can wait until the quorum is whole. Vacancies and barred voters cannot.
+		// Improvements can wait until all voters are healthy. Vacancies and barred voters cannot.
 		demote = filter(demote, func(n Node) bool { return n.Fitness == Barred || !n.Healthy })
 		if len(current)-len(demote) >= len(wanted) {
 			promote = nil
 		}
 		if len(demote) == 0 && len(current) > len(wanted) && len(current)%2 == 0 {
-			// A failure has interrupted a handover. Without the failed voter, the quorum tolerates one more.
+			// A failure has interrupted a handover. Without the failed voter, the quorum tolerates one more
+			// failure.
 			demote = filter(current, unhealthy)
 		}
 	}
 	if i := slices.IndexFunc(promote, func(n Node) bool { return !n.Stable }); i >= 0 {
 		return Step{Await, promote[i].ID}
 	}
-	// A healthy voter leaves after its successor has come. An unhealthy one leaves first, because it only raises
-	// the majority.
+	// A healthy voter is demoted after its successor is promoted. An unhealthy voter is demoted first, because
+	// it only increases the size of a majority.
 	surplus := len(current) > len(wanted) || slices.ContainsFunc(demote, unhealthy)
 	var blocked Step
 	if len(demote) > 0 && surplus {
