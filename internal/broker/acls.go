@@ -8,12 +8,15 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// DescribeAcls (29), CreateAcls (30) and DeleteAcls (31), versions 1 to 3, at any broker, which forwards changes to the controller. A broker without an
-// authorizer answers SECURITY_DISABLED, as Kafka does: from that clients conclude that there are no ACLs.
-//
-//   - 1: types of patterns (KIP-290). 2: flexible. 3: user resources (KIP-373).
+// DescribeAcls (29), CreateAcls (30) and DeleteAcls (31), versions 1 to 3, at any broker, which forwards
+// changes to the controller. Like Kafka, a broker without an authorizer returns SECURITY_DISABLED, from which
+// clients conclude that there are no ACLs.
+//   - 1: pattern types (KIP-290).
+//   - 2: flexible.
+//   - 3: user resources (KIP-373).
 
-// authorizer returns what decides by the newest ACLs; nil if everybody may do everything. A decision may be kept for as long as it has the same Edition.
+// authorizer returns the authorizer for the newest ACLs, or nil if authorization is disabled. A decision may be
+// cached for as long as the authorizer's Edition is unchanged.
 func (b *Broker) authorizer() *acl.Authorizer {
 	if b.o.Authorizer == nil {
 		return nil
@@ -28,7 +31,7 @@ var errNoAuthorizer = &metadata.Error{
 
 func (b *Broker) describeACLs(c *call, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	f := acl.Filter{ // a number that is unknown matches nothing, as in Kafka
+	f := acl.Filter{ // an unknown enum value matches nothing, as in Kafka
 		Resource: acl.ResourceType(req.ResourceType), Pattern: acl.PatternType(req.ResourcePatternType), Name: req.ResourceName,
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
@@ -41,7 +44,7 @@ func (b *Broker) describeACLs(c *call, req *kmsg.DescribeACLsRequest) kmsg.Respo
 		return resp
 	}
 	var last *kmsg.DescribeACLsResponseResource
-	for _, m := range b.ctl.Image().ACLs().Matching(f) { // those of one pattern follow each other
+	for _, m := range b.ctl.Image().ACLs().Matching(f) { // the ACLs of one pattern are adjacent
 		on, pattern := kmsg.ACLResourceType(m.Resource), kmsg.ACLResourcePatternType(m.Pattern)
 		if last == nil || last.ResourceType != on || last.ResourcePatternType != pattern || last.ResourceName != m.Name {
 			r := kmsg.NewDescribeACLsResponseResource()
@@ -130,7 +133,7 @@ func (b *Broker) alterACLs(c *call, cmd *clusterv1.Command, n int) (*clusterv1.A
 	return c.submit(c.ctx, cmd)
 }
 
-// optional is text of what may be null.
+// optional applies text to a nullable string.
 func optional(s *string) *string {
 	if s == nil {
 		return nil

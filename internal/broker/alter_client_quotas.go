@@ -13,9 +13,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// AlterClientQuotas (key 49), versions 0 and 1, at any broker, which forwards it to the controller (KIP-546): quotas of users and client
-// ids (KIP-13, 124, 599) and of IP addresses (KIP-612). A success is answered when this broker's own metadata has it.
-//
+// AlterClientQuotas (key 49), versions 0 and 1, at any broker, which forwards it to the controller (KIP-546):
+// sets the quotas of users and client ids (KIP-13, 124, 599) and of IP addresses (KIP-612). A success is
+// reported once this broker's own metadata has the change.
 //   - 1: flexible.
 func (b *Broker) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasRequest) kmsg.Response {
 	entries := make([]quotaAlteration, len(req.Entries))
@@ -61,7 +61,7 @@ func (b *Broker) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasRequest) 
 	return resp
 }
 
-// submitQuotas sends the alterations to the controller, and notes those that it refuses.
+// submitQuotas sends the alterations to the controller, and sets the error of each one that fails.
 func (b *Broker) submitQuotas(c *call, cmd *clusterv1.AlterClientQuotas, asked []*quotaAlteration) {
 	answer, err := c.submit(c.ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterClientQuotas{AlterClientQuotas: cmd}})
 	results := answer.GetAlterClientQuotas().GetResults()
@@ -78,7 +78,7 @@ func (b *Broker) submitQuotas(c *call, cmd *clusterv1.AlterClientQuotas, asked [
 	}
 }
 
-// quotaAlteration is the change of one entity's quotas, and why it is refused.
+// quotaAlteration is a change to one entity's quotas, and its error if it is rejected.
 type quotaAlteration struct {
 	e   *clusterv1.AlterClientQuotas_Entry
 	err *metadata.Error
@@ -94,7 +94,7 @@ func (a *quotaAlteration) read(ctx context.Context, req *kmsg.AlterClientQuotasR
 		case *to != nil:
 			a.err = metadata.Errorf(codeInvalidRequest, "duplicate entity type %s in one quota entity", part.Type)
 		case part.Name == nil:
-			*to = new(string) // the default
+			*to = new(string) // the default entity
 		case *part.Name == "":
 			a.err = metadata.Errorf(codeInvalidRequest, "the %s name is empty; use a null name for the default entity", part.Type)
 		case !utf8.ValidString(*part.Name):

@@ -15,11 +15,11 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// AlterConfigs (key 33), versions 0 to 2, at any broker, which forwards it to the controller; a broker's own configuration at
-// that broker. Properties that the request does not name go back to their defaults; IncrementalAlterConfigs changes single
-// properties. Levels of loggers are refused, as in Kafka. A success is answered when this broker's own metadata has it.
-//
-//   - 1: the same.
+// AlterConfigs (key 33), versions 0 to 2, at any broker, which forwards it to the controller. A request for one
+// broker's configuration must go to that broker. Properties that the request omits are reset to their defaults;
+// IncrementalAlterConfigs changes individual properties. Logger levels are rejected, as in Kafka. A success is
+// reported once this broker's own metadata has the change.
+//   - 1: unchanged.
 //   - 2: flexible.
 func (b *Broker) alterConfigs(c *call, req *kmsg.AlterConfigsRequest) kmsg.Response {
 	alterations := make([]alteration, 0, len(req.Resources))
@@ -49,10 +49,10 @@ func (b *Broker) alterConfigs(c *call, req *kmsg.AlterConfigsRequest) kmsg.Respo
 type alteration struct {
 	kind config.Kind
 	r    *clusterv1.AlterConfigs_Resource
-	err  *metadata.Error // why it is refused
+	err  *metadata.Error // why it was rejected
 }
 
-// change adds a change by Kafka's number of the operation.
+// change adds a change to one property. op is Kafka's number for the operation.
 func (a *alteration) change(name string, op int8, value *string) {
 	change := &clusterv1.AlterConfigs_Change{Name: name, Op: clusterv1.ConfigOp(op) + 1}
 	switch {
@@ -67,14 +67,15 @@ func (a *alteration) change(name string, op int8, value *string) {
 	a.r.Changes = append(a.r.Changes, change)
 }
 
-// refuse notes the first reason.
+// refuse rejects the alteration, unless it already has an error.
 func (a *alteration) refuse(code int16, why string) {
 	if a.err == nil {
 		a.err = metadata.Errorf(code, "%s", why)
 	}
 }
 
-// forbidden reports whether the client may not change the resource, which is the result then.
+// forbidden reports whether the client lacks permission to alter the resource. If so, that error replaces any
+// earlier one.
 func (a *alteration) forbidden(s *session) bool {
 	err := s.authorizeConfigs(acl.AlterConfigs, a.kind, a.r.Name)
 	if err != nil {
@@ -90,7 +91,7 @@ func (a *alteration) result() (code int16, why *string) {
 	return a.err.Code, &a.err.Message
 }
 
-// alter carries out the alterations that are not refused yet.
+// alter applies the alterations that have no error yet, and stores each result in its alteration.
 func (b *Broker) alter(c *call, alterations []alteration, validateOnly bool) {
 	type key struct {
 		kind config.Kind
@@ -118,7 +119,7 @@ func (b *Broker) alter(c *call, alterations []alteration, validateOnly bool) {
 			a.err = b.alterLoggers(c, a.r, validateOnly)
 		case a.kind == config.KindBroker:
 			a.err = b.checkBroker(img, a.r)
-		case a.kind == config.KindGroup && a.r.Name != "": // the controller refuses a group without a name
+		case a.kind == config.KindGroup && a.r.Name != "": // the controller rejects an empty group name
 			a.err = b.checkGroup(img, a.r)
 		}
 		if a.err == nil && a.kind != config.KindBrokerLogger {
@@ -177,7 +178,8 @@ func (b *Broker) checkGroup(img *metadata.Image, r *clusterv1.AlterConfigs_Resou
 	return nil
 }
 
-// alterLoggers changes levels of this broker's loggers, all or none. They are lost with a restart, which sets log.level.
+// alterLoggers changes the levels of this broker's loggers, either all of them or none. A restart resets them
+// to log.level.
 func (b *Broker) alterLoggers(by *call, r *clusterv1.AlterConfigs_Resource, validateOnly bool) *metadata.Error {
 	if err := b.isThisBroker(r.GetName()); err != nil {
 		return err

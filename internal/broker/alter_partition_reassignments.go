@@ -8,12 +8,11 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// AlterPartitionReassignments (key 45), versions 0 to 1, at any broker, which forwards it to the controller (KIP-455): partitions move to other
-// replicas. It is answered when the moves have begun, and ListPartitionReassignments tells which have not ended. Replicas null: the partition gets
-// back those that it had.
-//
+// AlterPartitionReassignments (key 45), versions 0 and 1, at any broker, which forwards it to the controller
+// (KIP-455): reassigns partitions to other replicas. The response is sent when the reassignments have started;
+// ListPartitionReassignments shows those still in progress. A null replica list cancels a reassignment.
 //   - 0: the replication factor may change.
-//   - 1: the client says whether it may (KIP-860).
+//   - 1: the client chooses whether it may (KIP-860).
 func (b *Broker) alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
@@ -87,15 +86,19 @@ func reassignmentResults(req *kmsg.AlterPartitionAssignmentsRequest, err error) 
 	return topics
 }
 
-// partitionsAtOnce bounds the partitions of one command: an entry of the metadata log has to hold all that changes of them.
+// partitionsAtOnce bounds the partitions of one command, because all their changes must fit into one entry of
+// the metadata log.
 const partitionsAtOnce = 500
 
-// place is where a request has a partition, and its response too.
+// place is the position of a partition in a request and in its response.
 type place struct{ topic, partition int }
 
-// inParts has the partitions of a request changed by as many commands as that takes, one after the other. submit sends the command for some of them and notes
-// the answer; fail notes an error of one. After a command that fails no other is sent. If that is the first, the request has failed as a whole, with the error
-// that is returned; else what was changed before stays.
+// inParts splits the partitions of a request over as many sequential commands as necessary. submit sends the
+// command for one part and records its results.
+//
+// After a command fails, no more are sent, and fail is called for each remaining partition. inParts returns the
+// error only if the first command failed, and with it the whole request. Otherwise the earlier changes remain
+// in effect.
 func inParts(all []place, submit func(part []place) error, fail func(at place, err error)) error {
 	for done := 0; done < len(all); done += partitionsAtOnce {
 		err := submit(all[done:min(done+partitionsAtOnce, len(all))])

@@ -8,10 +8,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// AlterReplicaLogDirs (key 34), versions 1 and 2, at any broker about itself: says of each replica whether it is in the directory that is named for it.
-// There is one directory, so that nothing ever moves. kafka-reassign-partitions asks when it is given a file that it has printed itself.
-//
-//   - 1: throttled after the answer (KIP-219).
+// AlterReplicaLogDirs (key 34), versions 1 and 2, at any broker, for its own replicas. A broker has one log
+// directory, so nothing ever moves: the response only confirms that each replica is in the requested directory.
+// kafka-reassign-partitions sends this request when its input is a plan that it printed itself.
+//   - 1: throttling after the response (KIP-219).
 //   - 2: flexible.
 func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
@@ -30,7 +30,7 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 				case filepath.Clean(d.Dir) != b.logDir():
 					rp.ErrorCode = codeLogDirNotFound
 				case missing != nil || p.LocalLog() == nil && !p.Offline():
-					rp.ErrorCode = codeReplicaNotAvailable // clients ask again: it may be on its way here
+					rp.ErrorCode = codeReplicaNotAvailable // clients retry: it may be being reassigned to this broker
 				case failed != nil || p.Offline():
 					rp.ErrorCode = codeKafkaStorageError
 				}

@@ -11,14 +11,15 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// AlterUserScramCredentials (key 51), version 0, at any broker, which forwards it to the controller (KIP-554). The client sends a salted password, which is
-// as good as the password for who wants to log in: this broker makes the keys of it, and nothing else leaves it.
+// AlterUserScramCredentials (key 51), version 0, at any broker, which forwards it to the controller (KIP-554).
+// The client sends a salted password, which is enough to authenticate with. This broker therefore derives the
+// stored key and the server key, and never forwards the salted password.
 func (b *Broker) alterUserScramCredentials(c *call, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
 	cmd := &clusterv1.AlterScramCredentials{}
-	var users []string // each once
+	var users []string // without duplicates
 	seen := map[string]bool{}
 	add := func(user string) string {
-		if user = strings.ToValidUTF8(user, "\uFFFD"); !seen[user] { // as Java reads it
+		if user = strings.ToValidUTF8(user, "\uFFFD"); !seen[user] { // as Java decodes it
 			seen[user], users = true, append(users, user)
 		}
 		return user

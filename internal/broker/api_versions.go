@@ -10,16 +10,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// ApiVersions (18), versions 0 to 5: what this broker serves, straight from the table. An API that the cluster's
-// feature levels do not enable yet is left out.
+// ApiVersions (18), versions 0 to 5: the APIs that this broker serves, taken from the apis table. An API that
+// the cluster's feature levels do not enable yet is omitted.
+//   - 1: throttle time.
+//   - 3: flexible; the client's software name and version; features in tagged fields.
+//   - 4: features whose minimum level is 0 may be listed.
+//   - 5: the client states which cluster and node it expects (KIP-1242).
 //
-//	1  throttle time
-//	3  flexible; the client tells its software; features in tags
-//	4  features whose lowest level is 0 may be listed
-//	5  the client says which cluster and node it means to talk to (KIP-1242)
+// A request above version 5 gets a version 0 response with UNSUPPORTED_VERSION and the versions of this API
+// alone (KIP-511). Its body is not read.
 //
-// A version above 5 gets version 0 of the response with UNSUPPORTED_VERSION and the versions of this API alone (KIP-511); its
-// body is not read. Only features that Chronik has are listed. Others would make clients use APIs that are not served.
+// Only features that Chronik implements are listed. Others would make clients use APIs that are not served.
 
 const apiVersionsKey = 18
 
@@ -74,12 +75,12 @@ func (r *row) versions() kmsg.ApiVersionsResponseApiKey {
 	return k
 }
 
-// refuseApiVersions answers an ApiVersions request of a version that is not known here.
+// refuseApiVersions responds to an ApiVersions request of an unsupported version.
 func (s *session) refuseApiVersions(h wire.Header) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
 	resp.ApiKeys = append(resp.ApiKeys, s.b.rows[apiVersionsKey].versions())
-	s.settleProduce() // requests of a connection are answered in order
+	s.settleProduce() // a connection's responses must be in request order
 	out := s.client.Out()
 	s.client.SetOut(encode(out, apiVersionsKey, 0, h.CorrelationID, resp))
 }

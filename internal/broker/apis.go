@@ -10,7 +10,7 @@ import (
 
 const wireKeys = wire.MaxKey + 1
 
-// where says which broker can answer a request.
+// where identifies which broker can serve a request.
 type where int8
 
 const (
@@ -26,7 +26,8 @@ func (w where) String() string {
 	return [...]string{"any broker", "partition leader", "group coordinator", "transaction coordinator", "controller, forwarded"}[w]
 }
 
-// row is one API in the table. Dispatch, ApiVersions, metrics and docs/reference/protocol.md are made from it.
+// row is one API in the table. Dispatch, ApiVersions, metrics and docs/reference/protocol.md are derived from
+// it.
 type row struct {
 	key      int16
 	name     string
@@ -34,7 +35,7 @@ type row struct {
 	where    where
 	note     string           // the parts of the API that are not served, for docs/reference/protocol.md
 	feature  metadata.Feature // the level from which ApiVersions lists the API; zero: always
-	rights   []right          // what the client must be allowed to do; none for an API that is free
+	rights   []right          // what the client needs; empty if isFree is set
 	isFree   bool
 
 	needsCollector bool // ApiVersions lists the API only if the broker collects client metrics
@@ -51,7 +52,7 @@ func (r *row) listed(img *metadata.Image) bool {
 	return img.FeatureLevel(r.feature.Name) >= r.feature.Level
 }
 
-// apis makes the table. It is a function because ApiVersions, which is in the table, reads it.
+// apis builds the table. It cannot be a variable, because ApiVersions is in the table and also reads it.
 func apis() []row {
 	return []row{
 		raw(produceKey, 0, 13, leader, (*session).produce).needs(acl.Write, acl.Topic, acl.TransactionalID).to("write in a transaction").
@@ -138,29 +139,30 @@ func newRow[T any, P request[T]](minVersion, maxVersion int16, at where) row {
 	return row{key: key, name: apiName(key), min: minVersion, max: maxVersion, where: at}
 }
 
-// immediate makes the row of a handler that returns the response and must not block. A nil response closes the connection.
+// immediate builds the row of a handler that returns the response and must not block. A nil response closes the
+// connection.
 func immediate[T any, P request[T]](minVersion, maxVersion int16, at where, h func(*Broker, *call, P) kmsg.Response) row {
 	r := newRow[T, P](minVersion, maxVersion, at)
 	r.immediate = func(b *Broker, c *call, req kmsg.Request) kmsg.Response { return h(b, c, req.(P)) }
 	return r
 }
 
-// deferred makes the row of a handler that may return before there is a response. It must not block, and must have
-// reply.send called exactly once, before or after it returns, from any goroutine.
+// deferred builds the row of a handler that may return before there is a response. The handler must not block.
+// It must ensure that reply.send is called exactly once, before or after it returns, from any goroutine.
 func deferred[T any, P request[T]](minVersion, maxVersion int16, at where, h func(*Broker, *call, P, *reply)) row {
 	r := newRow[T, P](minVersion, maxVersion, at)
 	r.deferred = func(b *Broker, c *call, req kmsg.Request, re *reply) { h(b, c, req.(P), re) }
 	return r
 }
 
-// blocking makes the row of a handler that may block until c.ctx ends.
+// blocking builds the row of a handler that may block until c.ctx is done.
 func blocking[T any, P request[T]](minVersion, maxVersion int16, at where, h func(*Broker, *call, P) kmsg.Response) row {
 	r := newRow[T, P](minVersion, maxVersion, at)
 	r.blocking = func(b *Broker, c *call, req kmsg.Request) kmsg.Response { return h(b, c, req.(P)) }
 	return r
 }
 
-// raw makes the row of a handler that decodes the body and encodes the response itself.
+// raw builds the row of a handler that decodes the body and encodes the response itself.
 func raw(key, minVersion, maxVersion int16, at where, h func(*session, *call, []byte) (func(), error)) row {
 	return row{key: key, name: apiName(key), min: minVersion, max: maxVersion, where: at, raw: h}
 }
@@ -171,7 +173,7 @@ func apiName(key int16) string {
 	return api.Name
 }
 
-// except notes the parts of the API that are not served.
+// except documents the parts of the API that are not served.
 func (r row) except(s string) row { r.note = s; return r }
 
 // withCollector marks an API of client telemetry.

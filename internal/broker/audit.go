@@ -10,17 +10,18 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// who is the client in the audit log.
+// who identifies the client for the audit log.
 func (s *session) who() audit.Who {
 	return audit.Who{User: s.user, Address: s.host, Listener: s.client.Endpoint().Name}
 }
 
-// refused notes that the client was not allowed an operation on a resource, and by which rule. Every refusal for want of a right goes through here.
+// refused records that the client was denied an operation on a resource, and by which rule. Every authorization
+// failure on a Kafka connection goes through here.
 func (s *session) refused(op acl.Operation, on acl.ResourceType, name, rule string) {
 	s.b.Refused(s.who(), op, on, name, rule)
 }
 
-// Refused writes into the audit log, and counts, that somebody was not allowed an operation, on any port.
+// Refused records a denied operation, from any port, in the audit log and in the metrics.
 func (b *Broker) Refused(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
 	b.m.refused.WithLabelValues(op.String(), on.String()).Inc()
 	b.o.Audit.Refused(who, op.String(), resource(on, name), rule)
@@ -30,8 +31,9 @@ func resource(on acl.ResourceType, name string) string {
 	return strings.ToLower(on.String()) + " " + name
 }
 
-// audit writes into the audit log what a command has changed, or, if there is no answer, what it may have. a is by what the client was allowed to.
-// If programs repeat such a command, what it may have changed is only counted.
+// audit logs the changes that a command made or, if answer is nil, may have made. a is the authorizer that
+// allowed the command. repeats marks a command that clients retry automatically, whose possible changes are
+// only counted.
 func (s *session) audit(a *acl.Authorizer, cmd *clusterv1.Command, answer *clusterv1.Answer, repeats bool) {
 	switch {
 	case answer != nil:
@@ -45,22 +47,23 @@ func (s *session) audit(a *acl.Authorizer, cmd *clusterv1.Command, answer *clust
 	}
 }
 
-// unanswered writes changes into the audit log of which nobody knows whether they were made.
+// unanswered writes changes with an unknown outcome to the audit log.
 func (s *session) unanswered(a *acl.Authorizer, list ...change) {
 	for _, c := range list {
 		s.b.o.Audit.Unanswered(s.who(), c.action, c.name, s.rule(a, c), c.more...)
 	}
 }
 
-// changed writes changes into the audit log.
+// changed writes completed changes to the audit log.
 func (s *session) changed(a *acl.Authorizer, list ...change) {
 	for _, c := range list {
 		s.b.o.Audit.Changed(s.who(), c.action, c.name, s.rule(a, c), c.more...)
 	}
 }
 
-// noting returns what writes into the audit log how a change has ended that a coordinator has begun, whoever has logged in by then. After an error its records
-// may be in the log, unless they were too many.
+// noting returns a callback that audits the outcome of a change that a coordinator has started. It captures the
+// client's identity now, because the callback runs later on another goroutine. After an error the outcome is
+// unknown, since the records may be in the log, unless they were rejected as too large.
 func (s *session) noting(c change) func(error) {
 	who, rule := s.who(), s.rule(s.b.authorizer(), c)
 	return func(err error) {
@@ -73,7 +76,7 @@ func (s *session) noting(c change) func(error) {
 	}
 }
 
-// rule is by what the client was allowed a change, "" without an authorizer.
+// rule returns the ACL rule that allowed a change, or "" without an authorizer.
 func (s *session) rule(a *acl.Authorizer, c change) string {
 	if a == nil {
 		return ""

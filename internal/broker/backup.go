@@ -54,7 +54,8 @@ func (b *Broker) deleteBackup(c *call, req *adminv1.Request) (*adminv1.Response,
 	return &adminv1.Response{}, err
 }
 
-// auditBackup records a change of the restore points, unless it was certainly refused. id is 0 if it is unknown.
+// auditBackup records a change of the restore points, unless it was definitely rejected. id is 0 if it is
+// unknown.
 func (c *call) auditBackup(action string, id int64, err error) {
 	change := change{action: action, name: acl.ClusterName, op: acl.Alter, on: acl.Cluster}
 	if id > 0 {

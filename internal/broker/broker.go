@@ -66,13 +66,14 @@ import (
 type Controller interface {
 	// Image returns the newest metadata this node has; never nil, immutable.
 	Image() *metadata.Image
-	// Submit sends a command to the active controller. It returns the answer once this node's own image has the changes. After
-	// an error there is no answer, and the command may have been carried out.
+	// Submit sends a command to the active controller. It returns the response once this node's own image has
+	// the changes. After an error there is no response, and the command may or may not have been applied.
 	Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error)
-	// Unregister takes a dead node without replicas out of the cluster. A refusal is a field of the answer. tried: an earlier try had no answer, and may have
-	// done what this one refuses.
+	// Unregister removes a dead node without replicas from the cluster. A rejection is reported in answer, not
+	// in err. tried reports that an earlier attempt got no response, so that attempt may have succeeded and
+	// caused the rejection.
 	Unregister(ctx context.Context, node int32) (answer *clusterv1.Answer, tried bool, err error)
-	// Quorum describes the voters of __raft_metadata. It may ask other nodes.
+	// Quorum describes the voters of __raft_metadata. It may call other nodes.
 	Quorum(ctx context.Context) (Quorum, error)
 }
 
@@ -100,7 +101,7 @@ type QuorumReplica struct {
 	Port              int32
 }
 
-// Options are a broker's surroundings and settings. All fields are needed unless they say otherwise.
+// Options holds a broker's dependencies and settings. A field is required unless its comment says otherwise.
 type Options struct {
 	NodeID     int32
 	Controller Controller
@@ -108,12 +109,12 @@ type Options struct {
 	Groups     *binding.Groups
 	ShareLag   *sharelag.Reader
 	Replicas   *replica.Manager
-	CutOff     func() bool // other brokers may lead this one's partitions without it knowing; nil: never
+	CutOff     func() bool // reports that this broker may have lost its leaderships without knowing; nil: never
 	Clock      clock.Clock
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
-	Memory     *memory.Account // for requests and responses; the listener uses the same
-	Quotas     *quota.Quotas   // of clients; nil: there are none
+	Memory     *memory.Account // for requests and responses; shared with the listener
+	Quotas     *quota.Quotas   // client quotas; may be nil
 
 	// Transactions reaches the transaction coordinators. Nil: transactional batches and markers are rejected.
 	Transactions Transactions
@@ -131,20 +132,21 @@ type Options struct {
 	// Shares delivers records to share groups.
 	Shares *fetch.Manager
 
-	// Logins returns how the client of a connection must log in; nil if it must not. Nil: no client must.
+	// Logins returns the SASL settings for a connection, or nil if its listener does not use SASL. If the
+	// function is nil, no listener does.
 	Logins func(*listener.Client) *Logins
 
-	// Authorizer has the settings of the authorizer. Nil: there is none, and everybody may do everything.
+	// Authorizer holds the authorizer's settings. Nil disables authorization.
 	Authorizer *acl.Settings
 
 	// Telemetry receives client metrics. Nil: its APIs are not advertised.
 	Telemetry *telemetry.Receiver
 
 	Configs Configs
-	Loggers *logging.Loggers // nil: those of Logger
-	Audit   *audit.Log       // nil: to Logger
+	Loggers *logging.Loggers // nil: the loggers of Logger
+	Audit   *audit.Log       // nil: audit lines go to Logger
 
-	// Unclean describes the elections in which records may have been lost; nil: none is known.
+	// Unclean describes the leader elections that may have lost records. It may be nil.
 	Unclean func() []string
 	// Tier is nil without an object store.
 	Tier *tier.Manager
@@ -170,10 +172,11 @@ type Settings struct {
 	FetchMaxBytes            int   // fetch.max.bytes
 	DescribedPartitions      int   // max.request.partition.size.limit
 	FetchSessions            int   // max.incremental.fetch.session.cache.slots
-	ReadInRack               bool  // replica.selector.class: consumers read from a replica in their rack
+	ReadInRack               bool  // replica.selector.class: consumers fetch from a replica in their rack
 }
 
-// Broker serves Kafka's API on this node. It implements listener.Handler, and metadata.Subscriber to know the users.
+// Broker serves the Kafka API on this node. It implements listener.Handler, and metadata.Subscriber to keep
+// track of the SASL users.
 type Broker struct {
 	o    Options
 	s    Settings
@@ -181,7 +184,7 @@ type Broker struct {
 	ctl  Controller
 	rows [wireKeys]*row // by request key; nil where nothing is served
 
-	ctx       context.Context // ends when the broker closes; the parent of each blocking request's context
+	ctx       context.Context // canceled by Close; the parent of each blocking request's context
 	cancel    context.CancelFunc
 	m         *metrics
 	throttles *throttles
@@ -189,31 +192,32 @@ type Broker struct {
 	began       time.Time
 	sessions    fetchSessions
 	producerIDs producerIDs
-	garbage     atomic.Int64 // bytes that decoding has left to the garbage collector since collectAt was set
-	collectAt   atomic.Int64 // when the collector may be called again, in nanoseconds after began
+	garbage     atomic.Int64 // estimated bytes of garbage since the last forced collection
+	collectAt   atomic.Int64 // earliest time of the next forced collection, in nanoseconds after began
 
 	metadataCache sync.Map // []*cachedMetadata, by the name of the listener
 	users         atomic.Pointer[sasl.Users]
 	loggedIn      loggedIn
 
-	// These bound how many things are done at once.
-	openBatches      *memory.Account // batches whose records are read
-	openLargeBatches *memory.Account // the same of batches that hold more than openFreely
-	overdraft        *memory.Account // large requests for which the account had no memory
-	largeAnswers     *memory.Account // responses about many topics that are being made
+	// These semaphores limit concurrency.
+	openBatches      *memory.Account // batches that are being decompressed and checked
+	openLargeBatches *memory.Account // those of them that are larger than openFreely
+	overdraft        *memory.Account // large requests that are served although the memory account is exhausted
+	largeAnswers     *memory.Account // responses about many topics that are being built
 	hashing          *turns.Turns    // passwords and signatures that are being checked
 
 	topicCreations *semaphore.Weighted // goroutines that create the internal topics of streams groups
 
-	warnings logging.Limiter // for lines that clients can cause, by their text
+	warnings logging.Limiter // rate-limits the warnings that clients can trigger, per message
 }
 
-// warnLimited logs a line that clients can cause as often as they like. It also logs how many such lines it has left out.
+// warnLimited logs a warning that clients can trigger at will. It limits the rate, and reports how many lines
+// it has suppressed.
 func (b *Broker) warnLimited(msg string, args ...any) {
 	b.warnings.Warn(b.log, msg, msg, args...)
 }
 
-// New makes a broker. It starts nothing; give it to a listener.
+// New creates a broker to pass to a listener. It starts no goroutine.
 func New(o Options) (*Broker, error) {
 	if o.Controller == nil || o.Groups == nil || o.Replicas == nil || o.Clock == nil || o.Logger == nil || o.Registerer == nil || o.Memory == nil || o.Configs == nil {
 		return nil, errors.New("broker: Controller, Groups, Replicas, Clock, Logger, Registerer, Memory and Configs are required")
@@ -249,11 +253,11 @@ func New(o Options) (*Broker, error) {
 	return b, nil
 }
 
-// Close ends the context of the requests that block, and waits for background topic creations. The
-// listener ends the connections.
+// Close cancels blocking requests, and waits for background topic creations. The listener closes the
+// connections.
 func (b *Broker) Close() {
 	b.cancel()
-	_ = b.topicCreations.Acquire(context.Background(), maxTopicCreations) // fails only if the context ends
+	_ = b.topicCreations.Acquire(context.Background(), maxTopicCreations) // fails only if the context is canceled
 	b.topicCreations.Release(maxTopicCreations)
 }
 

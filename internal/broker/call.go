@@ -28,10 +28,10 @@ type call struct {
 	start         time.Time       // when it was read
 	queue         time.Duration   // from start until it was served
 	remote        time.Duration   // how long it has waited for other nodes so far
-	ctx           context.Context // of blocking APIs: ends with the broker, or after blockingTimeout
+	ctx           context.Context // for blocking handlers; canceled by Broker.Close or after blockingTimeout
 	quota         *quota.Client   // nil if there are no quotas
-	throttle      time.Duration   // how long the client must wait, by the controller's answer
-	repeats       bool            // programs send its command again and again until it is answered
+	throttle      time.Duration   // throttle time that the controller has imposed
+	repeats       bool            // clients retry this command automatically until it gets a response
 }
 
 // host returns the client's address without the port, as group descriptions show it.
@@ -48,7 +48,7 @@ func (c *call) detach() *call {
 	return &call{version: c.version, clientID: c.clientID, session: identity}
 }
 
-// withTimeout returns c.ctx, which ends at the request's own timeout if that is positive.
+// withTimeout returns c.ctx, limited by the request's own timeout if that is positive.
 func (c *call) withTimeout(timeoutMillis int32) (context.Context, context.CancelFunc) {
 	if timeoutMillis <= 0 {
 		return c.ctx, func() {}
@@ -56,17 +56,18 @@ func (c *call) withTimeout(timeoutMillis int32) (context.Context, context.Cancel
 	return context.WithTimeout(c.ctx, time.Duration(timeoutMillis)*time.Millisecond)
 }
 
-// maxCommand is the longest request whose command is sent to the controller. The changes that a longer one asks for would
-// not fit into an entry of the metadata log, and messages between nodes are bounded.
+// maxCommand is the size of the largest request that is forwarded to the controller. The changes of a larger
+// one would not fit into an entry of the metadata log, and messages between nodes have a size limit.
 const maxCommand = 8 << 20
 
-// submit sends a command of the client to the controller. If the controller refuses the whole command, that is an error too.
+// submit sends a command to the controller on the client's behalf, and audits it. A rejection of the whole
+// command is returned as an error.
 func (c *call) submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	if c.size > maxCommand {
 		return nil, metadata.Errorf(codePolicyViolation, "the request has %d bytes, but the controller accepts at most %d; split it into smaller requests", c.size, maxCommand)
 	}
 	cmd.Client = &clusterv1.Client{User: c.session.user, ClientId: text(c.clientID)}
-	allowedBy := c.session.b.authorizer() // the command may change that
+	allowedBy := c.session.b.authorizer() // captured first, because the command may change the ACLs
 	began := time.Now()
 	answer, err := c.session.b.ctl.Submit(ctx, cmd)
 	c.awaited(began)
@@ -78,10 +79,12 @@ func (c *call) submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.A
 	return answer, metadata.AnswerError(answer)
 }
 
-// awaited adds the time since began, during which the request has waited, for other nodes above all, and taken no processor.
+// awaited records the time since began as waiting time, mostly for other nodes, so that it is not charged as
+// processing time.
 func (c *call) awaited(began time.Time) { c.remote += time.Since(began) }
 
-// reply sends the response of a deferred handler. The response keeps its place in the order of the connection.
+// reply sends the response of a deferred handler. The response keeps its position among the connection's
+// responses.
 type reply struct {
 	b             *Broker
 	slot          *listener.Slot
@@ -94,8 +97,8 @@ type reply struct {
 	quota         *quota.Client
 }
 
-// send sets the version of resp, completes the request with it, and writes it when the responses before it are written. It
-// must be called exactly once, from any goroutine, and never blocks.
+// send completes the request with resp, which is written after all earlier responses of the connection. It sets
+// the version of resp. It must be called exactly once, from any goroutine, and never blocks.
 func (r *reply) send(resp kmsg.Response) {
 	timing := r.timing()
 	if r.quota != nil {
@@ -131,7 +134,7 @@ func encode(dst []byte, key, version int16, correlationID int32, resp kmsg.Respo
 	dst = wire.BeginResponse(dst, key, version, correlationID)
 	whole := resp.AppendTo(dst)
 	invariant.Check(whole != nil, "responses-fit", "a response of key %d has a string or an array that is too long for its length", key)
-	if whole != nil { // else a head alone: the client cannot read that either, and does not wait
+	if whole != nil { // otherwise send only the header, so that the client fails instead of waiting
 		dst = whole
 	}
 	wire.EndResponse(dst, start, 0)

@@ -13,15 +13,15 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// change is something that a client has changed, and the right that it needed.
+// change is an entry for the audit log: what a client changed, and the permission that it needed.
 type change struct {
 	action string
-	name   string   // of what was changed
-	more   []string // names and values
+	name   string   // of the changed resource
+	more   []string // alternating keys and values
 
 	op  acl.Operation
-	on  acl.ResourceType // a resource of that name, or the cluster
-	own bool             // the same right on the cluster does not suffice
+	on  acl.ResourceType // the type of the named resource, or the cluster
+	own bool             // the same permission on the cluster is not sufficient
 }
 
 // changes lists what a command has changed.
@@ -47,7 +47,7 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 			add(t.GetCode(), acl.Delete, acl.Topic, t.GetName(), "delete topic", "id", hex.EncodeToString(t.GetTopicId()))
 		}
 	case *clusterv1.Command_CreatePartitions:
-		counts := map[string]int32{} // the answer has each topic once
+		counts := map[string]int32{} // the response lists each topic once
 		for _, t := range k.CreatePartitions.GetTopics() {
 			counts[t.GetName()] = t.GetCount()
 		}
@@ -118,7 +118,8 @@ func moveChanges(cmd *clusterv1.AlterPartitionReassignments, answer *clusterv1.A
 	return list
 }
 
-// configChanges has a change for each property, so that none is cut off. Values that may be secret are left out.
+// configChanges returns one change per property, so that the audit log truncates none. Values that may be
+// secret are hidden.
 func configChanges(r *clusterv1.AlterConfigs_Resource) (list []change) {
 	kind := config.Kind(r.GetType())
 	c := change{action: "alter config of " + kind.String(), name: r.GetName(), op: acl.AlterConfigs, on: acl.Cluster}
@@ -202,7 +203,7 @@ func possibleChanges(cmd *clusterv1.Command) []change {
 	return changes(cmd, assumed(cmd))
 }
 
-// assumed is the answer to a command of which all was done.
+// assumed returns the response that a command would get if it succeeded completely.
 func assumed(cmd *clusterv1.Command) *clusterv1.Answer {
 	switch k := cmd.GetKind().(type) {
 	case *clusterv1.Command_CreateTopics:
@@ -243,7 +244,7 @@ func assumed(cmd *clusterv1.Command) *clusterv1.Answer {
 		return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateAcls{CreateAcls: a}}
 	case *clusterv1.Command_DeleteAcls:
 		a := &clusterv1.DeleteAclsAnswer{}
-		for _, f := range k.DeleteAcls.GetFilters() { // which ACLs it has matched is not known
+		for _, f := range k.DeleteAcls.GetFilters() { // the ACLs that the filter matched are unknown
 			a.Results = append(a.Results, &clusterv1.DeleteAclsAnswer_Result{Acls: []*clusterv1.Acl{{
 				ResourceType: f.GetResourceType(), PatternType: f.GetPatternType(), Name: f.GetName(), Principal: f.GetPrincipal(), Host: f.GetHost(),
 				Operation: f.GetOperation(), Permission: f.GetPermission(),

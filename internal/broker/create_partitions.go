@@ -7,15 +7,14 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// CreatePartitions (key 37), versions 0 to 3, at any broker, which forwards it to the controller. Topics
-// only grow. A success is answered when this broker's own metadata has the new partitions.
-//
-//   - 1: the same.
+// CreatePartitions (key 37), versions 0 to 3, at any broker, which forwards it to the controller. The partition
+// count can only increase. A success is reported once this broker's own metadata has the new partitions.
+//   - 1: unchanged.
 //   - 2: flexible.
-//   - 3: THROTTLING_QUOTA_EXCEEDED among the errors (KIP-599).
+//   - 3: THROTTLING_QUOTA_EXCEEDED (KIP-599).
 //
-// Internal topics do not grow: the number of partitions decides which of them has a group, so every group would lose its
-// offsets.
+// Internal topics are rejected: the partition count determines which partition stores a group, so every group
+// would lose its offsets.
 func (b *Broker) createPartitions(c *call, req *kmsg.CreatePartitionsRequest) kmsg.Response {
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
 	defer cancel()

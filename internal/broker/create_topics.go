@@ -7,13 +7,15 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// CreateTopics (key 19), versions 2 to 7, at any broker, which forwards it to the controller. A success is answered when
-// every live broker's metadata has the topic, or it has taken too long.
-//
-//   - 2: throttle time in the answer. 3: the same.
-//   - 4: -1 partitions, -1 replicas: the cluster's defaults (KIP-464). They are taken in 2 and 3 too, as Kafka does.
-//   - 5: flexible; the number of partitions and replicas and all settings in the answer (KIP-525).
-//   - 6: THROTTLING_QUOTA_EXCEEDED among the errors (KIP-599). 7: topic ids in the answer (KIP-516).
+// CreateTopics (key 19), versions 2 to 7, at any broker, which forwards it to the controller. A success is
+// reported once every live broker's metadata has the topic, or after a short wait for that.
+//   - 2: throttle time.
+//   - 3: unchanged.
+//   - 4: a partition count or replication factor of -1 selects the cluster's default (KIP-464). Like Kafka, the
+//     broker accepts -1 in versions 2 and 3 too.
+//   - 5: flexible; the response has the partition count, the replication factor and all settings (KIP-525).
+//   - 6: THROTTLING_QUOTA_EXCEEDED (KIP-599).
+//   - 7: topic ids in the response (KIP-516).
 func (b *Broker) createTopics(c *call, req *kmsg.CreateTopicsRequest) kmsg.Response {
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
 	defer cancel()
@@ -55,7 +57,7 @@ func notCreated(topic string, err error) kmsg.CreateTopicsResponseTopic {
 	return t
 }
 
-// newTopic translates a topic of the request. A setting without a value is the default, so it is left out.
+// newTopic translates a topic of the request. A setting with a null value means the default, so it is omitted.
 func newTopic(rt *kmsg.CreateTopicsRequestTopic) (*clusterv1.CreateTopics_Topic, map[string]string) {
 	t := &clusterv1.CreateTopics_Topic{
 		Name: text(rt.Topic), NumPartitions: rt.NumPartitions, ReplicationFactor: int32(rt.ReplicationFactor),

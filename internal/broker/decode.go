@@ -12,19 +12,22 @@ import (
 )
 
 const (
-	// decodeFreely is the longest body that is decoded at once. A longer one first takes memory from the account, and may wait
-	// for it on the connection's reader.
+	// decodeFreely is the size of the largest body that is decoded immediately. A larger one must first reserve
+	// memory from the account, which may block the connection's reader.
 	decodeFreely = 16 << 10
-	// answerBytes is how much memory an element of a request's arrays may take in the response, with a message.
+	// answerBytes is the memory that one array element of a request may need in the response, including an
+	// error message.
 	answerBytes = 320
-	// decodeGarbage is how many bytes of garbage decoding may leave before the garbage collector is called, if memory is short.
-	// By itself the collector waits until the heap has doubled, and small requests can make much garbage in no time.
+	// decodeGarbage is how much garbage decoding may create before a collection is forced, if memory is short.
+	// The collector alone would wait until the heap has doubled, and small requests can create a lot of garbage
+	// very quickly.
 	decodeGarbage = 32 << 20
-	// collectEvery is the least time between two such calls. Each collection delays all requests.
+	// collectEvery is the minimum interval between forced collections, each of which delays all requests.
 	collectEvery = 5 * time.Second
 )
 
-// elementBytes returns the most memory that kmsg takes for an element of a request's arrays, without its strings.
+// elementBytes returns the most memory that kmsg allocates for one array element of a request, excluding
+// strings.
 func elementBytes(key int16) int {
 	switch kmsg.Key(key) {
 	case kmsg.StreamsGroupHeartbeat, kmsg.StreamsGroupTopologyDescriptionUpdate:
@@ -34,12 +37,14 @@ func elementBytes(key int16) int {
 	}
 }
 
-// errBody ends a connection whose request has a null string where there must be one. CheckBody does not find that.
+// errBody closes a connection whose request has a null in a non-nullable field. wire.CheckBody does not detect
+// that.
 var errBody = errors.New("a non-nullable field is null")
 
-// decoded serves a request that kmsg decodes. First it checks that the body is as long as its arrays claim, because kmsg
-// allocates memory for all that they claim. The body is copied: kmsg's byte fields point into it, and the frame is gone when
-// the reader goes on.
+// decoded serves a request that kmsg decodes. It first checks that the body is as long as its arrays claim,
+// because kmsg allocates memory for the claimed lengths.
+//
+// The body is copied, because kmsg's byte fields point into it and the reader reuses the frame.
 func (s *session) decoded(body []byte) (func(), error) {
 	elements, err := wire.CheckBody(s.call.row.key, s.call.version, body)
 	if err != nil {
@@ -53,10 +58,10 @@ func (s *session) decoded(body []byte) (func(), error) {
 	return func() { s.decodeLarge(&c, kept, elements) }, nil
 }
 
-// decodeLarge decodes and serves a request on the connection's reader, within the account.
+// decodeLarge reserves memory for a large request, and then decodes and serves it on the connection's reader.
 func (s *session) decodeLarge(c *call, body []byte, elements int) {
 	own := int64(len(body))
-	n := 2*own + int64(elements)*int64(elementBytes(c.row.key)+answerBytes) // its strings, which the answer may repeat
+	n := 2*own + int64(elements)*int64(elementBytes(c.row.key)+answerBytes) // twice the body: the decoded strings, which the response may repeat
 	done, err := s.takeMemory(n, own)
 	if err != nil {
 		s.client.Close(err)
@@ -75,7 +80,7 @@ func (s *session) decodeLarge(c *call, body []byte, elements int) {
 	s.b.noteGarbage(n)
 }
 
-// noteGarbage notes that n bytes are left to the garbage collector. It runs the collector if there are many while memory is
+// noteGarbage records n bytes of new garbage. It forces a collection if a lot has accumulated while memory is
 // short.
 func (b *Broker) noteGarbage(n int64) {
 	if b.garbage.Add(n) < decodeGarbage || !b.o.Memory.Pressed() {
@@ -86,10 +91,10 @@ func (b *Broker) noteGarbage(n int64) {
 		return
 	}
 	b.garbage.Store(0)
-	debug.FreeOSMemory() // it collects first; without it the process would keep the freed memory for minutes
+	debug.FreeOSMemory() // unlike runtime.GC, it does not keep the freed memory for minutes
 }
 
-// decode decodes a body whose shape is right and serves the request as its row says.
+// decode parses a body that has passed wire.CheckBody, and dispatches the request.
 func (s *session) decode(c *call, body []byte) (func(), error) {
 	req, err := c.parse(body)
 	if err != nil {
@@ -98,17 +103,18 @@ func (s *session) decode(c *call, body []byte) (func(), error) {
 	return s.dispatch(c, req)
 }
 
-// parse decodes a body whose shape is right. The request keeps the body.
+// parse decodes a body that has passed wire.CheckBody. The request aliases the body.
 func (c *call) parse(body []byte) (kmsg.Request, error) {
 	req := kmsg.RequestForKey(c.row.key)
 	req.SetVersion(c.version)
-	if req.ReadFrom(body) != nil { // kmsg has one error, which speaks of a response
+	if req.ReadFrom(body) != nil { // kmsg's only error would misleadingly mention a response
 		return nil, fmt.Errorf("broker: %s version %d: %w", c.row.name, c.version, errBody)
 	}
 	return req, nil
 }
 
-// dispatch serves a request as its row says.
+// dispatch calls the handler in the request's row. For a blocking handler, it returns a function that makes the
+// call.
 func (s *session) dispatch(c *call, req kmsg.Request) (func(), error) {
 	r := c.row
 	switch {

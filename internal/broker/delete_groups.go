@@ -8,10 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// DeleteGroups (key 42), versions 0 to 3, at the groups' coordinator: deletes groups with all their offsets. A group with
-// members is NON_EMPTY_GROUP. A success is answered when the tombstones are in the log.
-//
-//   - 1: throttle time in the answer.
+// DeleteGroups (key 42), versions 0 to 3, at the groups' coordinator: deletes groups with all their offsets. A
+// group with members gets NON_EMPTY_GROUP. A success is reported once the tombstones are in the log.
+//   - 1: throttle time.
 //   - 2: flexible.
 //   - 3: an error message for each group.
 func (b *Broker) deleteGroups(c *call, req *kmsg.DeleteGroupsRequest, r *reply) {
@@ -21,7 +20,7 @@ func (b *Broker) deleteGroups(c *call, req *kmsg.DeleteGroupsRequest, r *reply) 
 	g := pendingAnswers{left: len(req.Groups) + 1, done: func() { r.send(resp) }}
 	for i, id := range req.Groups {
 		note := c.session.noting(change{action: "delete group", name: id, op: acl.Delete, on: acl.Group, own: true})
-		begun := false // the group is being deleted
+		begun := false // tombstones were submitted
 		answer := func(err error) {
 			if begun || err == nil {
 				note(err)

@@ -14,27 +14,26 @@ import (
 
 var errCompactOnly = errors.New("cannot delete records by offset from a topic with cleanup.policy=compact; set cleanup.policy=compact,delete first")
 
-// DeleteRecords (key 21), versions 0 to 2, at the leader of each partition: raises the start of
-// its log. The answer has the new start, and comes when that is durable and all replicas that are alive have followed, or
-// with REQUEST_TIMED_OUT at the request's timeout.
-//
-//   - 0: the offset -1 stands for the high watermark.
-//   - 1: the same.
+// DeleteRecords (key 21), versions 0 to 2, at the leader of each partition: advances the log start offset. The
+// response has the new start offset, and is sent when that is durable and all live replicas have adopted it. If
+// the request's timeout expires first, the result is REQUEST_TIMED_OUT.
+//   - 0: offset -1 means the high watermark.
+//   - 1: unchanged.
 //   - 2: flexible.
 //
-// An offset at or below the start is a success that changes nothing. One above the high watermark is
-// OFFSET_OUT_OF_RANGE, a topic that is only compacted POLICY_VIOLATION. A partition that is named several times is answered
-// once, for the last offset, as by Kafka.
+// An offset at or below the start offset succeeds and changes nothing. An offset above the high watermark gets
+// OFFSET_OUT_OF_RANGE, and a compact-only topic gets POLICY_VIOLATION. As in Kafka, a repeated partition gets
+// one result, for its last offset.
 func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteRecordsResponse()
-	offsets := map[topicPartition]int64{} // of partitions that are not answered yet
+	offsets := map[topicPartition]int64{} // of the partitions that have no result yet
 	for _, t := range req.Topics {
 		for _, q := range t.Partitions {
 			offsets[topicPartition{t.Topic, q.Partition}] = q.Offset
 		}
 	}
 	var deletions []replica.DeleteRecords
-	var answers []*kmsg.DeleteRecordsResponseTopicPartition // of the deletions
+	var answers []*kmsg.DeleteRecordsResponseTopicPartition // parallel to deletions
 	for _, t := range req.Topics {
 		rt := kmsg.NewDeleteRecordsResponseTopic()
 		rt.Topic, rt.Partitions = t.Topic, make([]kmsg.DeleteRecordsResponseTopicPartition, 0, len(t.Partitions))
@@ -47,7 +46,7 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 			}
 			delete(offsets, tp)
 			rt.Partitions = append(rt.Partitions, kmsg.NewDeleteRecordsResponseTopicPartition())
-			r := &rt.Partitions[len(rt.Partitions)-1] // the slice has its capacity, so the pointer stays valid
+			r := &rt.Partitions[len(rt.Partitions)-1] // stays valid, because the slice is preallocated
 			r.Partition, r.LowWatermark = q.Partition, -1
 			if refused != nil {
 				r.ErrorCode = code(refused)
@@ -78,7 +77,7 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 		}
 		answers[i].LowWatermark = deletions[i].LowWatermark
 	}
-	for _, topic := range slices.Sorted(maps.Keys(changed)) { // Kafka Streams deletes what it has read, every 30 s
+	for _, topic := range slices.Sorted(maps.Keys(changed)) { // audited as repeated: Kafka Streams deletes records every 30 s
 		rule := c.session.rule(b.authorizer(), change{name: topic, op: acl.Delete, on: acl.Topic, own: true})
 		b.o.Audit.Repeated(c.session.who(), "delete records", topic, rule)
 	}

@@ -9,13 +9,13 @@ import (
 )
 
 // DeleteTopics (key 20), versions 1 to 6, at any broker, which forwards it to the controller. A success is
-// answered when this broker's own metadata no longer has the topic.
-//
-//   - 1: throttle time in the answer. 2: the same.
-//   - 3: TOPIC_DELETION_DISABLED where delete.topic.enable is off; before, INVALID_REQUEST (KIP-322).
+// reported once this broker's own metadata no longer has the topic.
+//   - 1: throttle time.
+//   - 2: unchanged.
+//   - 3: TOPIC_DELETION_DISABLED instead of INVALID_REQUEST if delete.topic.enable is false (KIP-322).
 //   - 4: flexible.
-//   - 5: an error message. THROTTLING_QUOTA_EXCEEDED among the errors (KIP-599).
-//   - 6: topics by their ids (KIP-516).
+//   - 5: an error message; THROTTLING_QUOTA_EXCEEDED (KIP-599).
+//   - 6: topic ids (KIP-516).
 func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Response {
 	if c.version < 6 {
 		for _, name := range req.TopicNames {
@@ -70,7 +70,8 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 	return resp
 }
 
-// keptTopic returns the result for a topic that the client may not delete, else nil. Who may not see a topic learns neither its name nor whether it exists.
+// keptTopic returns the error result for a topic that the client may not delete, or nil if it may. A client
+// without DESCRIBE permission learns neither the topic's name nor whether that name exists.
 func (s *session) keptTopic(img *metadata.Image, rt *kmsg.DeleteTopicsRequestTopic) *kmsg.DeleteTopicsResponseTopic {
 	kept := kmsg.NewDeleteTopicsResponseTopic()
 	kept.Topic, kept.TopicID = rt.Topic, rt.TopicID
@@ -92,13 +93,13 @@ func (s *session) keptTopic(img *metadata.Image, rt *kmsg.DeleteTopicsRequestTop
 	seen := s.allowed(acl.Describe, acl.Topic, name)
 	if seen && t == nil {
 		if s.allowed(acl.Delete, acl.Topic, name) {
-			return nil // the controller may know it
+			return nil // the controller's metadata may be newer
 		}
 		kept.ErrorCode, kept.ErrorMessage = codeUnknownTopicOrPartition, kmsg.StringPtr("the topic does not exist")
 		return &kept
 	}
 	err := s.authorize(acl.Delete, acl.Topic, name)
-	if err == nil && !byID { // or the answer would tell whether a name is taken
+	if err == nil && !byID { // otherwise the response would reveal whether the name exists
 		err = s.authorize(acl.Describe, acl.Topic, name)
 	}
 	if err == nil {

@@ -10,9 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// DescribeClientQuotas (key 48), versions 0 and 1, at any broker: the quotas that are set (KIP-546). Each kind of entity that the request
-// names must be in a listed entity; with Strict it must have no other.
-//
+// DescribeClientQuotas (key 48), versions 0 and 1, at any broker: the configured quotas (KIP-546). An entity
+// matches if it has every entity type in the filter and, with Strict, no other.
 //   - 1: flexible.
 func (b *Broker) describeClientQuotas(c *call, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
@@ -47,14 +46,14 @@ func (b *Broker) describeClientQuotas(c *call, req *kmsg.DescribeClientQuotasReq
 	return resp
 }
 
-// Kafka's names of the kinds of entities.
+// Kafka's names for the entity types.
 const (
 	quotaOfUser     = "user"
 	quotaOfClientID = "client-id"
 	quotaOfIP       = "ip"
 )
 
-// quotaPart is one name of an entity; an empty one is the default.
+// quotaPart is one component of an entity. An empty name means the default entity.
 type quotaPart struct{ kind, name string }
 
 func quotaParts(e metadata.QuotaEntity) []quotaPart {
@@ -70,7 +69,7 @@ func quotaParts(e metadata.QuotaEntity) []quotaPart {
 	return parts
 }
 
-// quotaFilter has the names that an entity must have, by kind; nil allows any name.
+// quotaFilter maps an entity type to the name that an entity must have. A nil name matches any name.
 type quotaFilter map[string]*string
 
 func newQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (quotaFilter, *metadata.Error) {

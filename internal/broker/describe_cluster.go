@@ -16,10 +16,10 @@ const (
 )
 
 // DescribeCluster (key 60), versions 0 to 2, at any broker: the cluster's id, controller and brokers.
-//
-//   - 0: flexible from the start.
-//   - 1: a kind of endpoint (KIP-919). This is a broker's: asked for controllers, it answers MISMATCHED_ENDPOINT_TYPE.
-//   - 2: fenced brokers, if the client asks (KIP-1073).
+//   - 0: already flexible.
+//   - 1: the endpoint type (KIP-919). This is a broker endpoint, so a request for controllers gets
+//     MISMATCHED_ENDPOINT_TYPE.
+//   - 2: fenced brokers, on request (KIP-1073).
 func (b *Broker) describeCluster(c *call, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	if c.version >= 1 && req.EndpointType != endpointBroker {

@@ -13,12 +13,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// Configs is this node's configuration as requests show and change it. config.Live is one.
+// Configs is this node's configuration, as the configuration APIs read and validate it. config.Live implements
+// it.
 type Configs interface {
-	// Config returns the settings in force.
+	// Config returns the effective settings.
 	Config() *config.Config
-	// DescribeTopic, DescribeGroup and DescribeBroker list every property in force, of a topic and a group with
-	// their own settings over the broker's.
+	// DescribeTopic, DescribeGroup and DescribeBroker list every property with its effective value. The
+	// overrides of a topic or group take precedence over the broker's settings.
 	DescribeTopic(overrides map[string]string, replicationFactor int) []config.Entry
 	DescribeGroup(overrides map[string]string) []config.Entry
 	DescribeBroker() []config.Entry
@@ -30,27 +31,27 @@ type Configs interface {
 
 var _ Configs = (*config.Live)(nil)
 
-// maxDescribed is about how many bytes of configurations one response has. A request of 1 MiB can name a hundred thousand
+// maxDescribed is the approximate size limit of one response. A 1 MiB request can name a hundred thousand
 // resources, and a broker's description is a hundred times longer than its name.
 const (
 	maxDescribed = 64 << 20
-	// lookedAt is how many bytes a property counts that is not in the response, because the request names others. To look at
-	// it takes as much processor time as to encode so many bytes.
+	// lookedAt is what a property that the request filters out counts toward maxDescribed. Examining it costs
+	// as much CPU time as encoding this many bytes.
 	lookedAt = 64
 )
 
 var errDescribed = metadata.Errorf(codePolicyViolation, "the response would exceed %d bytes; request fewer resources at a time", maxDescribed)
 
-// DescribeConfigs (key 32), versions 1 to 4, at any broker; a broker's own configuration and its loggers at that
-// broker. Null or no names: every property of the resource. A name that does not exist is left out.
-//
-//   - 1: sources and synonyms (KIP-226). 2: the same.
+// DescribeConfigs (key 32), versions 1 to 4, at any broker. A request for one broker's configuration or loggers
+// must go to that broker. A null or empty list of names selects every property, and unknown names are omitted.
+//   - 1: sources and synonyms (KIP-226).
+//   - 2: unchanged.
 //   - 3: types and documentation (KIP-569).
 //   - 4: flexible.
 //
-// The broker with an empty name stands for all brokers: it has only the properties that were set for it.
+// An empty broker name means the cluster-wide defaults, which list only the properties that were set.
 func (b *Broker) describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) kmsg.Response {
-	if len(req.Resources) > fewTopics { // each may be a tenth of a megabyte
+	if len(req.Resources) > fewTopics { // each description may be 100 KB
 		if !c.awaitPlace() {
 			return nil
 		}

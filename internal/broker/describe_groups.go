@@ -11,15 +11,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// DescribeGroups (key 15), versions 0 to 6, at the groups' coordinator: state, protocol and members.
-// Metadata and assignments are shown while the group is stable. If a request names a group again, the repeated one is
-// INVALID_REQUEST.
-//
-//   - 1: throttle time in the answer. 2: the same.
-//   - 3: authorized operations, if the client asks (KIP-430).
+// DescribeGroups (key 15), versions 0 to 6, at the groups' coordinator: state, protocol and members. Member
+// metadata and assignments are shown while the group is stable. A group that the request repeats is described
+// once.
+//   - 1: throttle time.
+//   - 2: unchanged.
+//   - 3: authorized operations, on request (KIP-430).
 //   - 4: group.instance.id (KIP-345).
 //   - 5: flexible.
-//   - 6: an error message, and GROUP_ID_NOT_FOUND for a group that does not exist; before, it is Dead without an error (KIP-1043).
+//   - 6: an error message, and GROUP_ID_NOT_FOUND for an unknown group, which earlier versions report as Dead
+//     without an error (KIP-1043).
 func (b *Broker) describeGroups(c *call, req *kmsg.DescribeGroupsRequest, r *reply) {
 	version, s := c.version, c.session
 	resp := kmsg.NewPtrDescribeGroupsResponse()
@@ -45,8 +46,8 @@ func (b *Broker) describeGroups(c *call, req *kmsg.DescribeGroupsRequest, r *rep
 	g.one(func() {})
 }
 
-// distinct returns the names without those that have come before. A few bytes would get a large response each time, and clients that gather answers by name
-// would take the second for the result.
+// distinct returns names without duplicates. Otherwise a few request bytes could repeat a large response, and
+// clients that collect results by name would keep only the second result.
 func distinct(names []string) []string {
 	seen := map[string]struct{}{}
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return twice(seen, name) })

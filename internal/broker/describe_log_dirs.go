@@ -12,17 +12,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// DescribeLogDirs (key 35), versions 1 to 5, at any broker about itself: its data directory, with the size
-// of the log of each replica here, in order of topics and partitions.
-//
-//   - 1: throttled after the answer (KIP-219).
+// DescribeLogDirs (key 35), versions 1 to 5, at any broker, about itself: its data directory and the log size
+// of each local replica, sorted by topic and partition.
+//   - 1: throttling after the response (KIP-219).
 //   - 2: flexible.
-//   - 3: a code for the whole answer (KIP-784); it is always 0 here.
+//   - 3: a top-level error code (KIP-784), which is set only if authorization fails.
 //   - 4: total and usable bytes of the volume (KIP-827).
 //   - 5: whether the directory is cordoned (KIP-1066).
 //
-// Topics null: all. A partition that is asked for and not here is left out. Left out: moving a replica
-// to another directory, so no replica is a future one.
+// A null topic list selects all partitions. Partitions without a local replica are omitted. Replicas cannot
+// move between directories, so there are no future replicas.
 func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	if err := c.session.authorizeCluster(acl.Describe); err != nil {
@@ -58,7 +57,7 @@ func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg
 	return resp
 }
 
-// logDir returns the path of the data directory, as clients are told it.
+// logDir returns the path of the data directory as it is reported to clients.
 func (b *Broker) logDir() string {
 	path := b.o.Replicas.Directory().Path()
 	if absolute, err := filepath.Abs(path); err == nil {
@@ -67,7 +66,8 @@ func (b *Broker) logDir() string {
 	return path
 }
 
-// replicasHere returns the partitions of this broker that a request is about, in order and each once.
+// replicasHere returns the requested partitions that have a replica on this broker, sorted and without
+// duplicates.
 func (b *Broker) replicasHere(topics []kmsg.DescribeLogDirsRequestTopic) []*replica.Partition {
 	var list []*replica.Partition
 	if topics == nil {

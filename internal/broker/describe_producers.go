@@ -6,13 +6,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// DescribeProducers (key 61), version 0, at any replica of each partition: the producer ids that the
-// log knows, in order, each with its epoch, its last sequence and the open transaction. An id that
-// has been silent for producer.id.expiration.ms is not among them. If a request names a partition again, the repeated one is
-// answered if it has few producers, else it is INVALID_REQUEST.
+// DescribeProducers (key 61), version 0, at any replica of each partition: the producer ids that the log knows,
+// sorted, each with its epoch, its last sequence and its open transaction. An id that has been idle for
+// producer.id.expiration.ms is not listed.
+//
+// A partition that the request repeats is described again if it has few producers, and otherwise gets
+// INVALID_REQUEST.
 func (b *Broker) describeProducers(c *call, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
-	producers := map[topicPartition]int{} // of the partitions that have been answered
+	producers := map[topicPartition]int{} // producer counts of the partitions described so far
 	for _, t := range req.Topics {
 		rt := kmsg.NewDescribeProducersResponseTopic()
 		rt.Topic = t.Topic
@@ -36,8 +38,8 @@ func (b *Broker) describeProducers(c *call, req *kmsg.DescribeProducersRequest) 
 	return resp
 }
 
-// fewProducers is the number of producers up to which a repeated partition is answered. So many fit into the memory that is
-// taken for each element of a request.
+// fewProducers is the most producers that a repeated partition may have. That many fit into the memory that is
+// reserved for each element of a request.
 const fewProducers = answerBytes / 80
 
 func (b *Broker) producersOf(topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {

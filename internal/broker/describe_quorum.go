@@ -10,20 +10,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// The topic of the metadata log: by its own name, and by the one that Kafka's clients ask for.
+// The names of the metadata log's topic: Chronik's own, and the name that Kafka's clients request.
 const (
 	metadataTopic      = "__raft_metadata"
 	kafkaMetadataTopic = "__cluster_metadata"
 )
 
-// DescribeQuorum (key 55), versions 0 to 2, at any broker, which asks the leader: the voters of the metadata log and their
-// progress.
+// DescribeQuorum (key 55), versions 0 to 2, at any broker, which queries the Raft leader: the voters of the
+// metadata log and their progress.
+//   - 0: already flexible.
+//   - 1: each replica's last fetch time and last caught-up time (KIP-836).
+//   - 2: directory ids, node endpoints and error messages (KIP-853).
 //
-//   - 0: flexible from the start.
-//   - 1: when each replica was heard, and when it had all that the leader had (KIP-836).
-//   - 2: directory ids, endpoints of the nodes, error messages (KIP-853).
-//
-// The log is __raft_metadata. Kafka's admin client asks for __cluster_metadata and gets the same response.
+// The log is __raft_metadata. Kafka's admin client requests __cluster_metadata, and gets the same response.
 func (b *Broker) describeQuorum(c *call, req *kmsg.DescribeQuorumRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if err := c.session.authorizeCluster(acl.Describe); err != nil {

@@ -9,12 +9,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// DescribeTopicPartitions (key 75), version 0, at any broker: topics with their partitions, in order
-// of the names and a page at a time. Topics []: all. NextCursor says where the next page begins; the client
-// sends it back as the Cursor.
+// DescribeTopicPartitions (key 75), version 0, at any broker: topics with their partitions, sorted by name and
+// paginated. An empty topic list selects all topics. The client sends NextCursor back as Cursor to get the next
+// page.
 //
-// The eligible leader replicas (KIP-966) have left the in-sync set and lack nothing, so one of them may become the leader when
-// none is in sync. A partition without a leader has LeaderID -1 and no error, as Kafka's has.
+// The eligible leader replicas (KIP-966) have left the ISR but have all committed records, so one of them may
+// become leader when the ISR is empty. As in Kafka, a partition without a leader has LeaderID -1 and no error.
 func (b *Broker) describeTopicPartitions(c *call, req *kmsg.DescribeTopicPartitionsRequest) kmsg.Response {
 	img := b.ctl.Image()
 	names := topicsFrom(img, req)
@@ -61,7 +61,8 @@ func (b *Broker) describeTopicPartitions(c *call, req *kmsg.DescribeTopicPartiti
 	return resp
 }
 
-// topicsFrom returns the names that the request asks for from its cursor on, in order and each once. Nil if the cursor is none of the request's.
+// topicsFrom returns the requested topic names from the cursor on, sorted and without duplicates. It returns
+// nil if the cursor is invalid.
 func topicsFrom(img *metadata.Image, req *kmsg.DescribeTopicPartitionsRequest) (names []string) {
 	names = []string{}
 	for _, t := range req.Topics {
@@ -82,7 +83,7 @@ func topicsFrom(img *metadata.Image, req *kmsg.DescribeTopicPartitionsRequest) (
 	if c.Partition < 0 || !found && len(req.Topics) > 0 {
 		return nil
 	}
-	return names[at:] // if the topic has been deleted since, the next one is whole
+	return names[at:] // if the cursor's topic was deleted, start with the next topic
 }
 
 func cursorAt(topic string, partition int) *kmsg.DescribeTopicPartitionsResponseNextCursor {
@@ -114,7 +115,8 @@ func (v *metadataView) describedTopic(t *metadata.Topic, page []*metadata.Partit
 	return dt
 }
 
-// describeTopicPartitionsRefused answers a cursor with a negative partition, or with a topic that is not among those of the request.
+// describeTopicPartitionsRefused returns the response to an invalid cursor: one with a negative partition, or
+// with a topic that the request does not list.
 func describeTopicPartitionsRefused(req *kmsg.DescribeTopicPartitionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	for _, t := range req.Topics {

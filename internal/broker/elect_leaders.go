@@ -16,11 +16,12 @@ const (
 	electUnclean   = 1
 )
 
-// ElectLeaders (key 43), versions 0 to 2, at any broker, which forwards it to the controller (KIP-183): of each partition
-// the preferred replica, or, if there is no leader, any replica that is alive. Topics null: all partitions; then the response
-// has only those whose leader has changed, or could not be changed.
-//
-//   - 0: preferred replicas alone. 1: unclean elections (KIP-460), a code for the whole answer.
+// ElectLeaders (key 43), versions 0 to 2, at any broker, which forwards it to the controller (KIP-183). A
+// preferred election makes each partition's preferred replica its leader. An unclean election gives a
+// leaderless partition any live replica as its leader. A null topic list selects all partitions, and the
+// response then omits those that needed no election.
+//   - 0: preferred elections only.
+//   - 1: unclean elections (KIP-460), and a top-level error code.
 //   - 2: flexible.
 func (b *Broker) electLeaders(c *call, req *kmsg.ElectLeadersRequest) kmsg.Response {
 	resp := kmsg.NewPtrElectLeadersResponse()
@@ -78,7 +79,7 @@ func (b *Broker) electLeaders(c *call, req *kmsg.ElectLeadersRequest) kmsg.Respo
 	return resp
 }
 
-// everyPartition names all partitions of all topics.
+// everyPartition lists all partitions of all topics.
 func everyPartition(img *metadata.Image) (topics []kmsg.ElectLeadersRequestTopic) {
 	for t := range img.Topics() {
 		rt := kmsg.NewElectLeadersRequestTopic()
@@ -104,13 +105,13 @@ func neededElections(topics []kmsg.ElectLeadersResponseTopic) (needed []kmsg.Ele
 	return needed
 }
 
-// electionMessage returns the text for the code of an election, nil after a success.
+// electionMessage returns the error message for the result of an election, or nil for a success.
 func electionMessage(code int16) *string {
 	switch code {
 	case codeNone:
 		return nil
 	case metadata.CodeElectionNotNeeded:
-		return kmsg.StringPtr("Leader election not needed for topic partition.") // as Kafka says it: tools look for these words
+		return kmsg.StringPtr("Leader election not needed for topic partition.") // Kafka's exact text, which tools match
 	case codeUnknownTopicOrPartition:
 		return kmsg.StringPtr("the partition does not exist")
 	case metadata.CodePreferredLeaderNotAvailable:
@@ -122,7 +123,8 @@ func electionMessage(code int16) *string {
 	}
 }
 
-// refuseElections answers a request whose elections all failed. Version 0 has no code but those of the partitions.
+// refuseElections fails all elections of a request. It also sets the partitions' codes, because version 0 has
+// no top-level code.
 func refuseElections(resp *kmsg.ElectLeadersResponse, req *kmsg.ElectLeadersRequest, err error) {
 	resp.ErrorCode, resp.Topics = submitCode(err), electionResults(req.Topics, err)
 }

@@ -120,19 +120,20 @@ const (
 	codeDescriptionUpdateFailed     int16 = 135
 )
 
-// errClosedByHandler ends a connection whose request cannot be answered in its protocol.
+// errClosedByHandler closes a connection whose handler returned no response.
 var errClosedByHandler = errors.New("broker: this version of the protocol has no response for the request")
 
 // Errors that several APIs have.
 var (
 	errInvalidRequest = errors.New("invalid request")
-	// errTwice refuses what a request repeats: a few bytes would get a large response each time.
+	// errTwice rejects a repeated entry of a request. Otherwise a few request bytes could repeat a large
+	// response.
 	errTwice         = fmt.Errorf("%w: duplicate entry in the request", errInvalidRequest)
 	errNotCreatedYet = errors.New("timed out waiting for the topic to be created")
 	errOtherAnswer   = errors.New("the controller's response does not match the request")
 )
 
-// codes maps the errors of the packages below; the first that an error wraps counts.
+// codes maps the errors of lower-level packages to Kafka's error codes. The first match applies.
 var codes = []struct {
 	err  error
 	code int16
@@ -154,7 +155,7 @@ var codes = []struct {
 	{group.ErrRebalanceInProgress, codeRebalanceInProgress},
 	{group.ErrInvalidSessionTimeout, codeInvalidSessionTimeout},
 	{group.ErrGroupFull, codeGroupMaxSizeReached},
-	{group.ErrNoRoom, codeCoordinatorNotAvailable},             // clients look for the coordinator again, and try again
+	{group.ErrNoRoom, codeCoordinatorNotAvailable},             // clients rediscover the coordinator and retry
 	{group.ErrNoRoomForOffsets, codeCoordinatorLoadInProgress}, // clients repeat the commit at the same broker
 	{group.ErrMetadataTooLarge, codeOffsetMetadataTooLarge},
 	{group.ErrGroupTooLarge, codeUnknownServerError},
@@ -226,7 +227,7 @@ var codes = []struct {
 	{errCompactOnly, codePolicyViolation},
 	{errZstdTopic, codeUnsupportedCompressionType},
 	{storage.ErrOutOfRange, codeOffsetOutOfRange},
-	{storage.ErrFirstBatchMissing, codeNotLeaderOrFollower}, // the client repeats all from the first; some give up for good at the other code
+	{storage.ErrFirstBatchMissing, codeNotLeaderOrFollower}, // the client resends from the first batch; OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to some
 	{storage.ErrOutOfOrderSequence, codeOutOfOrderSequence},
 	{storage.ErrInvalidProducerEpoch, codeInvalidProducerEpoch},
 	{storage.ErrInvalidTxnState, codeInvalidTxnState},
@@ -234,7 +235,7 @@ var codes = []struct {
 	{storage.ErrStaleGuard, codeNotLeaderOrFollower},
 	{storage.ErrFencedEpoch, codeNotLeaderOrFollower},
 	{storage.ErrRecordTooLarge, codeRecordListTooLarge},
-	{storage.ErrStorage, codeKafkaStorageError}, // also if the log is damaged
+	{storage.ErrStorage, codeKafkaStorageError}, // also if the log is corrupt
 	{storage.ErrCorrupt, codeCorruptMessage},
 	{storage.ErrTruncating, codeNotLeaderOrFollower},
 	{storage.ErrClosed, codeNotLeaderOrFollower},
@@ -274,8 +275,8 @@ func code(err error) int16 {
 	return codeUnknownServerError
 }
 
-// submitCode is code for an error of Controller.Submit or Quorum. If there was no answer, the command may have been carried
-// out, and the code is REQUEST_TIMED_OUT.
+// submitCode is like code, for an error of Controller.Submit or Quorum. An unknown error means that the
+// controller did not respond and may have applied the command, so it maps to REQUEST_TIMED_OUT.
 func submitCode(err error) int16 {
 	if c := code(err); c != codeUnknownServerError {
 		return c
@@ -283,7 +284,7 @@ func submitCode(err error) int16 {
 	return codeRequestTimedOut
 }
 
-// message returns the text that goes to the client beside the code; nil for none.
+// message returns the error message for the client, or nil if err is nil.
 func message(err error) *string {
 	if err == nil {
 		return nil

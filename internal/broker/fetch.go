@@ -13,38 +13,39 @@ import (
 )
 
 // Fetch (1), versions 4 to 18.
+//   - 5: log start offset.
+//   - 6: KAFKA_STORAGE_ERROR, for which earlier versions get NOT_LEADER_OR_FOLLOWER.
+//   - 7: fetch sessions (KIP-227, fetch_session.go).
+//   - 9: leader epochs (KIP-320).
+//   - 11: rack and preferred read replica.
+//   - 12: flexible; diverging epoch.
+//   - 13: topic ids instead of names.
+//   - 15: the replica id moves into a tagged field.
+//   - 16: the leader's endpoint with NOT_LEADER_OR_FOLLOWER (KIP-951).
+//   - 17, 18: tagged fields for followers.
 //
-//	5   log start offset
-//	6   KAFKA_STORAGE_ERROR; before, NOT_LEADER_OR_FOLLOWER
-//	7   fetch sessions (KIP-227, fetch_session.go)
-//	9   leader epochs (KIP-320)
-//	11  rack, preferred read replica
-//	12  flexible; diverging epoch
-//	13  topic ids only
-//	15  the replica's id moves into a tag
-//	16  the leader's endpoint next to NOT_LEADER_OR_FOLLOWER (KIP-951)
-//	17, 18 tags of followers
+// If replica.selector.class is set, a consumer that sends its rack is redirected to a replica in that rack.
+// Followers serve any consumer that sends a known rack, while other consumers read from the leader. All
+// consumers read below the high watermark. A request with a non-negative replica id is rejected with
+// TOPIC_AUTHORIZATION_FAILED, because brokers replicate over another protocol (package replication).
 //
-// A consumer that names its rack is sent to a replica there, if replica.selector.class says so, and every broker serves it as
-// a follower too. Other consumers read from the leader. All read below the high watermark. A request with a replica's id, from 0 up, is
-// refused with TOPIC_AUTHORIZATION_FAILED: brokers fetch from each other in another way (package replication).
+// A read_committed consumer reads below the last stable offset, and gets the aborted transactions that overlap
+// its records. For read_uncommitted that list is null.
 //
-// A read_committed consumer reads below the last stable offset, and gets the aborted transactions that overlap its
-// records. For read_uncommitted that list is null.
-//
-// Records are ranges of segment files that the listener sends; only small ranges are copied. A fetch that must wait is
-// completed by the goroutine that moves a high watermark, unless that needs I/O (fetch_wait.go). A partition whose
-// records are being downloaded from the object store is like one without new records.
+// Records are ranges of segment files that the listener sends; only small ranges are copied. A waiting fetch is
+// completed by the goroutine that advances a high watermark, unless that needs I/O (fetch_wait.go). A partition
+// whose records are being downloaded from the object store is treated like one without new records.
 
 const (
 	fetchKey = 1
 	// copyBelow is the length below which a range is copied into the response and not sent from its file (measured by
 	// BenchmarkFileRange in listener). Both take two system calls, but a copied range can share its write with others.
 	copyBelow = 16 << 10
-	// copyMost is the length from which a response gets no more copies. It may have to wait, and would hold the memory.
+	// copyMost is the response size from which no more ranges are copied. A response may have to wait, and
+	// holds its memory meanwhile.
 	copyMost = 1 << 20
-	// maxFetchWait is the longest time that a fetch waits for records. No client needs more: it is the greatest value of
-	// librdkafka's fetch.wait.max.ms, and other clients give up long before.
+	// maxFetchWait is the longest time that a fetch waits for records. No client needs more: it is the maximum
+	// of librdkafka's fetch.wait.max.ms, and other clients time out long before.
 	maxFetchWait = 5 * time.Minute
 )
 
@@ -54,19 +55,19 @@ type fetchPart struct {
 	id    [16]byte
 	index int32
 
-	partition *replica.Partition // nil if the look-up failed with err
+	partition *replica.Partition // nil if the lookup failed with err
 	err       error
 	want      wire.FetchPartition
 
 	result  wire.FetchResult
 	records storage.Slice
 	bytes   int  // of records
-	more    bool // more records follow them
-	pending bool // reading or sending them needs I/O, which the goroutine must not wait for
-	cold    bool // they are in the object store, and their download is in progress or has failed
+	more    bool // the log has more records after these
+	pending bool // the records need I/O, which the current goroutine must not wait for
+	cold    bool // the records are in the object store, and their download is running or has failed
 
-	forbidden bool         // the client may not read the partition,
-	decided   *acl.Edition // as this authorizer has decided; nil: none has
+	forbidden bool         // the client may not read the partition
+	decided   *acl.Edition // the ACL edition that forbidden is based on; nil if undecided
 
 	// These are for parts that wait or are in a fetch session.
 	sub        replica.Subscription
@@ -76,8 +77,8 @@ type fetchPart struct {
 	// These are for parts in a fetch session.
 	listed                        bool  // in the set's toRead
 	forgotten                     bool  // the client has removed it from the session
-	sent                          bool  // the client has had a response about it,
-	sentHW, sentStable, sentStart int64 // with these offsets
+	sent                          bool  // a response has included this partition
+	sentHW, sentStable, sentStart int64 // the offsets in the last such response
 }
 
 // fetchCall is the part of a request that its response needs.
@@ -85,21 +86,21 @@ type fetchCall struct {
 	version       int16
 	correlationID int32
 	start         time.Time
-	queue         time.Duration // from start until the request was served
-	local         time.Duration // from then until it began to wait; negative until it does
+	queue         time.Duration // from start until the handler ran
+	local         time.Duration // handler time before the wait for records; negative until the wait starts
 	maxBytes      int
 	minBytes      int
 	committed     bool   // read_committed
-	rack          string // the consumer's, "" if it named none, or one without brokers
+	rack          string // the consumer's rack; "" if it sent none, or one without brokers
 	at            *listener.Endpoint
 	sessionID     int32
-	memoryTaken   int64 // bytes of the account that are given back with the response
+	memoryTaken   int64 // bytes of the memory account to release with the response
 	quota         *quota.Client
 	throttled     int32  // milliseconds
 	runner        runner // of the current attempt to respond
 }
 
-// fetch answers one request, or lets it wait for records.
+// fetch serves one request: it responds immediately, or leaves the request waiting for records.
 func (s *session) fetch(c *call, body []byte) (func(), error) {
 	s.noteIsolation()
 	q := &s.fetching
@@ -122,7 +123,8 @@ func (s *session) fetch(c *call, body []byte) (func(), error) {
 		rack: s.b.rackOf(q), at: s.client.Endpoint(),
 	}
 	if c.quota != nil {
-		// What a response takes beyond that is waited for: a second's worth at most.
+		// Limit the response to the remaining quota, but allow one second's worth. The client is throttled for
+		// the excess.
 		if left, rate, limited := c.quota.Left(quota.Fetch); limited {
 			fc.maxBytes = int(min(float64(fc.maxBytes), max(left, rate)))
 		}
@@ -145,7 +147,7 @@ func (s *session) fetch(c *call, body []byte) (func(), error) {
 		wait = min(wait, manyWait)
 	}
 	if s.overdrawn {
-		wait = 0 // others wait for the memory of this request
+		wait = 0 // other requests are waiting for this one's memory
 	}
 	set.serve(s, slot, fc, wait)
 	return nil, nil
@@ -177,7 +179,7 @@ func (s *session) fetchOpening(q *wire.Fetch) (opening []*replica.Partition) {
 	return opening
 }
 
-// minZstdFetch is the first version whose clients are sure to read zstd (KIP-110).
+// minZstdFetch is the first version whose clients are guaranteed to support zstd (KIP-110).
 const minZstdFetch = 10
 
 var errZstdTopic = errors.New("the topic has compression.type=zstd, which requires Fetch version 10 or later; upgrade the client")
@@ -218,11 +220,11 @@ func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) in
 	return f.bytes
 }
 
-// errForbidden ends the part of a fetch whose client may not read the topic.
+// errForbidden is the result for a fetched partition whose topic the client may not read.
 var errForbidden = errors.New("the client needs READ permission on the topic")
 
-// readRecords reads as the leader, and for a consumer that names its rack also as a follower. Where a replica in that rack is
-// to serve the consumer, there are no records.
+// readRecords reads as the leader or, for a consumer that sends its rack, also as a follower. If it redirects
+// the consumer to a replica in that rack, it returns no records.
 func (f *fetchPart) readRecords(b *Broker, fc *fetchCall, q replica.ReadRequest) (replica.ReadResult, error) {
 	if fc.rack == "" {
 		return f.partition.ReadLeader(q)
@@ -243,7 +245,7 @@ func (f *fetchPart) readRecords(b *Broker, fc *fetchCall, q replica.ReadRequest)
 	return r, err
 }
 
-// full reports whether bytes more would exceed what one response may have of the partition.
+// full reports whether this many additional bytes would exceed the partition's size limit in a response.
 func (f *fetchPart) full(fc *fetchCall, bytes int64) bool {
 	return int64(f.bytes)+bytes > int64(min(int(f.want.MaxBytes), fc.maxBytes))
 }
@@ -254,7 +256,7 @@ func (f *fetchPart) refuse(b *Broker, fc *fetchCall, err error) {
 	f.result.HighWatermark, f.result.LastStable, f.result.LogStart, f.result.Preferred = -1, -1, -1, -1
 	f.result.NullAborted = f.result.NullAborted && !f.unknown()
 	if fc.rack != "" && f.result.Code == codeOffsetOutOfRange && f.partition.CheckLeader(-1) != nil {
-		f.result.LogStart = f.partition.LogStart() // if the offset is lower, franz-go goes back to the leader at once
+		f.result.LogStart = f.partition.LogStart() // if its offset is lower, franz-go returns to the leader immediately
 	}
 	if fc.rack != "" && f.partition != nil && (f.result.Code == codeNotLeaderOrFollower || f.result.Code == codeKafkaStorageError) {
 		// Java, sarama and librdkafka 2.1+ leave a follower on these errors. franz-go and older librdkafka stay
@@ -268,7 +270,8 @@ func (f *fetchPart) refuse(b *Broker, fc *fetchCall, err error) {
 	}
 }
 
-// fetchCode is code for a version of Fetch. Clients before version 6 may not know KAFKA_STORAGE_ERROR, and would not look for another leader.
+// fetchCode is like code, for a version of Fetch. Clients before version 6 may not know KAFKA_STORAGE_ERROR,
+// and would not look for another leader.
 func fetchCode(version int16, err error) int16 {
 	if c := code(err); c != codeKafkaStorageError || version >= 6 {
 		return c
@@ -276,7 +279,7 @@ func fetchCode(version int16, err error) int16 {
 	return codeNotLeaderOrFollower
 }
 
-// unknown reports whether the partition does not exist, or not for the client.
+// unknown reports whether the partition does not exist, or is hidden from the client.
 func (f *fetchPart) unknown() bool {
 	c := f.result.Code
 	return c == codeUnknownTopicOrPartition || c == codeUnknownTopicID || c == codeTopicAuthorizationFailed
@@ -290,7 +293,7 @@ func (f *fetchPart) release() {
 	f.records, f.result.Aborted = storage.Slice{}, nil
 }
 
-// encodeFetch encodes the response for parts into the slot. Their records belong to the slot then.
+// encodeFetch encodes the response for parts into the slot, which takes ownership of their records.
 func encodeFetch(b *Broker, slot *listener.Slot, fc *fetchCall, parts []*fetchPart) {
 	topics := 0
 	for i, f := range parts {
@@ -326,7 +329,7 @@ func encodeFetch(b *Broker, slot *listener.Slot, fc *fetchCall, parts []*fetchPa
 	fc.time(slot, len(dst)+beyond)
 }
 
-// time notes the timing of a request whose response is complete.
+// time records the timing of a request whose response is complete.
 func (fc *fetchCall) time(slot *listener.Slot, bytes int) {
 	served := time.Since(fc.start) - fc.queue
 	local := fc.local
@@ -380,7 +383,7 @@ func (f *fetchPart) encode(slot *listener.Slot, fc *fetchCall) (beyond int) {
 
 func (f *fetchPart) sameTopic(g *fetchPart) bool { return f.topic == g.topic && f.id == g.id }
 
-// encodeFetchError appends a response that refuses the whole fetch.
+// encodeFetchError appends a response with a top-level error.
 func encodeFetchError(dst []byte, fc *fetchCall, code int16) []byte {
 	start := len(dst)
 	dst = wire.BeginResponse(dst, fetchKey, fc.version, fc.correlationID)

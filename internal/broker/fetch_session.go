@@ -10,20 +10,23 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// Fetch sessions (KIP-227): the broker remembers which partitions a client reads, and a request names only those that have
-// changed since the last one. A session has an id, and an epoch that rises with each request. A request with epoch 0 begins
-// a session, one with epoch -1 wants none.
+// In a fetch session (KIP-227), the broker remembers which partitions a client reads, and a request lists only
+// those that have changed since the last one. A session has an id, and an epoch that increases with each
+// request. Epoch 0 starts a session, and epoch -1 requests a fetch without one.
 
 const (
-	// evictAfter is after how long without a request a session may be replaced by a new one, and at what age by one with more partitions: as in Kafka, because
-	// a fetch without a session costs time for each partition that it names.
+	// evictAfter is the idle time after which any new session may evict a session, and the age after which a
+	// session with more partitions may. As in Kafka, larger sessions win, because a fetch without a session
+	// costs time for every partition that it lists.
 	evictAfter = 2 * time.Minute
-	// lookAgain is how long a session that found no room stands for those that are not larger.
+	// lookAgain is how long the cache, after it found nothing to evict for a session, rejects sessions of up to
+	// that size without searching again.
 	lookAgain = time.Second
-	// endAfter is after how long without a request a session ends, because each append to its partitions costs time for it. Consumers that are at work
-	// for max.poll.interval.ms, five minutes by default, send nothing meanwhile.
+	// endAfter is the idle time after which a session expires. An unused session slows down every append to its
+	// partitions. The time must exceed max.poll.interval.ms, five minutes by default, for which a busy consumer
+	// may send nothing.
 	endAfter = 10 * time.Minute
-	// sweepEvery is how often it is looked for such sessions.
+	// sweepEvery is the interval between checks for expired sessions.
 	sweepEvery = time.Minute
 	// maxSessionParts bounds the partitions of all sessions. A fetch that would exceed it gets no session.
 	maxSessionParts = 250_000
@@ -33,17 +36,18 @@ const (
 type fetchSessions struct {
 	b     *Broker
 	slots int
-	newID func() int32 // random, so that a client from before a restart does not find another client's session
+	newID func() int32 // random, so that a client from before a restart does not hit another client's session
 
 	mu      sync.Mutex
 	byID    map[int32]*fetchSet
 	parts   int
 	sweeper *time.Timer // nil without sessions
-	full    time.Time   // until then none may be evicted for a session of fullFor partitions
+	full    time.Time   // until then, sessions of up to fullFor partitions are rejected; see lookAgain
 	fullFor int
 }
 
-// open returns the set on which a request is served, and makes it busy. The code is an error for the whole request.
+// open returns the set on which a request is served, and marks it busy. The code is the top-level error of the
+// response.
 func (c *fetchSessions) open(s *session, q *wire.Fetch) (*fetchSet, int16) {
 	if q.ReplicaID >= 0 {
 		return c.refuse(s, q), codeNone
@@ -73,10 +77,11 @@ func (c *fetchSessions) plain(s *session, q *wire.Fetch) *fetchSet {
 	return set
 }
 
-// errReplicaFetch: brokers do not fetch from each other through the port of clients, so who has a replica's id here is none.
+// errReplicaFetch rejects a fetch with a replica id. Brokers never replicate through the client port, so the
+// sender is not a broker.
 var errReplicaFetch = errors.New("only brokers of the cluster fetch as replicas")
 
-// refuse returns a set whose partitions are all refused. It belongs to no session, and leaves sessions as they are.
+// refuse returns a set whose partitions all have errReplicaFetch. It neither creates nor changes a session.
 func (c *fetchSessions) refuse(s *session, q *wire.Fetch) *fetchSet {
 	s.refused(acl.ClusterAction, acl.Cluster, acl.ClusterName, errReplicaFetch.Error())
 	set := c.plain(s, q)
@@ -86,7 +91,7 @@ func (c *fetchSessions) refuse(s *session, q *wire.Fetch) *fetchSet {
 	return set
 }
 
-// claim makes an idle set busy. It returns false if the set is busy, or a session that has ended.
+// claim marks an idle set as busy. It returns false if the set is in use, or if its session has ended.
 func (set *fetchSet) claim() bool {
 	set.mu.Lock()
 	defer set.mu.Unlock()
@@ -97,7 +102,7 @@ func (set *fetchSet) claim() bool {
 	return true
 }
 
-// begin makes a fetch session, nil if there is no room for one.
+// begin creates a fetch session. It returns nil if the cache has no room.
 func (c *fetchSessions) begin(s *session, q *wire.Fetch) *fetchSet {
 	c.mu.Lock()
 	evicted, ok := c.roomLocked(len(q.Partitions), s.read)
@@ -126,7 +131,7 @@ func (c *fetchSessions) begin(s *session, q *wire.Fetch) *fetchSet {
 	return set
 }
 
-// roomLocked makes room for a session of n partitions. The caller ends the session that was evicted for it.
+// roomLocked makes room for a session of n partitions. The caller must call end on the evicted session, if any.
 func (c *fetchSessions) roomLocked(n int, now time.Time) (evicted *fetchSet, ok bool) {
 	if len(c.byID) < c.slots && c.parts+n <= maxSessionParts {
 		return nil, true
@@ -156,7 +161,7 @@ func (c *fetchSessions) roomLocked(n int, now time.Time) (evicted *fetchSet, ok 
 	return evicted, c.parts+n <= maxSessionParts
 }
 
-// sweep ends the sessions that are not used any more.
+// sweep removes the expired sessions.
 func (c *fetchSessions) sweep() {
 	var unused []*fetchSet
 	c.mu.Lock()
@@ -192,7 +197,7 @@ func (c *fetchSessions) resize(set *fetchSet) {
 	c.mu.Unlock()
 }
 
-// remove ends a session, if there is one of this id.
+// remove closes the session with this id, if it exists.
 func (c *fetchSessions) remove(id int32) {
 	c.mu.Lock()
 	set := c.byID[id]
@@ -219,7 +224,7 @@ func (c *fetchSessions) resume(s *session, q *wire.Fetch) (*fetchSet, int16) {
 	if set.byID != (q.Version >= 13) {
 		return nil, codeFetchSessionTopicIDError
 	}
-	set.force(dedicatedRunner) // if a request still waits on the set, the client has given it up
+	set.force(dedicatedRunner) // the client has abandoned any request that is still waiting on the set
 	if !set.claim() {
 		return nil, codeInvalidFetchSessionEpoch
 	}
@@ -230,7 +235,7 @@ func (c *fetchSessions) resume(s *session, q *wire.Fetch) (*fetchSet, int16) {
 	if set.epoch++; set.epoch < 0 {
 		set.epoch = 1
 	}
-	if set.subject != s.subject { // another client has got hold of the session's id
+	if set.subject != s.subject { // another client is using the session's id
 		set.subject, set.decided = s.subject, nil
 		for _, f := range set.index {
 			f.decided = nil
@@ -243,7 +248,8 @@ func (c *fetchSessions) resume(s *session, q *wire.Fetch) (*fetchSet, int16) {
 	return set, codeNone
 }
 
-// update notes the offsets and limits that a request names. Partitions that are new to the session are subscribed to.
+// update stores the offsets and limits of a request, and subscribes to the partitions that are new to the
+// session.
 func (set *fetchSet) update(q *wire.Fetch) {
 	for i := range q.Topics {
 		t := &q.Topics[i]
@@ -274,7 +280,7 @@ func (set *fetchSet) listToRead(f *fetchPart) {
 	}
 }
 
-// forget removes the partitions that a request names as forgotten.
+// forget removes the request's forgotten partitions from the session.
 func (set *fetchSet) forget(q *wire.Fetch) {
 	for i := range q.Forgotten {
 		t := &q.Forgotten[i]
@@ -289,8 +295,8 @@ func (set *fetchSet) forget(q *wire.Fetch) {
 	}
 }
 
-// retryLookups looks up the partitions again that had an error last time: the topic may have been created, or replaced by
-// another of its name.
+// retryLookups repeats the lookup of the partitions that had an error last time. The topic may have been
+// created since, or re-created under the same name.
 func (set *fetchSet) retryLookups() {
 	for _, f := range set.toRead {
 		if f.result.Code == codeNone {
@@ -309,7 +315,7 @@ func (set *fetchSet) retryLookups() {
 	}
 }
 
-// listMarked adds the parts that were marked to those to read.
+// listMarked adds the marked parts to a session's toRead.
 func (set *fetchSet) listMarked(marks []*fetchPart) {
 	if set.id == 0 {
 		return
@@ -319,8 +325,8 @@ func (set *fetchSet) listMarked(marks []*fetchPart) {
 	}
 }
 
-// settleSession notes what the response says of each partition, and keeps those to read that have more records. Parts that
-// gave records go behind those that did not, so that none starves.
+// settleSession records the offsets that the response reports, and keeps in toRead the parts that may have more
+// records. Parts that returned records move behind those that did not, so that none starves.
 func (set *fetchSet) settleSession() {
 	if set.id == 0 {
 		return
@@ -345,19 +351,20 @@ func (set *fetchSet) settleSession() {
 	clear(set.scratch)
 }
 
-// waits reports whether a request is served on the set.
+// waits reports whether a request is being served on the set.
 func (set *fetchSet) waits() bool {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	return set.busy || set.wait != nil
 }
 
-// end unsubscribes a session that was removed from the cache: at once, or when the request is answered that it serves.
+// end unsubscribes a session that was removed from the cache. If a request is being served on it, that happens
+// when the request completes.
 func (set *fetchSet) end() {
 	set.mu.Lock()
 	set.removed = true
 	set.mu.Unlock()
-	set.force(sharedRunner) // the caller may be another client, which has evicted the session
+	set.force(sharedRunner) // the caller may be another client, which evicted the session
 	if set.claim() {
 		set.idle()
 	}

@@ -11,59 +11,58 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// fetchSet holds the partitions of one fetch without a session, or of a fetch session.
+// fetchSet holds the partitions of one fetch without a session, or of a fetch session. One request at a time is
+// served on a set. While it waits for records, several goroutines may try to complete it: the connection's
+// reader, a goroutine that advances a high watermark, and the timer. The first one to find the set idle marks
+// it busy, and owns the parts until the set is idle again. Partitions that advance in the meantime are marked,
+// and the owner reads them again. No goroutine therefore waits for another, and mu is held only briefly.
 //
-// One request at a time is served on a set. While it waits for records, several goroutines may try to answer it: the
-// connection's reader, a goroutine that moves a high watermark, the timer. The first that finds the set idle makes it busy,
-// and owns the parts until the set is idle again. Partitions that move meanwhile are marked, and it reads again. So no
-// goroutine waits for another, and mu is held only to mark parts.
-//
-// A partition of a session is subscribed to when it enters the session. It is read only if it is marked, or was not read to
-// its end: a poll costs as much as has changed, not as much as the session holds. Without a session, partitions are
-// subscribed to when the fetch begins to wait.
+// A session subscribes to a partition when the partition is added. It reads the partition only if that is
+// marked or was not read to its end, so the cost of a poll depends on what has changed and not on the size of
+// the session. A fetch without a session subscribes when it starts to wait.
 type fetchSet struct {
 	b    *Broker
 	id   int32 // 0 without a session
-	byID bool  // topics are named by their ids
+	byID bool  // topics are identified by id
 
-	// These belong to the goroutine that has made the set busy.
+	// These belong to the goroutine that marked the set busy.
 	*fetchParts
-	subject acl.Subject                     // of a session: who may read what its parts say
-	index   map[sessionPartition]*fetchPart // of a session
-	toRead  []*fetchPart                    // of a session: the parts that the request reads
-	decided *acl.Edition                    // of a session: by which its parts were last read
-	epoch   int32                           // of a session: the next request's
-	timer   *time.Timer                     // of the request that waits; made with the first
+	subject acl.Subject                     // session only: the client for which the parts were authorized
+	index   map[sessionPartition]*fetchPart // session only
+	toRead  []*fetchPart                    // session only: the parts that the request reads
+	decided *acl.Edition                    // session only: the ACL edition of the last read
+	epoch   int32                           // session only: the epoch that the next request must have
+	timer   *time.Timer                     // of the waiting request; created on first use
 	scratch []*fetchPart
 
-	background func() // kept, so that answerInBackground does not allocate
+	background func() // cached, so that answerInBackground does not allocate
 
 	mu         sync.Mutex
 	busy       bool
-	marks      []*fetchPart // parts that have moved since they were read
+	marks      []*fetchPart // parts that have advanced since they were read
 	wait       *fetchWait
-	forced     bool // answer with the records that there are
-	subscribed bool // without a session: parts are subscribed to
+	forced     bool // respond with whatever records are available
+	subscribed bool // without a session: the parts are subscribed
 	removed    bool // the session was removed from the cache
-	ended      bool // and its parts were unsubscribed
+	ended      bool // the removed session's parts were unsubscribed
 
-	begun time.Time // of a session: its first request
-	used  time.Time // its last request; guarded by the cache's mu
+	begun time.Time // session only: time of the first request
+	used  time.Time // time of the last request; guarded by the cache's mu
 	size  int       // partitions that the cache counts for it; guarded by the cache's mu
-	w     fetchWait // what wait points to
+	w     fetchWait // the storage that wait points to
 }
 
-// fetchParts holds the arrays of a set. Without a session they come from a pool, and go back when the request is answered, so
-// that idle connections keep none.
+// fetchParts holds the slices of a set. Without a session they come from a pool and are returned with the
+// response, so that idle connections hold none.
 type fetchParts struct {
-	parts  []*fetchPart // without a session: all, in the order of the request
-	arena  []fetchPart  // their storage
+	parts  []*fetchPart // without a session: all parts, in request order
+	arena  []fetchPart  // the storage that parts points to
 	chosen []*fetchPart // the parts that the response will have
 }
 
 var fetchPartsPool = sync.Pool{New: func() any { return new(fetchParts) }}
 
-// maxKeptParts is the greatest capacity of arrays that go back to the pool.
+// maxKeptParts is the largest capacity of slices that are returned to the pool.
 const maxKeptParts = 1024
 
 // sessionPartition names a partition in a session.
@@ -80,9 +79,9 @@ type fetchWait struct {
 	slot  *listener.Slot
 	until time.Time
 	cold  bool  // a part has depended on the object store
-	timed bool  // the set's timer runs for it
-	need  int64 // bytes that must be appended before another try to answer; guarded by the set's mu
-	woken bool  // a goroutine is about to try; guarded by the set's mu
+	timed bool  // the set's timer is running for this request
+	need  int64 // bytes that must be appended before the next attempt to respond; guarded by the set's mu
+	woken bool  // a goroutine is about to make that attempt; guarded by the set's mu
 }
 
 // runner is the kind of goroutine that tries to respond to a fetch.
@@ -98,8 +97,8 @@ const (
 	sharedRunner
 )
 
-// serve answers a request, or lets it wait until there are enough records. Only the reader of the slot's connection calls it,
-// after it has made the set busy.
+// serve responds to a request, or leaves it waiting for enough records. Only the reader of the slot's
+// connection calls it, after it has marked the set busy.
 func (set *fetchSet) serve(s *session, slot *listener.Slot, fc fetchCall, wait time.Duration) {
 	set.w = fetchWait{fetchCall: fc, s: s, slot: slot, until: fc.start.Add(wait)}
 	set.mu.Lock()
@@ -118,7 +117,7 @@ func (set *fetchSet) Moved(sub *replica.Subscription, bytes int64) bool {
 		f.marked = true
 		set.marks = append(set.marks, f)
 	}
-	f.bytesSince = min(f.bytesSince, math.MaxInt32) + bytes // bytes may be near the greatest int64
+	f.bytesSince = min(f.bytesSince, math.MaxInt32) + bytes // bytes may be close to math.MaxInt64
 	w := set.wait
 	if w == nil || set.busy || w.woken {
 		return false
@@ -126,7 +125,8 @@ func (set *fetchSet) Moved(sub *replica.Subscription, bytes int64) bool {
 	w.need -= bytes
 	w.woken = w.need <= 0 || f.full(&w.fetchCall, f.bytesSince)
 	if w.committed && bytes < replica.Everything {
-		// The bytes become readable only when the last stable offset moves. So do those that it held back at the last read.
+		// For read_committed, new bytes become readable only when the last stable offset advances. So do the
+		// bytes that it held back at the last read.
 		heldBack := f.result.LastStable < f.result.HighWatermark
 		w.woken = (w.woken || heldBack) && sub.Partition.LastStable() != f.result.LastStable
 	}
@@ -136,7 +136,7 @@ func (set *fetchSet) Moved(sub *replica.Subscription, bytes int64) bool {
 // Wake implements replica.Reader.
 func (set *fetchSet) Wake() { set.tryAnswer(sharedRunner) }
 
-// force answers the request that waits, if any, with the records that there are.
+// force completes the waiting request, if any, with whatever records are available.
 func (set *fetchSet) force(r runner) {
 	set.mu.Lock()
 	set.forced = true
@@ -144,8 +144,9 @@ func (set *fetchSet) force(r runner) {
 	set.tryAnswer(r)
 }
 
-// expire is force for the timer of a request. If the timer could not be stopped in time, the next request may be on the set,
-// whose time is not up. So the time is checked and forced is set under one lock.
+// expire is the timer's version of force. If the timer could not be stopped in time, the set may already hold
+// the next request, whose deadline has not passed. The deadline is therefore checked under the same lock that
+// sets forced.
 func (set *fetchSet) expire() {
 	set.mu.Lock()
 	up := set.wait != nil && !time.Now().Before(set.wait.until)
@@ -156,7 +157,7 @@ func (set *fetchSet) expire() {
 	}
 }
 
-// tryAnswer answers the request that waits on the set if there are enough records. It does nothing if the set is busy.
+// tryAnswer completes the waiting request if there are enough records. It does nothing if the set is busy.
 func (set *fetchSet) tryAnswer(r runner) {
 	set.mu.Lock()
 	if set.wait == nil || set.busy {
@@ -168,7 +169,7 @@ func (set *fetchSet) tryAnswer(r runner) {
 	set.answer(r)
 }
 
-// answer answers the request or lets it wait. The caller has made the set busy.
+// answer reads the parts, and then responds or leaves the request waiting. The caller has marked the set busy.
 func (set *fetchSet) answer(r runner) {
 	w := &set.w
 	w.runner = r
@@ -276,16 +277,18 @@ func (set *fetchSet) idle() {
 	set.mu.Unlock()
 }
 
-// readParts reads records for the request and chooses the parts of its response. enough tells that the request need not wait:
-// there are enough bytes, or the client must learn of an error. A partition with more records than one response may have of it
-// is enough too, whatever minimum the client has set: a wait would bring no more of it.
-// If a part is pending, readParts stops there, and must be repeated.
+// readParts reads records for the request, and chooses the parts of its response.
+//
+// enough reports that the request need not wait: there are enough bytes, or the client must learn of an error.
+// A partition that has more records than fit into the response is enough too, regardless of the client's
+// minimum, because waiting would not add any of them. If a part is pending, readParts stops there and must be
+// called again.
 func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 	unknown := false
 	set.chosen = set.chosen[:0]
 	rights := set.b.authorizer()
 	edition := rights.Edition()
-	if set.id != 0 && set.decided != edition { // the client must learn what it may not read any more, also where there is nothing new
+	if set.id != 0 && set.decided != edition { // report revoked permissions even for partitions without new records
 		set.decided = edition
 		for _, f := range set.index {
 			set.listToRead(f)
@@ -310,7 +313,7 @@ func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 		}
 		total += n
 		switch {
-		case f.unknown(): // the response says so, but not at once: the client would ask again at once
+		case f.unknown(): // delay this error, or the client would retry in a tight loop
 			unknown = true
 		case f.cold: // its error is delayed too
 			w.cold = true
@@ -339,7 +342,7 @@ func (set *fetchSet) allUnknown() bool {
 	return true
 }
 
-// changed reports whether the response of a session must have the part even without records.
+// changed reports whether an incremental response must include the part even if it has no records.
 func (f *fetchPart) changed() bool {
 	r := &f.result
 	return !f.sent || r.Code != codeNone || r.DivergingEpoch >= 0 || r.Preferred >= 0 ||
@@ -349,8 +352,8 @@ func (f *fetchPart) changed() bool {
 // empty reports whether the fetch has no partition, so that there is nothing to wait for.
 func (set *fetchSet) empty() bool { return len(set.parts) == 0 && len(set.index) == 0 }
 
-// beginWait starts the timer and subscribes to the parts. It returns true if the parts must be read again, because one may
-// have moved before it was subscribed to.
+// beginWait starts the timer and subscribes to the parts. It returns true if the parts must be read again,
+// because one may have advanced before the subscription.
 func (set *fetchSet) beginWait(w *fetchWait) (again bool) {
 	for _, f := range set.chosen {
 		f.release()
@@ -400,8 +403,8 @@ func (set *fetchSet) unsubscribeParts() {
 	set.mu.Unlock()
 }
 
-// fill gives the set the partitions of a request without a session. A partition that is named twice is read once, with the
-// offset and limit that were named last, as in Kafka.
+// fill loads the partitions of a request without a session into the set. As in Kafka, a repeated partition is
+// read once, with its last offset and limit.
 func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 	set.fetchParts = fetchPartsPool.Get().(*fetchParts)
 	if cap(set.arena) < len(q.Partitions) {
@@ -423,7 +426,7 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 			case codeNone:
 			case codeTopicAuthorizationFailed:
 				forbidden = true
-			default: // the image does not have the topic yet, and the replicas may: readParts decides
+			default: // the replicas may know the topic before the image does, so readParts decides
 				decided = nil
 			}
 		}
@@ -431,7 +434,7 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 			f := &set.arena[j]
 			*f = fetchPart{id: t.ID, index: q.Partitions[j].Index, want: q.Partitions[j], decided: decided, forbidden: forbidden}
 			f.find(set.b, t, q.Version >= 13, &name)
-			if before := set.named(f.partition, named); before != nil && !forbidden { // or the number of answers would tell which partitions exist
+			if before := set.named(f.partition, named); before != nil && !forbidden { // otherwise the result count would reveal which partitions exist
 				before.want = f.want
 				continue
 			}
@@ -446,7 +449,7 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 // fewParts is the number of partitions up to which repeated ones are found without a map.
 const fewParts = 16
 
-// named returns the part of a partition that the request has named already, nil if it has not.
+// named returns the part for p if the request has already listed that partition, and nil otherwise.
 func (set *fetchSet) named(p *replica.Partition, named map[*replica.Partition]*fetchPart) *fetchPart {
 	if p == nil || named != nil {
 		return named[p]
@@ -459,8 +462,8 @@ func (set *fetchSet) named(p *replica.Partition, named map[*replica.Partition]*f
 	return nil
 }
 
-// find looks up the partition of a part. It takes the topic's name from there, so that the part does not keep the frame. If
-// the topic does not exist, its name is copied once for all of its parts.
+// find looks up the partition of a part. It takes the topic name from the partition, so that the part does not
+// alias the frame. If the topic does not exist, its name is copied into *name once for all its parts.
 func (f *fetchPart) find(b *Broker, t *wire.FetchTopic, byID bool, name *string) {
 	if byID {
 		f.partition, f.err = b.o.Replicas.ByID(t.ID, f.index)

@@ -6,7 +6,7 @@ type topicPartition struct {
 	index int32
 }
 
-// twice reports whether key was seen, and notes it.
+// twice adds key to seen, and reports whether it was already there.
 func twice[K comparable](seen map[K]struct{}, key K) bool {
 	_, again := seen[key]
 	seen[key] = struct{}{}
@@ -21,7 +21,7 @@ func orEmpty(s *string) string {
 	return *s
 }
 
-// orNull returns a text for a field that may be null.
+// orNull returns the value for a nullable string field.
 func orNull(s string, null bool) *string {
 	if null {
 		return nil

@@ -23,22 +23,21 @@ const (
 	coordinatorOfTransactions int8 = 1
 )
 
-// FindCoordinator (key 10), versions 0 to 6, at any broker: which broker coordinates a group or a transactional id. It is
-// the leader of the partition of __consumer_offsets or __transaction_state to which the key hashes. The first request
-// creates the topic. While that leader is down the answer is COORDINATOR_NOT_AVAILABLE.
+// FindCoordinator (key 10), versions 0 to 6, at any broker: the coordinator of a group or a transactional id.
+// That is the leader of the partition of __consumer_offsets or __transaction_state to which the key hashes. The
+// first request creates the topic. While that leader is down, the result is COORDINATOR_NOT_AVAILABLE.
 //
-// If this broker is the coordinator and still reads its log, the response waits until it has, because some clients give up
-// at COORDINATOR_LOAD_IN_PROGRESS. It does not name itself if it may have been replaced.
-//
+// If this broker is the coordinator and is still loading its log, the response waits for the load, because some
+// clients fail on COORDINATOR_LOAD_IN_PROGRESS. The broker does not return itself if it may have been replaced.
 //   - 0: groups only.
-//   - 1: a kind of key, an error message and throttle time in the answer.
-//   - 2: the same.
+//   - 1: the key type, an error message and throttle time.
+//   - 2: unchanged.
 //   - 3: flexible.
 //   - 4: several keys (KIP-699).
-//   - 5: TRANSACTION_ABORTABLE among the errors (KIP-890).
+//   - 5: TRANSACTION_ABORTABLE (KIP-890).
 //   - 6: share groups (KIP-932).
 //
-// Left out: share coordinators, which get INVALID_REQUEST. Only Kafka's brokers look them up.
+// Requests for share coordinators get INVALID_REQUEST. Only Kafka's brokers send them.
 func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	keys := req.CoordinatorKeys
 	if c.version < 4 {

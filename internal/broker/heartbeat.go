@@ -10,15 +10,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// Heartbeat (key 12), versions 0 to 4, at the group's coordinator: extends the member's session. During a rebalance the result
-// is REBALANCE_IN_PROGRESS.
-//
-//   - 1: throttle time in the answer. 2: the same.
+// Heartbeat (key 12), versions 0 to 4, at the group's coordinator: extends the member's session. During a
+// rebalance the result is REBALANCE_IN_PROGRESS.
+//   - 1: throttle time.
+//   - 2: unchanged.
 //   - 3: group.instance.id (KIP-345).
 //   - 4: flexible.
 //
-// While the coordinator loads, a heartbeat is a success: sessions begin anew when it has loaded,
-// and clients fail for good at COORDINATOR_LOAD_IN_PROGRESS here.
+// A heartbeat succeeds while the coordinator is loading. All sessions restart after the load anyway, and
+// clients treat COORDINATOR_LOAD_IN_PROGRESS as fatal here.
 func (b *Broker) heartbeat(c *call, req *kmsg.HeartbeatRequest, r *reply) {
 	answer := func(err error) {
 		resp := kmsg.NewPtrHeartbeatResponse()

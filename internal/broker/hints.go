@@ -5,7 +5,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// leaderHint returns the leader of a partition by the newest image, -1 if there is no leader or no such partition (KIP-951).
+// leaderHint returns a partition's leader according to the newest image (KIP-951). It returns wire.NoLeaderHint
+// if the partition or its leader is unknown, or if this broker is cut off and its image may be stale.
 func (b *Broker) leaderHint(name []byte, id metadata.ID, byID bool, index int32) wire.LeaderHint {
 	img := b.ctl.Image()
 	t := img.TopicByID(id)
@@ -22,7 +23,7 @@ func (b *Broker) leaderHint(name []byte, id metadata.ID, byID bool, index int32)
 	return wire.LeaderHint{Node: p.Leader, Epoch: p.LeaderEpoch}
 }
 
-// addEndpoint adds the address at which the clients of a listener reach a node, unless it is there.
+// addEndpoint appends a node's advertised address on a listener, unless the node is already listed.
 func (b *Broker) addEndpoint(to []wire.Endpoint, node int32, listener string) []wire.Endpoint {
 	if node < 0 {
 		return to

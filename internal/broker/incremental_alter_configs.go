@@ -7,11 +7,10 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// IncrementalAlterConfigs (key 44), versions 0 to 1, at any broker, which forwards it to the controller; a broker's own
-// configuration and the levels of its loggers at that broker. The operations are SET and DELETE, and for lists APPEND and
-// SUBTRACT, which the controller does on the value that it has. All changes of a resource are made, or none. A success is
-// answered when this broker's own metadata has it.
-//
+// IncrementalAlterConfigs (key 44), versions 0 and 1, at any broker, which forwards it to the controller. A
+// request for one broker's configuration or logger levels must go to that broker. The operations are SET and
+// DELETE, and for lists APPEND and SUBTRACT, which the controller applies to its current value. The changes to
+// one resource are atomic. A success is reported once this broker's own metadata has the change.
 //   - 0: KIP-339. The response header is not flexible.
 //   - 1: flexible.
 func (b *Broker) incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {

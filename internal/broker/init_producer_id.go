@@ -14,26 +14,25 @@ import (
 )
 
 // InitProducerId (22), versions 0 to 5: a producer id and epoch.
-//
-//	2  flexible
-//	3  the id and epoch that the producer has (KIP-360)
-//	4  PRODUCER_FENCED
-//	5  TRANSACTION_ABORTABLE
+//   - 2: flexible.
+//   - 3: the producer's current id and epoch (KIP-360).
+//   - 4: PRODUCER_FENCED.
+//   - 5: TRANSACTION_ABORTABLE.
 //
 // With a transactional id the request goes to its coordinator, which fences earlier producers and aborts their
-// transaction. Any broker serves an idempotent producer. That gets a new id with epoch 0, even if it names the id it had:
-// an id is never used twice, so a new one fences nothing and loses nothing.
+// transaction. Any broker serves an idempotent producer, which gets a new id with epoch 0 even if it sends its
+// previous id. Ids are never reused, so a new one fences nothing and loses nothing.
 
-// producerIDs gives out ids of the block that the controller gave this broker. The mutex guards the
-// block; a new one is asked for by one request at a time, while the others wait on asking.
+// producerIDs allocates ids from the block that the controller assigned to this broker. mu guards the block.
+// One request at a time fetches a new block, while the others wait on asking.
 type producerIDs struct {
-	asking chan struct{} // of capacity 1: full while a request asks the controller
+	asking chan struct{} // capacity 1; full while a request is calling the controller
 
 	mu        sync.Mutex
 	next, end int64
 }
 
-// take returns an id, false if there is none left. It drops a block below the floor.
+// take returns the next id, or false if the block is exhausted. It discards a block that is below floor.
 func (p *producerIDs) take(floor int64) (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,13 +85,13 @@ func (b *Broker) admitProducer(c *call, transactionalID *string) error {
 		return c.session.authorizeProducer()
 	}
 	if err := b.requireTransactions(); err != nil {
-		b.refusedTransactional(c, *transactionalID, err) // the response has no room for the remedy
+		b.refusedTransactional(c, *transactionalID, err) // the response has no message field for the remedy
 		return errInvalidRequest
 	}
 	return c.admitTransactional(acl.Write, *transactionalID)
 }
 
-// nextProducerID takes an id from the block, or asks the controller for a new block.
+// nextProducerID takes an id from the block, and requests a new block if necessary.
 func (b *Broker) nextProducerID(ctx context.Context) (int64, error) {
 	p := &b.producerIDs
 	for {
@@ -112,7 +111,7 @@ func (b *Broker) nextProducerID(ctx context.Context) (int64, error) {
 	}
 }
 
-// nextBlock asks for a block, unless another request has got one meanwhile.
+// nextBlock requests a block from the controller, unless another request has obtained one in the meantime.
 func (b *Broker) nextBlock(ctx context.Context) error {
 	p := &b.producerIDs
 	p.mu.Lock()

@@ -10,18 +10,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// JoinGroup (key 11), versions 0 to 9, at the group's coordinator. The response comes when the join phase of the rebalance has
-// ended. It has the generation, the chosen protocol and the leader; the leader's response has all members too.
-//
-//   - 0: a session timeout, which is the rebalance timeout too.
-//   - 1: a rebalance timeout (KIP-62).
-//   - 2: throttle time in the answer. 3: the same.
-//   - 4: a new member gets MEMBER_ID_REQUIRED and an id, and joins with that (KIP-394).
-//   - 5: group.instance.id, static members (KIP-345).
+// JoinGroup (key 11), versions 0 to 9, at the group's coordinator. The response is sent when the join phase of
+// the rebalance is complete. It has the generation, the chosen protocol and the leader. The leader's response
+// also lists all members.
+//   - 0: the session timeout is also the rebalance timeout.
+//   - 1: a separate rebalance timeout (KIP-62).
+//   - 2: throttle time.
+//   - 3: unchanged.
+//   - 4: a new member gets MEMBER_ID_REQUIRED and an id, and joins again with that id (KIP-394).
+//   - 5: group.instance.id for static members (KIP-345).
 //   - 6: flexible.
-//   - 7: protocol type in the answer, protocol may be null (KIP-559).
+//   - 7: the response has the protocol type, and its protocol may be null (KIP-559).
 //   - 8: the client's reason (KIP-800).
-//   - 9: SkipAssignment, for a static leader that comes back (KIP-814).
+//   - 9: SkipAssignment, for a returning static leader (KIP-814).
 //
 // In a consumer group (KIP-848) the response does not wait for other members, and no member is the leader.
 func (b *Broker) joinGroup(c *call, req *kmsg.JoinGroupRequest, r *reply) {
@@ -63,8 +64,9 @@ func joinResponse(a group.JoinAnswer) kmsg.Response {
 	return resp
 }
 
-// memberCode is code for answers to members of a group, but for COORDINATOR_NOT_AVAILABLE: some clients take that for the end, sarama's consumers and Java's
-// before 3.9 among them. After NOT_COORDINATOR all look for the coordinator again.
+// memberCode is like code, for responses to group members. It replaces COORDINATOR_NOT_AVAILABLE, which some
+// clients treat as fatal, including sarama and Java before 3.9. All clients rediscover the coordinator after
+// NOT_COORDINATOR.
 func memberCode(err error) int16 {
 	if c := code(err); c != codeCoordinatorNotAvailable {
 		return c
@@ -72,7 +74,7 @@ func memberCode(err error) int16 {
 	return codeNotCoordinator
 }
 
-// groupClient returns the client as the group's metadata has it.
+// groupClient returns the client in the form that the group metadata stores.
 func (c *call) groupClient() group.Client { return group.Client{ID: c.clientID, Host: "/" + c.host()} }
 
 func millis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -9,10 +9,11 @@ import (
 )
 
 // LeaveGroup (key 13), versions 0 to 5, at the group's coordinator.
-//
 //   - 0: one member.
-//   - 1: throttle time in the answer. 2: the same.
-//   - 3: several members, each by its id or by its group.instance.id alone, as an admin removes static members (KIP-345).
+//   - 1: throttle time.
+//   - 2: unchanged.
+//   - 3: several members, each identified by its member id or only by its group.instance.id, which is how an
+//     admin client removes static members (KIP-345).
 //   - 4: flexible.
 //   - 5: the reason (KIP-800).
 func (b *Broker) leaveGroup(c *call, req *kmsg.LeaveGroupRequest, r *reply) {

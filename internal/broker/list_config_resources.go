@@ -11,14 +11,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// listedKinds are the kinds of resources that ListConfigResources knows, in the order of their numbers.
+// listedKinds are the resource types that ListConfigResources supports, in numeric order.
 var listedKinds = []config.Kind{config.KindTopic, config.KindBroker, config.KindBrokerLogger, config.KindClientMetrics, config.KindGroup}
 
-// ListConfigResources (key 74), versions 0 to 1, at any broker: the resources that can be described. Topics and brokers
-// are all listed; groups and subscriptions of client metrics only if they have settings.
-//
-//   - 0: subscriptions of client metrics only (ListClientMetricsResources of KIP-1000).
-//   - 1: kinds of resources in the request, none for all; in the answer too (KIP-1142).
+// ListConfigResources (key 74), versions 0 and 1, at any broker: the resources that can be described. All
+// topics and brokers are listed. Groups and client metrics subscriptions are listed only if they have settings.
+//   - 0: client metrics subscriptions only (ListClientMetricsResources of KIP-1000).
+//   - 1: resource types in the request, where an empty list selects all, and in the response (KIP-1142).
 func (b *Broker) listConfigResources(c *call, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	resp.ConfigResources = []kmsg.ListConfigResourcesResponseConfigResource{}
@@ -41,7 +40,7 @@ func (b *Broker) listConfigResources(c *call, req *kmsg.ListConfigResourcesReque
 		}
 	}
 	img := b.ctl.Image()
-	for _, kind := range listedKinds { // each once, whatever the request repeats
+	for _, kind := range listedKinds { // each type once, even if the request repeats it
 		if !slices.Contains(kinds, kind) {
 			continue
 		}

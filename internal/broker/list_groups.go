@@ -12,16 +12,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// ListGroups (key 16), versions 0 to 5, at any broker: the groups that it coordinates. To see
-// all groups of the cluster a client asks every broker.
-//
-//   - 1: throttle time in the answer. 2: the same.
+// ListGroups (key 16), versions 0 to 5, at any broker: the groups that it coordinates. A client queries every
+// broker to list all groups of the cluster.
+//   - 1: throttle time.
+//   - 2: unchanged.
 //   - 3: flexible.
-//   - 4: states of the groups, and a filter by state (KIP-518).
-//   - 5: types of the groups, and a filter by type (KIP-848).
+//   - 4: group states, and a filter by state (KIP-518).
+//   - 5: group types, and a filter by type (KIP-848).
 //
-// While a shard loads, the whole response is COORDINATOR_LOAD_IN_PROGRESS, because clients would take a partial list for the
-// whole one. The groups of a shard that cannot load are left out, as by Kafka.
+// While a shard is loading, the whole response is COORDINATOR_LOAD_IN_PROGRESS, because clients would mistake a
+// partial list for a complete one. As in Kafka, the groups of a shard that fails to load are omitted.
 func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	groups, s := b.o.Groups, c.session
@@ -39,9 +39,9 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	answer := func(a group.ListAnswer) {
 		g.one(func() {
 			switch {
-			case errors.Is(a.Err, coordinator.ErrUnconfirmed): // there may be no other broker that lists its groups
+			case errors.Is(a.Err, coordinator.ErrUnconfirmed): // no other broker may be listing this shard's groups
 				resp.ErrorCode = codeCoordinatorNotAvailable
-			case errors.Is(a.Err, coordinator.ErrNotCoordinator): // another broker lists its groups, or none can
+			case errors.Is(a.Err, coordinator.ErrNotCoordinator): // another broker lists this shard's groups, or none can
 			case a.Err != nil:
 				resp.ErrorCode = code(a.Err)
 			default:

@@ -14,21 +14,22 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// ListOffsets (2), versions 1 to 11: the offset for a timestamp, one a partition.
+// ListOffsets (2), versions 1 to 11: the offset for a timestamp in each partition.
+//   - 2: isolation level.
+//   - 4: leader epochs in the request and the response.
+//   - 6: flexible.
+//   - 7: timestamp -3, the record with the largest timestamp.
+//   - 8: timestamp -4, the earliest local offset.
+//   - 9: timestamp -5, the latest offset in tiered storage.
+//   - 10: a timeout for tiered storage.
+//   - 11: timestamp -6, the earliest offset that is waiting to be uploaded.
 //
-//	2   isolation level
-//	4   leader epoch, in both directions
-//	6   flexible
-//	7   timestamp -3: the record with the greatest timestamp
-//	8   -4: the earliest offset on local disks
-//	9   -5: the latest offset in tiered storage
-//	10  a timeout, for tiered storage
-//	11  -6: the earliest offset that waits for its upload
+// Results are limited to what a consumer may read: timestamp -1 returns the high watermark, or the last stable
+// offset for read_committed. Right after an election the result may be OFFSET_NOT_AVAILABLE (KIP-207), or
+// LEADER_NOT_AVAILABLE before version 5.
 //
-// Offsets are those that a consumer may read up to: -1 is the high watermark, or the last stable offset for
-// read_committed. After an election the answer may be OFFSET_NOT_AVAILABLE for a moment (KIP-207), and before version 5
-// LEADER_NOT_AVAILABLE. A special timestamp in a version before its own is UNSUPPORTED_VERSION for its partition. A partition that is named several times in
-// a request is answered once, with INVALID_REQUEST, as by Kafka.
+// A special timestamp that the request's version does not support gets UNSUPPORTED_VERSION for its partition.
+// As in Kafka, a repeated partition gets one result, INVALID_REQUEST.
 
 const (
 	latestTimestamp          = -1
@@ -39,7 +40,7 @@ const (
 	earliestPendingTimestamp = -6
 )
 
-// sinceVersion is the first version of a special timestamp.
+// sinceVersion maps each special timestamp to the first version that supports it.
 var sinceVersion = map[int64]int16{
 	latestTimestamp: 0, earliestTimestamp: 0, maxTimestamp: 7,
 	earliestLocalTimestamp: 8, latestTieredTimestamp: 9, earliestPendingTimestamp: 11,
@@ -50,7 +51,7 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 	opening, cancel := context.WithTimeout(c.ctx, openWait)
 	defer cancel()
 	searches := b.newSearches(c, req)
-	times := map[topicPartition]int{} // how often a partition is named; negative once it has been answered
+	times := map[topicPartition]int{} // how often a partition is listed; negative once it has a result
 	for _, t := range req.Topics {
 		for i := range t.Partitions {
 			times[topicPartition{t.Topic, t.Partitions[i].Partition}]++
@@ -100,7 +101,7 @@ func (b *Broker) addStuckQueues(s *session, resp *kmsg.ListOffsetsResponse) {
 	resp.UnknownTags.Set(wire.TagStuckQueues, encoded)
 }
 
-// noOffset answers for a partition whose offsets are not told.
+// noOffset returns a partition result with an error code and no offset.
 func noOffset(partition int32, code int16) kmsg.ListOffsetsResponseTopicPartition {
 	r := kmsg.NewListOffsetsResponseTopicPartition()
 	r.Partition, r.ErrorCode, r.Offset, r.Timestamp, r.LeaderEpoch = partition, code, -1, -1, -1
@@ -114,7 +115,7 @@ func (b *Broker) listedPartition(opening context.Context, c *call, topic string,
 	}
 	p, err := b.o.Replicas.ByName([]byte(topic), q.Partition)
 	if err == nil {
-		if p.Opening() { // clients ask for the offsets of a topic as soon as it is created
+		if p.Opening() { // clients request a topic's offsets as soon as it is created
 			began := time.Now()
 			_ = p.WaitOpen(opening)
 			c.awaited(began)
@@ -124,7 +125,8 @@ func (b *Broker) listedPartition(opening context.Context, c *call, topic string,
 	return p, code(err)
 }
 
-// offsetFor finds the offset for a timestamp, special or not. Offset -1 says there is none.
+// offsetFor stores in r the offset for a timestamp, which may be a special one. Offset -1 means that there is
+// none.
 func offsetFor(ctx context.Context, p *replica.Partition, timestamp int64, committed bool, r *kmsg.ListOffsetsResponseTopicPartition) error {
 	offsets, err := p.Offsets()
 	if err != nil {

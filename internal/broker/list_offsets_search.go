@@ -37,7 +37,7 @@ func (b *Broker) newSearches(c *call, req *kmsg.ListOffsetsRequest) *offsetSearc
 	return s
 }
 
-// start has r filled by the time that wait returns.
+// start runs or queues the search for one partition. r is filled in by the time that wait returns.
 func (s *offsetSearches) start(p *replica.Partition, q *kmsg.ListOffsetsRequestTopicPartition, r *kmsg.ListOffsetsResponseTopicPartition) {
 	_, age := wire.BacklogAgeTag(&q.UnknownTags)
 	if (age || q.Timestamp >= 0 || q.Timestamp == maxTimestamp) && p.HasRemote() {

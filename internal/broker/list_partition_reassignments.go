@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// ListPartitionReassignments (46), version 0, at any broker (KIP-455): the partitions that are on their way to other replicas. Others, and those that
-// do not exist, are left out. Topics null: all.
+// ListPartitionReassignments (46), version 0, at any broker (KIP-455): the partitions that are being
+// reassigned. Other partitions, including unknown ones, are omitted. A null topic list selects all topics.
 func (b *Broker) listPartitionReassignments(c *call, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
 	if err := c.session.authorizeCluster(acl.Describe); err != nil {
@@ -66,7 +66,7 @@ func listReassigned(resp *kmsg.ListPartitionReassignmentsResponse, t *metadata.T
 		}
 		rp := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
 		rp.Partition, rp.Replicas = p.Index, p.Replicas
-		rp.AddingReplicas, rp.RemovingReplicas = slices.Sorted(slices.Values(p.Adding)), slices.Sorted(slices.Values(p.Removing)) // as Kafka has them
+		rp.AddingReplicas, rp.RemovingReplicas = slices.Sorted(slices.Values(p.Adding)), slices.Sorted(slices.Values(p.Removing)) // sorted, as in Kafka
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	if len(rt.Partitions) > 0 {

@@ -16,46 +16,49 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// Logins are the logins of a listener whose clients must log in.
+// Logins holds the SASL settings of a listener that requires authentication.
 type Logins struct {
 	Server  *sasl.Server
 	Receive int                                  // sasl.server.max.receive.size
 	Delay   time.Duration                        // connection.failed.authentication.delay.ms
-	Renewal func(mechanism string) time.Duration // connections.max.reauth.ms: after what time a client must log in again; 0 or nil: never
+	Renewal func(mechanism string) time.Duration // connections.max.reauth.ms; nil or 0: sessions do not expire
 }
 
-// login is the state of a connection whose client must log in. Until it has, only ApiVersions, SaslHandshake and SaslAuthenticate are served.
+// login is the SASL state of a connection that must authenticate. Until it has, only ApiVersions, SaslHandshake
+// and SaslAuthenticate are served.
 //
-// A login may end after a time. Then the client has to log in again as the same user, on the same connection; until it does, every other request closes the
-// connection (KIP-368).
+// A SASL session may expire. The client must then re-authenticate as the same user on the same connection, and
+// any other request closes the connection (KIP-368).
 type login struct {
 	*Logins
 	state   *sasl.Login
-	bare    bool          // frames are tokens, as after SaslHandshake 0
-	renewed time.Time     // when the client began to log in again
-	ends    atomic.Int64  // when the login ends, in nanoseconds after the broker began; 0: never
-	named   atomic.Bool   // its password is in the node's own settings, and can be deleted only there
-	failed  error         // why the connection is closed once the answer is written
-	noted   bool          // the log has a line about the refusal
-	worked  time.Duration // how long the last token has occupied a processor
+	bare    bool          // frames are raw SASL tokens, as after SaslHandshake version 0
+	renewed time.Time     // when the last re-authentication started
+	ends    atomic.Int64  // session expiry in nanoseconds after Broker.began; 0: never
+	named   atomic.Bool   // the user is in the node's static configuration, so deleting a SCRAM user does not affect it
+	failed  error         // if set, the connection is closed once the response is written
+	noted   bool          // the failure has been logged
+	worked  time.Duration // CPU time spent on the last token
 }
 
-// unauthenticatedFrame is the longest frame of a client that has not logged in, but for SaslAuthenticate.
+// unauthenticatedFrame is the largest frame accepted before authentication, except for SaslAuthenticate.
 const unauthenticatedFrame = 64 << 10
 
-// renewEvery is the shortest time between two renewals, as in Kafka.
+// renewEvery is the minimum interval between re-authentications, as in Kafka.
 const renewEvery = time.Second
 
-// longestLogin is the longest time that logins reckon with. A Duration holds 292 years; the rest is room for what is added to it, here and in clients, which
-// count the lifetime that they are told in nanoseconds too.
+// longestLogin caps the lifetime of a SASL session. A Duration holds 292 years. The margin prevents overflow
+// when the lifetime is added to a time, both here and in clients, which also compute in nanoseconds.
 const longestLogin = 100 * 365 * 24 * time.Hour
 
-// LoginTime converts milliseconds that a token or a property gives, and that may be any number, to a time between none and a hundred years.
+// LoginTime converts an arbitrary number of milliseconds from a token or a property to a duration between zero
+// and a hundred years.
 func LoginTime(ms int64) time.Duration {
 	return time.Duration(min(max(ms, 0), longestLogin.Milliseconds())) * time.Millisecond
 }
 
-// frameLimit is FrameLimit before the login. A request that is not served then is read too if it is short, so that the log can name it.
+// frameLimit is FrameLimit before authentication. A short request is read even if it is not allowed yet, so
+// that the log can name it.
 func (l *login) frameLimit(key int16) int {
 	if key == saslAuthenticateKey {
 		return l.Receive
@@ -66,7 +69,7 @@ func (l *login) frameLimit(key int16) int {
 	return min(l.Receive, unauthenticatedFrame)
 }
 
-// ended reports whether the client must log in again. Any goroutine may call it.
+// loginEnded reports whether the SASL session has expired. Any goroutine may call it.
 func (s *session) loginEnded() bool {
 	if s.login == nil {
 		return false
@@ -75,7 +78,7 @@ func (s *session) loginEnded() bool {
 	return ends != 0 && int64(time.Since(s.b.began)) >= ends
 }
 
-// admit returns an error if a request may not be served in the present state of the login.
+// admit returns an error if the connection's authentication state does not allow a request.
 func (s *session) admit(key int16) error {
 	l := s.login
 	if l.failed != nil {
@@ -101,7 +104,8 @@ func (s *session) admit(key int16) error {
 	return nil
 }
 
-// handshake begins a login. Where tokens come without requests around them, the listener is told.
+// handshake starts an authentication or re-authentication. For version 0, it switches the listener to raw
+// tokens.
 func (l *login) handshake(s *session, mechanism string, version int16) (code int16) {
 	if l.state.User() != "" {
 		if l.ends.Load() == 0 || !l.renewed.IsZero() && time.Since(l.renewed) < renewEvery {
@@ -120,7 +124,8 @@ func (l *login) handshake(s *session, mechanism string, version int16) (code int
 	return codeNone
 }
 
-// next takes a token of the client. It may block: until there is a processor to hash a password, and after a refusal, so that guessing takes time.
+// next processes one token from the client. It may block while it waits for a turn to hash a password, and
+// after a failure, to slow down password guessing.
 func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Duration, err error) {
 	users := s.b.Users()
 	reply, done, err := l.take(s, token)
@@ -129,7 +134,7 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 		return nil, 0, err
 	}
 	if !done {
-		if why := l.state.Failing(); why != nil { // many clients do not answer to that
+		if why := l.state.Failing(); why != nil { // record it now, because many clients do not reply to an error challenge
 			s.noteRefusal(why)
 		}
 		return reply, 0, nil
@@ -140,7 +145,7 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 		lifetime = min(l.Renewal(l.state.Mechanism()), longestLogin)
 	}
 	limited := lifetime > 0
-	if at := l.state.Ends(); at != 0 { // the token may have ended already, as far as clocks may differ
+	if at := l.state.Ends(); at != 0 { // the token may already have expired, within the allowed clock skew
 		if left := LoginTime(at - s.b.o.Clock.NowMillis()); !limited || left < lifetime {
 			lifetime, limited = left, true
 		}
@@ -150,43 +155,43 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 		ends = max(int64(time.Since(s.b.began)+lifetime), 1)
 	}
 	l.ends.Store(ends)
-	if user := l.state.User(); s.user != user { // other goroutines may read it while a login is renewed
+	if user := l.state.User(); s.user != user { // do not write during re-authentication: other goroutines may be reading
 		s.is(user)
 	}
 	s.b.m.logins.WithLabelValues(s.client.Endpoint().Name, l.state.Mechanism(), "accepted").Inc()
-	if l.state.Mechanism() != sasl.OAuthBearer { // the identity provider has the users of tokens
+	if l.state.Mechanism() != sasl.OAuthBearer { // OAuth users belong to the identity provider, so they cannot be deleted here
 		l.named.Store(l.state.Named())
 		s.b.loggedIn.add(s)
-		if !l.state.Named() && s.b.Users().Deleted(s.user, users) { // while the password was checked
+		if !l.state.Named() && s.b.Users().Deleted(s.user, users) { // deleted while the password was being checked
 			s.client.Close(errNoUser)
 		}
 	}
 	return reply, lifetime, nil
 }
 
-// take hands a token to the state machine, in turn if a password must be hashed.
+// take passes a token to the SASL state machine. If a password must be hashed, it first waits for a turn.
 func (l *login) take(s *session, token []byte) (reply []byte, done bool, err error) {
 	l.worked = 0
 	if !l.state.Hashes(token) {
-		return l.state.Next(token) // which may wait for the keys of an identity provider, and else takes no time
+		return l.state.Next(token) // cheap, but may wait for an identity provider's keys
 	}
 	ctx, stop := s.client.UntilStopped()
 	defer stop()
 	waitErr := s.b.InTurn(ctx, s.host, func() {
 		defer func(at time.Time) { l.worked = time.Since(at) }(time.Now())
-		if err = errClientGone; !s.client.HungUp() { // it may have waited
+		if err = errClientGone; !s.client.HungUp() { // the client may have left during the wait
 			reply, done, err = l.state.Next(token)
 		}
 	})
 	if waitErr != nil {
-		s.client.Close(waitErr) // without an answer, so that the client tries again
+		s.client.Close(waitErr) // without a response, so that the client retries
 		return nil, false, waitErr
 	}
 	return reply, done, err
 }
 
-// InTurn does work that a stranger at an address causes, and that occupies a processor for long. Only some have that at once, so that wrong passwords do not occupy
-// all processors.
+// InTurn runs CPU-intensive work for an unauthenticated client at an address. It limits how many such calls run
+// concurrently, so that wrong passwords cannot occupy all processors.
 func (b *Broker) InTurn(ctx context.Context, address string, work func()) error {
 	if _, err := b.hashing.Take(ctx, address); err != nil {
 		return err
@@ -196,10 +201,10 @@ func (b *Broker) InTurn(ctx context.Context, address string, work func()) error 
 	return nil
 }
 
-// errClientGone ends a login whose client did not wait for it.
+// errClientGone aborts an authentication whose client has disconnected.
 var errClientGone = errors.New("broker: the client closed the connection")
 
-// expectTokens tells the listener whether the next frames are tokens without requests around them.
+// expectTokens tells the listener whether the next frames are raw SASL tokens instead of Kafka requests.
 func (l *login) expectTokens(s *session, bare bool) {
 	if l.bare == bare {
 		return
@@ -212,7 +217,8 @@ func (l *login) expectTokens(s *session, bare bool) {
 	s.client.TakeTokens(limit)
 }
 
-// refuseLogin notes that the connection ends once the client has its answer, which comes late.
+// refuseLogin records a failed authentication and sleeps for the failure delay. The connection is closed once
+// the response is written.
 func (s *session) refuseLogin(why error) {
 	s.login.failed = fmt.Errorf("broker: authentication failed: %w", why)
 	s.noteRefusal(why)
@@ -240,13 +246,13 @@ func (s *session) noteRefusal(why error) {
 	s.b.o.Audit.Refused(who, audit.LogIn, s.login.state.Mechanism(), why.Error())
 }
 
-// token serves a SASL token that has no request around it.
+// token serves a raw SASL token, which is not wrapped in a Kafka request.
 func (s *session) token(frame []byte) func() {
 	token := s.copyBody(frame)
 	return func() {
 		defer s.b.o.Memory.Give(int64(len(token)))
 		reply, _, err := s.login.next(s, token)
-		if err != nil { // there is no way to say so
+		if err != nil { // raw tokens cannot carry an error
 			s.client.Close(err)
 			return
 		}
@@ -257,7 +263,7 @@ func (s *session) token(frame []byte) func() {
 	}
 }
 
-// loggedIn are the connections whose clients have logged in, by user, so that those of a deleted user can be closed.
+// loggedIn indexes the authenticated connections by user, so that a deleted user's connections can be closed.
 type loggedIn struct {
 	mu    sync.Mutex
 	users map[string]map[*session]struct{}
@@ -283,7 +289,7 @@ func (l *loggedIn) remove(s *session) {
 	}
 }
 
-// errNoUser ends the connections of a user who was deleted.
+// errNoUser closes the connections of a deleted user.
 var errNoUser = errors.New("broker: the user was deleted")
 
 // of returns the connections of a user.
@@ -296,8 +302,9 @@ func (l *loggedIn) of(user string) []*session {
 // Users returns the users as this node knows them.
 func (b *Broker) Users() *sasl.Users { return b.users.Load() }
 
-// OnImage implements metadata.Subscriber: it closes the connections of deleted users. A client that logs in meanwhile looks at the users again once its
-// connection can be found here.
+// OnImage implements metadata.Subscriber. It closes the connections of deleted users. A concurrent
+// authentication is not missed, because it checks the users again after it has added its connection to the
+// index.
 func (b *Broker) OnImage(img *metadata.Image, d *metadata.Delta) {
 	b.users.Store(sasl.UsersOf(img, b.users.Load()))
 	for _, user := range d.DeletedUsers() {

@@ -14,43 +14,49 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// autoCreateTimeout is how long Metadata waits for topics to be created (docs/development/adr/0003-metadata-waits-for-topics-it-creates.md).
-// It is short because the request may name other topics, which exist, and the controller may not answer.
+// autoCreateTimeout is how long Metadata waits for topics to be created
+// (docs/development/adr/0003-metadata-waits-for-topics-it-creates.md). It is short because the request may
+// also list existing topics, and the controller may be unavailable.
 const autoCreateTimeout = 3 * time.Second
 
-// fewTopics is the number of topics up to which a request does not wait for a place among largeAnswers.
+// fewTopics is the most topics that a request may have without needing a slot of largeAnswers.
 const fewTopics = 100
 
-// awaitPlace waits for a place among largeAnswers, which the caller gives back. It returns false if the broker closes, or the request's time is up.
+// awaitPlace acquires a slot of largeAnswers, which the caller must release. It returns false if the broker
+// closes or the request times out.
 func (c *call) awaitPlace() bool {
 	defer c.awaited(time.Now())
 	return c.session.b.largeAnswers.Take(c.ctx, 1, 0, memory.Small) == nil
 }
 
-// Metadata (key 3), versions 0 to 13, at any broker: the brokers that are alive, and topics with their partitions and
-// leaders. Topics that do not exist are created if the client and auto.create.topics.enable allow it. Unlike Kafka's, the
-// response waits for that, and has the new topic with its leaders.
-//
-//   - 0: topics []: all. REPLICA_NOT_AVAILABLE where a replica's broker is down, which is left out then.
-//   - 1: topics null: all, []: none. The controller, racks, internal topics.
-//   - 2: cluster id. 3: throttle time in the answer.
-//   - 4: AllowAutoTopicCreation, without which it is allowed.
-//   - 5: offline replicas. 6: the same.
+// Metadata (key 3), versions 0 to 13, at any broker: the live brokers, and topics with their partitions and
+// leaders. Unknown topics are created if the client and auto.create.topics.enable allow it. Unlike Kafka's, the
+// response waits for the creation, and includes the new topic with its leaders.
+//   - 0: an empty topic list selects all topics. A replica whose broker is down is omitted, and its partition
+//     gets REPLICA_NOT_AVAILABLE.
+//   - 1: a null list selects all topics, and an empty list none. The controller, racks and internal topics.
+//   - 2: cluster id.
+//   - 3: throttle time.
+//   - 4: AllowAutoTopicCreation; earlier versions always allow it.
+//   - 5: offline replicas.
+//   - 6: unchanged.
 //   - 7: leader epochs (KIP-320).
-//   - 8: authorized operations, if the client asks (KIP-430).
+//   - 8: authorized operations, on request (KIP-430).
 //   - 9: flexible.
-//   - 10: topic ids in the answer (KIP-516). 11: no authorized operations of the cluster.
-//   - 12: topics by their ids.
-//   - 13: a code for the whole answer (KIP-1102); it is always 0 here.
+//   - 10: topic ids in the response (KIP-516).
+//   - 11: the cluster's authorized operations are removed.
+//   - 12: lookup by topic id.
+//   - 13: a top-level error code (KIP-1102), which is always 0 here.
 func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	repeated := c.session.servedMetadata.Swap(true)
 	if req.Topics == nil || c.version == 0 && len(req.Topics) == 0 {
 		return b.allTopics(c, req)
 	}
 	if repeated && len(req.Topics) > 0 && c.session.mustMove() {
-		// The image names leaders that have been replaced, and clients keep asking a broker to which they are
-		// connected. A closed connection makes them ask another one. The first request is served: a new client needs
-		// the other addresses, and franz-go fails its records if a connection closes before its first response.
+		// The image names leaders that have been replaced, and clients keep querying a broker to which they are
+		// connected. Closing the connection makes them query another one. The first request is served, because
+		// a new client needs the other addresses, and franz-go fails its records if a connection closes before
+		// its first response.
 		return nil
 	}
 	refused, ok := c.hiddenTopics(req.Topics)
@@ -83,7 +89,8 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	return resp
 }
 
-// hiddenTopics returns an error for each topic that the request names and the client may not see, false if the broker closes.
+// hiddenTopics returns an error for each requested topic that the client may not describe. ok is false if
+// awaitPlace fails.
 func (c *call) hiddenTopics(topics []kmsg.MetadataRequestTopic) (refused map[string]error, ok bool) {
 	refused = map[string]error{}
 	b := c.session.b
@@ -109,7 +116,8 @@ func (c *call) hiddenTopics(topics []kmsg.MetadataRequestTopic) (refused map[str
 	return refused, true
 }
 
-// operationsAsked returns what the client may do on the cluster if it asks for that, else the default of the field.
+// operationsAsked returns the client's authorized operations on the cluster if it requested them, and otherwise
+// the field's default.
 func (s *session) operationsAsked(req *kmsg.MetadataRequest) int32 {
 	if !req.IncludeClusterAuthorizedOperations {
 		return math.MinInt32
@@ -140,8 +148,8 @@ func metadataBroker(br *metadata.Broker, at *metadata.Listener) kmsg.MetadataRes
 	return mb
 }
 
-// advertisedController returns the broker to which admin clients send requests for the controller. Any broker forwards them,
-// so it is one that is alive and that the clients of the listener can reach.
+// advertisedController returns the broker to which admin clients should send controller requests. Any broker
+// forwards them, so it only has to be alive and reachable on the listener.
 func (b *Broker) advertisedController(img *metadata.Image, listener string) int32 {
 	node, _ := img.Controller()
 	alive := func(id int32) bool {
@@ -162,7 +170,7 @@ func (b *Broker) advertisedController(img *metadata.Image, listener string) int3
 	return -1
 }
 
-// metadataView makes the topics of a response for the clients of a listener, all from one image.
+// metadataView builds the topics of a response for the clients of one listener, all from the same image.
 type metadataView struct {
 	img        *metadata.Image
 	s          *session
@@ -171,12 +179,13 @@ type metadataView struct {
 	authorized bool
 }
 
-// asked returns a topic that the request names. refused is why it could not be created.
+// asked returns the result for a requested topic. refused is the error of its authorization or automatic
+// creation, if any.
 func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.MetadataResponseTopic {
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.TopicID = rt.Topic, rt.TopicID
 	byID := rt.TopicID != metadata.ID{}
-	if !byID && code(refused) == codeTopicAuthorizationFailed { // whether it exists or not
+	if !byID && code(refused) == codeTopicAuthorizationFailed { // whether or not it exists
 		missing.ErrorCode = codeTopicAuthorizationFailed
 		return missing
 	}
@@ -185,7 +194,7 @@ func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.M
 	}
 	switch {
 	case v.version < 12 && (byID || rt.Topic == nil):
-		missing.ErrorCode = codeInvalidRequest // versions 10 and 11 have the field, and no questions by id
+		missing.ErrorCode = codeInvalidRequest // versions 10 and 11 have the id field, but do not support lookup by id
 		missing.Topic = kmsg.StringPtr(orEmpty(rt.Topic))
 	case byID:
 		missing.Topic, missing.ErrorCode = nil, codeUnknownTopicID
@@ -226,7 +235,7 @@ func (v *metadataView) topic(t *metadata.Topic) kmsg.MetadataResponseTopic {
 	return mt
 }
 
-// partition names the leader only if its broker is in the response.
+// partition describes a partition. It reports the leader only if that broker is listed in the response.
 func (v *metadataView) partition(p *metadata.Partition) kmsg.MetadataResponseTopicPartition {
 	mp := kmsg.NewMetadataResponseTopicPartition()
 	mp.Partition, mp.LeaderEpoch, mp.Replicas, mp.ISR = p.Index, p.LeaderEpoch, p.Replicas, p.ISR
@@ -261,8 +270,8 @@ func (v *metadataView) serves(p *metadata.Partition, id int32) bool {
 	return ok && br.Online(dir)
 }
 
-// replicationFactor returns the factor that this broker is configured with, or -1 for that of the controller: it knows the number of nodes, and
-// whether partitions can have replicas at all.
+// replicationFactor returns this broker's configured default, or -1 to let the controller choose. The
+// controller knows the number of nodes, and whether the cluster supports replication yet.
 func replicationFactor(img *metadata.Image, configured int16) int32 {
 	if configured == 0 || !img.Replicates() {
 		return -1
@@ -270,7 +279,8 @@ func replicationFactor(img *metadata.Image, configured int16) int32 {
 	return int32(configured)
 }
 
-// autoCreate creates the topics that do not exist, but for those that are refused already. It adds an error for each that could not be created.
+// autoCreate creates the unknown topics that have no error in refused yet, and adds errors for those that it
+// cannot create.
 func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused map[string]error) {
 	img := b.ctl.Image()
 	cmd := &clusterv1.CreateTopics{}
@@ -317,7 +327,8 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused
 		case codeInvalidTopic:
 			refused[t.GetName()] = &metadata.Error{Code: c, Message: t.GetMessage()}
 		default:
-			// The client learns that the topic does not exist, as from Kafka: it may be possible to create it soon, and many clients give up at other errors.
+			// As in Kafka, the client only learns that the topic does not exist. The creation may succeed soon,
+			// and many clients treat other errors as fatal.
 			b.warnLimited("cannot auto-create topic", "topic", t.GetName(), "error", t.GetMessage())
 		}
 	}

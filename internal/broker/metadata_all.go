@@ -18,21 +18,21 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// cachedMetadata is the encoded response about all topics. It is cached because many clients ask for it at once, after a
-// restart for example, and a hostile client may ask at any time. To make it takes a millisecond of a processor for a thousand
-// partitions.
+// cachedMetadata is an encoded response about all topics. It is cached because many clients request it
+// simultaneously, for example after a restart, and a hostile client may request it at any rate. Building it
+// takes a millisecond of CPU time per thousand partitions.
 type cachedMetadata struct {
 	question metadataQuestion
-	sees     []int32 // as session.sees returns it
+	sees     []int32 // see session.sees
 	body     []byte
 
 	mu    sync.Mutex
-	known map[acl.Subject]struct{} // who sees this
-	holds int                      // responses with the body that are not sent yet
+	known map[acl.Subject]struct{} // the clients known to get this response
+	holds int                      // unsent responses that share body
 }
 
-// hold takes the memory of the body for a response that shares it, unless another one has. It returns false if there is none: then each connection gets a copy,
-// and one that does not read is closed.
+// hold lets a response share the body. The first holder reserves the body's memory. hold returns false if that
+// is not available. Each connection then gets a copy, and is closed if it does not read it.
 func (e *cachedMetadata) hold(a *memory.Account) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -43,7 +43,7 @@ func (e *cachedMetadata) hold(a *memory.Account) bool {
 	return true
 }
 
-// sent gives the memory back with the last response.
+// sent undoes hold. The last holder releases the memory.
 func (e *cachedMetadata) sent(a *memory.Account) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -52,10 +52,10 @@ func (e *cachedMetadata) sent(a *memory.Account) {
 	}
 }
 
-// maxKnown bounds the clients of a response that are remembered.
+// maxKnown bounds the size of cachedMetadata.known.
 const maxKnown = 1000
 
-// isFor reports whether the client is known to see this.
+// isFor reports whether this response is known to match the client's permissions.
 func (e *cachedMetadata) isFor(who acl.Subject) bool {
 	if e.sees == nil {
 		return true
@@ -66,7 +66,7 @@ func (e *cachedMetadata) isFor(who acl.Subject) bool {
 	return ok
 }
 
-// note notes that a client sees this.
+// note records that this response matches a client's permissions.
 func (e *cachedMetadata) note(who acl.Subject) {
 	if e.sees == nil {
 		return
@@ -79,19 +79,22 @@ func (e *cachedMetadata) note(who acl.Subject) {
 	e.known[who] = struct{}{}
 }
 
-// So many responses are cached for each listener, and so many bytes if there is more than one. Users with the same rights share a response.
+// The limits of the cache per listener: the number of responses, and their total size. Users with the same
+// permissions share a response.
 const (
 	keptMetadata      = 8
 	keptMetadataBytes = 4 << 20
-	// keptAnyway is how many are cached whatever their size: clients of different versions ask in turn.
+	// keptAnyway is how many responses are cached regardless of their size, because clients of different
+	// versions alternate.
 	keptAnyway = 3
 )
 
-// sharedFrom is the size from which connections share a response. After the death of a broker thousands of clients ask, and each that does not take the
-// response at once would hold a copy.
+// sharedFrom is the size above which connections share a response. After a broker fails, thousands of clients
+// request metadata, and each one that does not read its response immediately would otherwise hold a copy.
 const sharedFrom = 64 << 10
 
-// metadataQuestion has all that the response about all topics depends on, but for what the client may see.
+// metadataQuestion is the cache key: everything that the all-topics response depends on, except which topics
+// the client may see.
 type metadataQuestion struct {
 	img               *metadata.Image
 	listener          string
@@ -120,7 +123,7 @@ func (e cachedMetadataResponse) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// sharedBytes are sent as those of a file are.
+// sharedBytes presents a byte slice as a file, so that the listener can send it as a file range.
 type sharedBytes struct {
 	vfs.File // nil: only the methods below are called
 	text     []byte
@@ -134,7 +137,7 @@ func (b sharedBytes) ReadAt(p []byte, off int64) (int, error) {
 // SyscallConn implements vfs.File: there is no descriptor.
 func (b sharedBytes) SyscallConn() (syscall.RawConn, error) { return nil, vfs.ErrNotSupported }
 
-// respondShared answers a request with a cached response that it does not copy.
+// respondShared sends a cached response without copying it.
 func (s *session) respondShared(c *call, resp cachedMetadataResponse) {
 	slot := s.client.Defer()
 	dst := wire.BeginResponse(slot.Buf, c.row.key, c.version, c.correlationID)
@@ -152,7 +155,8 @@ func (s *session) respondShared(c *call, resp cachedMetadataResponse) {
 	slot.Done()
 }
 
-// allTopics answers a request for all topics that the client may see: with a cached response if one is up to date, else with a new one.
+// allTopics serves a request for all topics that the client may see. It uses a cached response if one is up to
+// date.
 func (b *Broker) allTopics(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	question := func() metadataQuestion {
 		return metadataQuestion{b.ctl.Image(), c.listener(), c.version, c.session.operationsAsked(req), req.IncludeTopicAuthorizedOperations}
@@ -168,7 +172,7 @@ func (b *Broker) allTopics(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	q := question()
 	sees := c.session.sees(q.img, q.topicOperations)
 	same := func(e *cachedMetadata) bool { return slices.Equal(e.sees, sees) && (e.sees == nil) == (sees == nil) }
-	if e := b.keptMetadata(q, same); e != nil { // also if another request has made it while this one waited
+	if e := b.keptMetadata(q, same); e != nil { // another request may also have built it while this one waited
 		e.note(who)
 		return e.answer()
 	}
@@ -197,8 +201,9 @@ func (b *Broker) allTopics(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	return e.answer()
 }
 
-// sees returns for each topic, in their order, 0 if the client may not see it, else the operations that it may do, or 1 if they do not matter. Nil: it may
-// do everything.
+// sees returns one value per topic, in the order of img.Topics. The value is 0 if the client may not describe
+// the topic. Otherwise it is the authorized operations if operations is set, and 1 if not. The result is nil
+// without an authorizer.
 func (s *session) sees(img *metadata.Image, operations bool) []int32 {
 	a := s.b.authorizer()
 	if a == nil {
@@ -217,7 +222,7 @@ func (s *session) sees(img *metadata.Image, operations bool) []int32 {
 	return sees
 }
 
-// keptMetadata returns a cached response to a question that fits, or nil.
+// keptMetadata returns a cached response for q that fits accepts, or nil.
 func (b *Broker) keptMetadata(q metadataQuestion, fits func(*cachedMetadata) bool) *cachedMetadata {
 	kept, _ := b.metadataCache.Load(q.listener)
 	list, _ := kept.([]*cachedMetadata)
@@ -229,7 +234,8 @@ func (b *Broker) keptMetadata(q metadataQuestion, fits func(*cachedMetadata) boo
 	return nil
 }
 
-// keepMetadata puts a response before those that are cached for its listener, without those of earlier images.
+// keepMetadata adds a response at the front of its listener's cache. It evicts responses for other images, and
+// those over the limits.
 func (b *Broker) keepMetadata(e *cachedMetadata) {
 	list := []*cachedMetadata{e}
 	kept, _ := b.metadataCache.Load(e.question.listener)

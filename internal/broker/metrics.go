@@ -10,9 +10,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/listener"
 )
 
-// metrics are the broker's counters. The counters of each API are made with the broker, so no label is looked up for a
-// request. They are a few atomics, which requests that came together update once: client_golang's own histogram would cost
-// more than to decode a small request. Labels are names of the table, never values that a client sends.
+// metrics holds the broker's metrics.
+//
+// Each API's counters are created with the broker, so a request needs no label lookup. They are plain atomics
+// that requests which arrived together update once, because client_golang's histogram would cost more than
+// decoding a small request. Label values come from the apis table, never from a client.
 type metrics struct {
 	apis   [wireKeys]apiMetrics
 	served []int16 // keys that have a row
@@ -28,19 +30,20 @@ type metrics struct {
 // phases are the parts of a request's time, in their order.
 var phases = [...]string{"queue", "local", "remote", "response"}
 
-// histogram counts times by bounds.
+// histogram counts durations in the buckets that bounds defines.
 type histogram struct {
 	buckets [len(bounds) + 1]atomic.Uint64 // not cumulative; the last has no bound
 	nanos   atomic.Int64                   // sum of the times
 }
 
-// observe counts n equal times.
+// observe records n observations of d.
 func (h *histogram) observe(d time.Duration, n int) {
 	h.buckets[bucketOf(d)].Add(uint64(n))
 	h.nanos.Add(int64(d) * int64(n))
 }
 
-// observeMore is observe without the first bucket, which is computed from the number of all requests (apiMetrics.phases).
+// observeMore is like observe, but does not count the first bucket. Collect derives that bucket from the total
+// number of requests.
 func (h *histogram) observeMore(d time.Duration, n int) {
 	if d <= 0 {
 		return
@@ -68,7 +71,7 @@ func (h *histogram) counts() (n [len(bounds) + 1]uint64, all uint64) {
 	return n, all
 }
 
-// metric makes the histogram of counts.
+// metric builds a Prometheus histogram from bucket counts.
 func (h *histogram) metric(d *prometheus.Desc, counts [len(bounds) + 1]uint64, labels ...string) prometheus.Metric {
 	all, buckets := uint64(0), make(map[float64]uint64, len(bounds))
 	for i := range counts {
@@ -87,11 +90,11 @@ var bounds = [...]time.Duration{
 	100 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond, time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second, 30 * time.Second,
 }
 
-// apiMetrics are one API's.
+// apiMetrics holds the metrics of one API.
 type apiMetrics struct {
 	name    string
 	total   histogram
-	phases  [len(phases)]histogram // counted after total; their first buckets are not counted
+	phases  [len(phases)]histogram // updated after total, with observeMore
 	in, out atomic.Uint64          // bytes
 }
 
@@ -148,7 +151,7 @@ func (m *metrics) Collect(c chan<- prometheus.Metric) {
 		for i := range a.phases {
 			split[i], more[i] = a.phases[i].counts()
 		}
-		// After the phases: so no phase has more requests than there are.
+		// Read the total after the phases, so that no phase has more requests than the total.
 		total, count := a.total.counts()
 		c <- prometheus.MustNewConstMetric(m.requests, prometheus.CounterValue, float64(count), a.name)
 		c <- a.total.metric(m.seconds, total, a.name)
@@ -178,7 +181,7 @@ func (b *Broker) Responded(t *listener.Timing, took time.Duration) { b.m.answere
 // arrived counts the bytes of requests.
 func (m *metrics) arrived(key int16, bytes int) { m.apis[key].in.Add(uint64(bytes)) }
 
-// error counts an error code in a response. It looks its label up: errors are rare.
+// error counts an error code in a response. Errors are rare enough to afford the label lookup.
 func (m *metrics) error(key, code int16) {
 	m.errors.WithLabelValues(m.apis[key].name, strconv.Itoa(int(code))).Inc()
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// OffsetCommit (key 8), versions 2 to 10, at the group's coordinator. A generation of -1 without a
-// member id commits for a group without members: for the admin client, or a consumer that assigns its partitions itself.
-//
-//   - 2 to 4: a retention time for the offsets of the request, -1 for the broker's.
-//   - 3: throttle time in the answer. 4: the same.
-//   - 5: without the retention time (KIP-211).
+// OffsetCommit (key 8), versions 2 to 10, at the group's coordinator. Generation -1 without a member id commits
+// for an empty group, as the admin client and consumers with manual assignment do.
+//   - 2 to 4: a retention time for the offsets, or -1 for the broker's default.
+//   - 3: throttle time.
+//   - 4: unchanged.
+//   - 5: the retention time is removed (KIP-211).
 //   - 6: the leader epoch of the offset (KIP-320).
 //   - 7: group.instance.id (KIP-345).
 //   - 8: flexible.
-//   - 9: member epochs; a group that does not exist is GROUP_ID_NOT_FOUND, where it was ILLEGAL_GENERATION (KIP-848).
-//   - 10: topics by their ids.
+//   - 9: member epochs; an unknown group gets GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION (KIP-848).
+//   - 10: topic ids.
 func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) {
 	p := b.planCommit(c, req.Topics, c.version >= 10, c.session.authorize(acl.Read, acl.Group, req.Group))
 	if len(p.offsets) == 0 {
@@ -48,11 +48,11 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 type commitPlan struct {
 	resp    *kmsg.OffsetCommitResponse
 	offsets []group.Offset
-	// at has the place of each offset's result: indexes of topic and partition in resp.
+	// at holds, for each offset, the topic and partition indexes of its result in resp.
 	at [][2]int
 }
 
-// planCommit refuses offsets of topics or partitions that do not exist, and those that the client may not commit. If
+// planCommit rejects the offsets of unknown topics or partitions, and those that the client may not commit. If
 // refusedGroup is set, it is the result for all offsets.
 func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byID bool, refusedGroup error) *commitPlan {
 	img := b.ctl.Image()
@@ -98,7 +98,7 @@ func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byI
 	return p
 }
 
-// answered completes the response.
+// answered fills in the group's results and returns the response.
 func (p *commitPlan) answered(a group.CommitAnswer) kmsg.Response {
 	for i, at := range p.at {
 		err := a.Err
@@ -113,6 +113,6 @@ func (p *commitPlan) answered(a group.CommitAnswer) kmsg.Response {
 	return p.resp
 }
 
-// errCommitTooLarge says that the offsets of one request do not fit into one batch.
+// errCommitTooLarge reports that the offsets of one request do not fit into one batch.
 var errCommitTooLarge = errors.New("broker: the offset commit exceeds the batch size limit of the offsets topic; " +
 	"commit fewer partitions per request")

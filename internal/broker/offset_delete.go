@@ -11,9 +11,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// OffsetDelete (key 47), version 0, at the group's coordinator: deletes committed offsets of a group (KIP-496). It is no error
-// if there is none. If members of the group are subscribed to the topic, the result is GROUP_SUBSCRIBED_TO_TOPIC. A group
-// whose members are not consumers is NON_EMPTY_GROUP.
+// OffsetDelete (key 47), version 0, at the group's coordinator: deletes committed offsets of a group (KIP-496).
+// A missing offset is not an error. If members of the group are subscribed to the topic, the result is
+// GROUP_SUBSCRIBED_TO_TOPIC. A group whose members are not consumers gets NON_EMPTY_GROUP.
 func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) {
 	if err := c.session.authorize(acl.Delete, acl.Group, req.Group); err != nil {
 		resp := kmsg.NewPtrOffsetDeleteResponse()
@@ -24,7 +24,7 @@ func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) 
 	img := b.ctl.Image()
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	var partitions []group.TopicPartition
-	var at [][2]int // where the result for each goes: indexes of topic and partition in resp
+	var at [][2]int // for each of partitions, the topic and partition indexes of its result in resp
 	for i, rt := range req.Topics {
 		topic := kmsg.NewOffsetDeleteResponseTopic()
 		topic.Topic = rt.Topic

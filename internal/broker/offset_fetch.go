@@ -11,19 +11,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// OffsetFetch (key 9), versions 1 to 10, at the group's coordinator. A partition without a committed offset is no error: it has
-// offset -1, leader epoch -1 and empty metadata.
-//
-//   - 2: topics may be null: all that the group has committed. An error code of the whole answer.
-//   - 3: throttle time in the answer. 4: the same.
+// OffsetFetch (key 9), versions 1 to 10, at the group's coordinator. A partition without a committed offset is
+// not an error: it gets offset -1, leader epoch -1 and empty metadata.
+//   - 2: a null topic list selects all committed offsets; a top-level error code.
+//   - 3: throttle time.
+//   - 4: unchanged.
 //   - 5: the leader epoch of the offset (KIP-320).
 //   - 6: flexible.
 //   - 7: RequireStable: UNSTABLE_OFFSET_COMMIT for a partition with an offset in an open transaction (KIP-447).
 //   - 8: several groups (KIP-709).
 //   - 9: member id and epoch of the consumer protocol (KIP-848).
-//   - 10: topics by their ids.
+//   - 10: topic ids.
 //
-// If a request names a group again, the repeated one is INVALID_REQUEST. So is a repeated partition if its metadata is long.
+// A repeated group gets INVALID_REQUEST. So does a repeated partition if its metadata is long.
 func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	if c.version < 8 {
 		b.offsetFetchOne(c, req, r)
@@ -55,7 +55,7 @@ func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	}
 }
 
-// offsetFetchOne serves the versions of one group.
+// offsetFetchOne serves versions 1 to 7, which have a single group.
 func (b *Broker) offsetFetchOne(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	var topics []kmsg.OffsetFetchRequestGroupTopic
 	if req.Topics != nil || c.version < 2 {
@@ -85,14 +85,14 @@ type offsetFetch struct {
 	version    int16
 	s          *session
 	img        *metadata.Image
-	refused    error // why the client is told nothing of the group
+	refused    error // set if the client may not describe the group
 	all        bool
 	stable     bool // RequireStable
 	member     *group.MemberEpoch
 	asked      []kmsg.OffsetFetchRequestGroupTopic
-	codes      []int16                // of asked: why nothing is told of the topic
-	partitions []group.TopicPartition // of asked, in order, without those of topics with a code
-	again      []bool                 // of partitions: it was asked for before
+	codes      []int16                // the error code of each topic in asked
+	partitions []group.TopicPartition // the partitions of asked, in order, except for topics with an error
+	again      []bool                 // for each of partitions, whether it repeats an earlier one
 }
 
 func (b *Broker) newFetch(c *call, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, stable bool) *offsetFetch {
@@ -113,7 +113,8 @@ func (b *Broker) newFetch(c *call, groupID string, topics []kmsg.OffsetFetchRequ
 	return f
 }
 
-// name returns the name of a topic of the request, or the code for one that no topic has the id of, or that the client may not see.
+// name returns the name of a requested topic, and an error code if its id is unknown or the client may not
+// describe it.
 func (f *offsetFetch) name(t kmsg.OffsetFetchRequestGroupTopic) (string, int16) {
 	name := t.Topic
 	if f.version >= 10 {
@@ -123,7 +124,7 @@ func (f *offsetFetch) name(t kmsg.OffsetFetchRequestGroupTopic) (string, int16) 
 		}
 		name = known.Name
 	}
-	if f.refused != nil { // that is told of each partition, if at all
+	if f.refused != nil { // the group's error takes precedence
 		return name, codeNone
 	}
 	return name, code(f.s.authorize(acl.Describe, acl.Topic, name))
@@ -135,7 +136,7 @@ func (f *offsetFetch) current(c *group.Committed) bool {
 	return t == nil || c.TopicID == metadata.ID{} || c.TopicID == t.ID
 }
 
-// topics makes the response's topics: those of the request, or all in the order of their names.
+// topics builds the response's topics: the requested ones, or all of them sorted by name.
 func (f *offsetFetch) topics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGroupTopic {
 	if f.all {
 		return f.allTopics(a)
@@ -168,12 +169,12 @@ func (f *offsetFetch) topics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGrou
 
 func (f *offsetFetch) allTopics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGroupTopic {
 	var answered []kmsg.OffsetFetchResponseGroupTopic
-	topic, hidden := "", false // of the last offset: those of a topic follow each other
+	topic, hidden := "", false // of the previous offset; a topic's offsets are adjacent
 	for i := range a.Offsets {
 		c := &a.Offsets[i]
 		known := f.img.TopicByName(c.Topic)
 		if !f.current(c) || f.version >= 10 && known == nil {
-			continue // the response names topics by id, and it has none
+			continue // the topic was deleted, so the offset is stale or has no topic id
 		}
 		if c.Topic != topic {
 			topic, hidden = c.Topic, !f.s.allowed(acl.Describe, acl.Topic, c.Topic)
@@ -200,8 +201,8 @@ func (f *offsetFetch) allTopics(a group.FetchAnswer) []kmsg.OffsetFetchResponseG
 	return answered
 }
 
-// shortMetadata is the length of metadata up to which a repeated partition is answered. So much fits into the memory that is
-// taken for each element of a request.
+// shortMetadata is the longest metadata that a repeated partition may have. That much fits into the memory that
+// is reserved for each element of a request.
 const shortMetadata = answerBytes / 2
 
 func noCommit(partition int32) kmsg.OffsetFetchResponseGroupTopicPartition {
@@ -216,7 +217,7 @@ func committedPartition(c *group.Committed) kmsg.OffsetFetchResponseGroupTopicPa
 	return part
 }
 
-// group makes one group's part of the answer.
+// group builds one group's part of the response.
 func (f *offsetFetch) group(asked *kmsg.OffsetFetchRequestGroup, a group.FetchAnswer) kmsg.OffsetFetchResponseGroup {
 	answered := kmsg.NewOffsetFetchResponseGroup()
 	answered.Group, answered.ErrorCode = asked.Group, memberCode(a.Err)
@@ -226,8 +227,8 @@ func (f *offsetFetch) group(asked *kmsg.OffsetFetchRequestGroup, a group.FetchAn
 	return answered
 }
 
-// single makes the response of the versions that have one group. Version 1 has an error only in its partitions; later versions
-// have no partitions with an error.
+// single builds the response of versions 1 to 7. Version 1 reports a group error in every partition. Later
+// versions report it at the top level, without partitions.
 func (f *offsetFetch) single(a group.FetchAnswer) kmsg.Response {
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	resp.ErrorCode = memberCode(a.Err)
@@ -256,14 +257,14 @@ func (f *offsetFetch) single(a group.FetchAnswer) kmsg.Response {
 	return resp
 }
 
-// pendingAnswers waits for the answers of several shards to one request.
+// pendingAnswers collects the results of several shards for one request.
 type pendingAnswers struct {
 	mu   sync.Mutex
 	left int
-	done func() // called once, when the last answer has come, without the mutex
+	done func() // called once, after the last result, without holding mu
 }
 
-// one notes an answer.
+// one counts one result, and runs note under the mutex to store it.
 func (g *pendingAnswers) one(note func()) {
 	g.mu.Lock()
 	note()

@@ -6,17 +6,18 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// OffsetForLeaderEpoch (23), versions 2 to 4: where the records of a leader epoch end, so that a consumer finds out whether the
-// log still has the records that it has read (KIP-320).
+// OffsetForLeaderEpoch (23), versions 2 to 4: the end offset of a leader epoch, with which a consumer detects
+// that the records it has read were truncated (KIP-320).
+//   - 2: the client's current leader epoch.
+//   - 3: the replica id, which is -2 for a consumer.
+//   - 4: flexible.
 //
-//	2  the leader epoch that the client knows
-//	3  the replica's id: -2 is a consumer's
-//	4  flexible
+// The response has the largest epoch that is not above the requested one, and its end offset. If the records of
+// the requested epoch were deleted, it has that epoch and the log start offset. If the epoch is newer than the
+// leader's, both values are -1.
 //
-// The response has the largest epoch that is not above the requested one, and its end offset. If the records of the requested
-// epoch were deleted, it has that epoch and the start of the log; if the epoch is newer than the leader's, -1 and -1. The
-// end of the current epoch is the end of the log. The high watermark may be lower than what a consumer has read, after an election,
-// and the consumer would take those records for truncated ones.
+// The current epoch ends at the log end offset, not at the high watermark. After an election the high watermark
+// may be below a consumer's position, and the consumer would conclude that its records were truncated.
 func (b *Broker) offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	all := c.session.allowed(acl.ClusterAction, acl.Cluster, acl.ClusterName)

@@ -8,14 +8,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 )
 
-// ErrWrongPassword is how LogIn refuses.
+// ErrWrongPassword is the error with which LogIn rejects credentials.
 var ErrWrongPassword = errors.New("there is no such user, or the password is wrong")
 
 // basic is the mechanism of LogIn in metrics and in the audit log.
 const basic = "BASIC"
 
-// LogIn checks the password of who comes by another port than Kafka's, as PLAIN does, and with the same bounds. Another error than ErrWrongPassword says that it was not
-// looked at.
+// LogIn authenticates a client of a non-Kafka port by its password, like SASL/PLAIN and with the same limits.
+// Any error other than ErrWrongPassword means that the password was not checked.
 func (b *Broker) LogIn(ctx context.Context, l *Logins, who audit.Who, password string) error {
 	right := false
 	check := func() { right = l.Server.CheckPassword(who.User, []byte(password)) }

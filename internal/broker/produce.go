@@ -18,34 +18,36 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// Produce (0), versions 0 to 13. Versions 0 to 2 are advertised, because old clients
-// conclude from them what a broker can do, and refused by closing the connection, as Kafka does.
+// Produce (0), versions 0 to 13. As in Kafka, versions 0 to 2 are advertised, because old clients infer the
+// broker's capabilities from them, but a request with such a version closes the connection.
+//   - 3: record batches v2, and the transactional id.
+//   - 5: log start offset.
+//   - 7: zstd.
+//   - 8: error message.
+//   - 9: flexible.
+//   - 10: the leader's id, epoch and endpoint with NOT_LEADER_OR_FOLLOWER (KIP-951).
+//   - 11: TRANSACTION_ABORTABLE.
+//   - 12: transaction version 2: the first batch adds the partition to the transaction (produce_txn.go).
+//   - 13: topic ids.
 //
-//	3   record batches v2, transactional id
-//	5   log start offset
-//	7   zstd
-//	8   error message
-//	9   flexible
-//	10  the leader's id, epoch and endpoint next to NOT_LEADER_OR_FOLLOWER (KIP-951)
-//	11  TRANSACTION_ABORTABLE
-//	12  transaction version 2: the first batch adds the partition to the transaction (produce_txn.go)
-//	13  topic ids
-//
-// Requests are checked as they come and appended when the connection's reader settles: all batches for one partition that
-// arrived together take one lock and one write. With write.caching the records are acknowledged then, and the reader writes
-// the responses. Otherwise the goroutine writes them that moves the flushed offset or the high watermark.
+// Requests are validated as they arrive, and appended when the connection's reader has no complete request
+// left. All batches that arrived together for one partition then share one lock and one write. With
+// write.caching the records are acknowledged at that point, and the reader writes the responses. Otherwise the
+// goroutine that advances the flushed offset or the high watermark writes them.
 
 const (
 	produceKey = 0
 	// minProduce is the first version with record batches v2.
 	minProduce = 3
-	// maxGroups bounds the partitions that are searched for one to append to together.
+	// maxGroups bounds the linear search for a batch's appendGroup. Reaching that many groups triggers the
+	// append.
 	maxGroups = 16
-	// maxMessages is the number of partitions of a request above which errors have no texts.
+	// maxMessages is the most partitions that a request may have for its errors to include messages.
 	maxMessages = 100
 	// maxPending bounds the requests that are appended together.
 	maxPending = 128
-	// maxRebuilt bounds the bytes of batches that were compressed again and wait to be appended: a small request can make many.
+	// maxRebuilt bounds the bytes of recompressed batches that are waiting to be appended, because a small
+	// request can expand to many bytes.
 	maxRebuilt = 4 << 20
 )
 
@@ -55,22 +57,22 @@ const (
 	acksAll    int16 = -1
 )
 
-// pendingProduce holds the Produce requests of a session that are not appended yet. It comes from a pool with its arrays, so
-// that idle connections keep none.
+// pendingProduce holds a session's Produce requests that are not appended yet. It is pooled together with its
+// slices, so that idle connections hold none.
 type pendingProduce struct {
-	requests []produceRequest // the first n are pending; all are used again
+	requests []produceRequest // the first n are pending; the rest are kept for reuse
 	n        int
 	groups   []appendGroup // the first g are in use, one for each partition
 	g        int
 	notify   replica.Notifications
 	bytes    int           // of the pending requests
-	rebuilt  int           // bytes of batches that were compressed again, taken from the account
+	rebuilt  int           // bytes of recompressed batches, reserved from the memory account
 	start    time.Time     // when the requests were read
 	queue    time.Duration // from start until the first was served
-	local    time.Duration // from then until they were appended
+	local    time.Duration // from the end of queue until they were appended
 	remote   time.Duration // the wait for a transaction coordinator, which is not part of local
 	verify   bool          // the only pending request opens a transaction
-	answered int           // requests that were answered at once, to be counted together
+	answered int           // requests that got an immediate response and are not in the metrics yet
 	out      int           // bytes of their responses
 }
 
@@ -85,15 +87,15 @@ type produceRequest struct {
 	timestamps    timestamps
 
 	body      wire.Produce
-	results   []wire.ProduceResult // of body.Partitions
+	results   []wire.ProduceResult // parallel to body.Partitions
 	targets   []target             // offsets for which the response waits
 	endpoints []wire.Endpoint
 	refused   error // with acks=0: why the connection is closed
 	schemas   validation.Request
 }
 
-// target is an offset that must be acknowledged before a partition of the request is. position is the partition's place in
-// the request.
+// target is an offset that must be acknowledged before the response is sent. position is the partition's index
+// in the request.
 type target struct {
 	partition *replica.Partition
 	offset    int64
@@ -104,10 +106,10 @@ type target struct {
 type appendGroup struct {
 	partition *replica.Partition
 	appends   []storage.Append
-	of        []origin // of each append
+	of        []origin // parallel to appends
 }
 
-// origin is the request of an append, and the partition's place in it.
+// origin identifies the request of an append, and the partition's index in it.
 type origin struct{ request, position int }
 
 // produce decodes and checks one request, and leaves its batches to be appended by settleProduce.
@@ -137,7 +139,7 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 		r.body.Forget()
 		return s.withMemory(c, body, n, (*session).produce), nil
 	}
-	if repeats(&r.body) { // after withMemory, because it takes memory for each partition
+	if repeats(&r.body) { // after withMemory, because the check allocates per partition
 		dropRepeated(&r.body)
 	}
 	var refused error
@@ -145,7 +147,7 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 		var verify bool
 		if verify, refused = s.admitTransaction(r); verify && !s.hasWaited && s.memoryTaken == 0 {
 			r.body.Forget()
-			return s.afterOpening(nil, c, body, (*session).produce), nil // there it is alone, and may block
+			return s.afterOpening(nil, c, body, (*session).produce), nil // serve it alone, where it may block
 		}
 		p.verify = verify
 	}
@@ -205,8 +207,8 @@ func (s *session) lookup(byID bool, name []byte, id [16]byte, index int32) (*rep
 	return s.b.o.Replicas.ByName(name, index)
 }
 
-// partitionFor finds the partition to append to. It looks at the last one first, which is valid as long as it has not been
-// deleted.
+// partitionFor finds the partition to append to. It first tries the previous partition, which stays valid until
+// it is deleted.
 func (s *session) partitionFor(byID bool, t *wire.ProduceTopic, index int32) (*replica.Partition, error) {
 	if p := s.lastPartition; p != nil && p.Index == index && !p.Deleted() &&
 		(byID && p.TopicID == t.ID || !byID && p.Topic == string(t.Name)) {
@@ -255,8 +257,8 @@ var (
 	errInternal = errors.New("cannot produce to an internal topic; only its coordinators write to it")
 )
 
-// checkBatch returns the batch to append to p: b itself, unless the topic has another compression. It returns an error if
-// this request may not append b.
+// checkBatch returns the batch to append to p, which is b itself unless the topic requires another compression
+// type. It returns an error if this request may not append b.
 func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.Batch) (record.Batch, error) {
 	if s.b.ctl.Image().IsInternalTopic(p.Topic) {
 		return nil, errInternal
@@ -271,7 +273,7 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 	case acks == acksAll && !p.InSync():
 		return nil, replica.ErrNotEnoughReplicas
 	case acks != acksAll && p.Shared() && s.b.o.CutOff():
-		return nil, replica.ErrNotLeader // another broker may lead, and no replica confirms these records
+		return nil, replica.ErrNotLeader // another broker may be the leader, and no follower would confirm these records
 	}
 	t := p.Config()
 	l := s.limits(t, r.body.Version)
@@ -289,7 +291,7 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 
 // limits returns the topic's rules for batches. The clock is read only if they depend on it.
 func (s *session) limits(t *config.Topic, version int16) record.Limits {
-	l := record.Limits{MaxBytes: max(int(t.MaxMessageBytes), 1), NoZstd: version < 7, NoLogAppendTime: t.LogAppendTime()} // a limit of 0 would be none
+	l := record.Limits{MaxBytes: max(int(t.MaxMessageBytes), 1), NoZstd: version < 7, NoLogAppendTime: t.LogAppendTime()} // 0 would mean no limit
 	if t.LogAppendTime() || t.TimestampBeforeMaxMillis == config.NoLimit && t.TimestampAfterMaxMillis == config.NoLimit {
 		return l
 	}
@@ -351,7 +353,7 @@ func (s *session) refuse(r *produceRequest, position int, p *replica.Partition, 
 	}
 }
 
-// hint returns the leader that the client should ask, and notes its endpoint.
+// hint returns the leader to which the client should retry, and adds its endpoint to the response.
 func (s *session) hint(r *produceRequest, position int, p *replica.Partition) wire.LeaderHint {
 	for i := range r.body.Topics {
 		if t := &r.body.Topics[i]; position >= t.From && position < t.To {
@@ -363,14 +365,14 @@ func (s *session) hint(r *produceRequest, position int, p *replica.Partition) wi
 	return wire.NoLeaderHint
 }
 
-// settleProduce appends the pending requests and answers them.
+// settleProduce appends the pending requests and responds to them.
 func (s *session) settleProduce() {
 	p := s.pending
 	if p == nil || p.n == 0 {
 		return
 	}
 	s.appendGroups()
-	s.begun = time.Since(p.start) // all of them came with one read
+	s.begun = time.Since(p.start) // they all arrived in one read
 	p.local = s.begun - p.queue - p.remote
 	s.throttleProduce(p.requests[:p.n])
 	s.answerProduce(p.requests[:p.n])

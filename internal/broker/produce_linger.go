@@ -16,8 +16,8 @@ const (
 	// patienceFactor converts that average to the producer's linger time: two records that fall into one period
 	// at random are a third of it apart. It also keeps fewer than the usual limit of five requests in flight.
 	patienceFactor = 3
-	// A producer counts as asynchronous for pipeliningLasts after it has sent a request while another was
-	// unanswered. Requests within splitWrite of each other may be parts of one synchronous write.
+	// A producer is considered asynchronous for pipeliningLasts after it has sent a request while another was
+	// in flight. Requests within splitWrite of each other may be parts of one synchronous write.
 	pipeliningLasts = 10 * time.Second
 	splitWrite      = time.Millisecond
 	// largeBatch is the average size from which batches are synced in their segments, and share no flush.
@@ -39,7 +39,7 @@ type cadence struct {
 func (c *cadence) request(now time.Time, span time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// The span counts only as far as the producer was idle. Otherwise it is a backlog, or stems from event times.
+	// Use the span only up to the producer's idle time. Any more is a backlog, or comes from event timestamps.
 	idle := now.Sub(c.last)
 	if c.unanswered > 0 && idle >= splitWrite {
 		c.pipelined = now

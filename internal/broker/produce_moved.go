@@ -10,8 +10,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// nameLeaders has the waiting responses name the new leaders of partitions that this broker has stopped leading meanwhile, as responses that are refused at
-// once do (KIP-951). Without that some clients ask for metadata first, which they do every few seconds at most. It is rare, so the responses are encoded anew.
+// nameLeaders adds leader hints (KIP-951) to the waiting responses, for partitions whose leadership moved
+// during the wait. Immediate rejections have such hints too. Without one, some clients first refresh their
+// metadata, which they do only every few seconds. The case is rare, so the responses are simply decoded and
+// encoded again.
 func (w *produceWait) nameLeaders() {
 	var moved []patch
 	for _, p := range w.patches {
@@ -37,9 +39,9 @@ func (w *produceWait) nameLeaders() {
 	w.slot.Buf = out
 }
 
-// appendMoved appends a response in which some partitions have moved, in their order.
+// appendMoved appends one response, with leader hints for the partitions in moved, which are in response order.
 func (w *produceWait) appendMoved(dst, response []byte, moved []patch) []byte {
-	const header = wire.SizeBytes + 4 + 1 // the correlation id, and no tagged fields
+	const header = wire.SizeBytes + 4 + 1 // the size, the correlation id and empty tagged fields
 	if len(moved) == 0 {
 		return append(dst, response...)
 	}

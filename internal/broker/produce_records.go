@@ -11,17 +11,24 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// Most batches are appended without a look at their records (docs/development/adr/0002-batches-are-not-opened.md). This file opens the
-// others, which means that it decompresses them and reads their records: batches for topics with produce.validation=records
-// or schema validation, for compacted topics, whose records need keys, batches with another compression than compression.type,
-// and compressed ones whose header cannot be right about time. It runs on the connection's reader. As many batches are open at
-// once as there are processors, which bounds the memory that decompression bombs can take.
+// Most batches are appended without reading their records (docs/development/adr/0002-batches-are-not-opened.md).
+// This file opens the others, which means that it decompresses them and reads their records. A batch is opened if:
+//   - its topic has produce.validation=records or schema validation;
+//   - its topic is compacted, so its records need keys;
+//   - its compression differs from compression.type; or
+//   - it is compressed, and the timestamps in its header cannot be right.
+//
+// This runs on the connection's reader. At most one batch per processor is open at a time, which bounds the
+// memory that decompression bombs can use.
 
-// openFreely is how many bytes a batch may hold to be opened beside others. Of larger ones, one is open at a time.
+// openFreely is the largest decompressed size of a batch that is opened concurrently with others. Only one
+// larger batch is open at a time.
 const openFreely = 4 << 20
 
-// open returns the decompressed records of a batch. The caller calls done when it does not need them any more. open does not
-// wait for memory of the account, because its callers hold read buffers from there, and would wait for each other.
+// open returns the decompressed records of a batch. The caller calls done when it no longer needs them.
+//
+// open never waits for the memory account, because its callers hold read buffers from that account and would
+// deadlock.
 func (b *Broker) open(batch record.Batch, limit int) (p []byte, done func(), err error) {
 	p, err = batch.Open(min(limit, openFreely))
 	if !errors.Is(err, record.ErrLimit) || limit <= openFreely {
@@ -39,7 +46,7 @@ func (b *Broker) open(batch record.Batch, limit int) (p []byte, done func(), err
 			made = int64(len(p))
 		}
 		p = nil
-		b.noteGarbage(2 * made) // a buffer that has grown leaves as much garbage as it is long
+		b.noteGarbage(2 * made) // growing a buffer leaves as much garbage again as its final size
 		b.o.Memory.Give(most)
 		b.openLargeBatches.Give(1)
 	}
@@ -49,8 +56,9 @@ func (b *Broker) open(batch record.Batch, limit int) (p []byte, done func(), err
 	return p, done, err
 }
 
-// checkRecords opens a batch that has passed CheckProduced if that is needed, checks its records, and returns the batch to
-// append. Like Kafka it corrects a wrong greatest timestamp in the header, because the time index is made from it.
+// checkRecords opens a batch that has passed CheckProduced, if necessary, validates its records, and returns
+// the batch to append. Like Kafka, it corrects a wrong maximum timestamp in the header, because the time index
+// is built from it.
 func (s *session) checkRecords(r *produceRequest, topic string, t *config.Topic, l record.Limits, b record.Batch) (record.Batch, error) {
 	codec, level := targetCodec(t, b.Codec())
 	if codec == b.Codec() && !t.ChecksRecords() && !validation.Enabled(t) {
@@ -62,7 +70,7 @@ func (s *session) checkRecords(r *produceRequest, topic string, t *config.Topic,
 		}
 	}
 	if s.pending.rebuilt > 0 && s.b.o.Memory.Pressed() {
-		s.appendGroups() // and hold nothing while others have their turn
+		s.appendGroups() // release the recompressed batches before waiting for a slot
 	}
 	if err := s.b.openBatches.Take(s.b.ctx, 1, 0, memory.Small); err != nil {
 		return nil, err
@@ -97,8 +105,8 @@ func (s *session) checkRecords(r *produceRequest, topic string, t *config.Topic,
 	return rebuilt, nil
 }
 
-// targetCodec returns the compression of a batch in the log of a topic. If that is the producer's own codec, the level has no
-// meaning.
+// targetCodec returns the compression that a batch must have in a topic's log. The level is irrelevant if the
+// codec is the producer's.
 func targetCodec(t *config.Topic, producer record.Codec) (record.Codec, int) {
 	switch t.CompressionType {
 	case "uncompressed":
@@ -116,7 +124,7 @@ func targetCodec(t *config.Topic, producer record.Codec) (record.Codec, int) {
 	}
 }
 
-// recordErrors names the records for which a batch was refused, if they are known.
+// recordErrors lists the records that caused a batch to be rejected, if they are known.
 func recordErrors(err error) []wire.RecordError {
 	var rejected *record.RejectedError
 	if !errors.As(err, &rejected) {

@@ -5,7 +5,7 @@ import "github.com/chronik-stream/chronik/internal/wire"
 // If a request names a partition several times, only the last batch for it is appended, and the response names it once, as
 // with Kafka. No client is known to send such a request on purpose.
 
-// fewPartitions is up to how many topics or partitions are compared one by one, without a map.
+// fewPartitions is the most topics or partitions that are compared pairwise instead of with a map.
 const fewPartitions = 16
 
 // repeats reports whether a request names a partition or a topic more than once.
@@ -73,7 +73,7 @@ func topicKey(t *wire.ProduceTopic) produceTopic { return produceTopic{string(t.
 func dropRepeated(p *wire.Produce) {
 	at := map[produceTopic]int{}
 	var topics []wire.ProduceTopic
-	var of [][]wire.ProducePartition // of each topic
+	var of [][]wire.ProducePartition // parallel to topics
 	for i := range p.Topics {
 		t := &p.Topics[i]
 		n, known := at[topicKey(t)]

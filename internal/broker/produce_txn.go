@@ -56,8 +56,8 @@ func transactional(records []byte) (record.Batch, bool) {
 	return b, len(b) >= record.HeaderSize && b.Magic() == record.Magic && b.IsTransactional()
 }
 
-// admitTransaction checks what concerns all transactional batches of a request, and reports whether any of them
-// opens a transaction. After an error no batch of the request is appended.
+// admitTransaction performs the checks that apply to all transactional batches of a request, and reports
+// whether any of them opens a transaction. After an error, no batch of the request is appended.
 func (s *session) admitTransaction(r *produceRequest) (verify bool, err error) {
 	var first record.Batch
 	for i := range r.body.Topics {

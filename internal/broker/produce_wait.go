@@ -10,12 +10,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// leastWait is the least time that a Produce waits for its acknowledgement. In Kafka the client's timeout does not limit the
-// write to the leader's own log, so there are clients that send 0, or less than a disk may take.
+// leastWait is the minimum time that a Produce waits for its acknowledgment. In Kafka the client's timeout does
+// not apply to the write to the leader's own log, so some clients send 0, or less than a disk may need.
 const leastWait = time.Second
 
-// answerProduce answers the pending requests in their order: at once, or in slots that wait. Successive requests to the
-// same partitions with the same acks and timeout share a slot and a wait.
+// answerProduce responds to the pending requests in order, either immediately or through a deferred slot.
+// Consecutive requests to the same partitions with the same acks and timeout share a slot and a wait.
 func (s *session) answerProduce(requests []produceRequest) {
 	silent := 0
 	for i := 0; i < len(requests); {
@@ -24,7 +24,7 @@ func (s *session) answerProduce(requests []produceRequest) {
 		case r.body.Acks == acksNone:
 			silent++
 			if r.refused != nil {
-				s.client.Close(r.refused) // the only way to tell the client, because there is no response
+				s.client.Close(r.refused) // the only way to notify the client, because there is no response
 			}
 			i++
 		case s.acknowledged(r):
@@ -52,7 +52,7 @@ func (s *session) answerProduce(requests []produceRequest) {
 	}
 }
 
-// timeProduce notes the timing of the requests that were answered at once.
+// timeProduce records the timing of the requests that got an immediate response.
 func (s *session) timeProduce() {
 	p := s.pending
 	if p.answered == 0 {
@@ -70,7 +70,7 @@ func (r *produceRequest) encode(dst []byte) []byte {
 	return dst
 }
 
-// acknowledged reports whether all records of the request are acknowledged in the sense of its acks.
+// acknowledged reports whether all records of the request already satisfy its acks setting.
 func (s *session) acknowledged(r *produceRequest) bool {
 	all := r.body.Acks == acksAll
 	for i := range r.targets {
@@ -82,15 +82,16 @@ func (s *session) acknowledged(r *produceRequest) bool {
 	return true
 }
 
-// waitsLike reports whether two requests can share a wait: neither keeps the other one waiting for partitions that it does not have.
+// waitsLike reports whether two requests can share a wait. They need the same partitions, so that neither waits
+// for a partition that it did not write to.
 func (r *produceRequest) waitsLike(o *produceRequest) bool {
 	return r.body.Acks == o.body.Acks && r.body.TimeoutMillis == o.body.TimeoutMillis &&
 		slices.EqualFunc(r.targets, o.targets, func(a, b target) bool { return a.partition == b.partition })
 }
 
-// produceWait holds the responses of requests that came together and wait for their partitions. The responses are encoded in
-// a slot, as successes; the result of a partition that fails is patched. No other lock is taken, and nothing is written,
-// while its mutex is held.
+// produceWait holds the responses of requests that arrived together and are waiting for their partitions. The
+// responses are encoded into a slot as successes, and the result of a partition that fails is patched
+// afterward. While mu is held, no other lock is acquired and no I/O is done.
 type produceWait struct {
 	s            *session
 	slot         *listener.Slot
@@ -101,7 +102,7 @@ type produceWait struct {
 	timer        *time.Timer
 
 	mu      sync.Mutex
-	left    int // partitions that are not decided, and one more while the reader registers
+	left    int // undecided entries, plus one while the reader is registering them
 	ended   bool
 	entries []waitEntry
 	patches []patch
@@ -115,15 +116,15 @@ type waitEntry struct {
 	code      int16
 }
 
-// patch is the place of a partition's result in the slot's bytes.
+// patch locates a partition's result in the slot's buffer.
 type patch struct {
 	entry    int
 	at       int
-	position int // among the results of its response
+	position int // index among the results of its response
 	version  int16
 }
 
-// wait returns a produceWait that is over, or a new one.
+// wait returns a produceWait, reusing a finished one if possible.
 func (s *session) wait() *produceWait {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +149,7 @@ func (s *session) deferResponses(requests []produceRequest) {
 		r := &requests[i]
 		w.slot.Buf = r.encode(w.slot.Buf)
 		for _, t := range r.targets {
-			// Each request has entries of its own: the first of two may be acknowledged, and the second one not.
+			// Each request has separate entries, because one request may succeed while the next fails.
 			w.patches = append(w.patches, patch{len(w.entries), r.results[t.position].At, t.position, r.body.Version})
 			w.entries = append(w.entries, waitEntry{partition: t.partition, offset: t.offset})
 		}
@@ -161,7 +162,8 @@ func (s *session) deferResponses(requests []produceRequest) {
 			w.Reached(p, offset, nil)
 		}
 	}
-	// The timer starts when all are registered. A registration after the timer has cancelled them would stay.
+	// Start the timer only after all entries are registered. A registration that followed the timer's
+	// cancellations would leak.
 	w.timer.Reset(max(time.Duration(first.body.TimeoutMillis)*time.Millisecond, leastWait))
 	w.mu.Lock()
 	w.countDownLocked() // the reader flushes the connection next
@@ -175,7 +177,7 @@ func (w *produceWait) Reached(p *replica.Partition, offset int64, err error) rep
 	w.mu.Lock()
 	for i := range w.entries {
 		if w.ended {
-			break // the timer is answering, and reads the entries without mu
+			break // the timer is completing the responses, and reads the entries without mu
 		}
 		e := &w.entries[i]
 		if e.partition == p && e.offset == offset && !e.decided {
@@ -223,15 +225,15 @@ func (w *produceWait) complete() replica.Flusher {
 	return c
 }
 
-// A session keeps a few waits to use them again: as many as the requests in flight of clients that keep their order, for a
+// A session keeps a few waits for reuse: as many as an order-preserving client has requests in flight, with a
 // few partitions each.
 const (
 	maxKeptWaits   = 5
 	maxKeptEntries = 32
 )
 
-// reuse gives a wait back to its session. It is not called if the timer could not be stopped: then the timer, or a
-// partition, may still use the wait.
+// reuse returns a wait to its session's free list. It must not be called if the timer could not be stopped,
+// because the timer or a partition may still use the wait.
 func (w *produceWait) reuse() {
 	if cap(w.entries) > maxKeptEntries || cap(w.patches) > maxKeptEntries {
 		return
@@ -245,8 +247,8 @@ func (w *produceWait) reuse() {
 	w.s.mu.Unlock()
 }
 
-// expire answers REQUEST_TIMED_OUT for the partitions that are not decided. Their records are in the log and may still be
-// acknowledged, so no other error would be true.
+// expire reports REQUEST_TIMED_OUT for the undecided partitions. Their records are in the log and may still be
+// committed, so no other error would be accurate.
 func (w *produceWait) expire() {
 	w.mu.Lock()
 	if w.ended {

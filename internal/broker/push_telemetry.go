@@ -19,7 +19,7 @@ func (b *Broker) pushTelemetry(c *call, req *kmsg.PushTelemetryRequest) kmsg.Res
 		return resp
 	}
 	if err := b.openBatches.Take(c.ctx, 1, 0, memory.Small); err != nil {
-		resp.ErrorCode = codeThrottlingQuotaExceeded // after most other codes, clients stop pushing for good
+		resp.ErrorCode = codeThrottlingQuotaExceeded // most other codes make clients stop pushing permanently
 		return resp
 	}
 	defer b.openBatches.Give(1)

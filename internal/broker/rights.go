@@ -8,10 +8,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// Each row of apis() says which operations a client must be allowed, and its handler asks for them. Who may not describe a resource gets the same answer
-// whether there is one or not, and lists leave it out.
+// Each row of apis() documents the permissions that a client needs, and its handler checks them. A client that
+// may not describe a resource gets the same response whether or not the resource exists, and listings omit it.
 
-// authorize returns nil if the client may do op on a resource, else the error for the response. It does not name the resource: the client may have only its id.
+// authorize returns nil if the client may perform op on a resource, and otherwise the error for the response.
+// The error does not name the resource, because the client may know only its id.
 func (s *session) authorize(op acl.Operation, on acl.ResourceType, name string) error {
 	a := s.b.authorizer()
 	if a.Allowed(s.subject, op, on, name) {
@@ -35,12 +36,13 @@ func (s *session) authorizeDescribeTopics(topics []string) error {
 	return nil
 }
 
-// allowed is authorize for what the client has not asked for by name, so that it is no refusal.
+// allowed is like authorize, but does not record a denial. It is for resources that the client did not request
+// by name.
 func (s *session) allowed(op acl.Operation, on acl.ResourceType, name string) bool {
 	return s.b.authorizer().Allowed(s.subject, op, on, name)
 }
 
-// denied notes that the client was refused, and returns the error for the response.
+// denied records a denial, and returns the error for the response.
 func (s *session) denied(a *acl.Authorizer, op acl.Operation, on acl.ResourceType, name string) error {
 	_, rule := a.Explain(s.subject, op, on, name)
 	s.refused(op, on, name, rule)
@@ -64,8 +66,8 @@ func (s *session) authorizeCreation(topic string) error {
 	return s.authorize(acl.Create, acl.Topic, topic)
 }
 
-// authorizeProducer returns an error if the client may have no producer id: it may write to no topic at all. To find that out takes a millisecond where there
-// are many ACLs, so the decision is kept.
+// authorizeProducer returns an error if the client may not get a producer id, because it may not write to any
+// topic. That check takes a millisecond if there are many ACLs, so its result is cached.
 func (s *session) authorizeProducer() error {
 	a := s.b.authorizer()
 	if e := a.Edition(); s.producer.by != e {
@@ -89,7 +91,8 @@ func (s *session) authorizeConfigs(op acl.Operation, kind config.Kind, name stri
 	return s.authorizeCluster(op)
 }
 
-// The operations that there are on a resource, as fields named AuthorizedOperations have them: with a bit for each.
+// The operations that apply to each resource type, as bit sets in the format of the AuthorizedOperations
+// fields.
 const (
 	topicOperations int32 = 1<<acl.Read | 1<<acl.Write | 1<<acl.Create | 1<<acl.Delete | 1<<acl.Alter | 1<<acl.Describe |
 		1<<acl.DescribeConfigs | 1<<acl.AlterConfigs
@@ -98,7 +101,7 @@ const (
 		1<<acl.DescribeConfigs | 1<<acl.AlterConfigs | 1<<acl.IdempotentWrite
 )
 
-// operations returns those that the client may do on a resource.
+// operations returns the bit set of the client's authorized operations on a topic or group.
 func (s *session) operations(on acl.ResourceType, name string) int32 {
 	all := topicOperations
 	if on == acl.Group {
@@ -107,7 +110,8 @@ func (s *session) operations(on acl.ResourceType, name string) int32 {
 	return s.operationsOf(all, on, name)
 }
 
-// clusterOperations returns those that the client may do on the cluster; none if it may not see them.
+// clusterOperations returns the bit set of the client's authorized operations on the cluster. It is empty
+// without DESCRIBE permission.
 func (s *session) clusterOperations() int32 {
 	if !s.allowed(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return 0
@@ -129,15 +133,15 @@ func (s *session) operationsOf(all int32, on acl.ResourceType, name string) int3
 	return may
 }
 
-// right is an operation that the client of an API must be allowed, on each resource of the type that the request is about.
+// right is a permission that an API requires on each requested resource of a type.
 type right struct {
 	op      acl.Operation
 	on      acl.ResourceType
-	instead bool   // it suffices instead of the one before
-	to      string // what needs it, if the API does more than that
+	instead bool   // it is an alternative to the previous permission
+	to      string // the part of the API that needs it, if not the whole API
 }
 
-// needs adds an operation on resources of each type.
+// needs adds a required operation on each of the resource types.
 func (r row) needs(op acl.Operation, on ...acl.ResourceType) row {
 	for _, t := range on {
 		r.rights = append(r.rights, right{op: op, on: t})
@@ -145,19 +149,19 @@ func (r row) needs(op acl.Operation, on ...acl.ResourceType) row {
 	return r
 }
 
-// or adds an operation that suffices instead of the last.
+// or adds an alternative to the previous permission.
 func (r row) or(op acl.Operation, on acl.ResourceType) row {
 	r.rights = append(r.rights, right{op: op, on: on, instead: true})
 	return r
 }
 
-// to notes what the last operation is for, if the rest of the API does without it.
+// to documents what the previous permission is for, if the rest of the API works without it.
 func (r row) to(do string) row {
 	r.rights[len(r.rights)-1].to = do
 	return r
 }
 
-// free says that everybody may use the API.
+// free marks an API that needs no permission.
 func (r row) free() row { r.isFree = true; return r }
 
 // Permission returns the operation that an API needs on a type of resource, for advice after a denial.
@@ -172,7 +176,7 @@ func Permission(key int16, on acl.ResourceType) (op acl.Operation, found bool) {
 	return op, false
 }
 
-// rightsText is what docs/reference/protocol.md says of the rights.
+// rightsText describes the API's permissions for docs/reference/protocol.md.
 func (r *row) rightsText() string {
 	if r.isFree {
 		return "none"

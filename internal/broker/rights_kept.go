@@ -8,21 +8,23 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// Produce and Fetch keep what the authorizer has decided for as long as it is the same one. So they ask it once for each topic, and a right that is taken away
-// ends with the next image.
+// Produce and Fetch cache the authorizer's decisions for as long as its edition is unchanged. They therefore
+// query it once per topic, and a revocation takes effect with the next image.
 
-// granted are the topics on which an operation was allowed to the client of a connection. It belongs to the connection's reader.
+// granted caches the topics, or transactional ids, on which a connection's client was allowed an operation. It
+// belongs to the connection's reader.
 type granted struct {
 	by   *acl.Edition
-	byID bool                // topics are named by their ids
-	last string              // most connections are about one topic
-	more map[string]struct{} // the others; nil as long as there is none
+	byID bool                // topics are identified by id
+	last string              // the first topic; most connections use only one
+	more map[string]struct{} // the other topics; nil until there is one
 }
 
 const (
-	// maxGranted bounds the topics that are remembered.
+	// maxGranted bounds the number of cached topics.
 	maxGranted = 1000
-	// maxGrantedName is the length of the longest name that a topic can have. Who may write to all topics can name others.
+	// maxGrantedName is the maximum length of a topic name. Longer names are not cached: a client that may
+	// write to all topics can send any name.
 	maxGrantedName = 249
 )
 
@@ -51,7 +53,7 @@ func (g *granted) add(topic []byte) {
 	g.more[string(topic)] = struct{}{}
 }
 
-// authorizeTopic is authorize for a topic that a request names by name or id. a is not nil.
+// authorizeTopic is like authorize, for a topic given by name or id, and uses the cache g. a must not be nil.
 func (s *session) authorizeTopic(a *acl.Authorizer, op acl.Operation, g *granted, byID bool, name []byte, id metadata.ID) error {
 	key := name
 	if byID {
@@ -75,7 +77,8 @@ func (s *session) authorizeTopic(a *acl.Authorizer, op acl.Operation, g *granted
 	return nil
 }
 
-// decide finds out whether the client of a fetch may read the partition. before is the part before it, which is often of the same topic; nil if there is none.
+// decide determines whether the client of a fetch may read the partition. before is the previous part, or nil.
+// Its decision is reused if it has the same topic.
 func (f *fetchPart) decide(a *acl.Authorizer, s *session, before *fetchPart) {
 	edition := a.Edition()
 	if before != nil && before.decided == edition && f.sameTopic(before) {

@@ -11,11 +11,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// SaslHandshake (17), versions 0 and 1, and SaslAuthenticate (36), versions 0 to 2: how clients log in. On a listener without SASL both are answered with
-// ILLEGAL_SASL_STATE, as in Kafka; a client that is set up for SASL then gives up and reports the reason.
-//
-//   - SaslHandshake 1: SaslAuthenticate follows, not bare tokens (KIP-152).
-//   - SaslAuthenticate 1: the session's lifetime (KIP-368). 2: flexible.
+// SaslHandshake (17), versions 0 and 1, and SaslAuthenticate (36), versions 0 to 2: client authentication. As
+// in Kafka, both get ILLEGAL_SASL_STATE on a listener without SASL, which makes a client that is configured for
+// SASL fail and report the reason.
+//   - SaslHandshake 1: tokens follow in SaslAuthenticate requests instead of raw frames (KIP-152).
+//   - SaslAuthenticate 1: the session's lifetime (KIP-368).
+//   - SaslAuthenticate 2: flexible.
 
 const (
 	saslHandshakeKey    = 17
@@ -34,8 +35,8 @@ func (b *Broker) saslHandshake(c *call, req *kmsg.SASLHandshakeRequest) kmsg.Res
 	return resp
 }
 
-// saslAuthenticate serves a request that has a token. It keeps nothing else of the request: strangers wait for their turn and for their refusal, and could hold
-// much memory meanwhile.
+// saslAuthenticate serves a SaslAuthenticate request. It retains only the token, because unauthenticated
+// clients wait for their turn and for the failure delay, and could otherwise hold a lot of memory meanwhile.
 func (s *session) saslAuthenticate(c *call, body []byte) (func(), error) {
 	_, err := wire.CheckBody(c.row.key, c.version, body)
 	r := wire.Reader{B: body}
@@ -69,8 +70,8 @@ func authenticate(c *call, token []byte) kmsg.Response {
 	}
 	began := time.Now()
 	reply, lifetime, err := l.next(c.session, token)
-	c.remote += time.Since(began) - l.worked // it waits for its turn, for keys, and after a refusal
-	if err != nil {                          // the client does not learn why: whether the user exists, for one
+	c.remote += time.Since(began) - l.worked // the waits for a turn, for keys and after a failure
+	if err != nil {                          // hide the cause, which could reveal whether the user exists
 		resp.ErrorCode = codeSASLAuthenticationFailed
 		resp.ErrorMessage = kmsg.StringPtr("Authentication failed: invalid user name or password, or a malformed message for SASL mechanism " + l.state.Mechanism())
 		var refused *sasl.Refused

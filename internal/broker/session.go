@@ -28,13 +28,13 @@ type session struct {
 	b        *Broker
 	client   *listener.Client
 	host     string
-	user     string        // who has logged in or is named by the certificate, or anonymous
-	subject  acl.Subject   // the same user, at the client's address
-	login    *login        // nil where clients do not log in
-	clientID string        // of the last request: clients do not change it, so the string is made once
+	user     string        // from SASL or the client certificate, or anonymous
+	subject  acl.Subject   // the user and the client's address, for authorization
+	login    *login        // nil on a listener without SASL
+	clientID string        // of the last request; cached to avoid an allocation, because it rarely changes
 	quota    *quota.Client // of the last request; nil if there are no quotas
 	read     time.Time     // when the requests that are being served were read
-	begun    time.Duration // from read until the next request is served; negative if that is not known
+	begun    time.Duration // time from read until the next request is served; negative if unknown
 	wall     int64         // the wall clock for all requests that are settled together; 0 until it is needed
 
 	servedMetadata atomic.Bool
@@ -44,18 +44,18 @@ type session struct {
 	misrouted                     bool               // the connection closes once the response is written
 	telemetry                     *telemetry.Session // nil until the first telemetry request
 
-	// These are of the request that is being served.
-	call        call  // not of one whose handler is blocking
-	hasWaited   bool  // it is served by the function of afterOpening
-	memoryTaken int64 // bytes that were taken from the account for it
-	overdrawn   bool  // the account did not have them: others wait until the request is done
+	// These describe the request that is being served.
+	call        call  // a blocking handler gets a copy
+	hasWaited   bool  // it has already waited in afterOpening
+	memoryTaken int64 // bytes reserved for it from the memory account
+	overdrawn   bool  // the reservation exceeded the account, so other large requests wait for this one
 
 	pending          *pendingProduce    // nil while there is nothing to append
-	lastPartition    *replica.Partition // the last that was appended to: most requests of a connection go to the same few
+	lastPartition    *replica.Partition // the target of the last append, which the next request is likely to share
 	cadence          cadence            // of the Produce requests
-	writes, reads    granted            // where the client may do so
-	transactionalIDs granted            // with which it may write
-	producer         struct {           // whether it may have producer ids
+	writes, reads    granted            // the topics that the client may write and read
+	transactionalIDs granted            // the transactional ids that it may write with
+	producer         struct {           // the cached result of authorizeProducer
 		by      *acl.Edition
 		allowed bool
 	}
@@ -64,8 +64,8 @@ type session struct {
 	shares   *fetch.Conn // nil until the first request of a share consumer
 
 	mu        sync.Mutex
-	waiting   map[*fetchSet]struct{} // fetches of this connection that wait
-	freeWaits []*produceWait         // waits that are over, to be used again
+	waiting   map[*fetchSet]struct{} // this connection's waiting fetches
+	freeWaits []*produceWait         // finished waits, for reuse
 }
 
 // Connect implements listener.Handler.
@@ -81,7 +81,7 @@ func (b *Broker) Connect(c *listener.Client) listener.Session {
 	return s
 }
 
-// is notes who the client is.
+// is sets the client's user name and principal.
 func (s *session) is(user string) { s.user, s.subject.Principal = user, "User:"+user }
 
 // FrameLimit implements listener.Session.
@@ -101,11 +101,12 @@ func (s *session) FrameLimit(key, _ int16) int {
 	return 0
 }
 
-// decodeShare bounds a request that kmsg decodes: it may be as long as the account divided by decodeShare. With its copy, its
-// strings and a response that repeats them it takes several times its size, and the largest is let in whatever others hold.
+// decodeShare limits a request that kmsg decodes to the memory account's size divided by decodeShare. Together
+// with its copy, its strings and a response that repeats them, a request uses several times its size, and one
+// such request is always admitted, however much memory others hold.
 const decodeShare = 2
 
-// notServedFrame is the longest frame of an API that this broker does not serve. It is read so that Serve can say what is
+// notServedFrame is the largest frame that is read for an unsupported API. Reading it lets Serve report what is
 // wrong.
 const notServedFrame = 1 << 20
 
@@ -140,7 +141,7 @@ func (s *session) Serve(frame []byte) (func(), error) {
 			return nil, nil
 		}
 		hint := ""
-		if h.Version < r.min { // many clients have a setting for what they speak, with an old default
+		if h.Version < r.min { // many clients have a protocol version setting with an old default
 			hint = "; set the client's Kafka version to 2.1 or later"
 		}
 		return nil, fmt.Errorf("broker: %s version %d is not supported; supported versions are %d to %d%s", r.name, h.Version, r.min, r.max, hint)
@@ -159,7 +160,7 @@ func (s *session) Serve(frame []byte) (func(), error) {
 	if h.Key != produceKey { // Produce requests are counted when they are settled
 		s.b.m.arrived(r.key, len(frame))
 	}
-	if s.login == nil || s.login.state.User() != "" { // strangers can give the client id of others
+	if s.login == nil || s.login.state.User() != "" { // an unauthenticated client could use another client's id to consume its quota
 		s.quota = s.b.o.Quotas.Client(s.quota, s.user, s.clientID)
 	}
 	s.call = call{
@@ -171,8 +172,9 @@ func (s *session) Serve(frame []byte) (func(), error) {
 	return s.decoded(body)
 }
 
-// beginRequest notes when the next request is served: the first of a read with the read, another when the one before it was
-// answered. The clock is read only if neither time is known.
+// beginRequest sets the time at which the next request starts to be served. That is the time of the read for
+// the first request in it, and otherwise the end of the previous request. The clock is read only if neither is
+// known.
 func (s *session) beginRequest() {
 	switch at := s.client.ReadAt(); {
 	case at != s.read:
@@ -182,7 +184,7 @@ func (s *session) beginRequest() {
 	}
 }
 
-// blockingTimeout is how long a request of a blocking API may take if it does not say so itself.
+// blockingTimeout bounds a blocking handler. A request's own timeout can only shorten it.
 const blockingTimeout = 30 * time.Second
 
 // serveBlocking runs a handler that may block, on the connection's reader.
@@ -198,7 +200,7 @@ func (s *session) serveBlocking(c *call, req kmsg.Request) {
 	s.respond(c, resp)
 }
 
-// respond appends the response of a handler that has returned it.
+// respond appends the response that an immediate or blocking handler has returned.
 func (s *session) respond(c *call, resp kmsg.Response) {
 	if c.quota != nil || c.throttle > 0 {
 		s.b.charge(s.client, c.quota, time.Since(c.start)-c.queue-c.remote, c.throttle, resp)
@@ -221,8 +223,8 @@ func (s *session) respond(c *call, resp kmsg.Response) {
 // openWait is how long a request waits for partitions that are being opened.
 const openWait = time.Second
 
-// afterOpening returns a function that blocks until partitions are open, and then serves a raw request. It copies the body,
-// because the frame is gone when the function is called.
+// afterOpening returns a function that blocks until partitions are open, and then serves a raw request. It
+// copies the body, because the frame is no longer valid when the function runs.
 func (s *session) afterOpening(opening []*replica.Partition, c *call, body []byte, serve func(*session, *call, []byte) (func(), error)) func() {
 	again, kept := *c, s.copyBody(body)
 	return func() {
@@ -230,7 +232,7 @@ func (s *session) afterOpening(opening []*replica.Partition, c *call, body []byt
 		ctx, cancel := context.WithTimeout(s.b.ctx, openWait)
 		defer cancel()
 		for _, p := range opening {
-			_ = p.WaitOpen(ctx) // if they do not open in time, the response tells the client to ask again
+			_ = p.WaitOpen(ctx) // after a timeout, the response makes the client retry
 		}
 		s.hasWaited, s.begun = true, time.Since(again.start)
 		again.queue = s.begun
@@ -238,29 +240,29 @@ func (s *session) afterOpening(opening []*replica.Partition, c *call, body []byt
 		if _, err := serve(s, &again, kept); err != nil {
 			s.client.Close(err)
 		}
-		s.settleProduce() // its records are in kept
+		s.settleProduce() // the pending records alias kept
 	}
 }
 
 const (
-	// manyPartitions is the number of partitions above which a Produce or Fetch takes partitionBytes from the account for
-	// each: for its state and its part of the response.
+	// manyPartitions is the number of partitions above which a Produce or Fetch reserves partitionBytes per
+	// partition from the memory account, for the partition's state and its part of the response.
 	manyPartitions = 1000
 	partitionBytes = 768
 	// manyWait is how long such a Fetch may wait for records, because others may wait for its memory.
 	manyWait = time.Second
 )
 
-// copyBody copies a body for a function that is called when the frame is gone. The memory is taken from the account even if
-// there is none, and before the buffer of the frame is given back: else another request would get that memory too. The
-// function gives it back.
+// copyBody copies a body for use after its frame has been released. The caller must release the copy's memory.
+// That memory is reserved even if the account is exhausted, and before the frame's buffer is released, or
+// another request could be granted the same memory.
 func (s *session) copyBody(body []byte) []byte {
 	s.b.o.Memory.Force(int64(len(body)))
 	return append([]byte(nil), body...)
 }
 
-// withMemory returns a function that takes memory from the account for n partitions, and then serves a raw request. It may
-// block. Memory that serve has not handed to a fetch that waits is given back.
+// withMemory returns a function that reserves memory for n partitions, which may block, and then serves a raw
+// request. It releases the memory afterward, unless serve has passed it to a fetch.
 func (s *session) withMemory(c *call, body []byte, n int, serve func(*session, *call, []byte) (func(), error)) func() {
 	again, kept := *c, s.copyBody(body)
 	return func() {
@@ -276,7 +278,7 @@ func (s *session) withMemory(c *call, body []byte, n int, serve func(*session, *
 		if err != nil {
 			s.client.Close(err)
 		}
-		s.settleProduce() // its records are in kept
+		s.settleProduce() // the pending records alias kept
 		s.b.o.Memory.Give(s.memoryTaken)
 		s.memoryTaken = 0
 		if then != nil {
@@ -285,11 +287,12 @@ func (s *session) withMemory(c *call, body []byte, n int, serve func(*session, *
 	}
 }
 
-// takeMemory takes n bytes from the account for a request whose body has own bytes. The caller gives the n bytes back, and
-// calls done, which gives back the own bytes that copyBody has taken. With an error they are given back already.
+// takeMemory reserves n bytes for a request whose body already holds own bytes from copyBody. On success the
+// caller releases the n bytes and calls done, which releases the own bytes. On an error, the own bytes are
+// already released.
 //
-// A request that waited for memory would hold its own bytes meanwhile, and a few dozen would wait for each other for ever.
-// So without memory requests are served one after the other, each of them beyond the account.
+// A request that waited for memory would keep holding its own bytes, and a few dozen such requests would
+// deadlock. So while the account is exhausted, requests overdraw it, one at a time.
 func (s *session) takeMemory(n, own int64) (done func(), err error) {
 	account, overdraft := s.b.o.Memory, s.b.overdraft
 	if account.TryTake(n, own, memory.Large) {
@@ -301,7 +304,7 @@ func (s *session) takeMemory(n, own int64) (done func(), err error) {
 		account.Give(own)
 		return nil, err
 	}
-	if account.TryTake(n, own, memory.Large) { // others have given some back meanwhile
+	if account.TryTake(n, own, memory.Large) { // other requests have released memory meanwhile
 		overdraft.Give(1)
 		return func() { account.Give(own) }, nil
 	}
@@ -320,7 +323,8 @@ func (s *session) Settle() {
 	s.begun, s.wall = -1, 0
 }
 
-// Waits implements listener.Session. Consumers and followers do not wait with this connection for its client.
+// Waits implements listener.Session. It sends the pending notifications, so that consumers and followers are
+// not delayed while this connection waits for its client.
 func (s *session) Waits() {
 	if p := s.pending; p != nil {
 		p.notify.Send()
@@ -343,7 +347,7 @@ func (s *session) Written() {
 	}
 }
 
-// Close implements listener.Session. It answers the fetches that wait with the records that there are.
+// Close implements listener.Session. It completes the waiting fetches with whatever records are available.
 func (s *session) Close() {
 	if s.telemetry != nil {
 		s.telemetry.Close()
@@ -362,7 +366,7 @@ func (s *session) Close() {
 	}
 }
 
-// beginWait notes that a fetch of this connection waits.
+// beginWait records that a fetch of this connection is waiting.
 func (s *session) beginWait(set *fetchSet) {
 	s.mu.Lock()
 	if s.waiting == nil {
@@ -372,7 +376,7 @@ func (s *session) beginWait(set *fetchSet) {
 	s.mu.Unlock()
 }
 
-// endWait notes that a fetch of this connection has been answered.
+// endWait records that a waiting fetch of this connection has completed.
 func (s *session) endWait(set *fetchSet) {
 	s.mu.Lock()
 	delete(s.waiting, set)

@@ -10,16 +10,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// SyncGroup (key 14), versions 0 to 5, at the group's coordinator. The leader's request has the assignments of all members, and
-// each member's response its own. The response comes when the assignments are in the log.
-//
-//   - 1: throttle time in the answer. 2: the same.
+// SyncGroup (key 14), versions 0 to 5, at the group's coordinator. The leader's request has the assignments of
+// all members, and each member's response has its own. The response is sent when the assignments are in the
+// log.
+//   - 1: throttle time.
+//   - 2: unchanged.
 //   - 3: group.instance.id (KIP-345).
 //   - 4: flexible.
-//   - 5: protocol type and protocol, which must be there and fit the group (KIP-559).
+//   - 5: protocol type and protocol, which are required and must match the group's (KIP-559).
 //
-// While the coordinator loads, the response is REBALANCE_IN_PROGRESS, after which clients join again. At
-// COORDINATOR_LOAD_IN_PROGRESS they would fail for good.
+// While the coordinator is loading, the result is REBALANCE_IN_PROGRESS, which makes clients rejoin. They would
+// treat COORDINATOR_LOAD_IN_PROGRESS as fatal.
 func (b *Broker) syncGroup(c *call, req *kmsg.SyncGroupRequest, r *reply) {
 	answer := func(a group.SyncAnswer) { r.send(syncResponse(a)) }
 	if err := c.session.authorize(acl.Read, acl.Group, req.Group); err != nil {

@@ -10,14 +10,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/quota"
 )
 
-// A client above one of its quotas is answered at once. The response says how long the client must wait, and its connection
-// is muted for that time (KIP-219).
+// A client that exceeds a quota still gets its response immediately. The response carries the throttle time,
+// and the connection is muted for that long (KIP-219).
 //
-// The bytes of a Produce count when its records have been appended, the bytes of a Fetch before they are sent: while the quota is
-// exceeded, a Fetch is answered without records, and the client asks for them again. The time of requests counts for all APIs,
-// except for a Produce with acks=0, which has no response.
+// Produce bytes are charged after the records are appended, and Fetch bytes before they are sent. While the
+// fetch quota is exceeded, responses have no records, and the client fetches them again. Request time is
+// charged for all APIs, except for a Produce with acks=0, which has no response.
 
-// anonymous is the user of clients that have not said who they are.
+// anonymous is the user name of unauthenticated clients.
 const anonymous = "ANONYMOUS"
 
 // throttles counts the throttled requests and their throttle times, by quota.
@@ -53,8 +53,8 @@ func (b *Broker) mute(c *listener.Client, k quota.Kind, wait time.Duration) int3
 	return int32(millis)
 }
 
-// charge counts the time that a request has taken. If the client must wait because of that, or because of its changes at the
-// controller (mutations), the response gets the throttle time.
+// charge charges a request's processing time to the client's quota. If that quota or the controller's mutation
+// quota requires a wait, it mutes the connection and sets the response's throttle time.
 func (b *Broker) charge(c *listener.Client, q *quota.Client, local, mutations time.Duration, resp kmsg.Response) {
 	kind, wait := quota.Request, chargeTime(q, local)
 	if mutations > wait {
@@ -69,12 +69,12 @@ func (b *Broker) charge(c *listener.Client, q *quota.Client, local, mutations ti
 	}
 }
 
-// chargeTime counts time that was spent on requests, in percent of a core, and returns how long the client must wait.
+// chargeTime charges processing time, in percent of a core, and returns how long the client must wait.
 func chargeTime(q *quota.Client, d time.Duration) time.Duration {
 	return q.Charge(quota.Request, 100*d.Seconds())
 }
 
-// throttleProduce counts the bytes and the time of requests that have been appended.
+// throttleProduce charges the bytes and the processing time of requests that have been appended.
 func (s *session) throttleProduce(requests []produceRequest) {
 	each := s.pending.local / time.Duration(len(requests))
 	for i := range requests {
@@ -93,14 +93,15 @@ func (s *session) throttleProduce(requests []produceRequest) {
 	}
 }
 
-// throttle counts the bytes that a fetch has read and the time that it has taken. It returns true if the response must have
-// no records.
+// throttle charges the bytes and the processing time of a fetch. It returns true if the response must have no
+// records.
 func (set *fetchSet) throttle(w *fetchWait) (empty bool) {
 	if w.quota == nil {
 		return false
 	}
-	// A fetch above the quota for time has its records all the same, for which the client waits: an empty answer takes as much time as a full one, so that
-	// a client with a backlog would never get any.
+	// A fetch that exceeds only the request time quota still gets its records, and the client is throttled
+	// afterward. An empty response costs as much time as a full one, so a client with a backlog would otherwise
+	// never get any.
 	kind, wait := quota.Request, chargeTime(w.quota, w.localTime())
 	bytes := 0
 	for _, f := range set.chosen {
@@ -114,8 +115,9 @@ func (set *fetchSet) throttle(w *fetchWait) (empty bool) {
 	return !taken
 }
 
-// respondEmpty answers a fetch that is above the quota without any partition. The state of its fetch session does not change.
-// A session that has just begun is dropped, because its first response must name all partitions.
+// respondEmpty responds without any partition, to a fetch that exceeds its quota or whose SASL session has
+// expired. Its fetch session does not change. A new session is dropped, because its first response must list
+// all partitions.
 func (set *fetchSet) respondEmpty(w *fetchWait) {
 	for _, f := range set.chosen {
 		f.release()

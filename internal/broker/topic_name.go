@@ -9,5 +9,5 @@ import (
 // validTopicName reports whether the controller would accept the name for a new topic.
 func validTopicName(name string) bool { return decisions.CheckTopicName(name) == nil }
 
-// text makes a client's string valid UTF-8, as protobuf requires it for strings.
+// text makes a client's string valid UTF-8, which protobuf requires.
 func text(s string) string { return strings.ToValidUTF8(s, "?") }

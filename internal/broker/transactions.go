@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// This file has what the APIs of the transaction coordinator share.
+// This file contains the helpers that the transaction coordinator's APIs share.
 
 // requireTransactions returns an error that names the remedy if the cluster has not enabled transactions.
 func (b *Broker) requireTransactions() error {
@@ -66,7 +66,7 @@ func (b *Broker) addToTransaction(c *call, t txn.Transaction, partitions []txn.P
 	return err
 }
 
-// fencedCode is code for an API that has PRODUCER_FENCED from a version on.
+// fencedCode is like code, but replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH in versions before since.
 func (c *call) fencedCode(err error, since int16) int16 {
 	if errors.Is(err, txn.ErrFenced) && c.version < since {
 		return codeInvalidProducerEpoch

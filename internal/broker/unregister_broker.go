@@ -10,11 +10,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// unregisterMillis bounds how long a broker is waited for: the request names no timeout.
+// unregisterMillis is the timeout of UnregisterBroker, whose request has none.
 const unregisterMillis = 30_000
 
-// UnregisterBroker (key 64), version 0, at any broker, which forwards it to the controller (KIP-500): the end of a broker that does not return. It must be
-// dead, and have no replicas.
+// UnregisterBroker (key 64), version 0, at any broker, which forwards it to the controller (KIP-500):
+// permanently removes a broker. The broker must be dead and have no replicas.
 func (b *Broker) unregisterBroker(c *call, req *kmsg.UnregisterBrokerRequest) kmsg.Response {
 	ctx, cancel := c.withTimeout(unregisterMillis)
 	defer cancel()

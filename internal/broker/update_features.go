@@ -10,11 +10,12 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// UpdateFeatures (key 57), versions 0 to 2, at any broker, which forwards it to the controller (KIP-584): the levels that the whole cluster works
-// at. All updates of a request are made, or none. A success is answered when this broker's own metadata has it.
-//
-//   - 0: a downgrade is allowed or not. 1: how, and whether to validate only (KIP-778).
-//   - 2: no results of single features (KIP-1022).
+// UpdateFeatures (key 57), versions 0 to 2, at any broker, which forwards it to the controller (KIP-584): sets
+// the cluster-wide feature levels. The updates of a request are atomic. A success is reported once this
+// broker's own metadata has the change.
+//   - 0: a flag allows a downgrade.
+//   - 1: an upgrade type replaces the flag; ValidateOnly (KIP-778).
+//   - 2: no per-feature results (KIP-1022).
 func (b *Broker) updateFeatures(c *call, req *kmsg.UpdateFeaturesRequest) kmsg.Response {
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
 	defer cancel()
@@ -60,7 +61,7 @@ func supportedFeatures(ranges []metadata.FeatureRange, version int16) (features 
 	return features
 }
 
-// finalizedFeatures are the levels that the whole cluster works at.
+// finalizedFeatures returns the cluster-wide feature levels.
 func finalizedFeatures(img *metadata.Image) (features []kmsg.ApiVersionsResponseFinalizedFeature) {
 	levels := img.Features()
 	if level := img.FeatureLevel(metadata.ELRVersion); level > 0 {

@@ -20,7 +20,7 @@ func (b *Broker) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) kmsg
 	op, refused := b.admitMarkers(c.session)
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	var writes []replica.MarkerWrite
-	var results []*kmsg.WriteTxnMarkersResponseMarkerTopicPartition // of writes
+	var results []*kmsg.WriteTxnMarkersResponseMarkerTopicPartition // parallel to writes
 	for _, m := range req.Markers {
 		marker := replica.Marker{
 			ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch,

@@ -17,7 +17,8 @@ const (
 	entryBytes, subjectBytes = 1024, 48
 )
 
-// definition is the content of a schema. An ID gets another one only if the registry's topic is deleted.
+// definition is the content of a schema. The definition of an ID changes only if the registry's topic is
+// deleted.
 type definition struct {
 	kind         schema.Type
 	text         string
@@ -44,7 +45,7 @@ func (d *definition) compile() {
 // entry is the result of one lookup. A refresh replaces it.
 type entry struct {
 	*definition
-	subjects   map[string]struct{} // with a version of the schema that is not deleted
+	subjects   map[string]struct{} // those in which the schema has an undeleted version
 	fetched    time.Time           // the start of the lookup
 	size       int
 	refreshing atomic.Bool
@@ -90,7 +91,7 @@ func (c *cache) put(key schema.Key, r *schemas.Resolved, fetched time.Time) *ent
 	defer c.mu.Unlock()
 	if old := c.entries[key]; old != nil {
 		if old.equals(e.definition) {
-			e.definition = old.definition // which may be compiled
+			e.definition = old.definition // keep its compiled form
 		}
 		if old.fetched.After(fetched) {
 			return e

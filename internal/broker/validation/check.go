@@ -57,7 +57,7 @@ type check struct {
 	payloads bool
 
 	unavailable error     // why a record could not be decided
-	abort       error     // ends the pass
+	abort       error     // stops the pass
 	deadline    time.Time // for JSON payloads; zero before the first
 }
 
@@ -70,7 +70,7 @@ type field struct {
 	key        schema.Key
 	known      result
 	matches    bool
-	recordName string // with which it matches
+	recordName string // the record name for which matches was computed
 }
 
 // field returns why a key or value is invalid. It returns "" if it is valid, or if it has recorded that it cannot decide.

@@ -35,7 +35,7 @@ const (
 	requestTimeout = 5 * time.Second
 	// probeInterval is the pause between lookups during an outage.
 	probeInterval = 200 * time.Millisecond
-	// maxRefreshes bounds the queue of refreshes. A schema that finds it full expires.
+	// maxRefreshes bounds the refresh queue. If it is full, a schema is not refreshed and expires.
 	maxRefreshes = 1024
 )
 
@@ -59,7 +59,7 @@ type Validator struct {
 	cache    cache
 
 	outage    atomic.Pointer[error] // the cause; nil while lookups succeed
-	failed    chan struct{}         // one token: an outage has started
+	failed    chan struct{}         // signals that an outage has started
 	refreshes chan schema.Key
 	compiling chan struct{} // a mutex: one schema is compiled at a time, which bounds the memory
 
@@ -91,7 +91,8 @@ func (v *Validator) Run(ctx context.Context) error {
 	}
 }
 
-// awaitRegistry ends an outage. It does not repeat the failed lookup, whose cause may concern only that schema.
+// awaitRegistry probes the registry until the outage is over. It does not repeat the failed lookup, whose cause
+// may concern only that schema.
 func (v *Validator) awaitRegistry(ctx context.Context) {
 	for {
 		if _, err := v.fetch(ctx, schema.Key{ID: math.MaxInt32}); err == nil {
@@ -136,8 +137,8 @@ func (v *Validator) cached(key schema.Key) *entry {
 	return e
 }
 
-// resolve asks the registry and updates the cache. During an outage it fails immediately, because a wait would also
-// delay the connection's requests for other topics.
+// resolve queries the registry and updates the cache. During an outage it fails immediately, because a wait
+// would also delay the connection's requests for other topics.
 func (v *Validator) resolve(ctx context.Context, key schema.Key) result {
 	if cause := v.outage.Load(); cause != nil {
 		return result{entry: v.cache.get(key), err: *cause}
@@ -148,7 +149,7 @@ func (v *Validator) resolve(ctx context.Context, key schema.Key) result {
 	case err != nil:
 		if ctx.Err() == nil && v.outage.CompareAndSwap(nil, &err) {
 			v.log.Warn("schema registry is unavailable; only cached schemas pass validation", "error", err)
-			v.failed <- struct{}{} // Run took the previous token before it ended the previous outage
+			v.failed <- struct{}{} // cannot block: Run took the previous token before it cleared outage
 		}
 		return result{entry: v.cache.get(key), err: err}
 	case resolved == nil:
