@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 )
 
-// Entry is what the book knows of a node: its data directory, and its address (host:port,
-// which is resolved again at each dial).
+// Entry is what the book knows about a node: its data directory and its address. The address is host:port, and
+// is resolved again at each dial.
 type Entry struct {
 	Directory [16]byte // zero if not known
 	Address   string
@@ -29,31 +29,32 @@ type Endpoint struct {
 	Address string `json:"address"`
 }
 
-// Book is the address book of a node. It also holds the node's own identity.
+// Book is a node's address book. It also holds the node's own identity.
 //
-// An address comes from one of three sources: a handshake, a registration, or --peers, in this
-// order of preference. Registrations are those of the metadata image, and at a start also newer
-// ones in the metadata log. The directory of a node is the one in the Raft configuration, else
-// the registered one. A Book is safe for concurrent use.
+// An address comes from a handshake, a registration, --peers or another member's image, in that order of
+// preference. The registrations are those in the metadata image and, at startup, newer ones in the metadata
+// log. A node's directory is taken from the Raft configuration, or else from its registration.
+//
+// A Book is safe for concurrent use.
 type Book struct {
 	mu         sync.Mutex
 	self       Identity
 	peers      map[int32]string       // --peers
 	registered map[int32]Registration // from the image
-	logged     map[int32]string       // addresses from the metadata log, as long as the image may lack them
-	handshakes map[int32]Entry        // from handshakes, whatever directory they showed
+	logged     map[int32]string       // addresses from the metadata log, until the image has caught up
+	handshakes map[int32]Entry        // from handshakes, even with an unexpected directory
 	members    map[int32][16]byte     // the Raft configuration
-	told       map[int32]string       // addresses that another member has in its image, for a node that finds nobody
-	excluded   []Endpoint             // not dialled, unless --peers or a handshake names them
+	told       map[int32]string       // addresses from another member's image, for a node that finds no leader
+	excluded   []Endpoint             // not dialed, unless --peers or a handshake provides them
 
 	claimant Identity // see noteClaim
 
-	newcomers    map[int32][]string // hosts of nodes that may join or move, by the configuration
-	vouched      map[int32][]string // hosts by which other members know nodes
-	left         map[int32]string   // hosts of nodes that were registered, or had another data directory there
-	named        []int32            // nodes whose certificates must have their URI, sorted
-	namedChanged chan struct{}      // one token: named has grown
-	hostsVersion atomic.Uint64      // rises with each change of the hosts by which nodes are known
+	newcomers    map[int32][]string // hosts from which nodes may join or return (raft.new.nodes)
+	vouched      map[int32][]string // hosts under which other members know a node
+	left         map[int32]string   // former hosts of nodes that were unregistered or changed their data directory
+	named        []int32            // sorted ids of the nodes whose certificates must have their URI
+	namedChanged chan struct{}      // signals that named has grown
+	hostsVersion atomic.Uint64      // incremented whenever the result of hosts may change
 }
 
 // NewBook returns the book of the node self.
@@ -95,7 +96,7 @@ func (b *Book) SetPeers(addresses map[int32]string) {
 	b.hostsVersion.Add(1)
 }
 
-// SetNewcomers sets the hosts of nodes that may join the cluster, or come back from another host.
+// SetNewcomers sets the hosts from which nodes may join the cluster, or return after a move.
 func (b *Book) SetNewcomers(hosts map[int32][]string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -103,8 +104,8 @@ func (b *Book) SetNewcomers(hosts map[int32][]string) {
 	b.hostsVersion.Add(1)
 }
 
-// Vouch notes by which host another member knows a node. This one may have been down when that node came, and learns of it otherwise only from the metadata log,
-// which that node may be the one to send.
+// Vouch records a host under which another member knows a node. This node may have been down when that node
+// joined. It would then learn the host only from the metadata log, which that very node may have to send.
 func (b *Book) Vouch(id int32, address string) {
 	host, _, err := net.SplitHostPort(address)
 	b.mu.Lock()
@@ -115,8 +116,9 @@ func (b *Book) Vouch(id int32, address string) {
 	}
 }
 
-// hosts returns the hosts by which the cluster knows a node. What a node has said of itself before it was registered does not count. Those of nodes that are
-// no longer registered, or not with the data directory that they had there, are left out unless left is true.
+// hosts returns the hosts under which the cluster knows a node. An address that the node itself claimed before
+// it was registered is not trusted. If left is true, the result includes the former host of a node that was
+// unregistered or has changed its data directory.
 func (b *Book) hosts(id int32, left bool) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -140,7 +142,7 @@ func (b *Book) hosts(id int32, left bool) []string {
 	return all
 }
 
-// AddPeer notes where a node may be, if --peers does not say it.
+// AddPeer records a possible address of a node, unless --peers has one.
 func (b *Book) AddPeer(id int32, address string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -150,16 +152,16 @@ func (b *Book) AddPeer(id int32, address string) {
 	}
 }
 
-// SetMembers sets the directories in the Raft configuration. A call from a member that shows
-// another directory is refused.
+// SetMembers sets the members' directories from the Raft configuration. A member that calls from another
+// directory is rejected.
 func (b *Book) SetMembers(directories map[int32][16]byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.members = maps.Clone(directories)
 }
 
-// SetLogged sets the newest addresses in the metadata log. They are known before the image is: a node
-// that has moved may be needed for the majority without which nothing is applied.
+// SetLogged sets the newest addresses in the metadata log. They are needed before the image is available: no
+// entry is applied without a majority, and a node that has moved may be part of it.
 func (b *Book) SetLogged(addresses map[int32]string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -167,15 +169,15 @@ func (b *Book) SetLogged(addresses map[int32]string) {
 	b.hostsVersion.Add(1)
 }
 
-// SetTold sets the addresses that another member has named last. It may have older ones than this node.
+// SetTold sets the addresses that another member last reported. They may be older than this node's.
 func (b *Book) SetTold(addresses map[int32]string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.told = addresses
 }
 
-// SetExcluded sets addresses that the metadata may name, and that belong to another cluster: the one that this
-// node's data directory was copied from.
+// SetExcluded sets the stored addresses that must not be dialed, because they belong to the cluster from which
+// this node's data directory was copied.
 func (b *Book) SetExcluded(endpoints []Endpoint) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -219,16 +221,16 @@ func (b *Book) isMember(who Identity) bool {
 	return known && directory == who.DirectoryID && who.ClusterID != "" && who.ClusterID == b.self.ClusterID
 }
 
-// SetHandshake notes the address and the directory of a node's last handshake. If the directory
-// is not the known one, the address is not used. The directory is still remembered, so that
-// calls to the known one fail before they are sent.
+// SetHandshake records the address and the directory from a node's last handshake. If the directory is not the
+// expected one, the address is not used. The directory is still remembered, so that calls to the expected
+// directory fail before they are sent.
 func (b *Book) SetHandshake(id int32, e Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.handshakes[id] = e
 }
 
-// Directory returns the directory that a node must have, if it is known.
+// Directory returns the directory that a node is expected to have, if it is known.
 func (b *Book) Directory(id int32) (directory [16]byte, known bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -245,7 +247,7 @@ func (b *Book) directory(id int32) ([16]byte, bool) {
 	return [16]byte{}, false
 }
 
-// HandshakeDirectory returns the directory that a node showed in its last handshake.
+// HandshakeDirectory returns the directory that a node presented in its last handshake.
 func (b *Book) HandshakeDirectory(id int32) (directory [16]byte, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -284,7 +286,7 @@ func (b *Book) Addresses(id int32) ([]string, error) {
 	return all, nil
 }
 
-// Known returns the ids of all nodes that have an address, in order.
+// Known returns the sorted ids of all other nodes that have an address.
 func (b *Book) Known() []int32 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

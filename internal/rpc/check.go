@@ -12,20 +12,21 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// isHandshake reports whether a method is the handshake, by which nodes learn each other's
-// identity. A node of another cluster, directory or generation may call it, and finds the
-// mismatch in the answer. The call must still be meant for this node, or for whoever is at its address.
+// isHandshake reports whether a method is the handshake, in which nodes learn each other's identity. A node of
+// another cluster, directory or generation may call it, and detects the mismatch in the response. The call must
+// still be addressed to this node, or to no particular node.
 func isHandshake(method string) bool {
 	return method == clusterv1.Cluster_Handshake_FullMethodName
 }
 
-// isIdentify reports whether a method only asks who listens. It is checked like a handshake.
+// isIdentify reports whether a method only queries the server's identity. It is checked like a handshake.
 func isIdentify(method string) bool {
 	return method == clusterv1.Cluster_Identify_FullMethodName
 }
 
-// fromAnyDirectory reports whether a node may make a call from another directory than the one it is known by. A node that wants to join may. So may a
-// Raft leader: it was elected by others, and its entries can be the first to say that its disk was replaced. Who asks for votes may not.
+// fromAnyDirectory reports whether a node may call a method from a directory other than its known one. A
+// joining node may. So may a Raft leader: other nodes have elected it, and its entries may be the first news
+// that its disk was replaced. A candidate that requests votes may not.
 func fromAnyDirectory(method string) bool {
 	switch method {
 	case clusterv1.Cluster_Join_FullMethodName, raftv1.Raft_AppendEntries_FullMethodName, raftv1.Raft_Pipeline_FullMethodName,
@@ -35,7 +36,7 @@ func fromAnyDirectory(method string) bool {
 	return false
 }
 
-// Caller is the node that makes a call, as the call's metadata name it. The server has checked it.
+// Caller is the calling node, as identified by the call's metadata. The server has verified it.
 type Caller struct {
 	Identity
 	RemoteAddr string // of the connection
@@ -69,7 +70,7 @@ func (b *Book) checkCall(ctx context.Context, method string) (Caller, error) {
 		c.RemoteAddr = p.Addr.String()
 		who, _ = p.AuthInfo.(*proof)
 	}
-	if who != nil && id.NodeID != self.NodeID { // its own id is refused anyway, and says more
+	if who != nil && id.NodeID != self.NodeID { // a caller with this node's id is rejected below, with a more helpful error
 		if err := who.check(id.NodeID, method); err != nil {
 			return c, err
 		}
@@ -79,7 +80,7 @@ func (b *Book) checkCall(ctx context.Context, method string) (Caller, error) {
 		return c, refuse(id.NodeID, raftv1.Refusal_REASON_PROTOCOL, fmt.Sprintf("%d-%d", ProtocolMin, ProtocolMax), protocol)
 	case id.NodeID == self.NodeID:
 		return c, refuse(id.NodeID, raftv1.Refusal_REASON_OWN_NODE_ID, "", fmt.Sprintf("%d, incarnation %s", id.NodeID, FormatUUID(id.Incarnation)))
-	case isHandshake(method) && first(md, keyToNode) == "": // the caller knows an address alone
+	case isHandshake(method) && first(md, keyToNode) == "": // the caller knows only an address
 		return c, nil
 	case first(md, keyToNode) != strconv.Itoa(int(self.NodeID)):
 		return c, refuse(id.NodeID, raftv1.Refusal_REASON_WRONG_NODE, fmt.Sprintf("node %d", self.NodeID), "node "+first(md, keyToNode))
@@ -100,8 +101,8 @@ func (b *Book) checkCall(ctx context.Context, method string) (Caller, error) {
 	return c, nil
 }
 
-// checkAnswer checks the identity in the header of an answer. The call was meant for the node id on
-// directory; zero stands for any directory.
+// checkAnswer checks the identity in the header of a response. The call was addressed to node id on directory.
+// A zero directory matches any.
 func checkAnswer(self Identity, id int32, directory [16]byte, header metadata.MD) error {
 	refuse := func(want, got string) error {
 		return &RefusedError{Peer: id, By: self.NodeID, Reason: raftv1.Refusal_REASON_WRONG_NODE, Want: got, Got: want}

@@ -11,19 +11,20 @@ import (
 )
 
 const (
-	// dialTimeout is how long one try to connect to a node may take. Most of it is for name resolution: if the first name server
-	// is down, the system asks the next one after 5 s.
+	// dialTimeout bounds one attempt to connect to a node. Most of it is for name resolution: if the first name
+	// server is down, the resolver tries the next one after 5 s.
 	dialTimeout = 30 * time.Second
-	// connectTimeout is how long connecting may take after the name is resolved. It is short, because a peer that is back must be
-	// found at once.
+	// connectTimeout bounds the connect after the name is resolved. It is short, so that a peer that has
+	// returned is reached quickly.
 	connectTimeout = 300 * time.Millisecond
-	// answerTimeout is how long a new connection waits for the first byte of the other end.
+	// answerTimeout is how long a new connection waits for the peer's first byte.
 	answerTimeout = time.Second
-	// fallbackDelay is how long one address is tried before the next one is tried at the same time, as in net.Dialer.
+	// fallbackDelay is how long an address is tried before the next one is tried concurrently, as in
+	// net.Dialer.
 	fallbackDelay = 100 * time.Millisecond
 )
 
-// dial makes the next connection of the link's gRPC client.
+// dial is the dialer of the link's gRPC client.
 func (l *link) dial(ctx context.Context, _ string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -53,7 +54,7 @@ func (l *link) dialRoute(ctx context.Context) (net.Conn, attempt, error) {
 	}
 	ended := func(at net.Addr) { l.peers.connectionEnded(l.key.id, at) }
 	if l.key.bulk {
-		ended = nil // streams end in good order too
+		ended = nil // bulk connections also close in normal operation
 	}
 	c, by, err := connect(ctx, l.routes.order(names), func(ctx context.Context, w route) (net.Conn, error) {
 		return l.peers.open(ctx, w.address, ended, l.proves)
@@ -65,8 +66,8 @@ func (l *link) dialRoute(ctx context.Context) (net.Conn, attempt, error) {
 	return c, attempt{by, c.RemoteAddr().String(), names[0]}, nil
 }
 
-// moved makes the link dial the node's new address without waiting for the old ones: their names may take long
-// not to resolve.
+// moved aborts the running dial, so that the link tries the node's new address immediately. Failing to resolve
+// the old names could take a long time.
 func (l *link) moved() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -92,7 +93,7 @@ func (l *link) confirmRoute() {
 	}
 }
 
-// proves returns an error if a certificate is not that of the link's node.
+// proves returns an error unless a certificate authenticates the link's node.
 func (l *link) proves(c *x509.Certificate) error {
 	if refused := l.peers.o.Book.proves(l.peers.o.Security, c, l.key.id, false); refused != nil {
 		return refused
@@ -100,8 +101,9 @@ func (l *link) proves(c *x509.Certificate) error {
 	return nil
 }
 
-// connect returns the first connection to one of the targets. It tries them in order, each fallbackDelay after the one before, or as soon
-// as that has failed. Its goroutines end with their dials, which are cancelled when connect returns.
+// connect returns the first successful connection to one of the targets. It tries them in order, and starts
+// each attempt fallbackDelay after the previous one, or as soon as that fails. The remaining dials are canceled
+// when connect returns, and their goroutines then exit.
 func connect[T any](ctx context.Context, targets []T, dial func(context.Context, T) (net.Conn, error)) (net.Conn, T, error) {
 	type result struct {
 		conn net.Conn
@@ -153,16 +155,16 @@ func connect[T any](ctx context.Context, targets []T, dial func(context.Context,
 	return nil, none, errors.Join(errs...)
 }
 
-// peerConn is a connection that is closed unless the other end sends something within answerTimeout: the system accepts
-// connections also for a process that hangs. Only one goroutine reads at a time.
+// peerConn is a connection that is closed unless the peer sends something within answerTimeout, because the
+// kernel accepts connections even for a hung process. Only one goroutine reads at a time.
 type peerConn struct {
 	net.Conn
 	late     *time.Timer
-	answered atomic.Bool // the other end has sent something
+	answered atomic.Bool // the peer has sent something
 
-	plaintext bool // this end speaks no TLS
+	plaintext bool // this end does not use TLS
 
-	ended func() // called once when the other end has closed or reset the connection; may be nil
+	ended func() // called once when the peer closes or resets the connection; may be nil
 	once  sync.Once
 }
 
@@ -170,7 +172,7 @@ func newPeerConn(c net.Conn, ended func()) *peerConn {
 	return &peerConn{Conn: c, late: time.AfterFunc(answerTimeout, func() { _ = c.Close() }), ended: ended}
 }
 
-// errNeedsTLS is what a node without TLS reads from one that insists on it.
+// errNeedsTLS is the error of a node without TLS that connects to a node which requires it.
 var errNeedsTLS = errors.New("that node accepts only TLS; add RAFT:SSL to this node's listener.security.protocol.map and give it a certificate")
 
 // Read implements net.Conn.
@@ -194,8 +196,8 @@ func (c *peerConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// note calls ended if err is the work of the other end. A connection that was closed without a single byte does
-// not count: a proxy does that at every dial while its node is down.
+// note calls ended if err means that the peer closed or reset the connection. It ignores a connection that was
+// closed before its first byte, which is what a proxy does on every dial while its node is down.
 func (c *peerConn) note(err error) {
 	var late net.Error
 	if err == nil || c.ended == nil || !c.answered.Load() || errors.Is(err, net.ErrClosed) || errors.As(err, &late) && late.Timeout() {

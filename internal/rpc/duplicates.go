@@ -15,18 +15,19 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// A cloned VM or volume has the cluster id, node id and directory id of its original. Only the incarnation differs,
-// as it does after every restart. So before a new incarnation of a node is admitted, this node searches the
-// addresses that it knows for that node. If another process responds there, the newcomer is a duplicate and is
-// refused, unless the metadata has it as the registered broker. If none does, the node was restarted or has moved.
+// A cloned VM or volume has the cluster id, node id and directory id of its original. Only the incarnation
+// differs, as it does after every restart. So before a new incarnation of a node is admitted, this node probes
+// all addresses that it knows for that node. If another process responds, the new one is a duplicate and is
+// rejected, unless the metadata shows it as the registered broker. If none responds, the node was restarted or
+// has moved.
 
-// sighting is a process of a node, and where it has responded.
+// sighting is a process of a node, and the address at which it has responded.
 type sighting struct {
 	Identity
-	remote string // IP address and port; empty if the process has only called
+	remote string // IP address and port; empty if the process has only called this node
 }
 
-// admitCaller returns nil if the process that calls may act as its node.
+// admitCaller returns nil if the calling process may act as its node.
 func (p *Peers) admitCaller(ctx context.Context, who Identity) error {
 	rival, err := p.admit(ctx, sighting{Identity: who})
 	if rival == nil {
@@ -38,7 +39,7 @@ func (p *Peers) admitCaller(ctx context.Context, who Identity) error {
 	}
 }
 
-// admitResponder returns nil if the process that has responded at remote, with header, may act as its node.
+// admitResponder returns nil if the process that sent header from remote may act as its node.
 func (p *Peers) admitResponder(ctx context.Context, header metadata.MD, remote string) error {
 	who, err := parseIdentity(header)
 	if err != nil {
@@ -54,7 +55,7 @@ func (p *Peers) admitResponder(ctx context.Context, header metadata.MD, remote s
 	}
 }
 
-// admit decides whether a process may act as its node. If not, it returns the live process that does.
+// admit decides whether a process may act as its node. If not, it returns the live process that has that role.
 func (p *Peers) admit(ctx context.Context, who sighting) (rival *sighting, err error) {
 	if !p.o.Book.isMember(who.Identity) {
 		return nil, nil // checkCall limits what it can do
@@ -77,10 +78,11 @@ func (p *Peers) admit(ctx context.Context, who sighting) (rival *sighting, err e
 	}
 }
 
-// beginAdmission returns a nil channel if a process is admitted without a search. Otherwise the channel is closed
-// when the running search has ended, and outcome has the rival if that search was started for this process.
+// beginAdmission returns a nil wait channel if a process is admitted without a search. Otherwise wait is closed
+// when the running search completes. If that search was started for this process, outcome delivers its rival,
+// or nil.
 //
-// The search outlives the call that started it: calls time out sooner than a search for a silent node does.
+// The search outlives the call that started it, because calls time out sooner than a search for a silent node.
 func (p *Peers) beginAdmission(who sighting) (wait <-chan struct{}, outcome <-chan *sighting) {
 	s := p.processes
 	s.mu.Lock()
@@ -118,14 +120,14 @@ func (p *Peers) beginAdmission(who sighting) (wait <-chan struct{}, outcome <-ch
 	return done, result
 }
 
-// replacedBy reports whether next has responded where s did, so that s has ended. If no process was admitted yet,
-// any that responds at a known address will do.
+// replacedBy reports whether next has responded at the address of s, which implies that s has exited. If no
+// process was admitted yet, any process that responds at a known address qualifies.
 func (s sighting) replacedBy(next sighting) bool {
 	return next.remote != "" && (next.remote == s.remote || s == sighting{})
 }
 
-// search asks all known addresses of a node who listens there. It returns a duplicate of who if one responds, and
-// otherwise who itself. last is the process that was admitted before.
+// search identifies the process at each known address of a node. It returns a duplicate of who if one responds,
+// and otherwise who itself. last is the previously admitted process.
 func (p *Peers) search(ctx context.Context, who, last sighting) sighting {
 	addresses, _ := p.o.Book.Addresses(who.NodeID)
 	if last.remote != "" {
@@ -167,7 +169,8 @@ func (p *Peers) DuplicateAt(ctx context.Context, address string) bool {
 	return found.duplicates(self)
 }
 
-// identify returns the process that responds at an address of a node within answerTimeout; zero if none does.
+// identify returns the process that responds at an address within answerTimeout, or the zero value if none
+// does.
 func (p *Peers) identify(ctx context.Context, node int32, address string, verify func(*x509.Certificate) error) sighting {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -179,7 +182,7 @@ func (p *Peers) identify(ctx context.Context, node int32, address string, verify
 	var header metadata.MD
 	var at peer.Peer
 	ctx = metadata.NewOutgoingContext(ctx, p.o.Book.Self().metadata(node, [16]byte{}))
-	// Refusals have the header too.
+	// The error is irrelevant: a rejection has the identity header too.
 	_, _ = clusterv1.NewClusterClient(cc).Identify(ctx, &clusterv1.IdentifyRequest{}, grpc.Header(&header), grpc.Peer(&at))
 	who, err := parseIdentity(header)
 	if err != nil || at.Addr == nil {

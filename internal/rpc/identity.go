@@ -9,13 +9,13 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Range of the protocol between nodes that this program speaks.
+// The range of inter-node protocol versions that this release supports.
 const (
 	ProtocolMin = 1
 	ProtocolMax = 1
 )
 
-// Keys of the metadata that every call, and every answer's header, carries.
+// The metadata keys of every call and of every response header.
 const (
 	keyProtocol    = "chronik-protocol"
 	keyCluster     = "chronik-cluster-id"
@@ -27,16 +27,16 @@ const (
 	keyToDirectory = "chronik-to-directory-id"
 )
 
-// NoNode stands where a node id is not known. 0 is an id like any other.
+// NoNode means that the node is unknown. 0 is a valid node id.
 const NoNode int32 = -1
 
-// Identity identifies a node.
+// Identity identifies a process of a node: its cluster, node id, data directory and incarnation.
 type Identity struct {
-	ClusterID   string   // empty while the node has not founded or joined a cluster
+	ClusterID   string   // empty until the node has bootstrapped or joined a cluster
 	NodeID      int32    // --node-id
-	DirectoryID [16]byte // made once per data directory
-	Incarnation [16]byte // made once per start of the process
-	Generation  uint64   // of the cluster; it rises when the cluster is recovered without a lost majority
+	DirectoryID [16]byte // generated once per data directory
+	Incarnation [16]byte // generated at each start of the process
+	Generation  uint64   // of the cluster; increases with every quorum recovery
 }
 
 // foreign reports whether two identities belong to different clusters. A node without a cluster is not foreign.
@@ -56,7 +56,7 @@ func (id Identity) isCaller(ctx context.Context) bool {
 	return first(md, keyIncarnation) == FormatUUID(id.Incarnation)
 }
 
-// FormatUUID writes an id in the usual form, 8-4-4-4-12 hexadecimal digits.
+// FormatUUID formats an id as 8-4-4-4-12 hexadecimal digits.
 func FormatUUID(id [16]byte) string {
 	var p [36]byte
 	hex.Encode(p[0:8], id[0:4])
@@ -68,7 +68,7 @@ func FormatUUID(id [16]byte) string {
 	return string(p[:])
 }
 
-// ParseUUID reads what FormatUUID wrote.
+// ParseUUID is the inverse of FormatUUID.
 func ParseUUID(s string) (id [16]byte, err error) {
 	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
 		return id, fmt.Errorf("%q is not a UUID of the form xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx", s)
@@ -80,7 +80,7 @@ func ParseUUID(s string) (id [16]byte, err error) {
 	return id, nil
 }
 
-// metadata returns id as the metadata of a call to the node to, or of an answer if to is NoNode.
+// metadata encodes id as the metadata of a call to node to, or of a response if to is NoNode.
 func (id Identity) metadata(to int32, directory [16]byte) metadata.MD {
 	md := metadata.MD{
 		keyProtocol:    {strconv.Itoa(ProtocolMin) + "-" + strconv.Itoa(ProtocolMax)},
@@ -109,7 +109,7 @@ func first(md metadata.MD, key string) string {
 	return ""
 }
 
-// parseIdentity reads what metadata wrote.
+// parseIdentity is the inverse of Identity.metadata.
 func parseIdentity(md metadata.MD) (id Identity, err error) {
 	node, err := parseNode(first(md, keyNode))
 	if err != nil {

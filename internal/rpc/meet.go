@@ -59,7 +59,7 @@ func (p *Peers) meet(ctx context.Context, node int32, host, address string, hell
 	return h, err
 }
 
-// temporaryClient returns a gRPC client for an address, apart from the links. The caller closes it.
+// temporaryClient returns a gRPC client for an address, independent of the links. The caller closes it.
 func (p *Peers) temporaryClient(address string, verify func(*x509.Certificate) error) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),

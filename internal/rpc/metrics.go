@@ -2,7 +2,7 @@ package rpc
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics counts refusals and broken connections between nodes.
+// Metrics counts rejected calls and reconnections between nodes.
 type Metrics struct {
 	refused *prometheus.CounterVec
 	redials *prometheus.CounterVec

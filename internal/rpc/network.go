@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/socket"
 )
 
-// Network makes listeners and connections: those of the machine (TCP), or virtual ones in tests.
+// Network creates listeners and connections. It is TCP in production, and a virtual network in tests.
 type Network interface {
 	// Listen binds an address, as net.ListenConfig does.
 	Listen(ctx context.Context, network, address string) (net.Listener, error)
@@ -20,13 +20,15 @@ type Network interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// userTimeout is how long data on a connection between nodes may stay unacknowledged before the system closes the
-// connection (TCP_USER_TIMEOUT, on Linux). Without it, a broken path is noticed only after about 15 minutes, and calls
-// wait on the old connection even when the path works again. Connections of Kafka's clients do not have it: a consumer
-// that reads nothing for a second, because it is busy with its records, would lose its connection.
+// userTimeout is how long data between nodes may stay unacknowledged before the kernel closes the connection
+// (TCP_USER_TIMEOUT, on Linux). Without it, a broken path is detected only after about 15 minutes, and calls
+// keep waiting on the old connection even when the path works again.
+//
+// Connections of Kafka clients do not use it: a consumer that stops reading for a second to process its records
+// would lose its connection.
 const userTimeout = time.Second
 
-// TCP is the machine's network.
+// TCP is the operating system's network.
 type TCP struct{}
 
 // Listen implements Network.
@@ -52,7 +54,8 @@ func (l listener) Accept() (net.Conn, error) {
 	return socket.Wrap(c), nil
 }
 
-// DialContext implements Network. Resolving the name may take as long as ctx allows, connecting no longer than connectTimeout.
+// DialContext implements Network. Name resolution may take as long as ctx allows, and connecting at most
+// connectTimeout.
 func (TCP) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -71,7 +74,7 @@ func (TCP) DialContext(ctx context.Context, network, address string) (net.Conn, 
 	return socket.Wrap(c), err
 }
 
-// listenError makes the error of a failed Listen, which says what to do.
+// listenError adds the remedy to the error of a failed Listen.
 func listenError(address string, err error) error {
 	var resolve *net.DNSError
 	var parse *net.AddrError

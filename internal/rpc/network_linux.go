@@ -13,7 +13,7 @@ const (
 	errRefused             = syscall.ECONNREFUSED
 )
 
-// control sets TCP_USER_TIMEOUT. A system that refuses it still serves.
+// control sets TCP_USER_TIMEOUT. It ignores a failure, because the connection works without the option.
 func control(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(userTimeout.Milliseconds()))

@@ -11,5 +11,5 @@ const (
 	errRefused             = syscall.ECONNREFUSED
 )
 
-// control has nothing to set: TCP_USER_TIMEOUT is Linux's.
+// control does nothing, because TCP_USER_TIMEOUT exists only on Linux.
 func control(_, _ string, _ syscall.RawConn) error { return nil }

@@ -2,7 +2,7 @@ package rpc
 
 import "syscall"
 
-// Winsock's own numbers; package syscall has invented ones under the POSIX names.
+// Winsock's error numbers. The POSIX names in package syscall have made-up values on Windows.
 const (
 	errAddressInUse        = syscall.Errno(10048)
 	errAddressNotAvailable = syscall.Errno(10049)
@@ -10,5 +10,5 @@ const (
 	errRefused             = syscall.Errno(10061)
 )
 
-// control has nothing to set: TCP_USER_TIMEOUT is Linux's.
+// control does nothing, because TCP_USER_TIMEOUT exists only on Linux.
 func control(_, _ string, _ syscall.RawConn) error { return nil }

@@ -20,22 +20,24 @@ import (
 )
 
 const (
-	// The backoff of a connection is short, because a restarted peer must be found at once. gRPC's default maximum is 120 s.
+	// The reconnect backoff is short, so that a restarted peer is reached quickly. gRPC's default maximum is
+	// 120 s.
 	backoffBase = 20 * time.Millisecond
 	backoffMax  = 300 * time.Millisecond
 
-	// deadlinesInARow is after how many calls without an answer an established connection is replaced: a
-	// firewall or NAT may have lost the state of the connection, and lets only new ones through.
+	// deadlinesInARow is the number of consecutive timeouts after which an established connection is replaced.
+	// A firewall or NAT may have lost the connection's state, and pass only new connections.
 	deadlinesInARow = 3
 
-	// anonymousInARow is after how many errors without an identity the other end is taken for something else than a node.
+	// anonymousInARow is the number of consecutive errors without an identity after which the other end is
+	// assumed not to be a node.
 	anonymousInARow = 3
 
-	// refusalHold is how long a node is not called again after it has refused this one.
+	// refusalHold is how long calls to a node are suspended after it has rejected this node.
 	refusalHold = time.Second
 )
 
-// PeersOptions is what NewPeers needs.
+// PeersOptions configures NewPeers.
 type PeersOptions struct {
 	Network Network
 	Book    *Book
@@ -43,11 +45,12 @@ type PeersOptions struct {
 	Metrics *Metrics
 	// Security of the connections; nil: they are plaintext.
 	Security *Security
-	// OnGone is called when the process of a node has ended for certain. Close ends what it waits for, and waits for it. May be nil.
+	// OnGone is called when a node's process has definitely exited. Close waits for it, after aborting the
+	// calls that it may be waiting on. It may be nil.
 	OnGone func(id int32, incarnation [16]byte)
 }
 
-// Peers has two connections to each other node: one for calls, and one for bulk data. They are dialled at the
+// Peers has two connections to each other node: one for calls, and one for bulk data. They are dialed on the
 // first call, and again after each failure.
 type Peers struct {
 	o         PeersOptions
@@ -67,7 +70,7 @@ type linkKey struct {
 // ErrClosed is returned for calls after Close.
 var ErrClosed = errors.New("rpc: peer connections are closed because this node is shutting down")
 
-// NewPeers returns the connections of a node. It dials nothing.
+// NewPeers creates a Peers. It opens no connection.
 func NewPeers(o PeersOptions) *Peers {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
@@ -81,18 +84,19 @@ func (p *Peers) Conn(id int32, directory [16]byte) grpc.ClientConnInterface {
 	return &conn{p.link(linkKey{id, false}), directory}
 }
 
-// Bulk is like Conn, on the connection for bulk data, which would delay other calls.
+// Bulk is like Conn, but returns the connection for bulk data, which would otherwise delay other calls.
 func (p *Peers) Bulk(id int32, directory [16]byte) grpc.ClientConnInterface {
 	return &conn{p.link(linkKey{id, true}), directory}
 }
 
-// NoteAlive is called when a node has called this one. If a connection to it waits for its next try, it dials at once.
+// NoteAlive is called when a node has called this node. A connection to it that is in backoff is redialed
+// immediately.
 func (p *Peers) NoteAlive(id int32) {
 	p.each(id, (*link).hurry)
 }
 
-// NoteHandshake enters the result of a handshake into the book. If the node has refused this one, it may be called
-// again immediately.
+// NoteHandshake stores the result of a handshake in the book. If the node had rejected this node, calls to it
+// are resumed immediately.
 func (p *Peers) NoteHandshake(id int32, e Entry) {
 	known, _ := p.o.Book.Addresses(id)
 	p.o.Book.SetHandshake(id, e)
@@ -102,12 +106,13 @@ func (p *Peers) NoteHandshake(id int32, e Entry) {
 	p.each(id, (*link).clearRefusal)
 }
 
-// Disconnect ends the connections to a node, which otherwise dial it again and again while it is away. The next call dials it anew.
+// Disconnect closes the connections to a node, which would otherwise keep redialing while it is down. The next
+// call reconnects.
 func (p *Peers) Disconnect(id int32) {
 	p.each(id, (*link).disconnect)
 }
 
-// each calls do for the connections to a node that there are.
+// each calls do for every existing link to a node.
 func (p *Peers) each(id int32, do func(*link)) {
 	for _, bulk := range []bool{false, true} {
 		p.mu.Lock()
@@ -119,7 +124,7 @@ func (p *Peers) each(id int32, do func(*link)) {
 	}
 }
 
-// Close ends all connections and the calls on them.
+// Close closes all connections and aborts their calls.
 func (p *Peers) Close() error {
 	p.mu.Lock()
 	p.closed = true
@@ -146,7 +151,7 @@ func (p *Peers) link(k linkKey) *link {
 	return l
 }
 
-// link is one of the connections to a node. When its gRPC connection is given up, the next call makes a new one.
+// link is one of the connections to a node. After its gRPC client is dropped, the next call creates a new one.
 type link struct {
 	peers  *Peers
 	key    linkKey
@@ -154,19 +159,20 @@ type link struct {
 
 	mu           sync.Mutex
 	cc           *grpc.ClientConn
-	abortDial    context.CancelFunc // ends the last dial of cc, if it is still running
+	abortDial    context.CancelFunc // cancels the last dial of cc, if it is still running
 	dialled      attempt            // the last connection of cc
-	unconfirmed  bool               // the node has not responded on it
-	anonymous    int                // calls in a row that failed on an established connection, without an identity in the response
+	unconfirmed  bool               // the node has not responded on that connection
+	anonymous    int                // consecutive calls that failed on an established connection without a response identity
 	hurried      time.Time          // when a call from the node last cut the backoff short
-	deadlines    int                // calls in a row without an answer, on an established connection
+	deadlines    int                // consecutive timeouts on an established connection
 	lastDeadline time.Time
 	refusal      *RefusedError
-	refusedUntil time.Time // of held
+	refusedUntil time.Time // calls fail with refusal until then
 	closed       bool
 }
 
-// get returns the gRPC connection, and makes it if needed. It fails for refusalHold after a refusal, except for a handshake.
+// get returns the gRPC client, and creates it if necessary. For refusalHold after a rejection, it fails for
+// every call except a handshake.
 func (l *link) get(handshake bool) (*grpc.ClientConn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -235,8 +241,8 @@ func (l *link) close() {
 	}
 }
 
-// hurry makes a connection that waits for its next try dial immediately, but at most once in backoffMax: a node
-// that can call this one, and cannot be reached by it, would otherwise cause one dial for each of its calls.
+// hurry cuts a connection's backoff short, but at most once per backoffMax. Otherwise a node that can call this
+// node but is unreachable from it would cause one dial per call.
 func (l *link) hurry() {
 	l.mu.Lock()
 	cc := l.cc
@@ -257,8 +263,8 @@ func (l *link) clearRefusal() {
 	l.hurry()
 }
 
-// noteResult handles the result of a call that began at a time: it notes refusals, and replaces a connection without answers. It returns
-// the error for the caller.
+// noteResult handles the result of a call that started at began. It records a rejection, and replaces a
+// connection on which calls keep timing out. It returns the error for the caller.
 func (l *link) noteResult(cc *grpc.ClientConn, began time.Time, err error) error {
 	if refused, ok := asRefused(l.key.id, err); ok {
 		l.holdBack(cc, refused)
@@ -266,18 +272,18 @@ func (l *link) noteResult(cc *grpc.ClientConn, began time.Time, err error) error
 	}
 	switch status.Code(err) {
 	case codes.DeadlineExceeded:
-	case codes.Canceled: // cancelled by this side, which says nothing about the connection
+	case codes.Canceled: // canceled locally, which says nothing about the connection
 		return err
 	default:
 		l.answered()
 		return err
 	}
-	// A connection that is still being made has its own timeout and backoff.
+	// A connection that is still being established has its own timeout and backoff.
 	if cc.GetState() != connectivity.Ready {
 		return err
 	}
 	l.mu.Lock()
-	if !began.Before(l.lastDeadline) { // calls that waited at the same time count once
+	if !began.Before(l.lastDeadline) { // overlapping calls count as one timeout
 		l.deadlines++
 		l.lastDeadline = time.Now()
 	}
@@ -292,15 +298,16 @@ func (l *link) noteResult(cc *grpc.ClientConn, began time.Time, err error) error
 	return err
 }
 
-// answered notes that the connection works, although calls may wait for a slow disk at the other end.
+// answered records that the connection works, even if other calls are timing out on the peer's slow disk.
 func (l *link) answered() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.deadlines = 0
 }
 
-// noteIdentity records whether the response to a call had an identity, as all responses of nodes have, also
-// errors. It returns true if something else serves HTTP/2 on the connection, such as Envoy without a backend.
+// noteIdentity records whether a response had an identity. Every response of a node has one, including errors.
+// It returns true if something other than a node is serving HTTP/2 on the connection, such as Envoy without a
+// backend.
 func (l *link) noteIdentity(cc *grpc.ClientConn, shown bool, err error) (foreign bool) {
 	if code := status.Code(err); !shown && (code == codes.DeadlineExceeded || code == codes.Canceled) {
 		return false
@@ -311,11 +318,12 @@ func (l *link) noteIdentity(cc *grpc.ClientConn, shown bool, err error) (foreign
 		l.anonymous = 0
 		return false
 	}
-	l.anonymous++ // one such error may be that of a connection that is just breaking
+	l.anonymous++ // a single such error may come from a connection that is just breaking
 	return l.anonymous >= anonymousInARow
 }
 
-// holdBack suspends calls to the node for refusalHold. If another node has answered, it also excludes the address from the next dial.
+// holdBack suspends calls to the node for refusalHold. If a different node responded, it also excludes the
+// address from the next dial.
 func (l *link) holdBack(cc *grpc.ClientConn, e *RefusedError) {
 	elsewhere := e.elsewhere()
 	l.mu.Lock()
@@ -331,7 +339,7 @@ func (l *link) holdBack(cc *grpc.ClientConn, e *RefusedError) {
 	}
 }
 
-// conn is a link for a caller that calls one directory of the node.
+// conn is a link whose calls are addressed to a specific data directory of the node.
 type conn struct {
 	l         *link
 	directory [16]byte
@@ -374,7 +382,7 @@ func (c *conn) Invoke(ctx context.Context, method string, args, reply any, opts 
 	return c.l.noteResult(cc, began, err)
 }
 
-// checkAnswer checks who has answered, and notes that its process lives.
+// checkAnswer verifies the responder's identity, and records that its process is alive.
 func (c *conn) checkAnswer(ctx context.Context, self Identity, header metadata.MD) error {
 	if err := checkAnswer(self, c.l.key.id, c.directory, header); err != nil {
 		return err
@@ -387,7 +395,7 @@ func (c *conn) checkAnswer(ctx context.Context, self Identity, header metadata.M
 	return nil
 }
 
-// heard notes that the process at the other end has answered, with this header.
+// heard records a response from the process that header identifies.
 func (c *conn) heard(header metadata.MD) {
 	if incarnation, err := ParseUUID(first(header, keyIncarnation)); err == nil {
 		c.l.peers.noteProcess(c.l.key.id, incarnation)
@@ -415,7 +423,7 @@ type checkedStream struct {
 	c      *conn
 	cc     *grpc.ClientConn
 	self   Identity
-	header metadata.MD // of the other end, once it has been checked
+	header metadata.MD // the peer's header; nil until it is verified
 }
 
 // RecvMsg implements grpc.ClientStream.

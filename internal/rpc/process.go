@@ -8,50 +8,51 @@ import (
 	"time"
 )
 
-// The system closes the connections of a process that has ended, and refuses new ones. So the end of another node's process is known within
-// milliseconds, and nobody has to wait for a timeout.
+// When a process exits, the kernel closes its connections and refuses new ones. The exit of another node's
+// process is therefore detected within milliseconds, without waiting for a timeout.
 //
-// A port can also refuse while its process lives: a proxy restarts, or a firewall rejects. The process then calls again. Evidence about its node
-// does not count for a while after that.
+// A port can also refuse connections while its process is alive, because a proxy is restarting or a firewall
+// rejects them. The process then calls again, and refused connections to that node are ignored for a while.
 
 const (
-	// refusalsInARow is how many dials in a row a port must refuse.
+	// refusalsInARow is the number of consecutive refused dials that prove an exit.
 	refusalsInARow = 2
 	// refusalPause is the pause between two of these dials.
 	refusalPause = 2 * time.Millisecond
-	// acceptedPause bounds the pause after a dial that was not refused, which doubles each time.
+	// acceptedPause caps the pause after a dial that was not refused. That pause doubles each time.
 	acceptedPause = 250 * time.Millisecond
-	// endingTime is how long a process may take to close its port after the first of its connections.
+	// endingTime is how long an exiting process may take to close its port after it has closed its first
+	// connection.
 	endingTime = time.Second
-	// lateCalls is how long after the end of a process its last calls may still be read here.
+	// lateCalls is how long after a process has exited its last calls may still be read here.
 	lateCalls = 500 * time.Millisecond
-	// distrustTime is how long evidence about a node does not count after it was wrong.
+	// distrustTime is how long exit detection is disabled for a node after a false positive.
 	distrustTime = 10 * time.Minute
 )
 
-// processes is what this node knows of the processes of other nodes.
+// processes is what this node knows about the processes of other nodes.
 type processes struct {
 	mu     sync.Mutex
 	byNode map[int32]*process
 	closed bool
 
-	ctx      context.Context // ends with Close
+	ctx      context.Context // canceled by close
 	end      context.CancelFunc
-	examines sync.WaitGroup // and searches
+	examines sync.WaitGroup // the running port probes and duplicate searches
 }
 
-// process is what is known of a node's process.
+// process is what is known about one node's process.
 type process struct {
-	incarnation [16]byte // of the one that was heard last
+	incarnation [16]byte // of the process that was heard from last
 	heard       time.Time
 
-	examined   bool     // its port is being dialled
-	gone       [16]byte // incarnation of the last one that has ended; zero if none is known
+	examined   bool     // its port is being probed
+	gone       [16]byte // incarnation of the last process that exited; zero if none is known
 	goneAt     time.Time
-	distrusted time.Time // until when a port that refuses proves nothing
+	distrusted time.Time // until then, refused connections do not prove an exit
 
 	admitted  sighting      // the process that may act as the node; see duplicates.go
-	searching chan struct{} // not nil while the node is searched for; closed afterwards
+	searching chan struct{} // non-nil during a duplicate search, and closed when it completes
 }
 
 func newProcesses() *processes {
@@ -78,7 +79,8 @@ func (p *processes) of(id int32) *process {
 	return x
 }
 
-// note notes that a process of a node has called this one, or has answered it. It returns true if that process was taken for gone.
+// note records a call or a response from a node's process. It returns true if that process was wrongly
+// considered to have exited.
 func (p *processes) note(id int32, incarnation [16]byte, now time.Time) (wasGone bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,17 +93,18 @@ func (p *processes) note(id int32, incarnation [16]byte, now time.Time) (wasGone
 	return true
 }
 
-// examine begins to look whether the process that was heard last is gone. It returns false if there is no reason to.
+// examine starts a check of whether the most recently heard process has exited. It returns false if no check is
+// needed. The caller holds mu.
 func (p *processes) examine(id int32, now time.Time) (incarnation [16]byte, ok bool) {
 	x := p.of(id)
 	if p.closed || x.examined || x.incarnation == x.gone || now.Before(x.distrusted) {
-		return incarnation, false // a process that was never heard has no incarnation, like one that is not gone
+		return incarnation, false // incarnation also equals gone, both zero, if the node was never heard from
 	}
 	x.examined = true
 	return x.incarnation, true
 }
 
-// examinedAs ends an examination. It returns whether the process counts as gone.
+// examinedAs completes the check that examine started, and reports whether the process has exited.
 func (p *processes) examinedAs(id int32, incarnation [16]byte, refused bool, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -114,7 +117,7 @@ func (p *processes) examinedAs(id int32, incarnation [16]byte, refused bool, now
 	return true
 }
 
-// noteProcess notes that a process of another node was heard.
+// noteProcess records a message from a process of another node.
 func (p *Peers) noteProcess(id int32, incarnation [16]byte) {
 	if p.processes.note(id, incarnation, time.Now()) {
 		p.o.Logger.Warn("peer port refused connections while its process was running; temporarily not treating that as an exit",
@@ -122,14 +125,14 @@ func (p *Peers) noteProcess(id int32, incarnation [16]byte) {
 	}
 }
 
-// Heard returns when a node last called this one or answered it; zero if it never has.
+// Heard returns the time of the last call or response from a node, or zero if there was none.
 func (p *Peers) Heard(id int32) time.Time {
 	p.processes.mu.Lock()
 	defer p.processes.mu.Unlock()
 	return p.processes.of(id).heard
 }
 
-// Met reports whether a process of a node was heard here, and no later one.
+// Met reports whether an incarnation is the process of a node that this node heard from last.
 func (p *Peers) Met(id int32, incarnation [16]byte) bool {
 	p.processes.mu.Lock()
 	defer p.processes.mu.Unlock()
@@ -137,15 +140,15 @@ func (p *Peers) Met(id int32, incarnation [16]byte) bool {
 	return !x.heard.IsZero() && x.incarnation == incarnation
 }
 
-// Gone reports whether a process of a node is known to have ended.
+// Gone reports whether a process of a node is known to have exited.
 func (p *Peers) Gone(id int32, incarnation [16]byte) bool {
 	p.processes.mu.Lock()
 	defer p.processes.mu.Unlock()
 	return incarnation != [16]byte{} && p.processes.of(id).gone == incarnation
 }
 
-// connectionEnded is called when the other end has closed or reset a connection to a node. If the node's process has ended too, it calls OnGone, on a
-// goroutine that ends with Close.
+// connectionEnded is called when a node has closed or reset a connection. It probes the node's port in the
+// background, and calls OnGone if the process has exited. Close waits for that goroutine.
 func (p *Peers) connectionEnded(id int32, address net.Addr) {
 	s := p.processes
 	s.mu.Lock()
@@ -166,13 +169,14 @@ func (p *Peers) connectionEnded(id int32, address net.Addr) {
 	})
 }
 
-// refuses reports whether a port refuses connections, or begins to within endingTime.
+// refuses reports whether a port refuses connections, or starts to within endingTime.
 func (p *Peers) refuses(address net.Addr) bool {
 	ctx, cancel := context.WithTimeout(p.processes.ctx, endingTime)
 	defer cancel()
 	for refused, backoff := 0, refusalPause; ctx.Err() == nil; {
 		c, err := p.o.Network.DialContext(ctx, address.Network(), address.String())
-		// The system still accepts connections while it ends the process, and resets them when the port is closed.
+		// The kernel still accepts connections while it tears down the process, and resets them when the port
+		// is closed.
 		if err == nil && answers(ctx, c) {
 			return false
 		}
@@ -190,7 +194,8 @@ func (p *Peers) refuses(address net.Addr) bool {
 	return false
 }
 
-// answers waits until the other end closes a connection or sends something, or ctx ends. It returns false if it was closed.
+// answers waits for the first byte on a connection. It returns false if the peer closes the connection first,
+// and true if a byte arrives or ctx is done.
 func answers(ctx context.Context, c net.Conn) bool {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()

@@ -15,17 +15,17 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// RefusedError says that an identity does not match. The call was answered FAILED_PRECONDITION, or was not sent
-// because it would have been. A retry is of no use before an operator has corrected the configuration.
+// RefusedError reports an identity mismatch. The call got FAILED_PRECONDITION, or was not sent because it would
+// have. Retrying does not help until an operator corrects the configuration.
 type RefusedError struct {
-	Peer   int32                 // the node that was called, or that called
-	By     int32                 // the node that refuses
-	Reason raftv1.Refusal_Reason // why
-	Want   string                // the value that the refusing side expects
-	Got    string                // the value that it got
+	Peer   int32 // the other node, whether it was the caller or the callee
+	By     int32 // the node that rejected the call
+	Reason raftv1.Refusal_Reason
+	Want   string // the value that the rejecting side expects
+	Got    string // the value that it received
 }
 
-// Error says what, why, and what to do.
+// Error states what was rejected, why, and what to do.
 func (e *RefusedError) Error() string {
 	return fmt.Sprintf("node %d rejected the call: %s", e.By, e.text())
 }
@@ -77,7 +77,7 @@ func (e *RefusedError) GRPCStatus() *status.Status {
 	return d
 }
 
-// ErrNodeZero matches the refusal of node 0 by a release whose node ids start at 1.
+// ErrNodeZero matches the rejection of node 0 by a release whose node ids start at 1.
 var ErrNodeZero = errors.New("the peer runs a release that does not support node id 0")
 
 // Is implements errors.Is for ErrNodeZero.
@@ -85,8 +85,8 @@ func (e *RefusedError) Is(target error) bool {
 	return target == ErrNodeZero && e.Reason == raftv1.Refusal_REASON_NO_IDENTITY && strings.HasPrefix(e.Got, keyNode+`: "0" `)
 }
 
-// AsDuplicate reports whether err says that another process with this node's identity is alive. It returns the
-// address of that process, and its broker epoch, which is 0 if the refusing node knows of no registration.
+// AsDuplicate reports whether err means that another process with this node's identity is alive. It returns
+// that process's address and its broker epoch, which is 0 if the rejecting node knows of no registration.
 func AsDuplicate(err error) (address string, epoch int64, ok bool) {
 	var e *RefusedError
 	if !errors.As(err, &e) || e.Reason != raftv1.Refusal_REASON_DUPLICATE_PROCESS {
@@ -96,12 +96,12 @@ func AsDuplicate(err error) (address string, epoch int64, ok bool) {
 	return e.Want, epoch, true
 }
 
-// elsewhere reports whether another node has answered than the one that was called.
+// elsewhere reports whether the call reached a different node than the intended one.
 func (e *RefusedError) elsewhere() bool {
 	return e.Reason == raftv1.Refusal_REASON_WRONG_NODE || e.Reason == raftv1.Refusal_REASON_OWN_NODE_ID || e.Reason == raftv1.Refusal_REASON_WRONG_CLUSTER
 }
 
-// asRefused returns the refusal that err carries, if it is one.
+// asRefused extracts a RefusedError from a local error or a gRPC status.
 func asRefused(peer int32, err error) (*RefusedError, bool) {
 	var own *RefusedError
 	if errors.As(err, &own) {
@@ -120,23 +120,25 @@ func asRefused(peer int32, err error) (*RefusedError, bool) {
 }
 
 const (
-	// refusalEvery is how often a repeated refusal is logged.
+	// refusalEvery is how often a repeated rejection is logged.
 	refusalEvery = time.Minute
-	// admissionTime is how long nodes may disagree about the data directory of one that comes back with an empty disk: until all know that it has joined again.
+	// admissionTime is how long nodes may disagree about the data directory of a node that returns with an
+	// empty disk, until all of them know that it has rejoined.
 	admissionTime = 3 * time.Second
 )
 
-// refusals limits the lines about refusals.
+// refusals rate-limits the log lines about rejections.
 type refusals struct {
-	logging.Limiter                 // of the same one
-	disks           logging.Limiter // finds out which ones for another data directory last
+	logging.Limiter                 // limits repetitions of the same rejection
+	disks           logging.Limiter // detects directory mismatches that persist
 }
 
 func newRefusals() refusals {
 	return refusals{logging.Limiter{Every: refusalEvery}, logging.Limiter{Every: admissionTime}}
 }
 
-// logRefusal logs a refusal, but the same one only once in each refusalEvery, and one for another data directory only if it lasts.
+// logRefusal logs a rejection, but the same one at most once per refusalEvery. A directory mismatch is logged
+// only if it persists.
 func logRefusal(l *slog.Logger, limits *refusals, e *RefusedError) {
 	key := fmt.Sprint(e.Reason, " ", e.Peer, " ", e.By)
 	if e.Reason == raftv1.Refusal_REASON_UNKNOWN_DIRECTORY || e.Reason == raftv1.Refusal_REASON_WRONG_NODE && strings.HasPrefix(e.Want, "directory ") {

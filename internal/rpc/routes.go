@@ -5,11 +5,12 @@ import (
 	"sync"
 )
 
-// route is one way to reach a node: a name in the book, and the address that is dialled for it.
+// route is one way to reach a node: a name from the book, and the address that is dialed for it.
 type route struct{ name, address string }
 
 // routes remembers which routes lead to a node. An accepted connection proves nothing: a proxy, a hung process
-// or another node may be listening at an address that the node has left. Only a response of the node counts.
+// or another node may be listening at an address that the node has left. Only a response from the node confirms
+// a route.
 type routes struct {
 	mu        sync.Mutex
 	reached   route   // where the node last responded; its address is an IP address
@@ -17,7 +18,7 @@ type routes struct {
 	failed    []route // accepted a connection, but the node did not respond there
 }
 
-// attempt is a connection whose other end is not known yet.
+// attempt is a connection whose peer is not verified yet.
 type attempt struct {
 	route
 	remote    string // the IP address and port that were connected
@@ -25,9 +26,10 @@ type attempt struct {
 }
 
 // order returns the routes for the next dial. The route that worked last comes first, unless the book has
-// learned a better name since. Its IP address follows its name, for the case that the name does not resolve.
+// learned a better name since. Its IP address follows its name, in case the name does not resolve.
 //
-// Failed routes are left out, not just put last: they would still win against a name that is slow to resolve.
+// Failed routes are omitted rather than put last, because they would still win against a name that is slow to
+// resolve.
 func (r *routes) order(names []string) []route {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -22,33 +22,34 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// With TLS both ends of a connection show a certificate. It must be good for servers and for clients, so that those of Kafka's clients, which the same
-// authority may issue, open nothing. And it must be valid for a host by which the cluster knows the node that the other end claims to be: one in a
-// registration, in --peers, or in raft.new.nodes. What a node says of its own address proves nothing.
+// With TLS, both ends of a connection present a certificate. It must be valid for both server and client
+// authentication, so that a Kafka client's certificate from the same CA grants no access. It must also be valid
+// for a host under which the cluster knows the node that the peer claims to be: a host from a registration,
+// --peers or raft.new.nodes. The address that a node reports about itself proves nothing.
 //
-// Nodes that share a host, or a wildcard, can be told apart if their certificates name them (authority.Node). Once a node has
-// called with such a certificate, no other kind is accepted for it (uri.go).
+// Nodes that share a host or a wildcard can be told apart if their certificates name them (authority.Node).
+// Once a node has called with such a certificate, no other kind is accepted for it (uri.go).
 
-// tlsHandshake begins each connection with TLS: the type of its first record.
+// tlsHandshake is the first byte of a TLS connection: the record type of a handshake.
 const tlsHandshake = 22
 
-// handshakeTimeout is how long the handshake of TLS may take.
+// handshakeTimeout bounds the TLS handshake.
 const handshakeTimeout = 5 * time.Second
 
-// Security gives the connections between nodes TLS.
+// Security configures TLS for the connections between nodes.
 type Security struct {
-	// TLS returns the configuration for the next connection, in either direction. Its Certificates are this node's, its ClientCAs those who may have issued
-	// the others'.
+	// TLS returns the configuration for the next connection, in either direction. Certificates holds this
+	// node's certificate, and ClientCAs the CAs that are trusted to issue those of other nodes.
 	TLS func() *tls.Config
-	// Optional lets nodes without TLS in, and those whose certificate proves nothing. The log names them.
+	// Optional admits nodes without TLS or with an invalid certificate, and logs them.
 	Optional bool
 
-	// ChecksHost reports whether a certificate must be for a host of its node; nil: it must. Otherwise any certificate
-	// that is good for a node proves any known node, unless it names another one.
+	// ChecksHost reports whether a certificate must be valid for a host of its node. Nil means that it must.
+	// Otherwise any node certificate authenticates any known node, unless it names a different one.
 	ChecksHost func() bool
 }
 
-// verifyHost returns an error if a certificate is not for a host, and has to be.
+// verifyHost returns an error if host verification is enabled and the certificate is not valid for host.
 func (s *Security) verifyHost(c *x509.Certificate, host string) error {
 	if s.ChecksHost != nil && !s.ChecksHost() {
 		return nil
@@ -56,13 +57,14 @@ func (s *Security) verifyHost(c *x509.Certificate, host string) error {
 	return c.VerifyHostname(host)
 }
 
-// config makes the configuration of a connection. verify is called with the certificate of the other end, and what is wrong with its chain; nil if it has shown none.
+// config builds the TLS configuration of one connection. verify is called with the peer's certificate, or nil
+// if it presented none, and with the result of the chain verification.
 func (s *Security) config(verify func(shown *x509.Certificate, chain error) error) *tls.Config {
 	base := s.TLS()
 	c := base.Clone()
-	c.ClientAuth, c.ClientCAs = tls.RequireAnyClientCert, nil // so that callers show what they have, and the error says what is wrong with it
+	c.ClientAuth, c.ClientCAs = tls.RequireAnyClientCert, nil // make callers present any certificate, so that the error can explain it
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &base.Certificates[0], nil }
-	c.InsecureSkipVerify = true // VerifyConnection does it, in both directions
+	c.InsecureSkipVerify = true // VerifyConnection verifies instead, in both directions
 	c.SessionTicketsDisabled = true
 	if s.Optional {
 		c.ClientAuth = tls.RequestClientCert
@@ -76,11 +78,11 @@ func (s *Security) config(verify func(shown *x509.Certificate, chain error) erro
 	return c
 }
 
-// checkChain checks that a certificate comes from a trusted authority, and is good for a node. It returns the
-// certificate also with an error; without one, its common name may serve as its host.
+// checkChain verifies that a certificate is from a trusted CA and has the key usages of a node. It returns the
+// certificate even with an error. On success, the returned certificate may have its common name as a host.
 func checkChain(shown []*x509.Certificate, roots *x509.CertPool) (leaf *x509.Certificate, err error) {
 	var chains [][]*x509.Certificate
-	o := x509.VerifyOptions{Roots: cmp.Or(roots, x509.NewCertPool()), Intermediates: x509.NewCertPool()} // without a pool those of the system would count
+	o := x509.VerifyOptions{Roots: cmp.Or(roots, x509.NewCertPool()), Intermediates: x509.NewCertPool()} // a nil pool would trust the system's CAs
 	for _, c := range shown[1:] {
 		o.Intermediates.AddCert(c)
 	}
@@ -98,7 +100,7 @@ func checkChain(shown []*x509.Certificate, roots *x509.CertPool) (leaf *x509.Cer
 	return authority.WithCommonName(shown[0], chains...), nil
 }
 
-// names lists the names in a certificate, for people.
+// names formats the names in a certificate for a message.
 func names(c *x509.Certificate) string {
 	list := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
@@ -117,7 +119,8 @@ func names(c *x509.Certificate) string {
 	return strings.Join(list, ", ")
 }
 
-// proves returns nil if a certificate, whose chain was checked, is that of a node. Nodes that have left the cluster count if left is true.
+// proves returns nil if a certificate with a verified chain authenticates node id. If left is true, it also
+// accepts a node that has left the cluster.
 func (b *Book) proves(s *Security, c *x509.Certificate, id int32, left bool) *RefusedError {
 	hosts := b.hosts(id, left)
 	if n, ok := authority.NodeID(c); ok && n != id {
@@ -137,7 +140,8 @@ func (b *Book) proves(s *Security, c *x509.Certificate, id int32, left bool) *Re
 	return b.notProven(id, names(c))
 }
 
-// notProven is the refusal of what is shown in the place of a node's certificate.
+// notProven returns the rejection of a certificate that does not authenticate node id. shown describes the
+// certificate, and is empty if there was none.
 func (b *Book) notProven(id int32, shown string) *RefusedError {
 	want := fmt.Sprintf("node %d", id)
 	if hosts := b.hosts(id, true); len(hosts) > 0 {
@@ -157,21 +161,22 @@ func firstName(c *x509.Certificate) string {
 	return "HOST"
 }
 
-// proof is what the caller on a connection to a port with TLS has shown. It is the AuthInfo of the connection.
+// proof is what the caller has presented on a connection to a TLS port. It is the connection's AuthInfo.
 type proof struct {
 	credentials.CommonAuthInfo
 	server      *Server
-	certificate *x509.Certificate // its chain was checked; nil: none, or no TLS, where that is let in
+	certificate *x509.Certificate // verified; nil if Security.Optional admitted the caller without one
 
 	mu      sync.Mutex
-	node    int32  // that has called on the connection; NoNode before the first call
-	version uint64 // of the hosts in the book when that was proven for all calls
+	node    int32  // the node that has called on this connection; NoNode before the first call
+	version uint64 // Book.hostsVersion when node was last verified for all methods
 }
 
 // AuthType implements credentials.AuthInfo.
 func (p *proof) AuthType() string { return "tls" }
 
-// check holds a call to the node that the certificate proves.
+// check returns an error unless the connection's certificate authenticates node id. The result is cached until
+// the book's hosts change.
 func (p *proof) check(id int32, method string) error {
 	book := p.server.o.Book
 	p.mu.Lock()
@@ -180,7 +185,7 @@ func (p *proof) check(id int32, method string) error {
 	if p.node == id && p.version == version {
 		return nil
 	}
-	// A node that has left the cluster may make the handshake, which tells it so.
+	// A node that has left the cluster may still call Handshake, from which it learns that.
 	refused := p.prove(book, id, isHandshake(method))
 	switch {
 	case refused == nil:
@@ -204,19 +209,19 @@ func (p *proof) prove(b *Book, id int32, left bool) *RefusedError {
 	switch {
 	case p.certificate == nil:
 		return b.notProven(id, "")
-	case p.node != NoNode && p.node != id: // nodes that share a host are still processes with connections of their own
+	case p.node != NoNode && p.node != id: // even nodes on the same host have separate connections
 		return b.notProven(id, fmt.Sprintf("node %d, which already uses this connection", p.node))
 	}
 	return b.proves(p.server.o.Security, p.certificate, id, left)
 }
 
-// tolerate logs that a caller is let in that has proven nothing.
+// tolerate logs that an unauthenticated caller is admitted.
 func (s *Server) tolerate(p *proof, e *RefusedError) {
 	s.refusals.Warn(s.o.Logger, fmt.Sprint("tolerated ", e.Peer),
 		"accepting unauthenticated peer only because raft.ssl.optional is set", "peer", e.Peer, "error", e.text())
 }
 
-// noteShared logs once if the certificate of a node is good for another one too.
+// noteShared logs once if a node's certificate is also valid for another node.
 func (s *Server) noteShared(c *x509.Certificate, id int32) {
 	if _, ok := authority.NodeID(c); ok {
 		return
@@ -233,8 +238,8 @@ func (s *Server) noteShared(c *x509.Certificate, id int32) {
 	}
 }
 
-// secure makes the handshake of TLS at the end that was called, if the port has TLS. first is the first byte, which was read already; secure replaces it by the
-// first of what is encrypted.
+// secure performs the server side of the TLS handshake, if the port has TLS. first holds the connection's first
+// byte, which was already read. secure replaces it with the first decrypted byte.
 func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 	o := s.o.Security
 	if o == nil {
@@ -264,28 +269,28 @@ func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 		return nil, nil, s.refuse(raw, err)
 	}
 	if _, err = conn.Read(first); err != nil {
-		return nil, nil, err // the caller does not trust this node, or was a check of the port
+		return nil, nil, err // the caller does not trust this node, or was only probing the port
 	}
 	return conn, who, nil
 }
 
-// tlsAlert begins the refusal of a handshake: the type of the record.
+// tlsAlert is the record type of a TLS alert, with which a handshake is rejected.
 const tlsAlert = 21
 
-// answerInTLS tells a caller without TLS that this port has it.
+// answerInTLS sends a TLS alert, from which a plaintext caller learns that this port requires TLS.
 func answerInTLS(raw net.Conn) {
 	_ = raw.SetDeadline(time.Now().Add(100 * time.Millisecond))
 	if _, err := raw.Write([]byte{tlsAlert, 3, 1, 0, 2, 2, 40}); err == nil { // a fatal handshake_failure
-		_, _ = io.CopyN(io.Discard, raw, maxStreamHead) // what is left unread would reset the connection, and the answer be lost
+		_, _ = io.CopyN(io.Discard, raw, maxStreamHead) // unread data would reset the connection and discard the alert
 	}
 }
 
-// refuse notes that a connection was refused before anybody said who calls.
+// refuse counts and logs a connection that was rejected before the caller identified itself. It returns err.
 func (s *Server) refuse(raw net.Conn, err error) error {
 	s.o.Metrics.refused.WithLabelValues("TLS").Inc()
 	from, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	suppressed, ok := s.refusals.Allow("tls " + from)
-	var told *net.OpError // the caller has ended the handshake
+	var told *net.OpError // the caller aborted the handshake
 	switch {
 	case !ok:
 	case errors.As(err, &told) && told.Op == "remote error":
@@ -297,8 +302,8 @@ func (s *Server) refuse(raw net.Conn, err error) error {
 	return err
 }
 
-// open connects to an address. With TLS the other end must have a certificate for which verify returns nil. ended is called when it has closed or reset the
-// connection; it may be nil.
+// open connects to an address. With TLS, verify must accept the peer's certificate. ended, if not nil, is
+// called when the peer closes or resets the connection.
 func (p *Peers) open(ctx context.Context, address string, ended func(net.Addr), verify func(*x509.Certificate) error) (net.Conn, error) {
 	o := p.o.Security
 	if o == nil {

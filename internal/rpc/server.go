@@ -30,47 +30,48 @@ const (
 	streamWindow     = 1 << 20
 	connectionWindow = 4 << 20
 
-	// stopWait is how long Run lets calls end by themselves when it is told to stop. What they ask has ended by then, so they take no time; the streams of
-	// other nodes would last until these send something.
+	// stopWait is how long Run lets calls finish during shutdown. The components that they call have stopped by
+	// then, so they finish quickly. Streams would stay open until the other node sends something, so they are
+	// cut off.
 	stopWait = 100 * time.Millisecond
 )
 
-// ServerOptions is what Listen needs.
+// ServerOptions configures Listen.
 type ServerOptions struct {
 	Address string // host:port to bind, --raft-addr
 	Network Network
 	Book    *Book
-	Peers   *Peers // is told of every caller, and refuses duplicate processes; may be nil
+	Peers   *Peers // notified of every caller, and rejects duplicate processes; may be nil
 	Logger  *slog.Logger
 	Metrics *Metrics
 
-	Security *Security // of the port; nil: it is plaintext
+	Security *Security // nil: the port is plaintext
 }
 
-// Server serves the gRPC services of a node. Listen binds its port, so that a port in use is noticed at once. Services can
-// be registered and unregistered while it runs; a call to a missing service is answered UNAVAILABLE.
+// Server serves the gRPC services of a node. Listen binds its port, so that a port conflict is detected early.
+// Services can be registered and unregistered while it runs. A call to a missing service gets UNAVAILABLE.
 type Server struct {
 	o        ServerOptions
 	listener net.Listener
 	grpc     *grpc.Server
 	refusals refusals
-	shared   sync.Map // ids of nodes whose certificates others could use, once that is logged
+	shared   sync.Map // ids of the nodes that noteShared has warned about
 
-	stopping context.Context // ends when Run is told to stop, and ends all streams, which would not end by themselves
+	stopping context.Context // canceled at shutdown, which closes the streams that would otherwise stay open
 	stop     context.CancelFunc
 
 	mu            sync.RWMutex
 	services      map[string]*service
-	streamHandler StreamHandler // nil: refused
+	streamHandler StreamHandler // nil: streams are rejected
 
-	streams   sync.WaitGroup // those that are served
-	strangers turns.Limit    // connections on which nobody has said yet who calls
+	streams   sync.WaitGroup // the running stream handlers
+	strangers turns.Limit    // connections whose caller has not identified itself yet
 }
 
-// mostStrangers is how many such connections an address may have. Nodes have one or two for a moment.
+// mostStrangers limits the unidentified connections per address. A node has one or two, briefly.
 const mostStrangers = 200
 
-// service is what RegisterService was given.
+// service is a registered gRPC service.
 type service struct {
 	impl    any
 	unary   map[string]*grpc.MethodDesc
@@ -109,8 +110,8 @@ func Listen(ctx context.Context, o ServerOptions) (*Server, error) {
 // Addr returns the bound address.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
-// RegisterService implements grpc.ServiceRegistrar, at any time. A service of
-// the same name is replaced.
+// RegisterService implements grpc.ServiceRegistrar. It may be called at any time, and replaces a service of the
+// same name.
 func (s *Server) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	sv := &service{impl: impl, unary: map[string]*grpc.MethodDesc{}, streams: map[string]*grpc.StreamDesc{}}
 	for i := range desc.Methods {
@@ -124,15 +125,15 @@ func (s *Server) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	s.services[desc.ServiceName] = sv
 }
 
-// Unregister takes a service away: later calls are answered UNAVAILABLE, running ones go on.
+// Unregister removes a service. Later calls get UNAVAILABLE, and running calls continue.
 func (s *Server) Unregister(desc *grpc.ServiceDesc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.services, desc.ServiceName)
 }
 
-// Run serves until ctx ends. Then it ends the streams, gives other calls stopWait to finish, cancels the rest, and returns
-// when all handlers have returned.
+// Run serves until ctx is done. It then closes the streams, gives other calls stopWait to finish, cancels the
+// rest, and returns when all handlers have returned.
 func (s *Server) Run(ctx context.Context) error {
 	s.o.Logger.Info("Raft gRPC server started on "+s.Addr().String(), "node", s.o.Book.Self().NodeID)
 	served := make(chan error, 1)
@@ -153,7 +154,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// Close gives the port back if Run was never called. After Run it does nothing.
+// Close releases the port if Run was never called. After Run it does nothing.
 func (s *Server) Close() error {
 	s.stop()
 	s.grpc.Stop()
@@ -210,7 +211,7 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 	return stream.SendMsg(answer)
 }
 
-// check returns the caller of a call or a stream, or logs and returns why it is refused.
+// check returns the caller of a call or a stream. If the caller is rejected, it logs and returns the reason.
 func (s *Server) check(ctx context.Context, method string) (Caller, error) {
 	caller, err := s.o.Book.checkCall(ctx, method)
 	if err == nil && s.o.Peers != nil && !isIdentify(method) {
@@ -223,11 +224,12 @@ func (s *Server) check(ctx context.Context, method string) (Caller, error) {
 	return caller, err
 }
 
-// servedStream is a stream with a context that has the caller and ends when the server stops. Every message shows that the caller's process is alive.
+// servedStream is a gRPC stream whose context carries the caller and is canceled when the server stops. Every
+// message is recorded as proof that the caller's process is alive.
 type servedStream struct {
 	grpc.ServerStream
 	ctx    context.Context
-	peers  *Peers // nil: nobody asks
+	peers  *Peers // may be nil
 	caller Caller
 }
 

@@ -21,43 +21,46 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// A stream is a connection between two nodes that does not carry gRPC: the records of partitions go from a file of one node into the socket, and
-// from the socket of the other into its file, without more copies than that. It begins on the Raft port, with a line that tells it from gRPC and the
-// identity that every call carries. The answer has the identity of the other end, or says why it refuses.
+// A stream is a connection between two nodes that does not use gRPC, so that partition records can go from a
+// file on one node to a file on the other without extra copies.
+//
+// It connects to the Raft port, and starts with a line that distinguishes it from gRPC, followed by the identity
+// that every call carries. The response has the server's identity and, if it rejects the stream, the reason.
 //
 //	CHRONIK STREAM 1
 //	chronik-node-id: 2
 //	...
 //	(an empty line)
 
-// streamLine is the first line of a stream. gRPC's clients begin with another letter.
+// streamLine is the first line of a stream. Its first byte differs from that of gRPC's preface.
 const streamLine = "CHRONIK STREAM 1"
 
-// Keys of an answer that refuses.
+// The header keys of a response that rejects a stream.
 const (
-	keyRefusal = "chronik-refusal" // number of a raftv1.Refusal_Reason; 0: the node does not serve streams now
+	keyRefusal = "chronik-refusal" // a raftv1.Refusal_Reason, or 0 if the node is not serving streams
 	keyWant    = "chronik-want"
 	keyGot     = "chronik-got"
 )
 
-// maxStreamHead bounds what either end says before the stream is open.
+// maxStreamHead bounds the header that each end sends to open a stream.
 const maxStreamHead = 4 << 10
 
 // ErrNoStreams is returned by a node that does not serve streams, or not yet.
 var ErrNoStreams = errors.New("rpc: the node is not accepting streams")
 
-// StreamHandler serves a stream, and returns when it is over; then the connection is closed. When the server stops, ctx ends and the connection is
-// closed.
+// StreamHandler serves a stream. The connection is closed when it returns. When the server stops, ctx is
+// canceled and the connection is closed.
 type StreamHandler func(ctx context.Context, c net.Conn, caller Caller)
 
-// HandleStreams sets who serves streams; nil refuses them, as before the first call.
+// HandleStreams sets the handler for streams. Without a handler, streams are rejected.
 func (s *Server) HandleStreams(h StreamHandler) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.streamHandler = h
 }
 
-// splitter tells streams from gRPC. It stands where gRPC secures its connections, because that may take a connection out of gRPC.
+// splitter separates streams from gRPC connections. It poses as gRPC's transport credentials, because that hook
+// can take a connection away from gRPC.
 type splitter struct {
 	credentials.TransportCredentials
 	server *Server
@@ -70,7 +73,7 @@ func (c splitter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 		return nil, nil, fmt.Errorf("rpc: %s already has %d unidentified connections", from, mostStrangers)
 	}
 	defer c.server.strangers.Leave(from)
-	defer context.AfterFunc(c.server.stopping, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })() // a stop waits for handshakes
+	defer context.AfterFunc(c.server.stopping, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })() // shutdown would otherwise wait for the handshake
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(raw, first); err != nil {
 		return nil, nil, err
@@ -102,7 +105,8 @@ func (c splitter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 	return nil, nil, credentials.ErrConnDispatched
 }
 
-// acceptStream reads and checks who calls, behind the first byte, and answers. who is what the caller has proven, nil without TLS.
+// acceptStream reads the rest of a stream's header after its first byte, verifies the caller, and responds. who
+// is nil without TLS.
 func (s *Server) acceptStream(raw net.Conn, who *proof) (Caller, error) {
 	line, md, err := readStreamHead(raw)
 	if err == nil && line != streamLine[1:] {
@@ -155,7 +159,7 @@ func (p *Peers) Stream(ctx context.Context, id int32, directory [16]byte) (net.C
 	return c, nil
 }
 
-// introduce shows the other end of a stream who calls, and checks its answer.
+// introduce sends this node's identity on a new stream, and verifies the response.
 func (p *Peers) introduce(ctx context.Context, c net.Conn, id int32, directory [16]byte) error {
 	self := p.o.Book.Self()
 	if err := writeStreamHead(c, self.metadata(id, directory)); err != nil {
@@ -193,7 +197,7 @@ func writeStreamHead(w io.Writer, md metadata.MD) error {
 	return err
 }
 
-// printable keeps a value on its line.
+// printable replaces control characters, so that a header value cannot span lines.
 func printable(r rune) rune {
 	if r < ' ' {
 		return ' '
@@ -228,7 +232,7 @@ func readStreamHead(r io.Reader) (line string, md metadata.MD, err error) {
 	return line, md, nil
 }
 
-// unreadConn is a connection of which some bytes were read already.
+// unreadConn is a connection that first replays bytes that were already read from it.
 type unreadConn struct {
 	net.Conn
 	unread []byte

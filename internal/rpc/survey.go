@@ -25,10 +25,11 @@ func (TCP) LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr,
 	return net.DefaultResolver.LookupNetIP(ctx, network, host)
 }
 
-// Survey exchanges Hellos with every node that an address leads to, and returns a cluster member if there is one.
-// A name such as that of a headless Kubernetes service leads to many. With TLS their certificates must be for that name.
+// Survey exchanges Hellos with every node that an address resolves to. A name such as that of a headless
+// Kubernetes service resolves to many. With TLS their certificates must be valid for that name.
 //
-// Without a member, Survey returns an error unless all nodes have responded, and the Hello of any of them.
+// It returns the Hello of a cluster member if there is one. Otherwise it returns an error if any node failed to
+// respond, and else the Hello of any node.
 func (p *Peers) Survey(ctx context.Context, address string, hello *clusterv1.Hello) (*clusterv1.Hello, error) {
 	host, targets, err := p.resolve(ctx, address)
 	if err != nil {
@@ -68,7 +69,7 @@ func (p *Peers) Survey(ctx context.Context, address string, hello *clusterv1.Hel
 	return pristine, nil
 }
 
-// resolve returns the host of an address, and the address with each of that host's IP addresses.
+// resolve returns the host of an address, and one ip:port target for each IP address of that host.
 func (p *Peers) resolve(ctx context.Context, address string) (host string, targets []string, err error) {
 	host, port, err := net.SplitHostPort(address)
 	resolver, ok := p.o.Network.(Resolver)
@@ -96,9 +97,9 @@ func (p *Peers) vacant(ctx context.Context, address string, cause error) error {
 	return cause
 }
 
-// noteClaim records a call that a member of a cluster addresses to this node while this node has no cluster. The
-// caller need not prove who it is, because a new node knows no host but those of its peers, and a claim only keeps
-// it from bootstrapping. The peers are left out: they are asked directly.
+// noteClaim records that a member of a cluster has called this node while this node has no cluster. The caller
+// is not authenticated, because a new node knows only the hosts of its peers, and a claim merely prevents it
+// from bootstrapping. Peers are ignored, because they are queried directly.
 func (b *Book) noteClaim(caller Identity) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -8,11 +8,11 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// A certificate without an extended key usage is valid for every purpose. If the cluster's CA issues one to a client
-// on a node's host, only the URI tells it from that node's own. So a node that has presented its URI must go on
-// doing so.
+// A certificate without an extended key usage is valid for every purpose. If the cluster's CA issues such a
+// certificate to a client on a node's host, only the URI distinguishes it from the node's own. So a node that
+// has presented its URI once must always present it.
 
-// RequireURI makes the book reject certificates for a node that do not have its URI, also on open connections.
+// RequireURI makes the book reject certificates for a node that lack its URI, even on open connections.
 func (b *Book) RequireURI(id int32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -38,7 +38,7 @@ func (b *Book) Named() []int32 {
 // NamedChanged returns a channel that receives after the result of Named has changed. It is for one receiver.
 func (b *Book) NamedChanged() <-chan struct{} { return b.namedChanged }
 
-// checkURI refuses a certificate that names no node, if a node has to present its URI.
+// checkURI rejects a certificate without a node URI if node id is required to present one.
 func (b *Book) checkURI(c *x509.Certificate, id int32) *RefusedError {
 	if _, named := authority.NodeID(c); named || !slices.Contains(b.Named(), id) {
 		return nil

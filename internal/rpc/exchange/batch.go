@@ -9,7 +9,7 @@ import (
 const (
 	// queueLength bounds the requests or responses that wait to be sent on a stream.
 	queueLength = 1024
-	// batchBytes is the size at which a message takes no more of them.
+	// batchBytes is the size at which a message is considered full.
 	batchBytes = 256 << 10
 )
 

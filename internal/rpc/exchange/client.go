@@ -1,14 +1,13 @@
 // Package exchange multiplexes requests between nodes on gRPC streams.
 //
-// A Client has one stream to each node that it calls. Requests that queue up meanwhile share a message, and so do
-// responses. Each request is served and answered independently, so a slow one delays no other.
-//
-// A new stream fences the earlier ones, whose requests were repeated and may arrive late.
+// A Client has one stream to each node that it calls. Requests that queue up during a send share the next
+// message, and so do responses. Each request is served independently, so a slow one delays no other. A new
+// stream fences the earlier ones, whose requests have been retried and could otherwise arrive late.
 //
 // # Concurrency
 //
-// A Client has two goroutines per stream, which Close waits for. The server has two per stream and one per request in
-// progress, which exit with the stream.
+// A Client has two goroutines per stream, which Close waits for. The server has two per stream and one per
+// request in progress, which exit with the stream.
 package exchange
 
 import (

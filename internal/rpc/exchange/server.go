@@ -16,12 +16,12 @@ type ServerStream[Req, Resp Message] struct {
 	Send func([]Resp) error
 }
 
-// Server serves the streams of one Client on each other node.
+// Server serves the streams that the Clients on other nodes open.
 type Server[Req, Resp Message] struct {
 	handle func(context.Context, Req) Resp
 
 	mu     sync.Mutex
-	latest map[process]uint64 // the highest stream number
+	latest map[process]uint64 // the highest stream number of each caller
 }
 
 // NewServer returns a server that calls handle concurrently, once per request. handle must return when its context ends.
@@ -59,7 +59,8 @@ func (s *Server[Req, Resp]) Serve(ctx context.Context, exchange ServerStream[Req
 	defer fail(nil)
 	responses := make(chan Resp, queueLength)
 	wg.Go(func() { fail(sendBatches(ctx, responses, exchange.Send)) })
-	// Recv does not notice that the node shuts down. It returns when this handler does.
+	// Recv does not notice a shutdown of this node, and only returns after Serve has. It needs its own
+	// goroutine.
 	received := make(chan []Req)
 	go func() { fail(s.receive(ctx, exchange, received)) }()
 	for {
