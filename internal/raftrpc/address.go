@@ -10,24 +10,25 @@ import (
 	"github.com/chronik-stream/chronik/internal/rpc"
 )
 
-// ServerID is the name of a founder in the Raft configuration: its decimal id.
+// ServerID is the id of an initial voter in the Raft configuration: its node id in decimal.
 func ServerID(node int32) raft.ServerID {
 	return raft.ServerID(strconv.Itoa(int(node)))
 }
 
-// JoinedID is the name of a node that has joined later. It includes the data directory. Raft knows servers by their names alone, so a node that gets the log on
-// a new disk would otherwise take an older entry, in which its lost disk votes, for a vote of its own.
+// JoinedID is the server id of a node that joined later. It includes the data directory, because Raft
+// identifies servers only by their ids. A node that receives the log on a new disk would otherwise mistake an
+// older configuration, in which its lost disk is a voter, for its own right to vote.
 func JoinedID(node int32, directory [16]byte) raft.ServerID {
 	return ServerID(node) + "/" + raft.ServerID(rpc.FormatUUID(directory))
 }
 
-// IsNode reports whether id is a name of node.
+// IsNode reports whether a server id belongs to node.
 func IsNode(id raft.ServerID, node int32) bool {
 	n, err := ParseServerID(id)
 	return err == nil && n == node
 }
 
-// ParseServerID reads the node id from what ServerID or JoinedID wrote. With an error it returns rpc.NoNode.
+// ParseServerID returns the node id in a result of ServerID or JoinedID. On an error it returns rpc.NoNode.
 func ParseServerID(id raft.ServerID) (int32, error) {
 	number, directory, joined := strings.Cut(string(id), "/")
 	n, err := strconv.ParseInt(number, 10, 32)
@@ -40,14 +41,14 @@ func ParseServerID(id raft.ServerID) (int32, error) {
 	return int32(n), nil
 }
 
-// Address is the address of a node in the Raft configuration. It is only a name and is never dialled.
-// It includes the data directory, because a vote belongs to a directory: a node whose disk was wiped
-// is not a voter, although it has the same node id.
+// Address is the address of a node in the Raft configuration. It is only a name and is never dialed. It
+// includes the data directory, because a vote belongs to a directory: a node whose disk was wiped is not a
+// voter, although it has the same node id.
 func Address(node int32, directory [16]byte) raft.ServerAddress {
 	return raft.ServerAddress("node:" + strconv.Itoa(int(node)) + "/" + rpc.FormatUUID(directory))
 }
 
-// ParseAddress reads what Address wrote.
+// ParseAddress is the inverse of Address.
 func ParseAddress(a raft.ServerAddress) (node int32, directory [16]byte, err error) {
 	rest, ok := strings.CutPrefix(string(a), "node:")
 	id, uuid, ok2 := strings.Cut(rest, "/")

@@ -11,22 +11,23 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// announceTries is how often a follower is told of a commit. One that lacks the entry for longer is catching up, and learns of it with the entries.
+// announceTries is how many times a commit is announced to a follower. A follower that still lacks the entry
+// after that is catching up, and gets the commit index with the entries.
 const announceTries = 8
 
-// AnnounceCommit tells the other nodes that the entry at index is committed, which this node has proposed as the leader
-// of term. Raft itself would tell them with the next entries, or after its commit timeout. AnnounceCommit does not wait
-// for answers.
+// AnnounceCommit notifies the other nodes that the entry at index, which this node proposed as the leader of
+// term, is committed. Raft would only notify them with the next entries, or after its commit timeout.
+// AnnounceCommit does not wait for responses.
 func (i *Instance) AnnounceCommit(term, index uint64) {
 	req := i.commitOf(term, index)
 	i.announced.Store(req)
 	for _, c := range i.otherMembers() {
-		go i.announce(c, req) // ends with its last try
+		go i.announce(c, req) // exits after its last attempt
 	}
 }
 
-// announce tells one follower. A follower that is slower than the majority may not have the entry yet, and refuses: it is told again, unless there is a
-// later commit to tell.
+// announce notifies one follower. A follower that is slower than the majority may not have the entry yet, and
+// rejects the request. It is then retried, unless a later commit has been announced.
 func (i *Instance) announce(c raftv1.RaftClient, req *raftv1.AppendEntriesRequest) {
 	for range announceTries {
 		ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
@@ -45,7 +46,8 @@ func (i *Instance) announce(c raftv1.RaftClient, req *raftv1.AppendEntriesReques
 	}
 }
 
-// commitOf is the message that the entry at index is committed, which stands in the log in term.
+// commitOf builds an empty AppendEntries request that announces the commit of the entry with this term and
+// index.
 func (i *Instance) commitOf(term, index uint64) *raftv1.AppendEntriesRequest {
 	return encodeAppendRequest(&raft.AppendEntriesRequest{
 		RPCHeader: i.header(), Term: term, Leader: []byte(i.address), PrevLogEntry: index, PrevLogTerm: term, LeaderCommitIndex: index,

@@ -2,18 +2,18 @@ package raftrpc
 
 import "sync"
 
-// Ballot is what has become of the requests for this node's vote in a term.
+// Ballot is the state of the requests for this node's vote in a term.
 type Ballot int
 
-// What becomes of a request for a vote.
+// The states of a vote request.
 const (
 	Unasked Ballot = iota
-	Asked          // the answer has to become durable first
+	Asked          // a request has arrived and is not decided yet
 	Refused
 	Granted // to another node
 )
 
-// ballots knows what this node has answered in the last term in which another one asked for its vote.
+// ballots holds this node's response in the latest term in which another node requested its vote.
 type ballots struct {
 	mu   sync.Mutex
 	term uint64
@@ -31,7 +31,8 @@ func (b *ballots) note(term uint64, now Ballot) {
 	}
 }
 
-// Ballot returns what has become of the last request for this node's vote, if it was made in this term or in a later one.
+// Ballot returns the state of the last request for this node's vote. It returns Unasked if that request was for
+// an earlier term than the given one.
 func (i *Instance) Ballot(term uint64) Ballot {
 	i.ballots.mu.Lock()
 	defer i.ballots.mu.Unlock()

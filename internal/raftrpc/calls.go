@@ -20,7 +20,7 @@ import (
 
 func utoa(n uint64) string { return strconv.FormatUint(n, 10) }
 
-// streamEnd returns nil for the regular end of a stream, else err.
+// streamEnd returns nil for the normal end of a stream, and otherwise err.
 func streamEnd(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
@@ -28,7 +28,7 @@ func streamEnd(err error) error {
 	return err
 }
 
-// client returns a stub for the node that a raft address names.
+// client returns the node id and a gRPC client for a Raft address.
 func (i *Instance) client(target raft.ServerAddress, conn func(int32, [16]byte) grpc.ClientConnInterface) (int32, raftv1.RaftClient, error) {
 	if i.ctx.Err() != nil {
 		return 0, nil, ErrDetached
@@ -40,8 +40,8 @@ func (i *Instance) client(target raft.ServerAddress, conn func(int32, [16]byte) 
 	return node, raftv1.NewRaftClient(conn(node, directory)), nil
 }
 
-// waitForReady is an option of all calls. Without it, a call would fail at once while the connection waits for its
-// next try, and raft would add its own, longer wait.
+// waitForReady makes a call wait for its connection. Without it, a call would fail immediately while the
+// connection is in backoff, and Raft would add its own, longer backoff.
 var waitForReady = grpc.WaitForReady(true)
 
 // callError adds the call and the node to an error.
@@ -53,19 +53,20 @@ func (i *Instance) callError(call string, node int32, err error) error {
 }
 
 const (
-	// appendRetry is the pause before a call is repeated. While a follower keeps failing, it grows to longestAppendRetry.
+	// appendRetry is the pause before a call is retried. While a follower keeps failing, it grows to
+	// longestAppendRetry.
 	appendRetry        = 20 * time.Millisecond
 	longestAppendRetry = 100 * time.Millisecond
-	// slowestLink is how many bytes a second entries may take at the least: a call has as much more time, or a node behind a slow link would never get
-	// large ones.
+	// slowestLink is the lowest supported throughput, in bytes per second. A call's timeout grows by the time
+	// that its entries take at this rate, or a node behind a slow link would never receive large entries.
 	slowestLink = 1 << 20
 )
 
 // AppendEntries implements raft.Transport.
 //
-// A call that is not a heartbeat is repeated until the follower has answered. Raft itself would wait longer after each
-// failure, up to 10 s, and would not stop waiting when the follower is back. Heartbeats would reach that follower, so it
-// would look healthy, but it would get no new entries.
+// A call other than a heartbeat is retried until the follower responds. Raft would back off after each failure,
+// for up to 10 s, and would not cut that short when the follower returns. Heartbeats would reach that follower,
+// so it would look healthy, but it would get no new entries.
 func (i *Instance) AppendEntries(_ raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	node, c, err := i.client(target, i.t.o.Peers.Conn)
 	if err != nil {
@@ -98,9 +99,10 @@ func (i *Instance) AppendEntries(_ raft.ServerID, target raft.ServerAddress, arg
 	}
 }
 
-// beat sends a heartbeat. It does not wait for the answer while the follower may only be late. Raft takes the return for an answer, and would step down
-// if a majority were late for longer than its lease, which it cannot change while it runs. No guarantee rests on the lease: what is committed has been
-// stored by a majority.
+// beat sends a heartbeat. While the follower may merely be late, beat reports success without waiting for the
+// response. Otherwise Raft would step down whenever a majority is late by more than its lease, which cannot be
+// changed at run time. Safety does not depend on the lease, because a majority has stored every committed
+// entry.
 func (i *Instance) beat(node int32, c raftv1.RaftClient, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	in, now, req := leaderTerm{i.self.NodeID, args.Term}, time.Now(), encodeAppendRequest(args)
 	if i.hears(node, in, now) {
@@ -116,13 +118,13 @@ func (i *Instance) beat(node int32, c raftv1.RaftClient, args *raft.AppendEntrie
 	return nil
 }
 
-// hears reports whether a follower has answered not long ago, so that it may be late but is not away.
+// hears reports whether a follower has responded recently enough to be considered late rather than down.
 func (i *Instance) hears(node int32, in leaderTerm, now time.Time) bool {
 	silence, ok := i.contacts.silence(node, in, now)
 	return ok && silence < i.contacts.late.Timeout(i.t.o.Lease, now)
 }
 
-// sendBeat sends a heartbeat, which is the same for every follower, and waits for the answer.
+// sendBeat sends a heartbeat to one follower and waits for the response.
 func (i *Instance) sendBeat(node int32, c raftv1.RaftClient, in leaderTerm, req *raftv1.AppendEntriesRequest) (*raft.AppendEntriesResponse, error) {
 	ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
 	defer cancel()
@@ -134,7 +136,7 @@ func (i *Instance) sendBeat(node int32, c raftv1.RaftClient, in leaderTerm, req 
 	return decodeAppendResponse(m), nil
 }
 
-// otherMembers returns stubs for all nodes of raft's configuration but this one.
+// otherMembers returns clients for all other nodes in Raft's configuration.
 func (i *Instance) otherMembers() (others []raftv1.RaftClient) {
 	r := i.raft.Load()
 	if r == nil {
@@ -163,7 +165,7 @@ func (i *Instance) leadsMember(target raft.ServerAddress, term uint64) bool {
 		slices.ContainsFunc(i.raft.Load().GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.Address == target })
 }
 
-// electionTimeout is how long a request for a vote waits for its answer, which comes when the vote is durable.
+// electionTimeout is how long a vote request waits for its response, which is sent once the vote is durable.
 func (i *Instance) electionTimeout() time.Duration {
 	r := i.raft.Load()
 	if r == nil {
@@ -191,8 +193,8 @@ func (i *Instance) RequestVote(_ raft.ServerID, target raft.ServerAddress, args 
 	return nil
 }
 
-// leaderStaysSilent waits for about one more heartbeat, and reports whether raft still has no leader then. If the machine has just let this process
-// stand still, the heartbeats of a healthy leader are there and not yet read.
+// leaderStaysSilent waits for about one more heartbeat interval, and reports whether Raft still has no leader.
+// If this process was just paused, a healthy leader's heartbeats may have arrived without being read yet.
 func (i *Instance) leaderStaysSilent() bool {
 	select {
 	case <-time.After(i.contacts.interval):
@@ -240,21 +242,22 @@ func (i *Instance) TimeoutNow(_ raft.ServerID, target raft.ServerAddress, args *
 	return nil
 }
 
-// TransferLeadership makes another voter a candidate at once. Raft's own leadership transfer first reads this node's log,
-// and a slow disk may be the reason for the transfer.
+// TransferLeadership makes another voter start an election immediately. Raft's own leadership transfer first
+// reads this node's log, and a slow disk may be the reason for the transfer.
 func (i *Instance) TransferLeadership(to raft.ServerAddress) error {
 	return i.TimeoutNow("", to, &raft.TimeoutNowRequest{RPCHeader: i.header()}, &raft.TimeoutNowResponse{})
 }
 
 const (
-	// maxAppend bounds the bytes of entries in one call; a single entry is sent whatever its size.
+	// maxAppend bounds the bytes of entries in one call. A single entry is sent regardless of its size.
 	maxAppend = 4 << 20
 	// entryOverhead is an upper bound for the size of an entry without its data.
 	entryOverhead = 64
 )
 
-// trim removes entries from a request until it has at most maxAppend bytes. It changes args in place: after the call, raft
-// reads there which entries were sent, and sends the others next.
+// trim removes trailing entries from a request until it has at most maxAppend bytes, and returns its size. It
+// modifies args in place, because Raft reads args after the call to learn which entries were sent, and sends
+// the rest next.
 func (i *Instance) trim(args *raft.AppendEntriesRequest) (size int) {
 	for k, e := range args.Entries {
 		n := len(e.Data) + len(e.Extensions) + entryOverhead

@@ -4,22 +4,28 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A candidate asks the voters of the newest configuration in its own log. A node that is asked may have an older one, in which the candidate has no vote yet,
-// and raft 1.7.3 refuses the candidate then. If both are needed for a majority, no leader is ever elected, and only a leader could send the newer configuration.
-// The Raft algorithm has no such check. So raft is not shown here who asks.
+// A candidate requests votes from the voters in the newest configuration in its own log. A recipient may have
+// an older configuration in which the candidate is not a voter yet, and raft 1.7.3 then rejects the request. If
+// both nodes are needed for a majority, no leader is ever elected, and only a leader could send the newer
+// configuration. The Raft algorithm has no such check, so this file hides the candidate's id from it.
 //
-// A node that has lost its vote and does not know it yet wins nothing by that: its log lacks the entry that says so, which a majority has. It does not disturb
-// the others either, for it gets no majority of pre-votes, and these change no term. A request that comes from a transfer of leadership has had no pre-vote, and
-// is heeded beside a healthy leader. There raft's check stays.
+// A node that was demoted and does not know it yet gains nothing from that: its log lacks the demotion entry,
+// which a majority has. It does not disrupt the others either, because it gets no majority of pre-votes, and
+// pre-votes do not change the term.
+//
+// A request that results from a leadership transfer has had no pre-vote, and is honored even while a leader is
+// healthy. For such a request the check stays in place.
 
-// hideVoter has raft decide about a request for a vote whoever asks: raft looks for the id only if there is one.
+// hideVoter makes Raft decide a vote request regardless of its sender. Raft checks the sender's id only if it
+// is set.
 func hideVoter(req *raft.RequestVoteRequest) {
 	if !req.LeadershipTransfer {
 		req.ID = nil
 	}
 }
 
-// hidePreVoter does the same for a pre-vote. There raft always looks for the id, so it gets that of a node which votes by the newest configuration here.
+// hidePreVoter does the same for a pre-vote. There Raft always checks the id, so it is replaced with that of a
+// voter in this node's newest configuration.
 func (i *Instance) hidePreVoter(req *raft.RequestPreVoteRequest) {
 	r := i.raft.Load()
 	if r == nil {

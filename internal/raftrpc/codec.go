@@ -11,8 +11,7 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// The messages are raft's structs, field by field; codec_test.go fails when raft
-// gains one.
+// The messages mirror Raft's structs field by field. codec_test.go fails when Raft gains a field.
 
 func encodeHeader(h raft.RPCHeader) *raftv1.Header {
 	return &raftv1.Header{ProtocolVersion: int32(h.ProtocolVersion), Id: h.ID, Addr: h.Addr}
@@ -31,7 +30,7 @@ func encodeEntry(l *raft.Log) *raftv1.Entry {
 	return e
 }
 
-// decodeEntry refuses entries on which raft would panic.
+// decodeEntry rejects entries on which Raft would panic.
 func decodeEntry(m *raftv1.Entry) (*raft.Log, error) {
 	switch t := raft.LogType(m.GetType()); {
 	case m.GetType() > uint32(raft.LogConfiguration), t == raft.LogAddPeerDeprecated, t == raft.LogRemovePeerDeprecated:
@@ -48,7 +47,7 @@ func decodeEntry(m *raftv1.Entry) (*raft.Log, error) {
 	return l, nil
 }
 
-// checkConfiguration reports whether raft can decode a configuration: it panics if not.
+// checkConfiguration returns an error if Raft would panic when it decodes a configuration.
 func checkConfiguration(p []byte) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -59,11 +58,13 @@ func checkConfiguration(p []byte) (err error) {
 	return nil
 }
 
-// committed bounds the commit index of an AppendEntries by the last entry that the request lets the follower check.
+// committed caps the commit index of an AppendEntries at the last entry that the request lets the follower
+// verify.
 //
-// A leader reads the end of its log first and its commit index later, so the index may be beyond the entries that it sends. Raft bounds
-// it only by the follower's own last entry. The follower would then apply an entry that a deposed leader has left there and that was
-// never committed. Both ends apply this bound, because the other end may run a version without it.
+// A leader reads the end of its log before its commit index, so that index may be beyond the entries that it
+// sends. Raft caps it only at the follower's own last entry. The follower could then apply an uncommitted entry
+// that a deposed leader left there. Both ends apply the cap, because the other end may run a release without
+// it.
 func committed(index, previous uint64, entries int) uint64 {
 	return min(index, previous+uint64(entries))
 }
@@ -83,8 +84,7 @@ func encodeAppendRequest(r *raft.AppendEntriesRequest) *raftv1.AppendEntriesRequ
 	return m
 }
 
-// decodeAppendRequest refuses entries that do not follow each other: raft
-// stores them as they come.
+// decodeAppendRequest rejects entries that are not consecutive, because Raft stores them without checking.
 func decodeAppendRequest(m *raftv1.AppendEntriesRequest) (*raft.AppendEntriesRequest, error) {
 	r := &raft.AppendEntriesRequest{
 		RPCHeader: decodeHeader(m.GetHeader()),
@@ -200,7 +200,7 @@ func encodeInstallRequest(r *raft.InstallSnapshotRequest) *raftv1.InstallSnapsho
 	}
 }
 
-// decodeInstallRequest refuses requests on which raft would panic.
+// decodeInstallRequest rejects requests on which Raft would panic.
 func decodeInstallRequest(m *raftv1.InstallSnapshotRequest) (*raft.InstallSnapshotRequest, error) {
 	if err := checkConfiguration(m.GetConfiguration()); err != nil {
 		return nil, fmt.Errorf("snapshot at entry %d: %w", m.GetLastIndex(), err)

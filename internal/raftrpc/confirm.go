@@ -10,16 +10,19 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// errDeposed is returned by Confirm when this node does not lead in the term any more.
+// errDeposed is returned when this node is no longer the leader of the term.
 var errDeposed = errors.New("raftrpc: this node is no longer the leader in that term")
 
-// Confirm returns nil when a majority of the voters has shown, after the call began, that it knows no later term than that in which this node leads. Then
-// no other leader had changed anything before the call. index is that of a committed entry of the term.
+// Confirm returns nil once a majority of the voters has shown, after the call started, that it knows no later
+// term than the one that this node leads. No other leader can then have changed anything before the call. index
+// must be that of a committed entry of the term.
 //
-// Raft's VerifyLeader cannot tell that, because it counts heartbeats, which gate and beat answer in raft's place. Confirm sends what AnnounceCommit does:
-// raft itself answers it, and writes nothing. Voters that do not answer are asked again until the leadership ends.
+// Raft's VerifyLeader cannot prove that, because it counts heartbeats, to which gate and beat respond in Raft's
+// place. Confirm sends the same request as AnnounceCommit, which Raft itself handles without writing anything.
+// Voters that do not respond are retried until the leadership ends.
 func (i *Instance) Confirm(term, index uint64) error {
-	// The context comes before the look at raft's state: if this node leads then, the context ends with that leadership.
+	// Get the context before checking Raft's state. If this node leads at the check, the context is canceled
+	// when that leadership ends.
 	ctx, cancel := context.WithCancel(i.leadershipCtx())
 	defer cancel()
 	if !i.leads(term) {
@@ -32,7 +35,7 @@ func (i *Instance) Confirm(term, index uint64) error {
 	req := i.commitOf(term, index)
 	answers := make(chan error, len(others))
 	for _, c := range others {
-		go func() { answers <- i.knowsNoLaterTerm(ctx, c, req) }() // ends with ctx
+		go func() { answers <- i.knowsNoLaterTerm(ctx, c, req) }() // exits when ctx is done
 	}
 	for range needed {
 		select {
@@ -50,7 +53,7 @@ func (i *Instance) Confirm(term, index uint64) error {
 	return nil
 }
 
-// otherVoters returns the voters but this node, and how many of them make a majority with it.
+// otherVoters returns clients for the other voters, and how many of them form a majority with this node.
 func (i *Instance) otherVoters() (others []raftv1.RaftClient, needed int, err error) {
 	self := 0
 	for _, s := range i.raft.Load().GetConfiguration().Configuration().Servers {
@@ -69,7 +72,8 @@ func (i *Instance) otherVoters() (others []raftv1.RaftClient, needed int, err er
 	return others, (len(others)+self)/2 + 1 - self, nil
 }
 
-// knowsNoLaterTerm returns nil when a node has answered req in the term of req. It asks until it has an answer, or ctx ends.
+// knowsNoLaterTerm returns nil if a node responds to req with the same term. It retries until the node responds
+// with that term or a later one, or until ctx is done.
 func (i *Instance) knowsNoLaterTerm(ctx context.Context, c raftv1.RaftClient, req *raftv1.AppendEntriesRequest) error {
 	for ctx.Err() == nil {
 		try, cancel := context.WithTimeout(ctx, i.t.o.CallTimeout)

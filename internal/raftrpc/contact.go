@@ -7,10 +7,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
-// contacts is when the nodes were heard in the present leadership, on the leader its followers, and on a follower its leader.
+// contacts records when each node was last heard from in the current term. A leader tracks its followers, and a
+// follower its leader.
 type contacts struct {
-	interval time.Duration // within which a node is usually heard again
-	away     time.Duration // after a silence of this length a node was away, and not late
+	interval time.Duration // the usual maximum time between two messages
+	away     time.Duration // a longer silence means that the node was down rather than late
 	late     clock.Lateness
 
 	mu   sync.Mutex
@@ -22,7 +23,7 @@ type contact struct {
 	at time.Time
 }
 
-// note notes that a node was heard.
+// note records a message from a node, and how late it was.
 func (c *contacts) note(node int32, in leaderTerm, now time.Time) {
 	c.mu.Lock()
 	before := c.last[node]
@@ -33,8 +34,8 @@ func (c *contacts) note(node int32, in leaderTerm, now time.Time) {
 	}
 }
 
-// hearAnswer notes the answer of a follower. In a later term it is none to this leadership: raft has to hear of that term, so nothing more is answered in
-// the follower's name.
+// hearAnswer records a follower's response. A response with a later term erases the contact instead. Raft must
+// learn of that term, so no more responses may be synthesized for that follower.
 func (c *contacts) hearAnswer(node int32, in leaderTerm, term uint64, now time.Time) {
 	if term <= in.term {
 		c.note(node, in, now)
@@ -45,7 +46,8 @@ func (c *contacts) hearAnswer(node int32, in leaderTerm, term uint64, now time.T
 	delete(c.last, node)
 }
 
-// silence returns how long a node has not been heard in a leadership; false if it never was.
+// silence returns the time since a node was last heard from under a leader and term. It returns false if it
+// never was.
 func (c *contacts) silence(node int32, in leaderTerm, now time.Time) (time.Duration, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// elections logs elections, as far as the transport sees them.
+// elections logs elections as the transport observes them.
 //
-// Raft sends its requests to all voters at once, each in a goroutine of its own, and does not announce a
-// candidacy before. So the first request of a term shows that this node is a candidate. The mutex is held while
-// both lines are written, so that no request is logged before the candidacy.
+// Raft does not announce a candidacy. It sends its vote requests concurrently, one goroutine per voter, so the
+// first request of a term reveals that this node is a candidate. The mutex is held while both lines are logged,
+// so that no request is logged before the candidacy.
 type elections struct {
 	log         *slog.Logger
 	node        int32
@@ -24,7 +24,7 @@ type elections struct {
 	cause Cause  // of the next candidacy, if it is known
 }
 
-// setCause notes the cause of the next candidacy; empty if it is not known.
+// setCause sets the cause of the next candidacy. An empty cause means unknown.
 func (e *elections) setCause(c Cause) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -7,31 +7,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// gateSlow is how long raft must be busy for a log line about the heartbeats that the gate has answered.
+// gateSlow is how long Raft must have been busy before the gate's responses to heartbeats are logged.
 const gateSlow = 100 * time.Millisecond
 
-// gate answers heartbeats while raft is busy with an earlier call of the same leader.
+// gate responds to heartbeats while Raft is busy with an earlier call from the same leader.
 //
-// Every AppendEntries goes through raft's main goroutine. A heartbeat would therefore wait behind a slow
-// write of earlier entries, and the leader would lose its lease although the follower is healthy. While raft
-// works on an AppendEntries or InstallSnapshot of (leader, term), it can neither vote nor campaign, and its
-// answer to a heartbeat of the same (leader, term) is known in advance: raft has accepted the term, and a
-// heartbeat names no entry that raft could refuse. Raft's election timer does no harm either, because the busy
-// call resets it at its end. After a time limit the gate stops answering: a follower that hangs must look dead.
+// Every AppendEntries goes through Raft's main goroutine. A heartbeat would therefore wait behind a slow write
+// of earlier entries, and the leader would lose its lease although the follower is healthy.
 //
-// An answered heartbeat is therefore no proof that the follower's raft has seen it, and raft.VerifyLeader must
-// not be relied on; Confirm gives that proof.
+// While Raft processes an AppendEntries or InstallSnapshot from (leader, term), it can neither vote nor
+// campaign, and its response to a heartbeat from the same (leader, term) is known in advance: Raft has accepted
+// the term, and a heartbeat refers to no entry that Raft could reject. Raft's election timer is harmless too,
+// because the running call resets it when it completes. After a time limit the gate stops responding, because a
+// hung follower must look dead.
+//
+// A response to a heartbeat therefore does not prove that the follower's Raft has seen it, and
+// raft.VerifyLeader must not be relied on. Confirm provides that proof.
 type gate struct {
 	mu      sync.Mutex
-	calls   uint64     // number of calls that raft has accepted
-	current leaderTerm // the sender of the last one
-	busy    bool       // raft has not answered the last one yet
-	since   time.Time  // when raft accepted it
+	calls   uint64     // number of calls that Raft has accepted, excluding heartbeats
+	current leaderTerm // the sender of the last such call
+	busy    bool       // Raft has not responded to that call yet
+	since   time.Time  // when Raft accepted it
 	limit   time.Duration
-	beats   int           // heartbeats that the gate has answered meanwhile
+	beats   int           // heartbeats that the gate has handled since then
 	changed chan struct{} // closed when busy becomes true
 
-	// The sender of the last call that raft has answered, and whether raft follows that leader in that term.
+	// The sender of the last call that Raft has responded to, and whether Raft accepted that leader and term.
 	last    leaderTerm
 	follows bool
 }
@@ -44,13 +46,14 @@ type leaderTerm struct {
 
 func (g *gate) init() { g.changed = make(chan struct{}) }
 
-// heartbeat reports whether a request is one of raft's heartbeats, which only say that the leader is alive.
+// heartbeat reports whether a request is one of Raft's heartbeats, which carry neither entries nor a commit
+// index.
 func heartbeat(r *raft.AppendEntriesRequest) bool {
 	return r.PrevLogEntry == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0 && r.Term > 0
 }
 
-// open reports whether the gate answers a heartbeat. If it does not, changed is closed when the caller should
-// ask again; nil means never. term is raft's current term.
+// open reports whether the gate may respond to a heartbeat. If not, changed is closed when the caller should
+// check again, or is nil if it need not. term is Raft's current term.
 func (g *gate) open(from leaderTerm, now time.Time, term uint64) (ok bool, changed <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -61,12 +64,13 @@ func (g *gate) open(from leaderTerm, now time.Time, term uint64) (ok bool, chang
 		return true, nil
 	}
 	if g.busy {
-		return false, nil // the busy call is not one that lets the gate answer, so wait for raft
+		return false, nil // the running call does not let the gate respond, so wait for Raft
 	}
 	return false, g.changed
 }
 
-// begin notes that raft has accepted a call, and returns the number of the call.
+// begin records that Raft has accepted a call, and returns the call's number. The gate responds for at most
+// limit.
 func (g *gate) begin(from leaderTerm, limit time.Duration) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -77,8 +81,9 @@ func (g *gate) begin(from leaderTerm, limit time.Duration) uint64 {
 	return g.calls
 }
 
-// end notes raft's answer, nil for an error. If call is the number of the call that raft was busy with, end
-// returns how many heartbeats the gate has answered meanwhile, and for how long. For a heartbeat, call is 0.
+// end records Raft's response, which is nil after an error. call is the result of begin, or 0 for a heartbeat.
+// If Raft was busy with that call, end returns how many heartbeats the gate handled meanwhile, and how long the
+// call took.
 func (g *gate) end(from leaderTerm, call uint64, resp *raft.AppendEntriesResponse) (beats int, took time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -18,38 +18,39 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// InstanceOptions is what Attach needs.
+// InstanceOptions configures Attach.
 type InstanceOptions struct {
-	// ID is the name of this node in the Raft configuration. Default: that of a founder.
+	// ID is this node's server id in the Raft configuration. Default: ServerID of the node id, as for an
+	// initial voter.
 	ID raft.ServerID
-	// Logs is the log that raft uses. The instance checks in it whether the last entry of a snapshot has
-	// another term there.
+	// Logs is the log that Raft uses. The instance reads it to detect a snapshot whose last entry has a
+	// different term in the log.
 	Logs raft.LogStore
-	// SyncTerm returns when the term that raft knows is durable. No answer of raft leaves this node before
-	// that. Default: the term is always durable.
+	// SyncTerm returns once Raft's current term is durable. No response from Raft leaves this node before that.
+	// Default: the term is always durable.
 	SyncTerm func() error
-	// OnConflict asks the owner to restart raft in place, and to delete the log from index on before the new
-	// start. It is called when a snapshot ends at index with another term than the log has there. That entry
-	// was never committed, and raft 1.7.3 would install the snapshot and then refuse the entries after it, for
-	// ever. OnConflict is called once, from a goroutine of the server; it must not block.
+	// OnConflict tells the owner to restart Raft in place, and to delete the log from index on before the
+	// restart. It is called when a snapshot ends at index with a different term than the log has there. That
+	// log entry was never committed, and raft 1.7.3 would install the snapshot and then reject the following
+	// entries forever. OnConflict is called once, from a server goroutine, and must not block.
 	OnConflict func(index, term uint64)
-	// OnCandidacy is called when raft begins to request votes. It must not block.
+	// OnCandidacy is called when Raft starts to request votes. It must not block.
 	OnCandidacy func()
-	// OnContact is called when this node has heard its leader. It must not block.
+	// OnContact is called when a message from this node's leader arrives. It must not block.
 	OnContact func()
 }
 
-// campaignTimeout is how long a TimeoutNow that this node sends to itself waits until raft accepts it. It is
-// short, because a campaign must not begin when its reason has gone.
+// campaignTimeout is how long a TimeoutNow that this node sends to itself waits for Raft to accept it. It is
+// short, so that a campaign does not start after its reason has disappeared.
 const campaignTimeout = 5 * time.Millisecond
 
-// Instance is the raft.Transport of one raft instance.
+// Instance is the raft.Transport of one Raft instance.
 type Instance struct {
 	t        *Transport
 	o        InstanceOptions
 	self     rpc.Identity
 	address  raft.ServerAddress
-	consumer chan raft.RPC // unbuffered: a request that was sent is being processed
+	consumer chan raft.RPC // unbuffered, so that a completed send means that Raft is processing the request
 	ctx      context.Context
 	close    context.CancelFunc
 
@@ -62,10 +63,10 @@ type Instance struct {
 	elections elections
 	ballots   ballots
 	conflict  atomic.Bool                                 // OnConflict was called
-	announced atomic.Pointer[raftv1.AppendEntriesRequest] // the latest commit
+	announced atomic.Pointer[raftv1.AppendEntriesRequest] // the latest commit announcement
 
 	mu         sync.Mutex
-	leading    context.Context // ends when raft stops leading
+	leading    context.Context // canceled when Raft stops leading
 	endLeading context.CancelFunc
 }
 
@@ -100,8 +101,8 @@ func newInstance(t *Transport, o InstanceOptions) *Instance {
 	return i
 }
 
-// Bind sets the raft that the instance serves. Call it right after raft.NewRaft: before Bind, no campaign is
-// possible, and the gate answers no heartbeats.
+// Bind sets the Raft that the instance serves. Call it right after raft.NewRaft: until then, no campaign is
+// possible, and the gate handles no heartbeats.
 func (i *Instance) Bind(r *raft.Raft) {
 	i.raft.Store(r)
 	i.observer = raft.NewObserver(nil, false, i.observe)
@@ -114,8 +115,8 @@ func (i *Instance) Bind(r *raft.Raft) {
 	}
 }
 
-// observe is the filter of the observer, and lets nothing pass. Raft calls it on its main goroutine, at the
-// moment of a change of its state; a channel would deliver the change too late.
+// observe is the observer's filter, and always returns false. It does its work in the filter because Raft calls
+// that synchronously on its main goroutine when its state changes. A channel would deliver the change too late.
 func (i *Instance) observe(o *raft.Observation) bool {
 	state, ok := o.Data.(raft.RaftState)
 	if !ok {
@@ -143,13 +144,13 @@ func (i *Instance) onlyVoter() bool {
 	return self && voters == 1
 }
 
-// voters counts the voters of the latest configuration.
+// voters counts the voters in the latest configuration, and reports whether this node is one of them.
 func (i *Instance) voters() (n int, self bool) {
 	r := i.raft.Load()
 	if r == nil {
 		return 0, false
 	}
-	f := r.GetConfiguration() // a copy, answered at once
+	f := r.GetConfiguration() // returns a copy without blocking
 	if f.Error() != nil {
 		return 0, false
 	}
@@ -162,7 +163,8 @@ func (i *Instance) voters() (n int, self bool) {
 	return n, self
 }
 
-// leadershipCtx returns a context that ends when raft stops leading, or with the instance.
+// leadershipCtx returns a context that is canceled when the current leadership ends, or when the instance
+// closes.
 func (i *Instance) leadershipCtx() context.Context {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -172,10 +174,10 @@ func (i *Instance) leadershipCtx() context.Context {
 	return i.ctx
 }
 
-// Close implements raft.WithClose: it ends the calls in flight and detaches the instance.
+// Close implements raft.WithClose. It aborts the calls in flight and detaches the instance.
 //
-// The order of a stop is f := r.Shutdown(); i.Close(); f.Error(): Shutdown
-// waits for calls, which Close ends.
+// To stop Raft, call f := r.Shutdown(), then Close, then f.Error(). The shutdown waits for the calls that Close
+// aborts.
 func (i *Instance) Close() error {
 	i.close()
 	i.t.detach(i)
@@ -197,11 +199,11 @@ func (i *Instance) EncodePeer(_ raft.ServerID, a raft.ServerAddress) []byte { re
 // DecodePeer implements raft.Transport.
 func (i *Instance) DecodePeer(p []byte) raft.ServerAddress { return raft.ServerAddress(p) }
 
-// SetHeartbeatHandler implements raft.Transport. The handler is never called: it is raft's complete
-// appendEntries, which would change term, state and leader beside the main goroutine.
+// SetHeartbeatHandler implements raft.Transport. The handler is never called: it is Raft's complete
+// appendEntries, which would change the term, state and leader concurrently with the main goroutine.
 func (i *Instance) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// deliver hands a request to raft and returns its answer.
+// deliver passes a request to Raft, and returns the response once the term is durable.
 func (i *Instance) deliver(ctx context.Context, command any) (any, error) {
 	answer, err := i.process(ctx, command, nil, nil, nil)
 	if err == nil {
@@ -210,7 +212,8 @@ func (i *Instance) deliver(ctx context.Context, command any) (any, error) {
 	return answer, err
 }
 
-// syncTerm waits until an answer may leave this node. Raft does not wait meanwhile: it has already answered.
+// syncTerm waits until the term is durable, so that a response may leave this node. It does not block Raft,
+// which has already responded.
 func (i *Instance) syncTerm() error {
 	if err := i.o.SyncTerm(); err != nil {
 		return status.Errorf(codes.Unavailable, "node %d cannot store its term: %v", i.self.NodeID, err)
@@ -218,13 +221,14 @@ func (i *Instance) syncTerm() error {
 	return nil
 }
 
-// errBusy is returned by process when the gate may answer instead.
+// errBusy is returned by process when the gate may be able to respond instead.
 var errBusy = errors.New("raft is busy")
 
-// process waits until raft accepts a request, and then for its answer. accepted is called between the two.
-// The second wait ignores ctx: the order of a pipeline and the gate depend on knowing when raft is done, and raft
-// answers every request that it accepts. If busy is closed before raft accepts the request, process returns
-// errBusy.
+// process waits until Raft accepts a request, calls accepted, and then waits for the response. The second wait
+// ignores ctx: the pipeline's order and the gate depend on knowing when Raft is done, and Raft responds to
+// every request that it accepts.
+//
+// If busy is closed before Raft accepts the request, process returns errBusy.
 func (i *Instance) process(ctx context.Context, command any, data io.Reader, busy <-chan struct{}, accepted func()) (any, error) {
 	answer := make(chan raft.RPCResponse, 1)
 	select {
@@ -257,7 +261,7 @@ func (i *Instance) receiveAppend(ctx context.Context, m *raftv1.AppendEntriesReq
 		return nil, invalid(err)
 	}
 	resp, err := i.append(ctx, node, req)
-	if err == nil && resp.Term == req.Term { // raft follows this leader
+	if err == nil && resp.Term == req.Term { // Raft accepts this leader
 		i.contacts.note(node, leaderTerm{node, req.Term}, time.Now())
 		i.o.OnContact()
 	}
@@ -270,7 +274,7 @@ func (i *Instance) receiveAppend(ctx context.Context, m *raftv1.AppendEntriesReq
 	return encodeAppendResponse(resp), nil
 }
 
-// append lets the gate answer a heartbeat, or raft the request.
+// append passes a request to Raft, unless it is a heartbeat to which the gate can respond.
 func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntriesRequest) (*raft.AppendEntriesResponse, error) {
 	from := leaderTerm{node, req.Term}
 	beat := heartbeat(req)
@@ -308,7 +312,8 @@ func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntri
 	}
 }
 
-// endBusy tells the gate that raft has answered a call. It logs the call if the gate had to answer heartbeats for long.
+// endBusy tells the gate that Raft has responded to a call. It logs a warning if the gate had to handle
+// heartbeats for a long time.
 func (i *Instance) endBusy(from leaderTerm, call uint64, resp *raft.AppendEntriesResponse) {
 	beats, took := i.gate.end(from, call, resp)
 	if beats > 0 && took > gateSlow {
@@ -317,7 +322,7 @@ func (i *Instance) endBusy(from leaderTerm, call uint64, resp *raft.AppendEntrie
 	}
 }
 
-// term returns raft's current term, 0 before Bind.
+// term returns Raft's current term, or 0 before Bind.
 func (i *Instance) term() uint64 {
 	if r := i.raft.Load(); r != nil {
 		return r.CurrentTerm()
@@ -325,10 +330,10 @@ func (i *Instance) term() uint64 {
 	return 0
 }
 
-// Lateness is that of the messages between the leader and its followers, as this node hears them.
+// Lateness returns how late this node has recently received the messages between leader and followers.
 func (i *Instance) Lateness() *clock.Lateness { return &i.contacts.late }
 
-// Answers reports whether a node has answered this leader within the last second.
+// Answers reports whether a node has responded to this leader within the last second.
 func (i *Instance) Answers(node int32) bool {
 	silence, ok := i.contacts.silence(node, leaderTerm{i.self.NodeID, i.term()}, time.Now())
 	return ok && silence < time.Second
@@ -338,7 +343,8 @@ func (i *Instance) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(i.o.ID), Addr: []byte(i.address)}
 }
 
-// mayTakeOver returns an error if this node must not obey a TimeoutNow from a node that leads in a term.
+// mayTakeOver returns an error if this node must not obey a TimeoutNow from node, which claims to be the leader
+// of term.
 func (i *Instance) mayTakeOver(node int32, term uint64) error {
 	r := i.raft.Load()
 	if r == nil {
@@ -359,10 +365,12 @@ func (i *Instance) mayTakeOver(node int32, term uint64) error {
 	return nil
 }
 
-// Campaign makes this node a candidate at once, without a pre-vote, by a TimeoutNow to itself. Raft guarantees
-// safety as in any election (terms, comparison of logs, durable votes), but a needless campaign costs
-// availability. So Campaign tries every 5 ms until raft accepts or ctx ends, and calls wanted before each try: a
-// request that had waited behind a stalled disk must not depose a leader that was elected meanwhile.
+// Campaign starts an election immediately and without a pre-vote, by sending a TimeoutNow to this node.
+//
+// Raft guarantees safety as in any election, through terms, log comparison and durable votes, but a needless
+// campaign costs availability. Campaign therefore retries every 5 ms until Raft accepts the request or ctx is
+// done, and checks wanted before each attempt. A request that had waited behind a stalled disk must not depose
+// a leader that was elected meanwhile.
 func (i *Instance) Campaign(ctx context.Context, cause Cause, wanted func() bool) error {
 	for {
 		r := i.raft.Load()

@@ -15,17 +15,17 @@ import (
 // written them by then.
 const parallelAfter = 5 * time.Millisecond
 
-// parallelLog is a log that sends new entries to the followers while the leader's disk still writes them.
-//
-// Raft itself sends them after the write, so that on slow disks a change takes the time of two writes. The Raft algorithm allows both
-// writes at the same time: a follower checks these entries like any others, and already has them when raft sends them again. The leader
-// still counts itself for the commit only when its own write has returned.
+// parallelLog is a log that sends new entries to the followers while the leader's disk is still writing them.
+// Raft sends them only after the write, so on slow disks a change would take two writes in sequence. The Raft
+// algorithm allows both writes to run in parallel: a follower checks these entries like any others, and already
+// has them when Raft sends them again. The leader still counts itself toward the commit only after its own
+// write has completed.
 type parallelLog struct {
 	raft.LogStore
 	i *Instance
 }
 
-// ParallelLog returns the log that raft must write to, on top of log.
+// ParallelLog wraps log in a parallelLog. Raft must write to the result.
 func (i *Instance) ParallelLog(log raft.LogStore) raft.LogStore { return parallelLog{log, i} }
 
 // StoreLogs implements raft.LogStore.
@@ -49,7 +49,7 @@ func (l parallelLog) send(entries []*raft.Log) {
 	if first.Index > 1 {
 		var previous raft.Log
 		if err := l.GetLog(first.Index-1, &previous); err != nil {
-			return // a snapshot ends there, and only raft knows its term
+			return // a snapshot ends there, and only Raft knows its term
 		}
 		args.PrevLogEntry, args.PrevLogTerm = previous.Index, previous.Term
 	}
@@ -57,10 +57,11 @@ func (l parallelLog) send(entries []*raft.Log) {
 	l.i.broadcast(encodeAppendRequest(args))
 }
 
-// broadcast sends an append to all other nodes and does not wait for the answers. Raft itself repeats whatever a node has missed.
+// broadcast sends a request to all other nodes without waiting for the responses. Raft resends whatever a node
+// has missed.
 func (i *Instance) broadcast(req *raftv1.AppendEntriesRequest) {
 	for _, c := range i.otherMembers() {
-		go func() { // ends with the call
+		go func() { // exits when the call returns
 			ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
 			defer cancel()
 			_, _ = c.AppendEntries(ctx, req)

@@ -14,7 +14,7 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// maxInFlight is how many requests of a pipeline may wait for their answers.
+// maxInFlight is how many requests of a pipeline may be waiting for their responses.
 const maxInFlight = 32
 
 var (
@@ -22,14 +22,16 @@ var (
 	errPipelineClosed = errors.New("the pipeline is closed")
 )
 
-// pipeline is a stream of AppendEntries to one follower.
+// pipeline is a stream of AppendEntries requests to one follower.
 //
-// Raft counts every future that it gets as an answer: it renews its lease before it looks for an error. So the future of a
-// failed request is never delivered. Instead the pipeline breaks, and raft notices at its next AppendEntries, at the latest
-// when it sends the commit index. A follower that stalls fills all places of the pipeline. Raft would then wait for a free
-// place for ever, while heartbeats keep it the leader, so that wait has a timeout.
+// Raft treats every future that it receives as a response: it renews its lease before it checks for an error.
+// The future of a failed request is therefore never delivered. Instead the pipeline breaks, and Raft notices at
+// its next AppendEntries, at the latest when it sends the commit index.
 //
-// Raft's replication goroutine sends, and the goroutine of receive receives.
+// A stalled follower fills the pipeline. Raft would then wait forever for a free slot while heartbeats keep it
+// the leader, so that wait has a timeout.
+//
+// Raft's replication goroutine sends, and a separate goroutine runs receive.
 type pipeline struct {
 	i      *Instance
 	node   int32
@@ -38,12 +40,12 @@ type pipeline struct {
 	done   <-chan struct{} // closed when the pipeline has broken or was closed
 	cause  func() error
 
-	inFlight chan *appendFuture     // requests without an answer, in order; its capacity is the number of places
-	answered chan raft.AppendFuture // requests with their answers, for raft
-	stopped  chan struct{}          // the receiver has ended
+	inFlight chan *appendFuture     // requests without a response, in order; its capacity limits the pipeline
+	answered chan raft.AppendFuture // completed requests, for Raft to consume
+	stopped  chan struct{}          // closed when receive has exited
 	once     sync.Once
 
-	accepted atomic.Pointer[raft.AppendEntriesRequest] // the last request, if the follower has taken it
+	accepted atomic.Pointer[raft.AppendEntriesRequest] // the last request, if the follower accepted it
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -64,9 +66,10 @@ func (i *Instance) AppendEntriesPipeline(_ raft.ServerID, target raft.ServerAddr
 		cancel(err)
 		return nil, i.callError("Pipeline", node, err)
 	}
-	// Reading its context binds the stream to this connection. Otherwise gRPC would open a stream without an answer again on a
-	// new connection: the receiver would wait for that connection while it holds the stream's lock, and the sender would wait
-	// for the lock instead of noticing that the pipeline is broken.
+	// Calling Context binds the stream to this connection. Otherwise gRPC would transparently retry a stream
+	// that has no response yet on a new connection. The receiver would then wait for that connection while
+	// holding the stream's lock, and the sender would wait for the lock instead of noticing that the pipeline
+	// is broken.
 	_ = stream.Context()
 	p := &pipeline{
 		i: i, node: node, stream: stream, cancel: cancel, done: ctx.Done(),
@@ -79,14 +82,14 @@ func (i *Instance) AppendEntriesPipeline(_ raft.ServerID, target raft.ServerAddr
 	return p, nil
 }
 
-// AppendEntries implements raft.AppendPipeline. raft calls it from one goroutine.
+// AppendEntries implements raft.AppendPipeline. Raft calls it from one goroutine.
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.i.trim(args)
 	f := &appendFuture{start: time.Now(), args: args, resp: resp, p: p, done: make(chan struct{})}
 	if p.answer(f) {
 		return f, nil
 	}
-	// The timeout covers both waits: for a place, and for the connection's flow control.
+	// The timeout covers both waits: for a free slot, and for the connection's flow control.
 	late := time.AfterFunc(p.i.t.o.CallTimeout, func() {
 		p.fail(errPipelineFull)
 	})
@@ -103,8 +106,9 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	return f, nil
 }
 
-// answer answers a request that tells the follower nothing new. In a lull raft sends such ones to spread the commit index, many times a second. They show
-// that the follower is alive, too, and so do the heartbeats: where these are not answered the request is sent.
+// answer completes a request locally if it would tell the follower nothing new, and reports whether it did. An
+// idle Raft sends such requests many times a second to propagate the commit index. They also show that the
+// follower is alive, but so do heartbeats, so the request is sent only if those get no response.
 func (p *pipeline) answer(f *appendFuture) bool {
 	last := p.accepted.Load()
 	if last == nil || len(p.inFlight) > 0 || len(f.args.Entries) > 0 || f.args.Term != last.Term || f.args.LeaderCommitIndex != last.LeaderCommitIndex ||
@@ -124,13 +128,13 @@ func (p *pipeline) answer(f *appendFuture) bool {
 	select {
 	case p.answered <- f:
 		return true
-	default: // raft is late
+	default: // Raft is slow to consume the responses
 		f.done = make(chan struct{})
 		return false
 	}
 }
 
-// lastEntry returns the index of the last entry that a follower has which has taken a request.
+// lastEntry returns the index of the follower's last entry after it has accepted a request.
 func lastEntry(args *raft.AppendEntriesRequest) uint64 {
 	if n := len(args.Entries); n > 0 {
 		return args.Entries[n-1].Index
@@ -138,7 +142,7 @@ func lastEntry(args *raft.AppendEntriesRequest) uint64 {
 	return args.PrevLogEntry
 }
 
-// receive delivers the answers in order. It runs until the pipeline breaks or is closed.
+// receive delivers the responses in order. It runs until the pipeline breaks or is closed.
 func (p *pipeline) receive() {
 	defer close(p.stopped)
 	for {
@@ -163,13 +167,13 @@ func (p *pipeline) receive() {
 		case <-p.done:
 			return
 		}
-		if taken { // from now on: answers must stay in order
+		if taken { // only after the delivery, so that answer cannot overtake this response
 			p.accepted.Store(f.args)
 		}
 	}
 }
 
-// fail breaks the pipeline. Only the first of several errors counts.
+// fail breaks the pipeline. Only the first error is kept.
 func (p *pipeline) fail(err error) {
 	p.once.Do(func() {
 		if p.i.ctx.Err() == nil && !errors.Is(err, errPipelineClosed) {
@@ -210,7 +214,7 @@ func (f *appendFuture) Error() error {
 	case <-f.p.stopped:
 	}
 	select {
-	case <-f.done: // answered just before the end
+	case <-f.done: // completed just before the pipeline stopped
 		return nil
 	default:
 		return f.p.broken()

@@ -10,8 +10,9 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// pulses are the streams on which a leader sends its heartbeats, one to each follower. An idle leader does little else, and a call for each heartbeat
-// costs twice as much. They are beside raft's pipelines, which may wait for a follower's disk.
+// pulses holds the streams on which a leader sends its heartbeats, one per follower. An idle leader does little
+// else, and a unary call per heartbeat costs twice as much. The streams are separate from Raft's pipelines,
+// which may be waiting for a follower's disk.
 type pulses struct {
 	mu      sync.Mutex
 	streams map[int32]*pulse
@@ -23,7 +24,7 @@ type pulse struct {
 	stream grpc.BidiStreamingClient[raftv1.AppendEntriesRequest, raftv1.AppendEntriesResponse]
 }
 
-// send sends a heartbeat. It returns false if there is no stream for it yet, or no more.
+// send sends a heartbeat. It returns false if the follower has no working stream for this term.
 func (p *pulses) send(node int32, in leaderTerm, req *raftv1.AppendEntriesRequest) bool {
 	p.mu.Lock()
 	s := p.streams[node]
@@ -36,7 +37,7 @@ func (p *pulses) send(node int32, in leaderTerm, req *raftv1.AppendEntriesReques
 	return s.stream.Send(req) == nil
 }
 
-// put adds a stream, unless there is one for the leadership.
+// put adds a stream, unless the follower already has one for this term.
 func (p *pulses) put(node int32, s *pulse) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -55,13 +56,13 @@ func (p *pulses) remove(node int32, s *pulse) {
 	}
 }
 
-// sendBeats sends a heartbeat to followers, and does not wait for the answers.
+// sendBeats sends a heartbeat to followers without waiting for the responses.
 func (i *Instance) sendBeats(to map[int32]raftv1.RaftClient, in leaderTerm, req *raftv1.AppendEntriesRequest) {
 	for node, c := range to {
 		if i.pulses.send(node, in, req) {
 			continue
 		}
-		go func() { // ends with the leadership
+		go func() { // exits when the leadership ends
 			if _, err := i.sendBeat(node, c, in, req); err == nil {
 				i.hearAnswers(node, c, in)
 			}
@@ -69,9 +70,10 @@ func (i *Instance) sendBeats(to map[int32]raftv1.RaftClient, in leaderTerm, req 
 	}
 }
 
-// hearAnswers opens a stream for heartbeats, and notes when they are answered, until the stream breaks.
+// hearAnswers opens a heartbeat stream to a follower, and records its responses until the stream breaks.
 func (i *Instance) hearAnswers(node int32, c raftv1.RaftClient, in leaderTerm) {
-	// As in Confirm, the context comes before the look at raft's state. Without a leadership nothing would end the stream.
+	// As in Confirm, get the context before checking Raft's state. If this node did not lead, nothing would
+	// close the stream.
 	ctx, cancel := context.WithCancel(i.leadershipCtx())
 	defer cancel()
 	if !i.leads(in.term) {

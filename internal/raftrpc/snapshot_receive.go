@@ -17,14 +17,16 @@ import (
 )
 
 const (
-	// installingEvery is how often a sender is told that raft is still installing.
+	// installingEvery is how often the sender is notified that Raft is still installing.
 	installingEvery = time.Second
-	// installLimit is how long the gate answers for one InstallSnapshot.
+	// installLimit is how long the gate handles heartbeats during one InstallSnapshot.
 	installLimit = 10 * time.Second
 )
 
-// InstallSnapshot implements raftv1.RaftServer. It first receives the data into a file. Raft reads them on its main
-// goroutine, and with a slow network it could not vote or handle heartbeats for a long time.
+// InstallSnapshot implements raftv1.RaftServer.
+//
+// It first receives the snapshot into a file. Raft reads a snapshot on its main goroutine, so on a slow network
+// it could not vote or handle heartbeats for a long time.
 func (t *Transport) InstallSnapshot(s grpc.BidiStreamingServer[raftv1.SnapshotChunk, raftv1.SnapshotReply]) error {
 	m, err := s.Recv()
 	if err != nil {
@@ -85,7 +87,7 @@ func (r *snapshotReceiver) run(i *Instance) (outcome string, err error) {
 	}
 	whole, err := r.receive(i, sp)
 	if !whole {
-		// Keep the received part for the next try, unless it is wrong.
+		// Keep the received part for the next attempt, unless it is corrupt or could not be written.
 		if status.Code(err) == codes.DataLoss || status.Code(err) == codes.ResourceExhausted {
 			r.t.spools.drop(sp)
 		} else {
@@ -123,7 +125,7 @@ func (r *snapshotReceiver) receive(i *Instance, sp *spool) (whole bool, err erro
 	for {
 		m, err := r.s.Recv()
 		if err != nil {
-			// The end of the stream before the end of the data is an error like any other.
+			// An EOF before the end message is an error too.
 			return false, status.Errorf(codes.Aborted, "the snapshot stream failed after %d of %d bytes: %v", sp.size, r.req.Size, err)
 		}
 		switch part := m.GetPart().(type) {
@@ -147,8 +149,8 @@ func (r *snapshotReceiver) receive(i *Instance, sp *spool) (whole bool, err erro
 	}
 }
 
-// install gives the snapshot to raft. Meanwhile a goroutine tells the sender regularly that raft is still installing; it ends
-// before install returns.
+// install passes the snapshot to Raft. Meanwhile a goroutine periodically notifies the sender that Raft is
+// still installing. That goroutine exits before install returns.
 func (r *snapshotReceiver) install(i *Instance, sp *spool) (*raft.InstallSnapshotResponse, error) {
 	stop := make(chan struct{})
 	var progress sync.WaitGroup
@@ -188,7 +190,8 @@ func (r *snapshotReceiver) install(i *Instance, sp *spool) (*raft.InstallSnapsho
 	return resp, err
 }
 
-// checkSnapshot decides whether raft gets a snapshot. If it returns neither an answer nor an error, the snapshot must be installed.
+// checkSnapshot decides whether a snapshot is passed to Raft. If it returns neither a response nor an error,
+// the snapshot must be installed.
 func (i *Instance) checkSnapshot(node int32, req *raft.InstallSnapshotRequest) (outcome string, resp *raft.InstallSnapshotResponse, err error) {
 	r := i.raft.Load()
 	if r == nil {
@@ -201,8 +204,8 @@ func (i *Instance) checkSnapshot(node int32, req *raft.InstallSnapshotRequest) (
 	case req.Term < term:
 		return "refused", resp, nil
 	case r.AppliedIndex() >= req.LastLogIndex:
-		// This node has applied every entry that the snapshot covers. Raft would go back to the snapshot, and might then miss
-		// entries that are already deleted from the log here.
+		// This node has applied every entry that the snapshot covers. Raft would roll back to the snapshot, and
+		// might then need entries that were already deleted from the local log.
 		if req.Term > term || !IsNode(leader, node) {
 			return "refused", nil, status.Errorf(codes.Unavailable, "node %d has already applied entry %d and does not follow node %d in term %d yet", i.self.NodeID, req.LastLogIndex, node, req.Term)
 		}

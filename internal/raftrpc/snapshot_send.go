@@ -20,7 +20,7 @@ import (
 // chunkBytes is how much of a snapshot one message carries.
 const chunkBytes = 256 << 10
 
-// snapshotRate is in bytes a second.
+// snapshotRate limits a snapshot transfer, in bytes per second.
 const snapshotRate = 32 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -29,8 +29,9 @@ var errNoProgress = errors.New("the snapshot transfer stalled")
 
 type snapshotStream = grpc.BidiStreamingClient[raftv1.SnapshotChunk, raftv1.SnapshotReply]
 
-// InstallSnapshot implements raft.Transport. It may take any time as long as it makes progress, and ends when raft stops
-// leading. Snapshots are sent one at a time, on separate connections, and at a limited rate.
+// InstallSnapshot implements raft.Transport. A transfer has no time limit as long as it makes progress, and is
+// aborted when Raft stops leading. Snapshots are sent one at a time, on the bulk connections, and at a limited
+// rate.
 func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
@@ -41,9 +42,10 @@ func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, a
 	if err := i.awaitFollower(target, c, args); err != nil {
 		return i.callError("InstallSnapshot", node, err)
 	}
-	leading := i.leadershipCtx() // before the look at raft's state, as in Confirm
+	leading := i.leadershipCtx() // before checking Raft's state, as in Confirm
 	if i.raft.Load() != nil && !i.leads(args.Term) {
-		return i.callError("InstallSnapshot", node, errDeposed) // nothing would end the transfer, and if this node leads again, the next one would wait for it
+		// Nothing would abort this transfer, and if this node leads again, the next one would wait for it.
+		return i.callError("InstallSnapshot", node, errDeposed)
 	}
 	select {
 	case i.t.sending <- struct{}{}:
@@ -76,9 +78,10 @@ func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, a
 	return nil
 }
 
-// awaitFollower waits until a follower answers a heartbeat, or until this node does not lead it any more. Otherwise raft would wait
-// longer after each failed transfer, up to 10 s, although the follower may be back. It runs before the transfer takes its turn, so that
-// a follower that is down does not delay the snapshots of others.
+// awaitFollower waits until a follower responds to a heartbeat, or until this node is no longer its leader.
+// Otherwise Raft would back off after each failed transfer, for up to 10 s, even if the follower has returned.
+// It runs before the transfer waits for its turn, so that a follower that is down does not delay the snapshots
+// for others.
 func (i *Instance) awaitFollower(target raft.ServerAddress, c raftv1.RaftClient, args *raft.InstallSnapshotRequest) error {
 	beat := encodeAppendRequest(&raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term, Leader: args.Leader})
 	for began := time.Now(); ; {
@@ -123,7 +126,7 @@ func (s *snapshotSender) send(c raftv1.RaftClient) (*raftv1.InstallSnapshotRespo
 		return nil, err
 	}
 	if r := first.GetResponse(); r != nil {
-		return r, nil // refused, or held already
+		return r, nil // rejected, or the follower already has these entries
 	}
 	s.progressed()
 	if s.resumed = first.GetResumeFrom(); s.resumed < 0 || s.resumed > s.args.Size {
@@ -138,7 +141,8 @@ func (s *snapshotSender) send(c raftv1.RaftClient) (*raftv1.InstallSnapshotRespo
 	return s.await(stream)
 }
 
-// put sends a message. If the other side has ended the stream, Send returns io.EOF, and put reads the real error from the stream.
+// put sends a message. If the follower has closed the stream, Send returns io.EOF, and put reads the real error
+// from the stream.
 func (s *snapshotSender) put(stream snapshotStream, m *raftv1.SnapshotChunk) error {
 	m.Topic, m.Partition = Topic, Partition
 	err := stream.Send(m)
@@ -156,7 +160,7 @@ func (s *snapshotSender) put(stream snapshotStream, m *raftv1.SnapshotChunk) err
 	return err
 }
 
-// skip skips the data that the follower has from an earlier try.
+// skip skips the data that the follower has from an earlier attempt, but includes it in the checksum.
 func (s *snapshotSender) skip() error {
 	p := make([]byte, chunkBytes)
 	for left := s.resumed; left > 0; {
@@ -174,7 +178,7 @@ func (s *snapshotSender) skip() error {
 func (s *snapshotSender) stream(stream snapshotStream) error {
 	next := time.Now()
 	for offset := s.resumed; offset < s.args.Size; {
-		p := make([]byte, min(s.args.Size-offset, chunkBytes)) // gRPC keeps it after Send
+		p := make([]byte, min(s.args.Size-offset, chunkBytes)) // not reused, because gRPC retains it after Send
 		if _, err := io.ReadFull(s.data, p); err != nil {
 			return fmt.Errorf("read the snapshot: %w", err)
 		}

@@ -11,16 +11,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// spools manages the files in which snapshots arrive. When the stream of a snapshot breaks, its file is parked, so that the
-// same leader can continue the transfer of the same snapshot. The file is removed when another snapshot comes. New
-// removes what an earlier process has left.
+// spools manages the files into which snapshots are received. When a transfer breaks, its file is parked, so
+// that the same leader can resume sending the same snapshot. The file is removed when another snapshot arrives.
+// New removes the files that an earlier process left behind.
 type spools struct {
 	fs  vfs.FS
 	dir string
 
 	mu     sync.Mutex
 	parked *spool // of a broken transfer; no receiver uses it
-	count  int    // of files so far, for unique names
+	count  int    // files created so far, for unique names
 }
 
 // spoolKey identifies a snapshot, so that a broken transfer can continue. If the content differed nevertheless, the
@@ -71,7 +71,7 @@ func (s *spools) take(leader int32, r *raft.InstallSnapshotRequest) (*spool, err
 	return &spool{key: k, path: path, file: f}, nil
 }
 
-// park keeps a spool for the next try of the transfer.
+// park keeps a spool for the next attempt of the transfer.
 func (s *spools) park(sp *spool) {
 	s.mu.Lock()
 	old := s.parked

@@ -18,13 +18,13 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// The replicated log that every message names.
+// The topic and partition of the replicated log, which every message carries.
 const (
 	Topic     = "__raft_metadata"
 	Partition = 0
 )
 
-// Options is what New needs. Zero durations and sizes stand for the defaults given with them.
+// Options configures New. A zero duration selects the default.
 type Options struct {
 	Book    *rpc.Book
 	Peers   Peers
@@ -33,11 +33,19 @@ type Options struct {
 	Logger  *slog.Logger
 	Metrics *Metrics
 
-	Heartbeat        time.Duration // raft's heartbeat timeout; a leader is heard at least twice in it; 200 ms
-	Lease            time.Duration // how long a leader takes a silent follower for one that is only late; 160 ms
-	CallTimeout      time.Duration // of an append, also for a place in a full pipeline, and the least of a vote; 400 ms, twice the heartbeat timeout
-	StallTimeout     time.Duration // how long the gate answers for one AppendEntries; 10 s, disk.stall.timeout.ms
-	SnapshotProgress time.Duration // a transfer of a snapshot without progress for this long is given up; 10 s
+	// Heartbeat is Raft's heartbeat timeout, within which a leader sends at least two heartbeats. Default 200
+	// ms.
+	Heartbeat time.Duration
+	// Lease is how long a leader treats a silent follower as merely late. Default 160 ms.
+	Lease time.Duration
+	// CallTimeout bounds an AppendEntries call and the wait for a slot in a full pipeline. It is also the
+	// minimum timeout of a vote request. Default 400 ms, twice the heartbeat timeout.
+	CallTimeout time.Duration
+	// StallTimeout is how long the gate handles heartbeats during one AppendEntries (disk.stall.timeout.ms).
+	// Default 10 s.
+	StallTimeout time.Duration
+	// SnapshotProgress is how long a snapshot transfer may stall before it is aborted. Default 10 s.
+	SnapshotProgress time.Duration
 }
 
 func (o Options) withDefaults() Options {
@@ -60,7 +68,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Peers is how the transport reaches other nodes; *rpc.Peers.
+// Peers is how the transport reaches other nodes. *rpc.Peers implements it.
 type Peers interface {
 	Conn(id int32, directory [16]byte) grpc.ClientConnInterface
 	Bulk(id int32, directory [16]byte) grpc.ClientConnInterface
@@ -80,26 +88,26 @@ type Cause string
 
 // The causes of an election.
 const (
-	CauseTimeout  Cause = "timeout"  // no heartbeat in time
-	CauseDead     Cause = "dead"     // the leader's process is known to be gone
-	CauseLate     Cause = "late"     // this node led until its lease ended, and a majority answers again
-	CauseTransfer Cause = "transfer" // the leader asked for it
-	CauseFounding Cause = "founding" // the first election, or a cluster of one
+	CauseTimeout  Cause = "timeout"  // the heartbeat timeout expired
+	CauseDead     Cause = "dead"     // the leader's process is known to have exited
+	CauseLate     Cause = "late"     // this leader's lease expired, and a majority is responding again
+	CauseTransfer Cause = "transfer" // the leader requested it
+	CauseFounding Cause = "founding" // the first election, or a single voter
 )
 
-// Transport serves raft/v1 and hands its calls to the attached instance.
+// Transport serves raft/v1 and passes its calls to the attached instance.
 type Transport struct {
 	raftv1.UnimplementedRaftServer
 	o       Options
 	spools  *spools
-	sending chan struct{} // holds a token while a snapshot is sent: one at a time
+	sending chan struct{} // semaphore: one snapshot is sent at a time
 
 	mu       sync.Mutex
 	instance *Instance
 }
 
-// New returns a transport with no instance attached: calls are answered
-// UNAVAILABLE. It removes what an earlier process has left in the spool.
+// New returns a transport without an instance, so calls get UNAVAILABLE. It removes the files that an earlier
+// process left in the spool directory.
 func New(o Options) (*Transport, error) {
 	o = o.withDefaults()
 	s, err := newSpools(o)
@@ -112,8 +120,7 @@ func New(o Options) (*Transport, error) {
 // Register makes s serve the transport.
 func (t *Transport) Register(s grpc.ServiceRegistrar) { raftv1.RegisterRaftServer(s, t) }
 
-// Attach returns the raft.Transport for a new raft instance. Give it to
-// raft.NewRaft, then call Bind.
+// Attach returns the raft.Transport for a new Raft instance. Pass it to raft.NewRaft, and then call Bind.
 func (t *Transport) Attach(o InstanceOptions) (*Instance, error) {
 	i := newInstance(t, o)
 	t.mu.Lock()
@@ -157,7 +164,7 @@ func (t *Transport) current() (*Instance, error) {
 	return t.instance, nil
 }
 
-// invalid is the answer to a message that no correct sender sends.
+// invalid returns the error for a malformed message.
 func invalid(err error) error { return status.Error(codes.InvalidArgument, err.Error()) }
 
 // sender checks that a message comes from the node that its header names.
@@ -184,7 +191,7 @@ func (t *Transport) AppendEntries(ctx context.Context, m *raftv1.AppendEntriesRe
 	return i.receiveAppend(ctx, m)
 }
 
-// Pipeline implements raftv1.RaftServer: one call after the other, in order.
+// Pipeline implements raftv1.RaftServer. It serves the requests sequentially, in order.
 func (t *Transport) Pipeline(s grpc.BidiStreamingServer[raftv1.AppendEntriesRequest, raftv1.AppendEntriesResponse]) error {
 	for {
 		m, err := s.Recv()
@@ -260,9 +267,10 @@ func (t *Transport) RequestPreVote(ctx context.Context, m *raftv1.RequestPreVote
 	return encodePreVoteResponse(resp), nil
 }
 
-// TimeoutNow implements raftv1.RaftServer. Raft itself obeys this request from any node, and even if it has
-// no vote. That would raise its term and depose a healthy leader. So only a voter accepts the request, and only
-// from the leader of its current term.
+// TimeoutNow implements raftv1.RaftServer.
+//
+// Raft obeys this request from any node, even if the recipient is not a voter. That would raise its term and
+// depose a healthy leader. So only a voter accepts the request, and only from the leader of its current term.
 func (t *Transport) TimeoutNow(ctx context.Context, m *raftv1.TimeoutNowRequest) (*raftv1.TimeoutNowResponse, error) {
 	i, err := t.attached(m)
 	if err != nil {

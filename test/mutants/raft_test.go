@@ -21,12 +21,12 @@ var raftMutants = []mutant{
 		Tests: tests{"internal/cluster": "TestADeposedLeaderAnswersNothing"},
 		Edits: []edit{{
 			File: "internal/raftrpc/confirm.go",
-			Old:  `// The context comes before the look at raft's state: if this node leads then, the context ends with that leadership.`,
+			Old:  `// Get the context before checking Raft's state.`,
 			New: `
 				if MUTATED {
 					return nil
 				}
-				// The context comes before the look at raft's state: if this node leads then, the context ends with that leadership.`,
+				// Get the context before checking Raft's state.`,
 		}},
 	},
 	{
