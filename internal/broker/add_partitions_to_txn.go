@@ -59,7 +59,8 @@ func (b *Broker) addPartitionsForBroker(c *call, req *kmsg.AddPartitionsToTxnReq
 	if err == nil {
 		err = b.requireTransactions()
 	}
-	if resp.ErrorCode = code(err); err != nil {
+	resp.ErrorCode = code(err)
+	if err != nil {
 		return resp
 	}
 	for _, tx := range req.Transactions {

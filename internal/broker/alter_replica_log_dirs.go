@@ -24,7 +24,8 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 			for _, index := range t.Partitions {
 				rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				p, missing := b.o.Replicas.ByName([]byte(t.Topic), index)
-				switch rp.Partition = index; {
+				rp.Partition = index
+				switch {
 				case refused != nil:
 					rp.ErrorCode = code(refused)
 				case filepath.Clean(d.Dir) != b.logDir():

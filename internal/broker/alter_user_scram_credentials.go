@@ -19,7 +19,8 @@ func (b *Broker) alterUserScramCredentials(c *call, req *kmsg.AlterUserSCRAMCred
 	var users []string // without duplicates
 	seen := map[string]bool{}
 	add := func(user string) string {
-		if user = strings.ToValidUTF8(user, "\uFFFD"); !seen[user] { // as Java decodes it
+		user = strings.ToValidUTF8(user, "\uFFFD") // as Java decodes it
+		if !seen[user] {
 			seen[user], users = true, append(users, user)
 		}
 		return user

@@ -35,7 +35,8 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9]
 
 func (b *Broker) apiVersions(c *call, req *kmsg.ApiVersionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	if resp.ErrorCode = b.checkApiVersions(c, req); resp.ErrorCode == codeInvalidRequest {
+	resp.ErrorCode = b.checkApiVersions(c, req)
+	if resp.ErrorCode == codeInvalidRequest {
 		return resp
 	}
 	c.session.misrouted = resp.ErrorCode == codeRebootstrapRequired

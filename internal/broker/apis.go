@@ -174,7 +174,10 @@ func apiName(key int16) string {
 }
 
 // except documents the parts of the API that are not served.
-func (r row) except(s string) row { r.note = s; return r }
+func (r row) except(s string) row {
+	r.note = s
+	return r
+}
 
 // withCollector marks an API of client telemetry.
 func (r row) withCollector() row {

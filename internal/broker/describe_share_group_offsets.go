@@ -87,7 +87,10 @@ func (s *session) sharedTopics(img *metadata.Image, groupID string) (topics []km
 	var shared consumer.Set
 	done := make(chan error, 1) // the shard always responds
 	s.b.o.Groups.Submit(groupID, func(m *group.Machine, _ coordinator.Now) coordinator.Result {
-		return m.SharePartitions(groupID, func(set consumer.Set, err error) { shared = set; done <- err })
+		return m.SharePartitions(groupID, func(set consumer.Set, err error) {
+			shared = set
+			done <- err
+		})
 	}, func(err error) { done <- err })
 	if err := <-done; err != nil && !errors.Is(err, group.ErrGroupNotFound) {
 		return nil, err

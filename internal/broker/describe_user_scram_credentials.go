@@ -30,7 +30,8 @@ func (b *Broker) describeUserScramCredentials(c *call, req *kmsg.DescribeUserSCR
 	users := req.Users
 	if len(users) == 0 {
 		for _, c := range img.ScramCredentials() {
-			if times[c.User]++; times[c.User] == 1 {
+			times[c.User]++
+			if times[c.User] == 1 {
 				users = append(users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: c.User})
 			}
 		}

@@ -143,7 +143,8 @@ func (s *session) fetch(c *call, body []byte) (func(), error) {
 		return nil, nil
 	}
 	fc.sessionID = set.id
-	if fc.memoryTaken, s.memoryTaken = s.memoryTaken, 0; fc.memoryTaken > 0 {
+	fc.memoryTaken, s.memoryTaken = s.memoryTaken, 0
+	if fc.memoryTaken > 0 {
 		wait = min(wait, manyWait)
 	}
 	if s.overdrawn {

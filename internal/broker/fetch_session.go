@@ -232,7 +232,8 @@ func (c *fetchSessions) resume(s *session, q *wire.Fetch) (*fetchSet, int16) {
 		set.idle()
 		return nil, codeInvalidFetchSessionEpoch
 	}
-	if set.epoch++; set.epoch < 0 {
+	set.epoch++
+	if set.epoch < 0 {
 		set.epoch = 1
 	}
 	if set.subject != s.subject { // another client is using the session's id
@@ -304,7 +305,8 @@ func (set *fetchSet) retryLookups() {
 		}
 		t := wire.FetchTopic{Name: []byte(f.topic), ID: f.id}
 		before := f.partition
-		if f.find(set.b, &t, set.byID, &f.topic); f.partition == before {
+		f.find(set.b, &t, set.byID, &f.topic)
+		if f.partition == before {
 			continue
 		}
 		f.sub.Unsubscribe()

@@ -149,7 +149,8 @@ func offsetFor(ctx context.Context, p *replica.Partition, timestamp int64, commi
 		r.Offset, r.LeaderEpoch = offsets.LocalStart, p.EpochAt(offsets.LocalStart)
 		return nil
 	case latestTieredTimestamp:
-		if r.Offset = p.TierPointer().UploadedEnd - 1; r.Offset >= offsets.Start {
+		r.Offset = p.TierPointer().UploadedEnd - 1
+		if r.Offset >= offsets.Start {
 			r.LeaderEpoch = p.EpochAt(r.Offset)
 		}
 		return nil

@@ -179,9 +179,11 @@ func (l *login) take(s *session, token []byte) (reply []byte, done bool, err err
 	defer stop()
 	waitErr := s.b.InTurn(ctx, s.host, func() {
 		defer func(at time.Time) { l.worked = time.Since(at) }(time.Now())
-		if err = errClientGone; !s.client.HungUp() { // the client may have left during the wait
-			reply, done, err = l.state.Next(token)
+		if s.client.HungUp() { // the client may have left during the wait
+			err = errClientGone
+			return
 		}
+		reply, done, err = l.state.Next(token)
 	})
 	if waitErr != nil {
 		s.client.Close(waitErr) // without a response, so that the client retries
@@ -284,7 +286,8 @@ func (l *loggedIn) add(s *session) {
 func (l *loggedIn) remove(s *session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if delete(l.users[s.user], s); len(l.users[s.user]) == 0 {
+	delete(l.users[s.user], s)
+	if len(l.users[s.user]) == 0 {
 		delete(l.users, s.user)
 	}
 }

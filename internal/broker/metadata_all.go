@@ -47,7 +47,8 @@ func (e *cachedMetadata) hold(a *memory.Account) bool {
 func (e *cachedMetadata) sent(a *memory.Account) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.holds--; e.holds == 0 {
+	e.holds--
+	if e.holds == 0 {
 		a.Give(int64(len(e.body)))
 	}
 }
@@ -213,7 +214,8 @@ func (s *session) sees(img *metadata.Image, operations bool) []int32 {
 	for t := range img.Topics() {
 		may := int32(0)
 		if a.Allowed(s.subject, acl.Describe, acl.Topic, t.Name) {
-			if may = 1; operations {
+			may = 1
+			if operations {
 				may = s.operations(acl.Topic, t.Name)
 			}
 		}

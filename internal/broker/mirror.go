@@ -66,7 +66,8 @@ func (b *Broker) createMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 	defer cancel()
 	began := time.Now()
 	cmd, result, err := b.o.Mirrors.PlanCreate(ctx, r)
-	if c.awaited(began); err == nil && !r.GetValidateOnly() {
+	c.awaited(began)
+	if err == nil && !r.GetValidateOnly() {
 		err = c.submitMirror(ctx, cmd)
 	}
 	if err != nil {
@@ -101,7 +102,8 @@ func (b *Broker) resyncMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 	defer cancel()
 	began := time.Now()
 	cmd, err := b.o.Mirrors.PlanResync(ctx, r)
-	if c.awaited(began); err == nil && r.GetAccept() {
+	c.awaited(began)
+	if err == nil && r.GetAccept() {
 		err = c.submitMirror(ctx, cmd)
 	}
 	return &adminv1.Response{}, err
@@ -118,7 +120,8 @@ func (b *Broker) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response
 	defer cancel()
 	began := time.Now()
 	commands, result, err := b.o.Mirrors.PlanReverse(ctx, r)
-	if c.awaited(began); err != nil {
+	c.awaited(began)
+	if err != nil {
 		return nil, err
 	}
 	// A topic that the preview omits must not be truncated.

@@ -61,7 +61,8 @@ func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) 
 		if errors.Is(a.Err, coordinator.ErrTooLarge) {
 			a.Err = errCommitTooLarge
 		}
-		if resp.ErrorCode = code(a.Err); a.Err != nil {
+		resp.ErrorCode = code(a.Err)
+		if a.Err != nil {
 			resp.Topics = nil
 		}
 		for k, err := range a.Errs {

@@ -101,7 +101,8 @@ func (b *Broker) newFetch(c *call, groupID string, topics []kmsg.OffsetFetchRequ
 	seen := map[group.TopicPartition]struct{}{}
 	for i, t := range topics {
 		name, code := f.name(t)
-		if f.codes[i] = code; code != codeNone {
+		f.codes[i] = code
+		if code != codeNone {
 			continue
 		}
 		for _, p := range t.Partitions {

@@ -145,7 +145,8 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	var refused error
 	if r.body.TransactionalID != nil {
 		var verify bool
-		if verify, refused = s.admitTransaction(r); verify && !s.hasWaited && s.memoryTaken == 0 {
+		verify, refused = s.admitTransaction(r)
+		if verify && !s.hasWaited && s.memoryTaken == 0 {
 			r.body.Forget()
 			return s.afterOpening(nil, c, body, (*session).produce), nil // serve it alone, where it may block
 		}

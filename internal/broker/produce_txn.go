@@ -120,7 +120,10 @@ func (s *session) verifyGroups() {
 		guard, err := g.partition.Guard(txn.ProducerID, txn.ProducerEpoch, a.Batch.BaseSequence())
 		if err != nil {
 			s.refuseGroup(r, g, err)
-		} else if a.Rules.Guard = guard; guard != nil {
+			continue
+		}
+		a.Rules.Guard = guard
+		if guard != nil {
 			groups, partitions = append(groups, g), append(partitions, g.partition)
 		}
 	}

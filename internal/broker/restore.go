@@ -39,7 +39,8 @@ func (b *Broker) restoreTopic(c *call, req *adminv1.Request) (*adminv1.Response,
 	defer cancel()
 	began := time.Now()
 	cmd, result, err := b.o.Restores.Plan(ctx, r)
-	if c.awaited(began); err != nil {
+	c.awaited(began)
+	if err != nil {
 		return nil, err
 	}
 	answer, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_RestoreTopic{RestoreTopic: cmd}})

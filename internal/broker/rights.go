@@ -162,7 +162,10 @@ func (r row) to(do string) row {
 }
 
 // free marks an API that needs no permission.
-func (r row) free() row { r.isFree = true; return r }
+func (r row) free() row {
+	r.isFree = true
+	return r
+}
 
 // Permission returns the operation that an API needs on a type of resource, for advice after a denial.
 func Permission(key int16, on acl.ResourceType) (op acl.Operation, found bool) {

@@ -70,7 +70,8 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 			founders, err := b.decision()
 			if founders != nil && c.o.Restore != nil {
 				c.metFounders.Store(&b.met) // the others need it even if this node fails
-				if err = c.seedFromBackup(ctx, b); err == nil && b.restoreWait != "" {
+				err = c.seedFromBackup(ctx, b)
+				if err == nil && b.restoreWait != "" {
 					founders, listening = nil, time.After(joinRetry)
 				}
 			} else if founders != nil {
@@ -200,7 +201,10 @@ func (c *Cluster) claimPeers(ctx context.Context) {
 	for clock.Sleep(ctx, clock.UntilTick(claimEvery)) == nil {
 		leader, _ := c.Leader()
 		img := c.Image()
-		present := slices.ContainsFunc(c.o.Peers, func(p Peer) bool { b := img.Broker(p.ID); return b != nil && !b.Fenced })
+		present := slices.ContainsFunc(c.o.Peers, func(p Peer) bool {
+			b := img.Broker(p.ID)
+			return b != nil && !b.Fenced
+		})
 		if leader != NoNode && (leader != c.o.NodeID || present) {
 			continue
 		}

@@ -142,7 +142,8 @@ func (c *Cluster) introduce(ctx context.Context) {
 			}
 			met[id] = !c.foreign.record(id, h.GetClusterId(), c.networkID()) && !c.unheardOf()
 			if h.GetRemoved() && leader == NoNode {
-				if removed++; removed == removedTwice {
+				removed++
+				if removed == removedTwice {
 					c.fail(c.errRemoved(h.GetRaftAddress(), h.GetReplacedBy()))
 				}
 			}

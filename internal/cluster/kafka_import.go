@@ -112,7 +112,8 @@ func AwaitKafkaApproval(ctx context.Context, o Options) error {
 	for {
 		select {
 		case m := <-met:
-			if err = m.err; m.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER {
+			err = m.err
+			if m.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER {
 				err = checkPreset(o.ClusterID, m.hello)
 			}
 			switch {

@@ -179,14 +179,15 @@ func (m *member) start() (*instance, error) {
 		}
 	}
 	var err error
-	if inst.rpc, err = m.transport.Attach(raftrpc.InstanceOptions{
+	inst.rpc, err = m.transport.Attach(raftrpc.InstanceOptions{
 		ID:          m.serverID(),
 		Logs:        m.stores.Log,
 		SyncTerm:    m.stores.SyncTerm,
 		OnConflict:  func(index, term uint64) { m.onConflict(inst, index, term) },
 		OnCandidacy: func() { m.onCandidacy(inst) },
 		OnContact:   func() { m.onContact(inst) },
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, fmt.Errorf("cluster: start Raft: %w", err)
 	}
 	running := new(atomic.Bool)
@@ -260,7 +261,8 @@ func (m *member) handOver() {
 	if inst == nil {
 		return
 	}
-	if m.transfer(inst); inst.raft.State() == raft.Leader && !m.ctl.Leads() {
+	m.transfer(inst)
+	if inst.raft.State() == raft.Leader && !m.ctl.Leads() {
 		m.ctl.Begin(inst, inst.raft.CurrentTerm())
 	}
 }

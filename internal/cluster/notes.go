@@ -58,7 +58,8 @@ func (c *Cluster) loadNote(name string, v any) error {
 func (c *Cluster) saveNote(name string, v any) {
 	path := filepath.Join(c.o.Path, name)
 	text, err := json.Marshal(v)
-	if err = errors.Join(err, vfs.ReplaceFileDurable(c.o.FS, path, append(text, '\n'))); err != nil {
+	writeErr := vfs.ReplaceFileDurable(c.o.FS, path, append(text, '\n'))
+	if err = errors.Join(err, writeErr); err != nil {
 		c.log.Warn("cannot write file", "path", path, "error", err)
 	}
 }

@@ -95,7 +95,8 @@ func (c *Cluster) seedFromBackup(ctx context.Context, b *bootstrap) (err error) 
 		}
 	}
 	brokers, wanted := c.restoreBrokers(b)
-	if b.restoreWait = ""; len(brokers) < wanted {
+	b.restoreWait = ""
+	if len(brokers) < wanted {
 		b.restoreWait = fmt.Sprintf("%d brokers, of which %d have started with the same restore properties; start the others, or lower restore.brokers",
 			wanted, len(brokers))
 		return nil
@@ -122,7 +123,8 @@ func (c *Cluster) restoreBrokers(b *bootstrap) (brokers []*clusterv1.RestoreOffe
 	}
 	ids := slices.Sorted(maps.Keys(known))
 	voters := without(ids, without(ids, b.founders))
-	if wanted = cmp.Or(c.o.Restore.Brokers, len(voters), b.restore.Brokers(), 1); wanted <= len(voters) {
+	wanted = cmp.Or(c.o.Restore.Brokers, len(voters), b.restore.Brokers(), 1)
+	if wanted <= len(voters) {
 		ids = voters
 	}
 	for _, id := range ids {

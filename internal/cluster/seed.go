@@ -88,7 +88,10 @@ func (s *seeds) restore() error {
 
 // release deletes the seed when it is loaded, unless ctx ends first.
 func (s *seeds) release(ctx context.Context) {
-	loaded := func() bool { img := s.c.Image(); return img.ClusterID() != "" && img.Seeding().Remaining == 0 }
+	loaded := func() bool {
+		img := s.c.Image()
+		return img.ClusterID() != "" && img.Seeding().Remaining == 0
+	}
 	if s.image.Load() == nil || s.c.images.await(ctx, loaded) != nil {
 		return
 	}

@@ -90,7 +90,8 @@ func (c *Cluster) catchUpWithMajority(ctx context.Context, preferred []int32) (m
 	}
 	for range voters {
 		if id := <-results; id != NoNode {
-			if majority = append(majority, id); 2*len(majority) > len(voters) {
+			majority = append(majority, id)
+			if 2*len(majority) > len(voters) {
 				return majority
 			}
 		}

@@ -182,7 +182,10 @@ func (c *Cluster) rackAtRisk() string {
 func (c *Cluster) CheckQuorumWithout() error {
 	conf, img := c.configuration(), c.Image()
 	all, others := otherVoters(conf, NoNode), otherVoters(conf, c.o.NodeID)
-	down := slices.DeleteFunc(slices.Clone(others), func(id int32) bool { b := img.Broker(id); return b != nil && b.Active() })
+	down := slices.DeleteFunc(slices.Clone(others), func(id int32) bool {
+		b := img.Broker(id)
+		return b != nil && b.Active()
+	})
 	switch {
 	case len(others) == len(all), 2*(len(others)-len(down)) > len(all):
 		return nil

@@ -291,7 +291,8 @@ func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntri
 		var call uint64
 		accepted := false
 		answer, err := i.process(ctx, req, nil, busy, func() {
-			if accepted = true; !beat {
+			accepted = true
+			if !beat {
 				call = i.gate.begin(from, i.t.o.StallTimeout)
 			}
 		})

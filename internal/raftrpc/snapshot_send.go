@@ -129,7 +129,8 @@ func (s *snapshotSender) send(c raftv1.RaftClient) (*raftv1.InstallSnapshotRespo
 		return r, nil // rejected, or the follower already has these entries
 	}
 	s.progressed()
-	if s.resumed = first.GetResumeFrom(); s.resumed < 0 || s.resumed > s.args.Size {
+	s.resumed = first.GetResumeFrom()
+	if s.resumed < 0 || s.resumed > s.args.Size {
 		return nil, fmt.Errorf("node %d requested the snapshot from byte %d of %d", s.node, s.resumed, s.args.Size)
 	}
 	if err := s.skip(); err != nil {
@@ -147,7 +148,8 @@ func (s *snapshotSender) put(stream snapshotStream, m *raftv1.SnapshotChunk) err
 	m.Topic, m.Partition = Topic, Partition
 	err := stream.Send(m)
 	if errors.Is(err, io.EOF) {
-		for err = nil; err == nil; {
+		err = nil
+		for err == nil {
 			_, err = stream.Recv()
 		}
 		if errors.Is(err, io.EOF) {
@@ -166,7 +168,8 @@ func (s *snapshotSender) skip() error {
 	for left := s.resumed; left > 0; {
 		n, err := io.ReadFull(s.data, p[:min(left, chunkBytes)])
 		s.crc = crc32.Update(s.crc, castagnoli, p[:n])
-		if left -= int64(n); err != nil {
+		left -= int64(n)
+		if err != nil {
 			return fmt.Errorf("read the snapshot: %w", err)
 		}
 		s.progressed()

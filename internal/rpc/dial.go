@@ -138,7 +138,8 @@ func connect[T any](ctx context.Context, targets []T, dial func(context.Context,
 	late := time.NewTicker(fallbackDelay)
 	defer late.Stop()
 	var errs []error
-	for start(); running > 0; {
+	start()
+	for running > 0 {
 		select {
 		case r := <-results:
 			running--

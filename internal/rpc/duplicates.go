@@ -137,7 +137,8 @@ func (p *Peers) search(ctx context.Context, who, last sighting) sighting {
 	results := make(chan sighting)
 	running := len(addresses)
 	defer func() {
-		for cancel(); running > 0; running-- {
+		cancel()
+		for ; running > 0; running-- {
 			<-results
 		}
 	}()

@@ -181,9 +181,12 @@ func (p *Peers) refuses(address net.Addr) bool {
 			return false
 		}
 		pause := refusalPause
-		if !errors.Is(err, errRefused) {
+		if errors.Is(err, errRefused) {
+			refused++
+		} else {
 			refused, pause, backoff = 0, backoff, min(2*backoff, acceptedPause)
-		} else if refused++; refused == refusalsInARow {
+		}
+		if refused == refusalsInARow {
 			return true
 		}
 		select {

@@ -41,7 +41,8 @@ func (p *Peers) Survey(ctx context.Context, address string, hello *clusterv1.Hel
 	var calls sync.WaitGroup
 	for i, target := range targets {
 		calls.Go(func() {
-			if hellos[i], errs[i] = p.meet(ctx, NoNode, host, target, hello); errs[i] != nil {
+			hellos[i], errs[i] = p.meet(ctx, NoNode, host, target, hello)
+			if errs[i] != nil {
 				errs[i] = p.vacant(ctx, target, errs[i])
 			} else if hellos[i].GetState() == clusterv1.NodeState_NODE_STATE_MEMBER {
 				cancel()

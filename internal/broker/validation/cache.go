@@ -115,7 +115,8 @@ func (c *cache) victimLocked() (victim schema.Key) {
 		if oldest == nil || e.fetched.Before(oldest.fetched) {
 			victim, oldest = key, e
 		}
-		if seen++; seen == samples {
+		seen++
+		if seen == samples {
 			break
 		}
 	}

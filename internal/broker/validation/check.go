@@ -108,7 +108,8 @@ func (c *check) field(f *field, data []byte, headers record.Headers) (why string
 	if !f.matches || recordName != f.recordName {
 		var buffer [128]byte
 		_, f.matches = e.subjects[string(f.appendSubject(buffer[:0], c.topic, recordName))]
-		if f.recordName = recordName; !f.matches {
+		f.recordName = recordName
+		if !f.matches {
 			return c.mismatch(f, recordName)
 		}
 	}

@@ -197,7 +197,8 @@ func (v *Validator) Lookup(ctx context.Context, r *Request) error {
 			return fmt.Errorf("%w: the lookups for the request took more than %v", ErrUnavailable, requestTimeout)
 		}
 		found := v.resolve(ctx, key)
-		if r.results[key] = found; found.entry != nil && r.compile && found.entry.compiled.Load() == nil {
+		r.results[key] = found
+		if found.entry != nil && r.compile && found.entry.compiled.Load() == nil {
 			v.compiling <- struct{}{}
 			found.entry.compile()
 			<-v.compiling

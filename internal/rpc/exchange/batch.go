@@ -24,7 +24,8 @@ func sendBatches[T proto.Message](ctx context.Context, queue <-chan T, send func
 			return ctx.Err()
 		}
 		for size := 0; len(queue) > 0; batch = append(batch, <-queue) {
-			if size += proto.Size(batch[len(batch)-1]); size >= batchBytes {
+			size += proto.Size(batch[len(batch)-1])
+			if size >= batchBytes {
 				break
 			}
 		}
