@@ -18,10 +18,10 @@ import (
 // authorizer returns the authorizer for the newest ACLs, or nil if authorization is disabled. A decision may be
 // cached for as long as the authorizer's Edition is unchanged.
 func (b *Broker) authorizer() *acl.Authorizer {
-	if b.o.Authorizer == nil {
+	if b.opts.Authorizer == nil {
 		return nil
 	}
-	return b.o.Authorizer.Authorizer(b.ctl.Image().ACLs())
+	return b.opts.Authorizer.Authorizer(b.ctl.Image().ACLs())
 }
 
 var errNoAuthorizer = &metadata.Error{
@@ -35,7 +35,7 @@ func (b *Broker) describeACLs(c *call, req *kmsg.DescribeACLsRequest) kmsg.Respo
 		Resource: acl.ResourceType(req.ResourceType), Pattern: acl.PatternType(req.ResourcePatternType), Name: req.ResourceName,
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
-	if b.o.Authorizer == nil {
+	if b.opts.Authorizer == nil {
 		resp.ErrorCode, resp.ErrorMessage = errNoAuthorizer.Code, &errNoAuthorizer.Message
 		return resp
 	}
@@ -121,7 +121,7 @@ func (b *Broker) deleteACLs(c *call, req *kmsg.DeleteACLsRequest) kmsg.Response 
 
 // alterACLs sends a command of n changes to the controller.
 func (b *Broker) alterACLs(c *call, cmd *clusterv1.Command, n int) (*clusterv1.Answer, error) {
-	if b.o.Authorizer == nil {
+	if b.opts.Authorizer == nil {
 		return nil, errNoAuthorizer
 	}
 	if err := c.session.authorizeCluster(acl.Alter); err != nil {

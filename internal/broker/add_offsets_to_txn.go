@@ -37,7 +37,7 @@ func (b *Broker) addOffsets(c *call, req *kmsg.AddOffsetsToTxnRequest) error {
 	if err != nil {
 		return err
 	}
-	if b.o.TxnCoordinator.Image().TopicByID(topic.ID) == nil {
+	if b.opts.TxnCoordinator.Image().TopicByID(topic.ID) == nil {
 		return fmt.Errorf("%w: %s is being created", coordinator.ErrLoading, group.Topic)
 	}
 	t := txn.Transaction{ID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}

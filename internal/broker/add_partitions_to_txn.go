@@ -88,7 +88,7 @@ func (b *Broker) addPartitionsForBroker(c *call, req *kmsg.AddPartitionsToTxnReq
 
 // addPartitions adds or verifies the partitions of one transaction, and sets the codes that are not set yet.
 func (b *Broker) addPartitions(c *call, t txn.Transaction, verifyOnly bool, partitions []txn.Partition, codes []int16) {
-	img := b.o.TxnCoordinator.Image()
+	img := b.opts.TxnCoordinator.Image()
 	for i, p := range partitions {
 		if topic := img.TopicByName(p.Topic); codes[i] == codeNone && (topic == nil || img.Partition(topic.ID, p.Index) == nil) {
 			codes[i] = codeUnknownTopicOrPartition
@@ -103,7 +103,7 @@ func (b *Broker) addPartitions(c *call, t txn.Transaction, verifyOnly bool, part
 	case verifyOnly:
 		var err error
 		began := time.Now()
-		added, err = b.o.TxnCoordinator.Partitions(c.ctx, t)
+		added, err = b.opts.TxnCoordinator.Partitions(c.ctx, t)
 		c.awaited(began)
 		result = code(err)
 	default:

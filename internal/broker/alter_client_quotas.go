@@ -28,18 +28,18 @@ func (b *Broker) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasRequest) 
 		}
 		entries[i].read(c.ctx, &req.Entries[i])
 		if entries[i].err == nil {
-			times[metadata.NewQuotaEntity(entries[i].e.Entity)]++
+			times[metadata.NewQuotaEntity(entries[i].entry.Entity)]++
 		}
 	}
 	cmd := &clusterv1.AlterClientQuotas{ValidateOnly: req.ValidateOnly}
 	var asked []*quotaAlteration
 	for i := range entries {
 		e := &entries[i]
-		if e.err == nil && times[metadata.NewQuotaEntity(e.e.Entity)] > 1 {
+		if e.err == nil && times[metadata.NewQuotaEntity(e.entry.Entity)] > 1 {
 			e.err = metadata.Errorf(codeInvalidRequest, "duplicate quota entity in the request")
 		}
 		if e.err == nil {
-			cmd.Entries, asked = append(cmd.Entries, e.e), append(asked, e)
+			cmd.Entries, asked = append(cmd.Entries, e.entry), append(asked, e)
 		}
 	}
 	if len(asked) > 0 {
@@ -80,14 +80,14 @@ func (b *Broker) submitQuotas(c *call, cmd *clusterv1.AlterClientQuotas, asked [
 
 // quotaAlteration is a change to one entity's quotas, and its error if it is rejected.
 type quotaAlteration struct {
-	e   *clusterv1.AlterClientQuotas_Entry
-	err *metadata.Error
+	entry *clusterv1.AlterClientQuotas_Entry
+	err   *metadata.Error
 }
 
 func (a *quotaAlteration) read(ctx context.Context, req *kmsg.AlterClientQuotasRequestEntry) {
-	a.e = &clusterv1.AlterClientQuotas_Entry{Entity: &clusterv1.QuotaEntity{}}
+	a.entry = &clusterv1.AlterClientQuotas_Entry{Entity: &clusterv1.QuotaEntity{}}
 	for _, part := range req.Entity {
-		to := map[string]**string{quotaOfUser: &a.e.Entity.User, quotaOfClientID: &a.e.Entity.ClientId, quotaOfIP: &a.e.Entity.Ip}[part.Type]
+		to := map[string]**string{quotaOfUser: &a.entry.Entity.User, quotaOfClientID: &a.entry.Entity.ClientId, quotaOfIP: &a.entry.Entity.Ip}[part.Type]
 		switch {
 		case to == nil:
 			a.err = metadata.Errorf(codeInvalidRequest, "unsupported quota entity type %q; use user, client-id or ip", part.Type)
@@ -103,7 +103,7 @@ func (a *quotaAlteration) read(ctx context.Context, req *kmsg.AlterClientQuotasR
 			*to = part.Name
 		}
 	}
-	if ip := a.e.Entity.GetIp(); a.err == nil && ip != "" && !hasAddress(ctx, ip) {
+	if ip := a.entry.Entity.GetIp(); a.err == nil && ip != "" && !hasAddress(ctx, ip) {
 		a.err = metadata.Errorf(codeInvalidRequest, "%q is not an IP address or a resolvable host name", ip)
 	}
 	for _, op := range req.Ops {
@@ -111,7 +111,7 @@ func (a *quotaAlteration) read(ctx context.Context, req *kmsg.AlterClientQuotasR
 		if !op.Remove {
 			change.Value = &op.Value
 		}
-		a.e.Changes = append(a.e.Changes, change)
+		a.entry.Changes = append(a.entry.Changes, change)
 	}
 }
 

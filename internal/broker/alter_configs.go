@@ -25,7 +25,7 @@ func (b *Broker) alterConfigs(c *call, req *kmsg.AlterConfigsRequest) kmsg.Respo
 	alterations := make([]alteration, 0, len(req.Resources))
 	for i := range req.Resources {
 		r := &req.Resources[i]
-		a := alteration{kind: config.Kind(r.ResourceType), r: &clusterv1.AlterConfigs_Resource{Name: r.ResourceName, Replace: true}}
+		a := alteration{kind: config.Kind(r.ResourceType), resource: &clusterv1.AlterConfigs_Resource{Name: r.ResourceName, Replace: true}}
 		for _, e := range r.Configs {
 			a.change(e.Name, 0, e.Value)
 		}
@@ -38,7 +38,7 @@ func (b *Broker) alterConfigs(c *call, req *kmsg.AlterConfigsRequest) kmsg.Respo
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	for _, a := range alterations {
 		r := kmsg.NewAlterConfigsResponseResource()
-		r.ResourceType, r.ResourceName = kmsg.ConfigResourceType(a.kind), text(a.r.Name)
+		r.ResourceType, r.ResourceName = kmsg.ConfigResourceType(a.kind), text(a.resource.Name)
 		r.ErrorCode, r.ErrorMessage = a.result()
 		resp.Resources = append(resp.Resources, r)
 	}
@@ -47,9 +47,9 @@ func (b *Broker) alterConfigs(c *call, req *kmsg.AlterConfigsRequest) kmsg.Respo
 
 // alteration is the change of one resource's properties, and its result.
 type alteration struct {
-	kind config.Kind
-	r    *clusterv1.AlterConfigs_Resource
-	err  *metadata.Error // why it was rejected
+	kind     config.Kind
+	resource *clusterv1.AlterConfigs_Resource
+	err      *metadata.Error // why it was rejected
 }
 
 // change adds a change to one property. op is Kafka's number for the operation.
@@ -64,7 +64,7 @@ func (a *alteration) change(name string, op int8, value *string) {
 	default:
 		change.Value = *value
 	}
-	a.r.Changes = append(a.r.Changes, change)
+	a.resource.Changes = append(a.resource.Changes, change)
 }
 
 // refuse rejects the alteration, unless it already has an error.
@@ -77,7 +77,7 @@ func (a *alteration) refuse(code int16, why string) {
 // forbidden reports whether the client lacks permission to alter the resource. If so, that error replaces any
 // earlier one.
 func (a *alteration) forbidden(s *session) bool {
-	err := s.authorizeConfigs(acl.AlterConfigs, a.kind, a.r.Name)
+	err := s.authorizeConfigs(acl.AlterConfigs, a.kind, a.resource.Name)
 	if err != nil {
 		a.err = metadata.Errorf(code(err), "%s", err)
 	}
@@ -100,8 +100,8 @@ func (b *Broker) alter(c *call, alterations []alteration, validateOnly bool) {
 	times := map[key]int{}
 	for i := range alterations {
 		a := &alterations[i]
-		a.r.Type = int32(a.kind)
-		times[key{a.kind, a.r.Name}]++
+		a.resource.Type = int32(a.kind)
+		times[key{a.kind, a.resource.Name}]++
 	}
 	img := b.ctl.Image()
 	cmd := &clusterv1.AlterConfigs{ValidateOnly: validateOnly}
@@ -109,21 +109,21 @@ func (b *Broker) alter(c *call, alterations []alteration, validateOnly bool) {
 	for i := range alterations {
 		a := &alterations[i]
 		switch {
-		case times[key{a.kind, a.r.Name}] > 1:
-			a.err = metadata.Errorf(codeInvalidRequest, "duplicate %s %q in the request", a.kind, a.r.Name)
+		case times[key{a.kind, a.resource.Name}] > 1:
+			a.err = metadata.Errorf(codeInvalidRequest, "duplicate %s %q in the request", a.kind, a.resource.Name)
 		case a.forbidden(c.session):
 		case a.err != nil:
-		case !utf8.ValidString(a.r.Name):
+		case !utf8.ValidString(a.resource.Name):
 			a.refuse(codeInvalidRequest, "the resource name is not valid UTF-8")
 		case a.kind == config.KindBrokerLogger:
-			a.err = b.alterLoggers(c, a.r, validateOnly)
+			a.err = b.alterLoggers(c, a.resource, validateOnly)
 		case a.kind == config.KindBroker:
-			a.err = b.checkBroker(img, a.r)
-		case a.kind == config.KindGroup && a.r.Name != "": // the controller rejects an empty group name
-			a.err = b.checkGroup(img, a.r)
+			a.err = b.checkBroker(img, a.resource)
+		case a.kind == config.KindGroup && a.resource.Name != "": // the controller rejects an empty group name
+			a.err = b.checkGroup(img, a.resource)
 		}
 		if a.err == nil && a.kind != config.KindBrokerLogger {
-			cmd.Resources = append(cmd.Resources, a.r)
+			cmd.Resources = append(cmd.Resources, a.resource)
 			asked = append(asked, a)
 		}
 	}
@@ -156,11 +156,11 @@ func (b *Broker) checkBroker(img *metadata.Image, r *clusterv1.AlterConfigs_Reso
 	if err != nil {
 		return err
 	}
-	d := config.Dynamic{ClusterDefault: after, Broker: img.Config(metadata.ResourceBroker, strconv.Itoa(int(b.o.NodeID)))}
+	d := config.Dynamic{ClusterDefault: after, Broker: img.Config(metadata.ResourceBroker, strconv.Itoa(int(b.opts.NodeID)))}
 	if r.GetName() != "" {
 		d.ClusterDefault, d.Broker = img.Config(metadata.ResourceBroker, ""), after
 	}
-	if err := b.o.Configs.CheckBroker(d); err != nil {
+	if err := b.opts.Configs.CheckBroker(d); err != nil {
 		return metadata.Errorf(codeInvalidRequest, "%s", err)
 	}
 	return nil
@@ -172,7 +172,7 @@ func (b *Broker) checkGroup(img *metadata.Image, r *clusterv1.AlterConfigs_Resou
 	if err != nil {
 		return err
 	}
-	if err := b.o.Configs.CheckGroup(after); err != nil {
+	if err := b.opts.Configs.CheckGroup(after); err != nil {
 		return metadata.Errorf(metadata.CodeInvalidConfig, "%s", err)
 	}
 	return nil
@@ -189,9 +189,9 @@ func (b *Broker) alterLoggers(by *call, r *clusterv1.AlterConfigs_Resource, vali
 		var err error
 		switch c.GetOp() {
 		case clusterv1.ConfigOp_CONFIG_OP_SET:
-			err = b.o.Loggers.Check(c.GetName(), c.GetValue())
+			err = b.opts.Loggers.Check(c.GetName(), c.GetValue())
 		case clusterv1.ConfigOp_CONFIG_OP_DELETE:
-			err = b.o.Loggers.CheckReset(c.GetName())
+			err = b.opts.Loggers.CheckReset(c.GetName())
 		default:
 			return metadata.Errorf(codeInvalidRequest, "the level of logger %q supports only the SET and DELETE operations", c.GetName())
 		}
@@ -211,9 +211,9 @@ func (b *Broker) alterLoggers(by *call, r *clusterv1.AlterConfigs_Resource, vali
 	for _, c := range r.GetChanges() {
 		var err error
 		if c.GetOp() == clusterv1.ConfigOp_CONFIG_OP_SET {
-			err = b.o.Loggers.Set(c.GetName(), c.GetValue())
+			err = b.opts.Loggers.Set(c.GetName(), c.GetValue())
 		} else {
-			err = b.o.Loggers.Reset(c.GetName())
+			err = b.opts.Loggers.Reset(c.GetName())
 		}
 		if err != nil {
 			return metadata.Errorf(metadata.CodeInvalidConfig, "%s", err)

@@ -16,14 +16,14 @@ import (
 func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	refused := c.session.authorizeCluster(acl.Alter)
-	_, _, failed := b.o.Replicas.Directory().Usage()
+	_, _, failed := b.opts.Replicas.Directory().Usage()
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
 			rt := kmsg.NewAlterReplicaLogDirsResponseTopic()
 			rt.Topic = t.Topic
 			for _, index := range t.Partitions {
 				rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-				p, missing := b.o.Replicas.ByName([]byte(t.Topic), index)
+				p, missing := b.opts.Replicas.ByName([]byte(t.Topic), index)
 				rp.Partition = index
 				switch {
 				case refused != nil:

@@ -35,7 +35,7 @@ func (b *Broker) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffset
 			action: "reset share offsets", name: req.GroupID, op: acl.Read, on: acl.Group, own: true, more: []string{"topic", img.TopicByID(id).Name},
 		}))
 	}
-	b.o.Groups.SubmitWrite(req.GroupID, func(m *group.Machine, now coordinator.Now) coordinator.Result {
+	b.opts.Groups.SubmitWrite(req.GroupID, func(m *group.Machine, now coordinator.Now) coordinator.Result {
 		res := m.ResetShare(now, req.GroupID, offsets, func(err error) {
 			for _, note := range notes {
 				note(err)

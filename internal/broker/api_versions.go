@@ -45,7 +45,7 @@ func (b *Broker) apiVersions(c *call, req *kmsg.ApiVersionsRequest) kmsg.Respons
 	}
 	img := b.ctl.Image()
 	for _, r := range b.rows {
-		if r != nil && r.listed(img) && (!r.needsCollector || b.o.Telemetry != nil) {
+		if r != nil && r.listed(img) && (!r.needsCollector || b.opts.Telemetry != nil) {
 			resp.ApiKeys = append(resp.ApiKeys, r.versions())
 		}
 	}
@@ -64,7 +64,7 @@ func (b *Broker) checkApiVersions(c *call, req *kmsg.ApiVersionsRequest) int16 {
 	if (req.ClusterID == nil) != (req.NodeID < 0) {
 		return codeInvalidRequest
 	}
-	if req.ClusterID != nil && (*req.ClusterID != b.ctl.Image().ClusterID() || req.NodeID != b.o.NodeID) {
+	if req.ClusterID != nil && (*req.ClusterID != b.ctl.Image().ClusterID() || req.NodeID != b.opts.NodeID) {
 		return codeRebootstrapRequired
 	}
 	return codeNone
@@ -80,7 +80,7 @@ func (r *row) versions() kmsg.ApiVersionsResponseApiKey {
 func (s *session) refuseApiVersions(h wire.Header) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
-	resp.ApiKeys = append(resp.ApiKeys, s.b.rows[apiVersionsKey].versions())
+	resp.ApiKeys = append(resp.ApiKeys, s.broker.rows[apiVersionsKey].versions())
 	s.settleProduce() // a connection's responses must be in request order
 	out := s.client.Out()
 	s.client.SetOut(encode(out, apiVersionsKey, 0, h.CorrelationID, resp))

@@ -18,13 +18,13 @@ func (s *session) who() audit.Who {
 // refused records that the client was denied an operation on a resource, and by which rule. Every authorization
 // failure on a Kafka connection goes through here.
 func (s *session) refused(op acl.Operation, on acl.ResourceType, name, rule string) {
-	s.b.Refused(s.who(), op, on, name, rule)
+	s.broker.Refused(s.who(), op, on, name, rule)
 }
 
 // Refused records a denied operation, from any port, in the audit log and in the metrics.
 func (b *Broker) Refused(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
-	b.m.refused.WithLabelValues(op.String(), on.String()).Inc()
-	b.o.Audit.Refused(who, op.String(), resource(on, name), rule)
+	b.metrics.refused.WithLabelValues(op.String(), on.String()).Inc()
+	b.opts.Audit.Refused(who, op.String(), resource(on, name), rule)
 }
 
 func resource(on acl.ResourceType, name string) string {
@@ -40,7 +40,7 @@ func (s *session) audit(a *acl.Authorizer, cmd *clusterv1.Command, answer *clust
 		s.changed(a, changes(cmd, answer)...)
 	case repeats:
 		for _, c := range possibleChanges(cmd) {
-			s.b.o.Audit.UnansweredAgain(s.who(), c.action, c.name, s.rule(a, c))
+			s.broker.opts.Audit.UnansweredAgain(s.who(), c.action, c.name, s.rule(a, c))
 		}
 	default:
 		s.unanswered(a, possibleChanges(cmd)...)
@@ -50,14 +50,14 @@ func (s *session) audit(a *acl.Authorizer, cmd *clusterv1.Command, answer *clust
 // unanswered writes changes with an unknown outcome to the audit log.
 func (s *session) unanswered(a *acl.Authorizer, list ...change) {
 	for _, c := range list {
-		s.b.o.Audit.Unanswered(s.who(), c.action, c.name, s.rule(a, c), c.more...)
+		s.broker.opts.Audit.Unanswered(s.who(), c.action, c.name, s.rule(a, c), c.more...)
 	}
 }
 
 // changed writes completed changes to the audit log.
 func (s *session) changed(a *acl.Authorizer, list ...change) {
 	for _, c := range list {
-		s.b.o.Audit.Changed(s.who(), c.action, c.name, s.rule(a, c), c.more...)
+		s.broker.opts.Audit.Changed(s.who(), c.action, c.name, s.rule(a, c), c.more...)
 	}
 }
 
@@ -65,13 +65,13 @@ func (s *session) changed(a *acl.Authorizer, list ...change) {
 // client's identity now, because the callback runs later on another goroutine. After an error the outcome is
 // unknown, since the records may be in the log, unless they were rejected as too large.
 func (s *session) noting(c change) func(error) {
-	who, rule := s.who(), s.rule(s.b.authorizer(), c)
+	who, rule := s.who(), s.rule(s.broker.authorizer(), c)
 	return func(err error) {
 		switch {
 		case err == nil:
-			s.b.o.Audit.Changed(who, c.action, c.name, rule, c.more...)
+			s.broker.opts.Audit.Changed(who, c.action, c.name, rule, c.more...)
 		case !errors.Is(err, coordinator.ErrTooLarge):
-			s.b.o.Audit.Unanswered(who, c.action, c.name, rule, c.more...)
+			s.broker.opts.Audit.Unanswered(who, c.action, c.name, rule, c.more...)
 		}
 	}
 }

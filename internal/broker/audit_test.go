@@ -306,8 +306,8 @@ func TestUnfinishedDeletionsOfGroupsAreAudited(t *testing.T) {
 			answers <- code
 		}()
 		synctest.Wait()
-		for _, p := range b.broker.o.Groups.Shards().Partitions() {
-			b.broker.o.Groups.Shards().Unload(p, math.MaxInt32)
+		for _, p := range b.broker.opts.Groups.Shards().Partitions() {
+			b.broker.opts.Groups.Shards().Unload(p, math.MaxInt32)
 		}
 		wantEqual(t, "the answers", []int16{<-answers, <-answers}, []int16{codeNotCoordinator, codeNotCoordinator})
 		wantEqual(t, "refused", deleteGroups(c, 3, "g"), []int16{codeNotCoordinator})

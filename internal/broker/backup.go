@@ -21,7 +21,7 @@ type Backups interface {
 
 func (b *Broker) backupStatus(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
 	defer c.awaited(time.Now())
-	status := b.o.Backups.Status(c.ctx)
+	status := b.opts.Backups.Status(c.ctx)
 	if origin := status.GetRestoredFrom(); origin != nil {
 		origin.Lowered = slices.DeleteFunc(origin.Lowered, func(l *adminv1.ClusterRestore_Lowered) bool {
 			return !c.session.allowed(acl.Describe, acl.Topic, l.GetTopic())
@@ -32,7 +32,7 @@ func (b *Broker) backupStatus(c *call, _ *adminv1.Request) (*adminv1.Response, e
 
 func (b *Broker) listBackups(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	defer c.awaited(time.Now())
-	list, err := b.o.Backups.List(c.ctx, req.GetListBackups())
+	list, err := b.opts.Backups.List(c.ctx, req.GetListBackups())
 	return &adminv1.Response{Result: &adminv1.Response_ListBackups{ListBackups: list}}, err
 }
 
@@ -40,7 +40,7 @@ func (b *Broker) createBackup(c *call, req *adminv1.Request) (*adminv1.Response,
 	defer c.awaited(time.Now())
 	ctx, cancel := c.withTimeout(req.GetCreateBackup().GetTimeoutMs())
 	defer cancel()
-	p, err := b.o.Backups.Create(ctx)
+	p, err := b.opts.Backups.Create(ctx)
 	c.auditBackup("create restore point", p.GetId(), err)
 	created := &adminv1.CreateBackupResponse{Point: p}
 	return &adminv1.Response{Result: &adminv1.Response_CreateBackup{CreateBackup: created}}, err
@@ -49,7 +49,7 @@ func (b *Broker) createBackup(c *call, req *adminv1.Request) (*adminv1.Response,
 func (b *Broker) deleteBackup(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	defer c.awaited(time.Now())
 	id := req.GetDeleteBackup().GetId()
-	err := b.o.Backups.Delete(c.ctx, id)
+	err := b.opts.Backups.Delete(c.ctx, id)
 	c.auditBackup("delete restore point", id, err)
 	return &adminv1.Response{}, err
 }

@@ -35,7 +35,7 @@ func (b *Broker) changeBalance(ctx context.Context, c *call, request, response *
 		return err
 	}
 	began := time.Now()
-	plan, err := b.o.Balancer.PreviewBalance(ctx, change)
+	plan, err := b.opts.Balancer.PreviewBalance(ctx, change)
 	c.awaited(began)
 	switch {
 	case err != nil:
@@ -55,7 +55,7 @@ func (b *Broker) balanceStatus(c *call, timeoutMillis int32, response *kmsg.Tags
 	ctx, cancel := c.withTimeout(timeoutMillis)
 	defer cancel()
 	defer c.awaited(time.Now())
-	status, err := b.o.Balancer.BalanceStatus(ctx)
+	status, err := b.opts.Balancer.BalanceStatus(ctx)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func (approvingBalancer) BalanceStatus(context.Context) (*clusterv1.BalanceStatu
 func TestNodeStatesNeedAlterAndAreAudited(t *testing.T) {
 	var audited bytes.Buffer
 	inBox(t, func(t *testing.T, b *box) {
-		b.broker.o.Balancer = approvingBalancer{}
+		b.broker.opts.Balancer = approvingBalancer{}
 		w := newRightsWorld(t, func(bool) *rawConn { return b.dial() })
 		b.ctl.addBroker(2)
 		c := w.as("user0")

@@ -120,7 +120,7 @@ func (b *box) settle() {
 		synctest.Wait()
 		return
 	}
-	b.must(b.broker.o.Replicas.Wait(context.Background()))
+	b.must(b.broker.opts.Replicas.Wait(context.Background()))
 }
 
 // connect dials the broker.
@@ -199,7 +199,7 @@ func (b *box) start() {
 		},
 	})
 	b.must(err)
-	b.broker.o.Telemetry = telemetry.NewReceiver(telemetry.Options{
+	b.broker.opts.Telemetry = telemetry.NewReceiver(telemetry.Options{
 		NodeID: 1, MaxBytes: int(cfg.TelemetryMaxBytes), Delta: cfg.TelemetryDelta, Logger: log, Registerer: reg,
 		Export: func(request []byte) { b.exported = append(b.exported, request) },
 	})
@@ -227,7 +227,7 @@ func (b *box) start() {
 		})
 	}
 	b.ctl.register(1, b.lives, directory)
-	b.ctl.subscribe(boxReconfigurer{live, replicas}, quotas, replicas, shareState, groups, txns, b.broker, b.broker.o.Telemetry)
+	b.ctl.subscribe(boxReconfigurer{live, replicas}, quotas, replicas, shareState, groups, txns, b.broker, b.broker.opts.Telemetry)
 	b.ctl.unfence(1)
 	b.end = func() {
 		b.ctl.subscribe()

@@ -178,15 +178,15 @@ type Settings struct {
 // Broker serves the Kafka API on this node. It implements listener.Handler, and metadata.Subscriber to keep
 // track of the SASL users.
 type Broker struct {
-	o    Options
-	s    Settings
-	log  *slog.Logger
-	ctl  Controller
-	rows [wireKeys]*row // by request key; nil where nothing is served
+	opts     Options
+	settings Settings
+	log      *slog.Logger
+	ctl      Controller
+	rows     [wireKeys]*row // by request key; nil where nothing is served
 
 	ctx       context.Context // canceled by Close; the parent of each blocking request's context
 	cancel    context.CancelFunc
-	m         *metrics
+	metrics   *metrics
 	throttles *throttles
 
 	began       time.Time
@@ -234,7 +234,7 @@ func New(o Options) (*Broker, error) {
 	if o.Quotas == nil {
 		o.Quotas = quota.New(quota.Options{})
 	}
-	b := &Broker{o: o, s: o.Settings, log: o.Logger, ctl: o.Controller, began: time.Now()}
+	b := &Broker{opts: o, settings: o.Settings, log: o.Logger, ctl: o.Controller, began: time.Now()}
 	b.openBatches, b.openLargeBatches = memory.New(int64(runtime.GOMAXPROCS(0))), memory.New(1)
 	b.overdraft = memory.New(1)
 	b.topicCreations = semaphore.NewWeighted(maxTopicCreations)
@@ -242,13 +242,13 @@ func New(o Options) (*Broker, error) {
 	b.hashing = turns.New(runtime.GOMAXPROCS(0) / 2)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.users.Store(sasl.UsersOf(metadata.Empty(), nil))
-	b.sessions = fetchSessions{b: b, slots: o.Settings.FetchSessions, byID: map[int32]*fetchSet{}, newID: func() int32 { return rand.Int32N(math.MaxInt32) }}
+	b.sessions = fetchSessions{broker: b, slots: o.Settings.FetchSessions, byID: map[int32]*fetchSet{}, newID: func() int32 { return rand.Int32N(math.MaxInt32) }}
 	b.producerIDs.asking = make(chan struct{}, 1)
 	rows := apis()
 	for i := range rows {
 		b.rows[rows[i].key] = &rows[i]
 	}
-	b.m = newMetrics(o.Registerer, rows)
+	b.metrics = newMetrics(o.Registerer, rows)
 	b.throttles = newThrottles(o.Registerer)
 	return b, nil
 }

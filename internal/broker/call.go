@@ -44,7 +44,7 @@ func (c *call) listener() string { return c.session.client.Endpoint().Name }
 // also after the request has ended.
 func (c *call) detach() *call {
 	s := c.session
-	identity := &session{b: s.b, client: s.client, host: s.host, user: s.user, subject: s.subject}
+	identity := &session{broker: s.broker, client: s.client, host: s.host, user: s.user, subject: s.subject}
 	return &call{version: c.version, clientID: c.clientID, session: identity}
 }
 
@@ -67,9 +67,9 @@ func (c *call) submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.A
 		return nil, metadata.Errorf(codePolicyViolation, "the request has %d bytes, but the controller accepts at most %d; split it into smaller requests", c.size, maxCommand)
 	}
 	cmd.Client = &clusterv1.Client{User: c.session.user, ClientId: text(c.clientID)}
-	allowedBy := c.session.b.authorizer() // captured first, because the command may change the ACLs
+	allowedBy := c.session.broker.authorizer() // captured first, because the command may change the ACLs
 	began := time.Now()
-	answer, err := c.session.b.ctl.Submit(ctx, cmd)
+	answer, err := c.session.broker.ctl.Submit(ctx, cmd)
 	c.awaited(began)
 	c.session.audit(allowedBy, cmd, answer, c.repeats)
 	if err != nil {
@@ -86,7 +86,7 @@ func (c *call) awaited(began time.Time) { c.remote += time.Since(began) }
 // reply sends the response of a deferred handler. The response keeps its position among the connection's
 // responses.
 type reply struct {
-	b             *Broker
+	broker        *Broker
 	slot          *listener.Slot
 	row           *row
 	version       int16
@@ -102,7 +102,7 @@ type reply struct {
 func (r *reply) send(resp kmsg.Response) {
 	timing := r.timing()
 	if r.quota != nil {
-		r.b.charge(r.slot.Client(), r.quota, timing.Local, 0, resp)
+		r.broker.charge(r.slot.Client(), r.quota, timing.Local, 0, resp)
 	}
 	resp.SetVersion(r.version)
 	r.slot.Buf = encode(r.slot.Buf, r.row.key, r.version, r.correlationID, resp)

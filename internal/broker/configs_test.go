@@ -312,7 +312,7 @@ func TestTopicConfigsReachTheOpenLog(t *testing.T) {
 			"max.message.bytes=1000", "segment.bytes=1048576", "segment.ms=7", "retention.ms=8", "retention.bytes=9", "flush.messages=10", "flush.ms=11",
 			"write.caching=true", "message.timestamp.type=LogAppendTime", "file.delete.delay.ms=12", "index.interval.bytes=13")), []int16{0})
 		b.settle()
-		p, err := b.broker.o.Replicas.ByName([]byte("x"), 0)
+		p, err := b.broker.opts.Replicas.ByName([]byte("x"), 0)
 		b.must(err)
 		log := p.LocalLog()
 		o := log.Options()
@@ -338,7 +338,7 @@ func TestBrokerConfigsAtRunTime(t *testing.T) {
 		c := b.dial()
 		limit := func() int32 {
 			b.settle()
-			p, err := b.broker.o.Replicas.ByName([]byte("x"), 0)
+			p, err := b.broker.opts.Replicas.ByName([]byte("x"), 0)
 			b.must(err)
 			return p.Config().MaxMessageBytes
 		}

@@ -22,7 +22,7 @@ func (b *Broker) consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbea
 		fail(err)
 		return
 	}
-	b.o.Groups.Submit(req.Group,
+	b.opts.Groups.Submit(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
 			return m.ConsumerHeartbeat(now, beat, answer)
 		}, fail)

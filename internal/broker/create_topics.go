@@ -85,7 +85,7 @@ func (b *Broker) createdTopic(t *clusterv1.CreateTopicsAnswer_Topic, own map[str
 	}
 	copy(created.TopicID[:], t.GetTopicId())
 	created.NumPartitions, created.ReplicationFactor = t.GetNumPartitions(), int16(t.GetReplicationFactor())
-	for _, e := range b.o.Configs.DescribeTopic(own, int(created.ReplicationFactor)) {
+	for _, e := range b.opts.Configs.DescribeTopic(own, int(created.ReplicationFactor)) {
 		entry := kmsg.NewCreateTopicsResponseTopicConfig()
 		entry.Name, entry.Value, entry.Source = e.Property.Name, orNull(e.Value, e.Null), int8(e.Source)
 		entry.ReadOnly, entry.IsSensitive = e.ReadOnly, e.Property.Sensitive()

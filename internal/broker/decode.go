@@ -68,7 +68,7 @@ func (s *session) decodeLarge(c *call, body []byte, elements int) {
 		return
 	}
 	defer done()
-	defer s.b.o.Memory.Give(n)
+	defer s.broker.opts.Memory.Give(n)
 	c.queue = time.Since(c.start)
 	then, err := s.decode(c, body)
 	switch {
@@ -77,13 +77,13 @@ func (s *session) decodeLarge(c *call, body []byte, elements int) {
 	case then != nil:
 		then()
 	}
-	s.b.noteGarbage(n)
+	s.broker.noteGarbage(n)
 }
 
 // noteGarbage records n bytes of new garbage. It forces a collection if a lot has accumulated while memory is
 // short.
 func (b *Broker) noteGarbage(n int64) {
-	if b.garbage.Add(n) < decodeGarbage || !b.o.Memory.Pressed() {
+	if b.garbage.Add(n) < decodeGarbage || !b.opts.Memory.Pressed() {
 		return
 	}
 	now, next := int64(time.Since(b.began)), b.collectAt.Load()
@@ -119,17 +119,17 @@ func (s *session) dispatch(c *call, req kmsg.Request) (func(), error) {
 	r := c.row
 	switch {
 	case r.immediate != nil:
-		resp := r.immediate(s.b, c, req)
+		resp := r.immediate(s.broker, c, req)
 		if resp == nil {
 			return nil, errClosedByHandler
 		}
 		s.respond(c, resp)
 	case r.deferred != nil:
 		re := &reply{
-			b: s.b, slot: s.client.Defer(), row: r, version: c.version, correlationID: c.correlationID, start: c.start, queue: c.queue, quota: c.quota,
+			broker: s.broker, slot: s.client.Defer(), row: r, version: c.version, correlationID: c.correlationID, start: c.start, queue: c.queue, quota: c.quota,
 		}
 		re.local.Store(-1)
-		r.deferred(s.b, c, req, re)
+		r.deferred(s.broker, c, req, re)
 		s.begun = time.Since(c.start)
 		re.local.Store(int64(s.begun - c.queue))
 	default:

@@ -95,7 +95,7 @@ func TestLargeRequestsDoNotWaitForEachOther(t *testing.T) {
 				t.Skip("it is long")
 			}
 			inBox(t, func(t *testing.T, b *box) {
-				account := b.broker.o.Memory
+				account := b.broker.opts.Memory
 				busy := account.Limit()
 				account.Force(busy) // so that all have come before there is any
 				var answered sync.WaitGroup
@@ -153,10 +153,10 @@ func TestLargeBodies(t *testing.T) {
 		wantEqual(t, "OffsetFetch", len(reads[2]().(*kmsg.OffsetFetchResponse).Topics[0].Partitions), 3*many)
 		wantEqual(t, "ListOffsets", len(reads[3]().(*kmsg.ListOffsetsResponse).Topics[0].Partitions), many)
 		synctest.Wait() // a request gives its memory back after the response
-		wantEqual(t, "memory taken", b.broker.o.Memory.Used(), 0)
+		wantEqual(t, "memory taken", b.broker.opts.Memory.Used(), 0)
 
 		// A body that cannot be decoded, and a frame that would take more than there is.
-		for _, size := range []int{100_000, int(b.broker.o.Memory.Limit()/decodeShare) + 1} {
+		for _, size := range []int{100_000, int(b.broker.opts.Memory.Limit()/decodeShare) + 1} {
 			c := b.dial()
 			frame := make([]byte, size)
 			copy(frame, []byte{0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0, 0x10})
@@ -166,7 +166,7 @@ func TestLargeBodies(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		wantEqual(t, "memory taken", b.broker.o.Memory.Used(), 0)
+		wantEqual(t, "memory taken", b.broker.opts.Memory.Used(), 0)
 	})
 }
 
@@ -199,7 +199,7 @@ func TestRequestsAreAsLongAsTheSettingAllows(t *testing.T) {
 		create.Topics = append(create.Topics, rt)
 		wantEqual(t, "CreateTopics, for the controller", one(t, do[*kmsg.CreateTopicsResponse](c, create, 4).Topics).ErrorCode, codePolicyViolation)
 		synctest.Wait()
-		wantEqual(t, "memory taken", b.broker.o.Memory.Used(), 0)
+		wantEqual(t, "memory taken", b.broker.opts.Memory.Used(), 0)
 	})
 }
 
@@ -228,7 +228,7 @@ func TestCollectedSeldom(t *testing.T) {
 			return after.NumForcedGC - before.NumForcedGC
 		}
 		wantEqual(t, "collections", collections(), 0)
-		account := b.broker.o.Memory
+		account := b.broker.opts.Memory
 		held := account.Limit() * 6 / 10
 		account.Force(held)
 		wantEqual(t, "collections while memory is short", collections(), 1)

@@ -33,7 +33,7 @@ func (b *Broker) deleteGroups(c *call, req *kmsg.DeleteGroupsRequest, r *reply) 
 			answer(err)
 			continue
 		}
-		b.o.Groups.SubmitWrite(id,
+		b.opts.Groups.SubmitWrite(id,
 			func(m *group.Machine, now coordinator.Now) coordinator.Result {
 				res := m.Delete(now, id, answer)
 				begun = len(res.Records) > 0

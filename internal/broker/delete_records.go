@@ -64,7 +64,7 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
 	defer cancel()
 	began := time.Now()
-	b.o.Replicas.DeleteRecords(ctx, deletions)
+	b.opts.Replicas.DeleteRecords(ctx, deletions)
 	c.awaited(began)
 	changed := map[string]bool{}
 	for i := range deletions {
@@ -79,14 +79,14 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 	}
 	for _, topic := range slices.Sorted(maps.Keys(changed)) { // audited as repeated: Kafka Streams deletes records every 30 s
 		rule := c.session.rule(b.authorizer(), change{name: topic, op: acl.Delete, on: acl.Topic, own: true})
-		b.o.Audit.Repeated(c.session.who(), "delete records", topic, rule)
+		b.opts.Audit.Repeated(c.session.who(), "delete records", topic, rule)
 	}
 	return resp
 }
 
 // deletable finds a partition whose records users may delete.
 func (b *Broker) deletable(topic string, index int32) (*replica.Partition, error) {
-	p, err := b.o.Replicas.ByName([]byte(topic), index)
+	p, err := b.opts.Replicas.ByName([]byte(topic), index)
 	if err == nil && b.ctl.Image().IsInternalTopic(topic) {
 		err = errInternal
 	}

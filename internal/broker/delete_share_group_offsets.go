@@ -42,7 +42,7 @@ func (b *Broker) deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffs
 			}
 		}
 	}
-	b.o.Groups.SubmitWrite(req.GroupID, func(m *group.Machine, now coordinator.Now) coordinator.Result {
+	b.opts.Groups.SubmitWrite(req.GroupID, func(m *group.Machine, now coordinator.Now) coordinator.Result {
 		return m.DeleteShareOffsets(now, req.GroupID, consumer.SortedIDs(onFound), func(found []consumer.TopicID, err error) {
 			for _, id := range found {
 				onFound[id](err)

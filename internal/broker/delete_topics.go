@@ -24,7 +24,7 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 			req.Topics = append(req.Topics, t)
 		}
 	}
-	if !b.s.DeleteTopics {
+	if !b.settings.DeleteTopics {
 		if c.version < 3 {
 			return deleteRefused(req, codeInvalidRequest, "topic deletion is disabled (delete.topic.enable=false)")
 		}

@@ -54,11 +54,11 @@ func (b *Broker) describeCluster(c *call, req *kmsg.DescribeClusterRequest) kmsg
 		return resp
 	}
 	req.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == wire.TagUncleanElections && b.o.Unclean != nil {
-			resp.UnknownTags.Set(tag, []byte(strings.Join(b.o.Unclean(), "\n")))
+		if tag == wire.TagUncleanElections && b.opts.Unclean != nil {
+			resp.UnknownTags.Set(tag, []byte(strings.Join(b.opts.Unclean(), "\n")))
 		}
 		if tag == wire.TagBrokenLinks {
-			resp.UnknownTags.Set(tag, wire.AppendNodeIDs(nil, b.o.Replicas.BrokenLinks()))
+			resp.UnknownTags.Set(tag, wire.AppendNodeIDs(nil, b.opts.Replicas.BrokenLinks()))
 		}
 		if tag == wire.TagSharedAddresses {
 			resp.UnknownTags.Set(tag, []byte(strings.Join(img.SharedAddresses(), "\n")))

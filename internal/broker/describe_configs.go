@@ -103,7 +103,7 @@ func (b *Broker) describeResource(img *metadata.Image, kind config.Kind, name st
 			return nil, metadata.Errorf(codeUnknownTopicOrPartition, "topic %q does not exist", name)
 		}
 		p := t.Partitions[0]
-		return b.o.Configs.DescribeTopic(own, len(p.Replicas)-len(p.Adding)), nil
+		return b.opts.Configs.DescribeTopic(own, len(p.Replicas)-len(p.Adding)), nil
 	case config.KindBroker:
 		if name == "" {
 			return config.DescribeClusterDefault(own), nil
@@ -111,18 +111,18 @@ func (b *Broker) describeResource(img *metadata.Image, kind config.Kind, name st
 		if err := b.isThisBroker(name); err != nil {
 			return nil, err
 		}
-		return b.o.Configs.DescribeBroker(), nil
+		return b.opts.Configs.DescribeBroker(), nil
 	case config.KindBrokerLogger:
 		if err := b.isThisBroker(name); err != nil {
 			return nil, err
 		}
-		return describeLoggers(b.o.Loggers), nil
+		return describeLoggers(b.opts.Loggers), nil
 	case config.KindGroup, config.KindClientMetrics:
 		if name == "" {
 			return nil, metadata.Errorf(codeInvalidRequest, "a %s resource requires a name; there is no default configuration for this type", kind)
 		}
 		if kind == config.KindGroup {
-			return b.o.Configs.DescribeGroup(own), nil
+			return b.opts.Configs.DescribeGroup(own), nil
 		}
 		return config.DescribeClientMetrics(own), nil
 	default:
@@ -132,7 +132,7 @@ func (b *Broker) describeResource(img *metadata.Image, kind config.Kind, name st
 
 // isThisBroker returns an error for the name of another broker: only that broker knows its own configuration.
 func (b *Broker) isThisBroker(name string) *metadata.Error {
-	if own := strconv.Itoa(int(b.o.NodeID)); name != own {
+	if own := strconv.Itoa(int(b.opts.NodeID)); name != own {
 		return metadata.Errorf(codeInvalidRequest, "this is broker %s, not %q; send requests that describe or alter a broker's configuration "+
 			"to that broker", own, name)
 	}

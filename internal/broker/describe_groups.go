@@ -39,7 +39,7 @@ func (b *Broker) describeGroups(c *call, req *kmsg.DescribeGroupsRequest, r *rep
 			answer(group.Description{Err: err, Group: id})
 			continue
 		}
-		b.o.Groups.Submit(id,
+		b.opts.Groups.Submit(id,
 			func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Describe(now, id, answer) },
 			func(err error) { answer(group.Description{Err: err, Group: id}) })
 	}

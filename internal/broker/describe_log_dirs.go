@@ -29,8 +29,8 @@ func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg
 		return resp
 	}
 	d := kmsg.NewDescribeLogDirsResponseDir()
-	d.Dir, d.IsCordoned = b.logDir(), !b.ctl.Image().NodeState(b.o.NodeID).AcceptsReplicas()
-	total, free, err := b.o.Replicas.Directory().Usage()
+	d.Dir, d.IsCordoned = b.logDir(), !b.ctl.Image().NodeState(b.opts.NodeID).AcceptsReplicas()
+	total, free, err := b.opts.Replicas.Directory().Usage()
 	switch {
 	case err != nil:
 		d.ErrorCode = codeKafkaStorageError
@@ -59,7 +59,7 @@ func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg
 
 // logDir returns the path of the data directory as it is reported to clients.
 func (b *Broker) logDir() string {
-	path := b.o.Replicas.Directory().Path()
+	path := b.opts.Replicas.Directory().Path()
 	if absolute, err := filepath.Abs(path); err == nil {
 		return absolute
 	}
@@ -71,14 +71,14 @@ func (b *Broker) logDir() string {
 func (b *Broker) replicasHere(topics []kmsg.DescribeLogDirsRequestTopic) []*replica.Partition {
 	var list []*replica.Partition
 	if topics == nil {
-		b.o.Replicas.Partitions(func(p *replica.Partition) bool {
+		b.opts.Replicas.Partitions(func(p *replica.Partition) bool {
 			list = append(list, p)
 			return true
 		})
 	}
 	for _, t := range topics {
 		for _, index := range t.Partitions {
-			if p, err := b.o.Replicas.ByName([]byte(t.Topic), index); err == nil {
+			if p, err := b.opts.Replicas.ByName([]byte(t.Topic), index); err == nil {
 				list = append(list, p)
 			}
 		}

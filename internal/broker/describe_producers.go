@@ -43,7 +43,7 @@ func (b *Broker) describeProducers(c *call, req *kmsg.DescribeProducersRequest) 
 const fewProducers = answerBytes / 80
 
 func (b *Broker) producersOf(topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
-	p, err := b.o.Replicas.ByName([]byte(topic), index)
+	p, err := b.opts.Replicas.ByName([]byte(topic), index)
 	if err != nil {
 		return noProducers(index, err)
 	}

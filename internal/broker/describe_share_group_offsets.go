@@ -48,7 +48,7 @@ func (b *Broker) describeShareGroupOffsets(c *call, req *kmsg.DescribeShareGroup
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
-	for i, progress := range b.o.ShareLag.Read(ctx, img, query.keys) {
+	for i, progress := range b.opts.ShareLag.Read(ctx, img, query.keys) {
 		p := query.partitions[i]
 		p.StartOffset, p.LeaderEpoch, p.Lag = progress.StartOffset, progress.LeaderEpoch, progress.Lag
 		p.ErrorCode, p.ErrorMessage = code(progress.Err), message(progress.Err)
@@ -86,7 +86,7 @@ func (q *shareOffsetsQuery) add(
 func (s *session) sharedTopics(img *metadata.Image, groupID string) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic, _ error) {
 	var shared consumer.Set
 	done := make(chan error, 1) // the shard always responds
-	s.b.o.Groups.Submit(groupID, func(m *group.Machine, _ coordinator.Now) coordinator.Result {
+	s.broker.opts.Groups.Submit(groupID, func(m *group.Machine, _ coordinator.Now) coordinator.Result {
 		return m.SharePartitions(groupID, func(set consumer.Set, err error) {
 			shared = set
 			done <- err

@@ -22,11 +22,11 @@ func (b *Broker) describeTopicPartitions(c *call, req *kmsg.DescribeTopicPartiti
 		return describeTopicPartitionsRefused(req)
 	}
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
-	v := metadataView{img: img, s: c.session, listener: c.listener(), version: 13}
-	left := min(max(int(req.ResponsePartitionLimit), 1), b.s.DescribedPartitions)
+	v := metadataView{img: img, session: c.session, listener: c.listener(), version: 13}
+	left := min(max(int(req.ResponsePartitionLimit), 1), b.settings.DescribedPartitions)
 	all := len(req.Topics) == 0
 	for _, name := range names {
-		if all && !v.s.allowed(acl.Describe, acl.Topic, name) {
+		if all && !v.session.allowed(acl.Describe, acl.Topic, name) {
 			continue
 		}
 		if left == 0 {
@@ -34,7 +34,7 @@ func (b *Broker) describeTopicPartitions(c *call, req *kmsg.DescribeTopicPartiti
 			break
 		}
 		if !all {
-			if err := v.s.authorize(acl.Describe, acl.Topic, name); err != nil {
+			if err := v.session.authorize(acl.Describe, acl.Topic, name); err != nil {
 				hidden := kmsg.NewDescribeTopicPartitionsResponseTopic()
 				hidden.Topic, hidden.ErrorCode = &name, code(err)
 				resp.Topics = append(resp.Topics, hidden)
@@ -94,7 +94,7 @@ func cursorAt(topic string, partition int) *kmsg.DescribeTopicPartitionsResponse
 
 func (v *metadataView) unknownTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.IsInternal, t.ErrorCode, t.AuthorizedOperations = &name, v.img.IsInternalTopic(name), codeUnknownTopicOrPartition, v.s.operations(acl.Topic, name)
+	t.Topic, t.IsInternal, t.ErrorCode, t.AuthorizedOperations = &name, v.img.IsInternalTopic(name), codeUnknownTopicOrPartition, v.session.operations(acl.Topic, name)
 	if !validTopicName(name) {
 		t.ErrorCode = codeInvalidTopic
 	}
@@ -103,7 +103,7 @@ func (v *metadataView) unknownTopic(name string) kmsg.DescribeTopicPartitionsRes
 
 func (v *metadataView) describedTopic(t *metadata.Topic, page []*metadata.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
 	dt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	dt.Topic, dt.TopicID, dt.IsInternal, dt.AuthorizedOperations = &t.Name, t.ID, v.img.IsInternalTopic(t.Name), v.s.operations(acl.Topic, t.Name)
+	dt.Topic, dt.TopicID, dt.IsInternal, dt.AuthorizedOperations = &t.Name, t.ID, v.img.IsInternalTopic(t.Name), v.session.operations(acl.Topic, t.Name)
 	for _, p := range page {
 		mp := v.partition(p)
 		dp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()

@@ -29,7 +29,7 @@ func (b *Broker) describeTransaction(c *call, id string) kmsg.DescribeTransactio
 	err := c.admitTransactional(acl.Describe, id)
 	if err == nil {
 		began := time.Now()
-		md, err = b.o.TxnCoordinator.Describe(c.ctx, id)
+		md, err = b.opts.TxnCoordinator.Describe(c.ctx, id)
 		c.awaited(began)
 	}
 	d := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code(err)}

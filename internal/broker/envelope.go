@@ -95,8 +95,8 @@ func (b *Broker) listProblems(c *call, req *adminv1.Request) (*adminv1.Response,
 
 func (b *Broker) requestedProblems(c *call, req *adminv1.ListProblemsRequest) ([]problem.Problem, error) {
 	if req.NodeId == nil {
-		return b.o.Problems(), nil
+		return b.opts.Problems(), nil
 	}
 	defer c.awaited(time.Now())
-	return b.o.ProblemsOf(c.ctx, req.GetNodeId())
+	return b.opts.ProblemsOf(c.ctx, req.GetNodeId())
 }

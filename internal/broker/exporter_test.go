@@ -25,7 +25,7 @@ import (
 // export registers an exporter of the box's topics and groups. These tests live here because they need the box to
 // stall or corrupt a coordinator.
 func (b *box) export(maxSeries int) {
-	o := b.broker.o
+	o := b.broker.opts
 	dial := func(context.Context, *metadata.Listener) (net.Conn, error) {
 		return nil, errors.New("the box has no other broker")
 	}
@@ -213,7 +213,7 @@ func TestKafkaExporterWhileAShardIsStuck(t *testing.T) {
 		c := b.dial()
 		b.commitAndFetch(c, 9, "g", "", -1)
 		release := make(chan struct{})
-		b.broker.o.Groups.Submit("g", func(*group.Machine, coordinator.Now) coordinator.Result {
+		b.broker.opts.Groups.Submit("g", func(*group.Machine, coordinator.Now) coordinator.Result {
 			<-release
 			return coordinator.Result{}
 		}, func(error) {})

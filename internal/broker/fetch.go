@@ -92,7 +92,7 @@ type fetchCall struct {
 	minBytes      int
 	committed     bool   // read_committed
 	rack          string // the consumer's rack; "" if it sent none, or one without brokers
-	at            *listener.Endpoint
+	endpoint      *listener.Endpoint
 	sessionID     int32
 	memoryTaken   int64 // bytes of the memory account to release with the response
 	quota         *quota.Client
@@ -107,7 +107,7 @@ func (s *session) fetch(c *call, body []byte) (func(), error) {
 	if err := q.Decode(body, c.version); err != nil {
 		return nil, err
 	}
-	if !s.hasWaited && s.b.o.Replicas.Busy() {
+	if !s.hasWaited && s.broker.opts.Replicas.Busy() {
 		if opening := s.fetchOpening(q); len(opening) > 0 {
 			q.Forget()
 			return s.afterOpening(opening, c, body, (*session).fetch), nil
@@ -119,8 +119,8 @@ func (s *session) fetch(c *call, body []byte) (func(), error) {
 	}
 	fc := fetchCall{
 		version: c.version, correlationID: c.correlationID, start: c.start, queue: c.queue, local: -1,
-		maxBytes: min(int(max(q.MaxBytes, 0)), s.b.s.FetchMaxBytes), minBytes: int(q.MinBytes), committed: q.Isolation == 1, quota: c.quota,
-		rack: s.b.rackOf(q), at: s.client.Endpoint(),
+		maxBytes: min(int(max(q.MaxBytes, 0)), s.broker.settings.FetchMaxBytes), minBytes: int(q.MinBytes), committed: q.Isolation == 1, quota: c.quota,
+		rack: s.broker.rackOf(q), endpoint: s.client.Endpoint(),
 	}
 	if c.quota != nil {
 		// Limit the response to the remaining quota, but allow one second's worth. The client is throttled for
@@ -131,12 +131,12 @@ func (s *session) fetch(c *call, body []byte) (func(), error) {
 	}
 	fc.minBytes = min(fc.minBytes, fc.maxBytes)
 	wait := min(time.Duration(q.MaxWaitMillis)*time.Millisecond, maxFetchWait)
-	set, code := s.b.sessions.open(s, q)
+	set, code := s.broker.sessions.open(s, q)
 	q.Forget()
 	slot := s.client.Defer()
 	s.begun = -1
 	if code != codeNone {
-		s.b.m.error(fetchKey, code)
+		s.broker.metrics.error(fetchKey, code)
 		slot.Buf = encodeFetchError(slot.Buf, &fc, code)
 		fc.time(slot, len(slot.Buf))
 		slot.Done()
@@ -230,9 +230,9 @@ func (f *fetchPart) readRecords(b *Broker, fc *fetchCall, q replica.ReadRequest)
 	if fc.rack == "" {
 		return f.partition.ReadLeader(q)
 	}
-	if b.s.ReadInRack && f.partition.CheckLeader(q.LeaderEpoch) == nil {
+	if b.settings.ReadInRack && f.partition.CheckLeader(q.LeaderEpoch) == nil {
 		f.result.Preferred = f.partition.Nearest(fc.rack, q.Offset)
-		if br := b.ctl.Image().Broker(f.result.Preferred); br == nil || br.Listener(fc.at.Name) == nil {
+		if br := b.ctl.Image().Broker(f.result.Preferred); br == nil || br.Listener(fc.endpoint.Name) == nil {
 			f.result.Preferred = -1 // the consumer could not reach it
 		}
 		if f.result.Preferred >= 0 {
@@ -262,7 +262,7 @@ func (f *fetchPart) refuse(b *Broker, fc *fetchCall, err error) {
 	if fc.rack != "" && f.partition != nil && (f.result.Code == codeNotLeaderOrFollower || f.result.Code == codeKafkaStorageError) {
 		// Java, sarama and librdkafka 2.1+ leave a follower on these errors. franz-go and older librdkafka stay
 		// until their lease expires, but they honor a preferred replica before they look at the error.
-		if leader, _ := f.partition.LeaderEpoch(); leader != b.o.NodeID {
+		if leader, _ := f.partition.LeaderEpoch(); leader != b.opts.NodeID {
 			f.result.Preferred = leader
 		}
 	}
@@ -315,8 +315,8 @@ func encodeFetch(b *Broker, slot *listener.Slot, fc *fetchCall, parts []*fetchPa
 		for ; i < n; i++ {
 			f := parts[i]
 			if f.result.Code != codeNone {
-				b.m.error(fetchKey, f.result.Code)
-				endpoints = b.addEndpoint(endpoints, f.result.Leader.Node, fc.at.Name)
+				b.metrics.error(fetchKey, f.result.Code)
+				endpoints = b.addEndpoint(endpoints, f.result.Leader.Node, fc.endpoint.Name)
 			}
 			slot.Buf = dst
 			beyond += f.encode(slot, fc)

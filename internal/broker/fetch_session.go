@@ -34,9 +34,9 @@ const (
 
 // fetchSessions is the cache of sessions.
 type fetchSessions struct {
-	b     *Broker
-	slots int
-	newID func() int32 // random, so that a client from before a restart does not hit another client's session
+	broker *Broker
+	slots  int
+	newID  func() int32 // random, so that a client from before a restart does not hit another client's session
 
 	mu      sync.Mutex
 	byID    map[int32]*fetchSet
@@ -70,7 +70,7 @@ func (c *fetchSessions) open(s *session, q *wire.Fetch) (*fetchSet, int16) {
 func (c *fetchSessions) plain(s *session, q *wire.Fetch) *fetchSet {
 	set := s.plain
 	if set == nil || !set.claim() {
-		set = &fetchSet{b: c.b, busy: true}
+		set = &fetchSet{broker: c.broker, busy: true}
 		s.plain = set
 	}
 	set.fill(s, q)
@@ -108,7 +108,7 @@ func (c *fetchSessions) begin(s *session, q *wire.Fetch) *fetchSet {
 	evicted, ok := c.roomLocked(len(q.Partitions), s.read)
 	var set *fetchSet
 	if ok {
-		set = &fetchSet{b: c.b, subject: s.subject, byID: q.Version >= 13, busy: true, epoch: 1, begun: s.read, used: s.read, size: len(q.Partitions)}
+		set = &fetchSet{broker: c.broker, subject: s.subject, byID: q.Version >= 13, busy: true, epoch: 1, begun: s.read, used: s.read, size: len(q.Partitions)}
 		for set.id == 0 || c.byID[set.id] != nil {
 			set.id = c.newID()
 		}
@@ -172,7 +172,7 @@ func (c *fetchSessions) sweep() {
 		}
 	}
 	c.sweeper = nil
-	if len(c.byID) > 0 && c.b.ctx.Err() == nil {
+	if len(c.byID) > 0 && c.broker.ctx.Err() == nil {
 		c.sweeper = time.AfterFunc(sweepEvery, c.sweep)
 	}
 	c.mu.Unlock()
@@ -260,7 +260,7 @@ func (set *fetchSet) update(q *wire.Fetch) {
 			f := set.index[sessionPartition{string(t.Name), t.ID, want.Index}]
 			if f == nil {
 				f = &fetchPart{id: t.ID, index: want.Index}
-				f.find(set.b, t, set.byID, &name)
+				f.find(set.broker, t, set.byID, &name)
 				f.sub = replica.Subscription{Reader: set, Tag: f}
 				set.index[sessionPartition{f.topic, f.id, f.index}] = f
 				if f.partition != nil {
@@ -305,7 +305,7 @@ func (set *fetchSet) retryLookups() {
 		}
 		t := wire.FetchTopic{Name: []byte(f.topic), ID: f.id}
 		before := f.partition
-		f.find(set.b, &t, set.byID, &f.topic)
+		f.find(set.broker, &t, set.byID, &f.topic)
 		if f.partition == before {
 			continue
 		}

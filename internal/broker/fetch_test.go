@@ -458,7 +458,7 @@ func TestAMinimumIsNotWaitedForWhereThereIsMore(t *testing.T) {
 			produceTo(c, 9, produceOf(many, acksAll, batch))
 		}
 		segments := func(topic string) int {
-			p, err := b.broker.o.Replicas.ByName([]byte(topic), 0)
+			p, err := b.broker.opts.Replicas.ByName([]byte(topic), 0)
 			b.must(err)
 			return p.LocalLog().Segments()
 		}
@@ -563,7 +563,7 @@ func TestTrap39_OffsetsOutOfRange(t *testing.T) {
 		for range 3 {
 			produceTo(c, 9, produceOf(topic, acksAll, batchOf(t, nil, "a")))
 		}
-		p, err := b.broker.o.Replicas.ByID(topic.id, 0)
+		p, err := b.broker.opts.Replicas.ByID(topic.id, 0)
 		b.must(err)
 		log := p.LocalLog()
 		b.must(log.TrimBefore(2))
@@ -588,7 +588,7 @@ func TestTrap40_LeaderEpochs(t *testing.T) {
 		b.ctl.fence(1)
 		b.ctl.unfence(1)
 		synctest.Wait()
-		p, err := b.broker.o.Replicas.ByID(topic.id, 0)
+		p, err := b.broker.opts.Replicas.ByID(topic.id, 0)
 		b.must(err)
 		_, epoch := p.LeaderEpoch()
 		if epoch < 1 {

@@ -21,9 +21,9 @@ import (
 // marked or was not read to its end, so the cost of a poll depends on what has changed and not on the size of
 // the session. A fetch without a session subscribes when it starts to wait.
 type fetchSet struct {
-	b    *Broker
-	id   int32 // 0 without a session
-	byID bool  // topics are identified by id
+	broker *Broker
+	id     int32 // 0 without a session
+	byID   bool  // topics are identified by id
 
 	// These belong to the goroutine that marked the set busy.
 	*fetchParts
@@ -46,10 +46,10 @@ type fetchSet struct {
 	removed    bool // the session was removed from the cache
 	ended      bool // the removed session's parts were unsubscribed
 
-	begun time.Time // session only: time of the first request
-	used  time.Time // time of the last request; guarded by the cache's mu
-	size  int       // partitions that the cache counts for it; guarded by the cache's mu
-	w     fetchWait // the storage that wait points to
+	begun       time.Time // session only: time of the first request
+	used        time.Time // time of the last request; guarded by the cache's mu
+	size        int       // partitions that the cache counts for it; guarded by the cache's mu
+	waitStorage fetchWait // the storage that wait points to
 }
 
 // fetchParts holds the slices of a set. Without a session they come from a pool and are returned with the
@@ -75,13 +75,13 @@ type sessionPartition struct {
 // fetchWait is the request that is being served on a set.
 type fetchWait struct {
 	fetchCall
-	s     *session
-	slot  *listener.Slot
-	until time.Time
-	cold  bool  // a part has depended on the object store
-	timed bool  // the set's timer is running for this request
-	need  int64 // bytes that must be appended before the next attempt to respond; guarded by the set's mu
-	woken bool  // a goroutine is about to make that attempt; guarded by the set's mu
+	session *session
+	slot    *listener.Slot
+	until   time.Time
+	cold    bool  // a part has depended on the object store
+	timed   bool  // the set's timer is running for this request
+	need    int64 // bytes that must be appended before the next attempt to respond; guarded by the set's mu
+	woken   bool  // a goroutine is about to make that attempt; guarded by the set's mu
 }
 
 // runner is the kind of goroutine that tries to respond to a fetch.
@@ -100,9 +100,9 @@ const (
 // serve responds to a request, or leaves it waiting for enough records. Only the reader of the slot's
 // connection calls it, after it has marked the set busy.
 func (set *fetchSet) serve(s *session, slot *listener.Slot, fc fetchCall, wait time.Duration) {
-	set.w = fetchWait{fetchCall: fc, s: s, slot: slot, until: fc.start.Add(wait)}
+	set.waitStorage = fetchWait{fetchCall: fc, session: s, slot: slot, until: fc.start.Add(wait)}
 	set.mu.Lock()
-	set.wait = &set.w
+	set.wait = &set.waitStorage
 	set.forced = wait <= 0 || fc.minBytes <= 0
 	set.mu.Unlock()
 	set.answer(readerRunner)
@@ -171,7 +171,7 @@ func (set *fetchSet) tryAnswer(r runner) {
 
 // answer reads the parts, and then responds or leaves the request waiting. The caller has marked the set busy.
 func (set *fetchSet) answer(r runner) {
-	w := &set.w
+	w := &set.waitStorage
 	w.runner = r
 	for {
 		set.mu.Lock()
@@ -210,8 +210,8 @@ func (set *fetchSet) answer(r runner) {
 // shorter. Otherwise the client would poll the download, or its error, in a tight loop. It reports whether the
 // request has changed.
 func (set *fetchSet) extendWait(w *fetchWait) bool {
-	until := w.start.Add(set.b.o.Configs.Config().Tiering.FetchMaxWait)
-	if w.runner != readerRunner || w.s.overdrawn || w.minBytes > 0 && !w.until.Before(until) {
+	until := w.start.Add(set.broker.opts.Configs.Config().Tiering.FetchMaxWait)
+	if w.runner != readerRunner || w.session.overdrawn || w.minBytes > 0 && !w.until.Before(until) {
 		return false
 	}
 	set.mu.Lock()
@@ -231,16 +231,16 @@ func (set *fetchSet) answerInBackground() {
 // respond completes the response with the parts that readParts has chosen. The set is idle before the client can read the
 // response, so that its next request finds the set idle.
 func (set *fetchSet) respond(w *fetchWait) {
-	if w.s.loginEnded() || set.throttle(w) {
+	if w.session.loginEnded() || set.throttle(w) {
 		set.respondEmpty(w)
 	} else {
-		encodeFetch(set.b, w.slot, &w.fetchCall, set.chosen)
+		encodeFetch(set.broker, w.slot, &w.fetchCall, set.chosen)
 		set.settleSession()
 	}
-	slot, client, r := w.slot, w.s.client, w.runner
+	slot, client, r := w.slot, w.session.client, w.runner
 	if w.timed {
 		set.timer.Stop()
-		w.s.endWait(set)
+		w.session.endWait(set)
 	}
 	set.unsubscribeParts()
 	if set.id == 0 {
@@ -253,7 +253,7 @@ func (set *fetchSet) respond(w *fetchWait) {
 	took := w.memoryTaken
 	set.idle()
 	slot.Done()
-	set.b.o.Memory.Give(took)
+	set.broker.opts.Memory.Give(took)
 	switch r {
 	case readerRunner:
 	case dedicatedRunner:
@@ -273,7 +273,7 @@ func (set *fetchSet) idle() {
 		set.mu.Lock()
 	}
 	set.wait, set.busy, set.forced = nil, false, false
-	set.w = fetchWait{} // under mu, because a timer that could not be stopped may read it
+	set.waitStorage = fetchWait{} // under mu, because a timer that could not be stopped may read it
 	set.mu.Unlock()
 }
 
@@ -286,7 +286,7 @@ func (set *fetchSet) idle() {
 func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 	unknown := false
 	set.chosen = set.chosen[:0]
-	rights := set.b.authorizer()
+	rights := set.broker.authorizer()
 	edition := rights.Edition()
 	if set.id != 0 && set.decided != edition { // report revoked permissions even for partitions without new records
 		set.decided = edition
@@ -304,10 +304,10 @@ func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 			continue
 		}
 		if edition != f.decided {
-			f.decide(rights, w.s, before)
+			f.decide(rights, w.session, before)
 		}
 		before = f
-		n := f.read(set.b, &w.fetchCall, w.maxBytes-total, total == 0)
+		n := f.read(set.broker, &w.fetchCall, w.maxBytes-total, total == 0)
 		if f.pending {
 			return 0, false, true
 		}
@@ -360,7 +360,7 @@ func (set *fetchSet) beginWait(w *fetchWait) (again bool) {
 	}
 	if !w.timed {
 		w.timed = true
-		w.s.beginWait(set)
+		w.session.beginWait(set)
 		now := time.Now()
 		w.local = now.Sub(w.start) - w.queue
 		set.startTimer(max(w.until.Sub(now), 0))
@@ -416,7 +416,7 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 	if len(q.Partitions) > fewParts {
 		named = make(map[*replica.Partition]*fetchPart, len(q.Partitions))
 	}
-	rights := set.b.authorizer()
+	rights := set.broker.authorizer()
 	for i := range q.Topics {
 		t := &q.Topics[i]
 		name := ""
@@ -433,7 +433,7 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 		for j := t.From; j < t.To; j++ {
 			f := &set.arena[j]
 			*f = fetchPart{id: t.ID, index: q.Partitions[j].Index, want: q.Partitions[j], decided: decided, forbidden: forbidden}
-			f.find(set.b, t, q.Version >= 13, &name)
+			f.find(set.broker, t, q.Version >= 13, &name)
 			if before := set.named(f.partition, named); before != nil && !forbidden { // otherwise the result count would reveal which partitions exist
 				before.want = f.want
 				continue
@@ -466,10 +466,10 @@ func (set *fetchSet) named(p *replica.Partition, named map[*replica.Partition]*f
 // alias the frame. If the topic does not exist, its name is copied into *name once for all its parts.
 func (f *fetchPart) find(b *Broker, t *wire.FetchTopic, byID bool, name *string) {
 	if byID {
-		f.partition, f.err = b.o.Replicas.ByID(t.ID, f.index)
+		f.partition, f.err = b.opts.Replicas.ByID(t.ID, f.index)
 		return
 	}
-	f.partition, f.err = b.o.Replicas.ByName(t.Name, f.index)
+	f.partition, f.err = b.opts.Replicas.ByName(t.Name, f.index)
 	if f.partition != nil {
 		f.topic = f.partition.Topic
 		return

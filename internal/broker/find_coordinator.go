@@ -58,7 +58,7 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 	defer cancel()
 	began := time.Now()
 	for i := range resp.Coordinators {
-		if one := &resp.Coordinators[i]; one.NodeID == b.o.NodeID {
+		if one := &resp.Coordinators[i]; one.NodeID == b.opts.NodeID {
 			if err := b.awaitCoordinator(loading, req.CoordinatorType, one.Key); err != nil {
 				one.NodeID, one.Host, one.Port = -1, "", -1
 				one.ErrorCode, one.ErrorMessage = codeCoordinatorNotAvailable, message(err)
@@ -76,11 +76,11 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 // awaitCoordinator waits until this broker has loaded the state of a key, and checks that it still coordinates it.
 func (b *Broker) awaitCoordinator(ctx context.Context, kind int8, key string) error {
 	if kind == coordinatorOfGroups {
-		b.o.Groups.AwaitLoaded(ctx, key)
-		return b.o.Groups.Coordinates(ctx, key)
+		b.opts.Groups.AwaitLoaded(ctx, key)
+		return b.opts.Groups.Coordinates(ctx, key)
 	}
-	b.o.TxnCoordinator.AwaitLoaded(ctx, key)
-	return b.o.TxnCoordinator.Coordinates(ctx, key)
+	b.opts.TxnCoordinator.AwaitLoaded(ctx, key)
+	return b.opts.TxnCoordinator.Coordinates(ctx, key)
 }
 
 func (b *Broker) coordinatorOf(c *call, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
@@ -164,11 +164,11 @@ func (b *Broker) internalTopic(ctx context.Context, name string) (*metadata.Topi
 func (b *Broker) newInternalTopic(name string) *clusterv1.CreateTopics_Topic {
 	switch {
 	case name == group.Topic:
-		return b.o.Groups.NewTopic()
+		return b.opts.Groups.NewTopic()
 	case name == txn.Topic && b.requireTransactions() == nil:
-		return b.o.TxnCoordinator.NewTopic()
+		return b.opts.TxnCoordinator.NewTopic()
 	case name == metadata.ShareGroupStateTopic && b.ctl.Image().FeatureLevel(metadata.ShareVersion) > 0:
-		return b.o.ShareState.NewTopic()
+		return b.opts.ShareState.NewTopic()
 	}
 	return nil
 }

@@ -175,7 +175,7 @@ func FuzzServe(f *testing.F) {
 			<-done
 			checkResponse(t, frame, got.Bytes())
 			synctest.Wait()
-			if used := b.broker.o.Memory.Used(); used != 0 {
+			if used := b.broker.opts.Memory.Used(); used != 0 {
 				t.Errorf("%d bytes are held for nobody", used)
 			}
 		})

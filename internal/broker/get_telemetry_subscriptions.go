@@ -15,7 +15,7 @@ var telemetryCodecs = []int8{int8(record.Zstd), int8(record.Lz4), int8(record.Gz
 // GetTelemetrySubscriptions (key 71), version 0, at any broker: the metrics that a client should push (KIP-714).
 func (b *Broker) getTelemetrySubscriptions(c *call, req *kmsg.GetTelemetrySubscriptionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
-	if b.o.Telemetry == nil {
+	if b.opts.Telemetry == nil {
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	}
@@ -33,7 +33,7 @@ func (b *Broker) getTelemetrySubscriptions(c *call, req *kmsg.GetTelemetrySubscr
 // openTelemetry returns the connection's telemetry session, which it opens on first use.
 func (s *session) openTelemetry() *telemetry.Session {
 	if s.telemetry == nil {
-		s.telemetry = s.b.o.Telemetry.Open()
+		s.telemetry = s.broker.opts.Telemetry.Open()
 	}
 	return s.telemetry
 }

@@ -16,10 +16,10 @@ var groupFeatures = map[group.Type]string{
 // authorizeGroupOfType returns UNSUPPORTED_VERSION unless the cluster and this broker have enabled a type of group, and
 // then authorizes an operation on a group.
 func (s *session) authorizeGroupOfType(t group.Type, op acl.Operation, id string) error {
-	if err := s.b.ctl.Image().RequireFeature(t.String()+" groups", groupFeatures[t], 1); err != nil {
+	if err := s.broker.ctl.Image().RequireFeature(t.String()+" groups", groupFeatures[t], 1); err != nil {
 		return metadata.Errorf(codeUnsupportedVersion, "%s", err.Message)
 	}
-	if t != group.Share && !s.b.o.Groups.Enabled(t) { // as in Kafka, only the feature controls share groups
+	if t != group.Share && !s.broker.opts.Groups.Enabled(t) { // as in Kafka, only the feature controls share groups
 		return metadata.Errorf(codeUnsupportedVersion, "the %v protocol is disabled; add it to group.coordinator.rebalance.protocols", t)
 	}
 	return s.authorize(op, acl.Group, id)
@@ -57,7 +57,7 @@ func describeGroupsOfType[D, R any](
 			answer(none, err)
 			continue
 		}
-		s.b.o.Groups.Submit(id,
+		s.broker.opts.Groups.Submit(id,
 			func(m *group.Machine, _ coordinator.Now) coordinator.Result { return read(m, id, answer) },
 			func(err error) { answer(none, err) })
 	}

@@ -177,7 +177,7 @@ func TestDeletionWhereThereIsNoState(t *testing.T) {
 		b.groupTopic()
 		c := b.dial()
 		b.commitAndFetch(c, 9, "g", "", -1)
-		b.broker.o.Groups.Shards().Load(coordinator.PartitionFor("g", 5), 99, stuckLog{})
+		b.broker.opts.Groups.Shards().Load(coordinator.PartitionFor("g", 5), 99, stuckLog{})
 		b.settle()
 		other := ""
 		for i := 0; coordinator.PartitionFor(other, 5) == coordinator.PartitionFor("g", 5); i++ {
@@ -187,7 +187,7 @@ func TestDeletionWhereThereIsNoState(t *testing.T) {
 		wantEqual(t, "each by its shard", deleteGroups(c, 3, "g", other), []int16{codeCoordinatorLoadInProgress, 0})
 		top, _ := deleteOffsets(c, "g", "x")
 		wantEqual(t, "OffsetDelete", top, codeCoordinatorLoadInProgress)
-		b.broker.o.Groups.Shards().Unload(coordinator.PartitionFor("g", 5), 100)
+		b.broker.opts.Groups.Shards().Unload(coordinator.PartitionFor("g", 5), 100)
 		b.settle()
 		wantEqual(t, "it has moved", deleteGroups(c, 3, "g"), []int16{codeNotCoordinator})
 		top, _ = deleteOffsets(c, "g", "x")

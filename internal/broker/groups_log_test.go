@@ -65,7 +65,7 @@ func TestALongLogIsLoaded(t *testing.T) {
 		}
 		segments := 0
 		for p := range int32(5) {
-			part, err := b.broker.o.Replicas.ByName([]byte(group.Topic), p)
+			part, err := b.broker.opts.Replicas.ByName([]byte(group.Topic), p)
 			b.must(err)
 			log := part.LocalLog()
 			segments += log.Segments()
@@ -116,7 +116,7 @@ func besideDamage(t *testing.T, test func(t *testing.T, b *box)) {
 // TestADamagedLogOfGroups: the storage learns of it, so that another replica can take over.
 func TestADamagedLogOfGroups(t *testing.T) {
 	besideDamage(t, func(t *testing.T, b *box) {
-		part, err := b.broker.o.Replicas.ByName([]byte(group.Topic), coordinator.PartitionFor("g", 5))
+		part, err := b.broker.opts.Replicas.ByName([]byte(group.Topic), coordinator.PartitionFor("g", 5))
 		b.must(err)
 		log := part.LocalLog()
 		time.Sleep(time.Second)

@@ -614,7 +614,7 @@ func TestWhileAGroupLoads(t *testing.T) {
 		b.groupTopic()
 		c := b.dial()
 		b.commitAndFetch(c, 9, "g", "", -1)
-		b.broker.o.Groups.Shards().Load(coordinator.PartitionFor("g", 5), 99, stuckLog{})
+		b.broker.opts.Groups.Shards().Load(coordinator.PartitionFor("g", 5), 99, stuckLog{})
 		synctest.Wait()
 
 		hb := kmsg.NewPtrHeartbeatRequest()

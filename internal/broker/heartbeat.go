@@ -30,7 +30,7 @@ func (b *Broker) heartbeat(c *call, req *kmsg.HeartbeatRequest, r *reply) {
 		return
 	}
 	beat := group.HeartbeatRequest{Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation}
-	b.o.Groups.Submit(req.Group,
+	b.opts.Groups.Submit(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Heartbeat(now, beat, answer) },
 		func(err error) {
 			if errors.Is(err, coordinator.ErrLoading) {

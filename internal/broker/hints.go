@@ -17,7 +17,7 @@ func (b *Broker) leaderHint(name []byte, id metadata.ID, byID bool, index int32)
 		return wire.NoLeaderHint
 	}
 	p := t.Partitions[index]
-	if p.Leader == metadata.NoLeader || b.o.Replicas.Deposed() || b.o.Replicas.Isolated() {
+	if p.Leader == metadata.NoLeader || b.opts.Replicas.Deposed() || b.opts.Replicas.Isolated() {
 		return wire.NoLeaderHint
 	}
 	return wire.LeaderHint{Node: p.Leader, Epoch: p.LeaderEpoch}
@@ -46,7 +46,7 @@ func (b *Broker) addEndpoint(to []wire.Endpoint, node int32, listener string) []
 
 // noteIsolation records that the client produces or fetches while this broker is isolated.
 func (s *session) noteIsolation() {
-	if s.b.o.Replicas.Isolated() {
+	if s.broker.opts.Replicas.Isolated() {
 		s.stranded.Store(true)
 	}
 }
@@ -54,5 +54,5 @@ func (s *session) noteIsolation() {
 // mustMove reports whether the client should get its metadata from another broker. An isolated broker may be the
 // only survivor, so it keeps serving admin clients.
 func (s *session) mustMove() bool {
-	return s.b.o.Replicas.Deposed() || s.b.o.Replicas.Isolated() && s.stranded.Load()
+	return s.broker.opts.Replicas.Deposed() || s.broker.opts.Replicas.Isolated() && s.stranded.Load()
 }

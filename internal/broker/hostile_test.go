@@ -144,7 +144,7 @@ func TestManyPartitions(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		const n = 1100
 		b.topic("t", n)
-		account := b.broker.o.Memory
+		account := b.broker.opts.Memory
 
 		produce := kmsg.NewPtrProduceRequest()
 		produce.Acks, produce.TimeoutMillis = 1, 1000

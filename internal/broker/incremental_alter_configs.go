@@ -17,7 +17,7 @@ func (b *Broker) incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConf
 	alterations := make([]alteration, 0, len(req.Resources))
 	for i := range req.Resources {
 		r := &req.Resources[i]
-		a := alteration{kind: config.Kind(r.ResourceType), r: &clusterv1.AlterConfigs_Resource{Name: r.ResourceName}}
+		a := alteration{kind: config.Kind(r.ResourceType), resource: &clusterv1.AlterConfigs_Resource{Name: r.ResourceName}}
 		for _, e := range r.Configs {
 			a.change(e.Name, int8(e.Op), e.Value)
 		}
@@ -27,7 +27,7 @@ func (b *Broker) incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConf
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for _, a := range alterations {
 		r := kmsg.NewIncrementalAlterConfigsResponseResource()
-		r.ResourceType, r.ResourceName = kmsg.ConfigResourceType(a.kind), text(a.r.Name)
+		r.ResourceType, r.ResourceName = kmsg.ConfigResourceType(a.kind), text(a.resource.Name)
 		r.ErrorCode, r.ErrorMessage = a.result()
 		resp.Resources = append(resp.Resources, r)
 	}

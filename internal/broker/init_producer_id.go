@@ -121,11 +121,11 @@ func (b *Broker) nextBlock(ctx context.Context) error {
 		return nil
 	}
 	var epoch int64
-	if br := b.ctl.Image().Broker(b.o.NodeID); br != nil {
+	if br := b.ctl.Image().Broker(b.opts.NodeID); br != nil {
 		epoch = br.Epoch
 	}
 	answer, err := b.ctl.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AllocateProducerIds{
-		AllocateProducerIds: &clusterv1.AllocateProducerIds{BrokerId: b.o.NodeID, BrokerEpoch: epoch},
+		AllocateProducerIds: &clusterv1.AllocateProducerIds{BrokerId: b.opts.NodeID, BrokerEpoch: epoch},
 	}})
 	if err == nil {
 		err = metadata.AnswerError(answer)

@@ -42,7 +42,7 @@ func (b *Broker) joinGroup(c *call, req *kmsg.JoinGroupRequest, r *reply) {
 		answer(group.JoinAnswer{Err: err, MemberID: join.MemberID, Generation: -1})
 		return
 	}
-	b.o.Groups.SubmitWrite(req.Group,
+	b.opts.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Join(now, join, answer) },
 		func(err error) { answer(group.JoinAnswer{Err: err, MemberID: join.MemberID, Generation: -1}) })
 }

@@ -32,7 +32,7 @@ func (b *Broker) leaveGroup(c *call, req *kmsg.LeaveGroupRequest, r *reply) {
 		answer(group.LeaveAnswer{Err: err})
 		return
 	}
-	b.o.Groups.SubmitWrite(req.Group,
+	b.opts.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
 			return m.Leave(now, req.Group, leavers, answer)
 		},

@@ -24,7 +24,7 @@ import (
 // partial list for a complete one. As in Kafka, the groups of a shard that fails to load are omitted.
 func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	resp := kmsg.NewPtrListGroupsResponse()
-	groups, s := b.o.Groups, c.session
+	groups, s := b.opts.Groups, c.session
 	partitions := groups.Shards().Partitions()
 	g := pendingAnswers{left: len(partitions) + 1, done: func() {
 		if resp.ErrorCode != codeNone {

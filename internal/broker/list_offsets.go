@@ -94,7 +94,7 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 
 // addStuckQueues adds the stuck queues that the client may describe, for "cluster status".
 func (b *Broker) addStuckQueues(s *session, resp *kmsg.ListOffsetsResponse) {
-	stuck := slices.DeleteFunc(b.o.StuckQueues(), func(q wire.StuckQueue) bool {
+	stuck := slices.DeleteFunc(b.opts.StuckQueues(), func(q wire.StuckQueue) bool {
 		return !s.allowed(acl.Describe, acl.Group, q.Group) || !s.allowed(acl.Describe, acl.Topic, q.Topic)
 	})
 	encoded, _ := json.Marshal(stuck) // strings and integers always encode
@@ -113,7 +113,7 @@ func (b *Broker) listedPartition(opening context.Context, c *call, topic string,
 	if since, special := sinceVersion[q.Timestamp]; q.Timestamp < 0 && (!special || c.version < since) {
 		return nil, codeUnsupportedVersion
 	}
-	p, err := b.o.Replicas.ByName([]byte(topic), q.Partition)
+	p, err := b.opts.Replicas.ByName([]byte(topic), q.Partition)
 	if err == nil {
 		if p.Opening() { // clients request a topic's offsets as soon as it is created
 			began := time.Now()

@@ -21,8 +21,8 @@ const (
 // offsetSearches looks up the partitions of one ListOffsets request. Those that may need the object store run last, and
 // concurrently, within the request's timeout (KIP-1075).
 type offsetSearches struct {
-	b      *Broker
-	c      *call
+	broker *Broker
+	call   *call
 	req    *kmsg.ListOffsetsRequest
 	began  time.Time
 	remote []func(context.Context)
@@ -31,7 +31,7 @@ type offsetSearches struct {
 }
 
 func (b *Broker) newSearches(c *call, req *kmsg.ListOffsetsRequest) *offsetSearches {
-	s := &offsetSearches{b: b, c: c, req: req, began: time.Now()}
+	s := &offsetSearches{broker: b, call: c, req: req, began: time.Now()}
 	_, s.unreadable = wire.Tag(&req.UnknownTags, wire.TagUnreadable)
 	_, s.overdue = wire.Tag(&req.UnknownTags, wire.TagOverdueTransaction)
 	return s
@@ -43,7 +43,7 @@ func (s *offsetSearches) start(p *replica.Partition, q *kmsg.ListOffsetsRequestT
 	if (age || q.Timestamp >= 0 || q.Timestamp == maxTimestamp) && p.HasRemote() {
 		s.remote = append(s.remote, func(ctx context.Context) { s.search(ctx, p, q, r) })
 	} else {
-		s.search(s.c.ctx, p, q, r)
+		s.search(s.call.ctx, p, q, r)
 	}
 }
 
@@ -51,12 +51,12 @@ func (s *offsetSearches) wait() {
 	if len(s.remote) == 0 {
 		return
 	}
-	defer s.c.awaited(time.Now())
-	timeout := s.b.o.Configs.Config().Tiering.ListOffsetsTimeout
-	if s.c.version >= 10 && s.req.TimeoutMillis > 0 {
+	defer s.call.awaited(time.Now())
+	timeout := s.broker.opts.Configs.Config().Tiering.ListOffsetsTimeout
+	if s.call.version >= 10 && s.req.TimeoutMillis > 0 {
 		timeout = time.Duration(s.req.TimeoutMillis) * time.Millisecond
 	}
-	ctx, cancel := context.WithDeadline(s.c.ctx, s.began.Add(timeout))
+	ctx, cancel := context.WithDeadline(s.call.ctx, s.began.Add(timeout))
 	defer cancel()
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, remoteSearches)
@@ -73,7 +73,7 @@ func (s *offsetSearches) wait() {
 func (s *offsetSearches) search(ctx context.Context, p *replica.Partition, q *kmsg.ListOffsetsRequestTopicPartition, r *kmsg.ListOffsetsResponseTopicPartition) {
 	if err := offsetFor(ctx, p, q.Timestamp, s.req.IsolationLevel == 1, r); err != nil {
 		*r = noOffset(q.Partition, code(err))
-		if r.ErrorCode == codeOffsetNotAvailable && s.c.version < 5 {
+		if r.ErrorCode == codeOffsetNotAvailable && s.call.version < 5 {
 			r.ErrorCode = codeLeaderNotAvailable
 		}
 		return
@@ -91,6 +91,6 @@ func (s *offsetSearches) search(ctx context.Context, p *replica.Partition, q *km
 	if committed, ok := wire.BacklogAgeTag(&q.UnknownTags); ok {
 		ctx, cancel := context.WithDeadline(ctx, s.began.Add(backlogAgeWait))
 		defer cancel()
-		wire.SetBacklogAgeTag(&r.UnknownTags, p.BacklogAge(ctx, committed, s.b.o.Clock.NowMillis()))
+		wire.SetBacklogAgeTag(&r.UnknownTags, p.BacklogAge(ctx, committed, s.broker.opts.Clock.NowMillis()))
 	}
 }

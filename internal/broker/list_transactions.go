@@ -50,7 +50,7 @@ func (b *Broker) transactionFilter(req *kmsg.ListTransactionsRequest) (match fun
 		}
 	}
 	producers := slices.Sorted(slices.Values(req.ProducerIDFilters))
-	now := b.o.Clock.NowMillis()
+	now := b.opts.Clock.NowMillis()
 	return func(md *txn.Metadata) bool {
 		_, listed := slices.BinarySearch(producers, md.Producer.ID)
 		return (len(req.StateFilters) == 0 || states[md.State]) && (len(producers) == 0 || listed) &&
@@ -68,7 +68,7 @@ func (b *Broker) matchingTransactions(c *call, match func(*txn.Metadata) bool, p
 		return nil, err
 	}
 	began := time.Now()
-	list, err := b.o.TxnCoordinator.List(c.ctx, match)
+	list, err := b.opts.TxnCoordinator.List(c.ctx, match)
 	c.awaited(began)
 	list = slices.DeleteFunc(list, func(l txn.Listed) bool {
 		return c.ctx.Err() != nil || !c.session.allowed(acl.Describe, acl.TransactionalID, l.ID) || re != nil && !matchesWhole(re, l.ID)

@@ -75,7 +75,7 @@ func (s *session) loginEnded() bool {
 		return false
 	}
 	ends := s.login.ends.Load()
-	return ends != 0 && int64(time.Since(s.b.began)) >= ends
+	return ends != 0 && int64(time.Since(s.broker.began)) >= ends
 }
 
 // admit returns an error if the connection's authentication state does not allow a request.
@@ -98,7 +98,7 @@ func (s *session) admit(key int16) error {
 			return fmt.Errorf("broker: %s request before SASL authentication; this listener requires security.protocol=SASL_PLAINTEXT or SASL_SSL", name())
 		}
 	case key != saslHandshakeKey && s.loginEnded():
-		s.b.m.expired.Inc()
+		s.broker.metrics.expired.Inc()
 		return fmt.Errorf("broker: %s request from %q after the SASL session expired without re-authentication (connections.max.reauth.ms)", name(), s.user)
 	}
 	return nil
@@ -127,7 +127,7 @@ func (l *login) handshake(s *session, mechanism string, version int16) (code int
 // next processes one token from the client. It may block while it waits for a turn to hash a password, and
 // after a failure, to slow down password guessing.
 func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Duration, err error) {
-	users := s.b.Users()
+	users := s.broker.Users()
 	reply, done, err := l.take(s, token)
 	if err != nil {
 		s.refuseLogin(err)
@@ -146,23 +146,23 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 	}
 	limited := lifetime > 0
 	if at := l.state.Ends(); at != 0 { // the token may already have expired, within the allowed clock skew
-		if left := LoginTime(at - s.b.o.Clock.NowMillis()); !limited || left < lifetime {
+		if left := LoginTime(at - s.broker.opts.Clock.NowMillis()); !limited || left < lifetime {
 			lifetime, limited = left, true
 		}
 	}
 	ends := int64(0)
 	if limited {
-		ends = max(int64(time.Since(s.b.began)+lifetime), 1)
+		ends = max(int64(time.Since(s.broker.began)+lifetime), 1)
 	}
 	l.ends.Store(ends)
 	if user := l.state.User(); s.user != user { // do not write during re-authentication: other goroutines may be reading
 		s.is(user)
 	}
-	s.b.m.logins.WithLabelValues(s.client.Endpoint().Name, l.state.Mechanism(), "accepted").Inc()
+	s.broker.metrics.logins.WithLabelValues(s.client.Endpoint().Name, l.state.Mechanism(), "accepted").Inc()
 	if l.state.Mechanism() != sasl.OAuthBearer { // OAuth users belong to the identity provider, so they cannot be deleted here
 		l.named.Store(l.state.Named())
-		s.b.loggedIn.add(s)
-		if !l.state.Named() && s.b.Users().Deleted(s.user, users) { // deleted while the password was being checked
+		s.broker.loggedIn.add(s)
+		if !l.state.Named() && s.broker.Users().Deleted(s.user, users) { // deleted while the password was being checked
 			s.client.Close(errNoUser)
 		}
 	}
@@ -177,7 +177,7 @@ func (l *login) take(s *session, token []byte) (reply []byte, done bool, err err
 	}
 	ctx, stop := s.client.UntilStopped()
 	defer stop()
-	waitErr := s.b.InTurn(ctx, s.host, func() {
+	waitErr := s.broker.InTurn(ctx, s.host, func() {
 		defer func(at time.Time) { l.worked = time.Since(at) }(time.Now())
 		if s.client.HungUp() { // the client may have left during the wait
 			err = errClientGone
@@ -242,17 +242,17 @@ func (s *session) noteRefusal(why error) {
 	if errors.As(why, &refused) {
 		user = refused.User
 	}
-	s.b.m.logins.WithLabelValues(s.client.Endpoint().Name, s.login.state.Mechanism(), "refused").Inc()
+	s.broker.metrics.logins.WithLabelValues(s.client.Endpoint().Name, s.login.state.Mechanism(), "refused").Inc()
 	who := s.who()
 	who.User = user
-	s.b.o.Audit.Refused(who, audit.LogIn, s.login.state.Mechanism(), why.Error())
+	s.broker.opts.Audit.Refused(who, audit.LogIn, s.login.state.Mechanism(), why.Error())
 }
 
 // token serves a raw SASL token, which is not wrapped in a Kafka request.
 func (s *session) token(frame []byte) func() {
 	token := s.copyBody(frame)
 	return func() {
-		defer s.b.o.Memory.Give(int64(len(token)))
+		defer s.broker.opts.Memory.Give(int64(len(token)))
 		reply, _, err := s.login.next(s, token)
 		if err != nil { // raw tokens cannot carry an error
 			s.client.Close(err)

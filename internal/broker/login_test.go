@@ -143,7 +143,7 @@ func TestNothingIsServedBeforeALogin(t *testing.T) {
 			}
 			wantEqual(t, "commands", len(b.ctl.asked), asked)
 			wantEqual(t, "changes", b.ctl.Image().Index(), before)
-			p, err := b.broker.o.Replicas.ByName([]byte(seen), 0)
+			p, err := b.broker.opts.Replicas.ByName([]byte(seen), 0)
 			b.must(err)
 			wantEqual(t, "records", p.HighWatermark(), 0)
 			c := dial()
@@ -204,20 +204,20 @@ func TestRefusedClientsHoldLittle(t *testing.T) {
 		}
 		c.send(req, 2)
 		synctest.Wait()
-		wantEqual(t, "bytes of the account", b.broker.o.Memory.Used(), len(req.SASLAuthBytes))
+		wantEqual(t, "bytes of the account", b.broker.opts.Memory.Used(), len(req.SASLAuthBytes))
 		time.Sleep(time.Second)
 		bare.handshake("PLAIN", 0)
 		bare.writeRaw(make([]byte, 1000))
 		synctest.Wait()
-		wantEqual(t, "bytes of the account for a token", b.broker.o.Memory.Used(), 1000)
+		wantEqual(t, "bytes of the account for a token", b.broker.opts.Memory.Used(), 1000)
 		time.Sleep(time.Second)
-		wantEqual(t, "bytes that are left", b.broker.o.Memory.Used(), 0)
+		wantEqual(t, "bytes that are left", b.broker.opts.Memory.Used(), 0)
 		unknown := b.dial()
 		ask := kmsg.NewPtrSASLHandshakeRequest()
 		ask.Mechanism = "GSSAPI"
 		unknown.send(ask, 1)
 		synctest.Wait()
-		wantEqual(t, "bytes of the account for a mechanism that is not offered", b.broker.o.Memory.Used(), 0)
+		wantEqual(t, "bytes of the account for a mechanism that is not offered", b.broker.opts.Memory.Used(), 0)
 	}, withLogins)
 }
 
@@ -482,7 +482,7 @@ func TestTheUserIsReal(t *testing.T) {
 		}}})
 		c := b.dial()
 		c.plain("a", "b")
-		b.broker.o.Quotas.Client(nil, "a", "raw").Charge(quota.Request, 1e4)
+		b.broker.opts.Quotas.Client(nil, "a", "raw").Charge(quota.Request, 1e4)
 		wantEqual(t, "throttled", do[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 12).ThrottleMillis > 0, true)
 		req := kmsg.NewPtrDeleteTopicsRequest()
 		rt := kmsg.NewDeleteTopicsRequestTopic()
@@ -535,7 +535,7 @@ func TestTokensOfClients(t *testing.T) {
 			if token != "of alice" {
 				return "", 0, errors.New("it has ended")
 			}
-			return "alice", b.broker.o.Clock.NowMillis() + left, nil
+			return "alice", b.broker.opts.Clock.NowMillis() + left, nil
 		}
 		for token, want := range map[string]error{"of alice": nil, "of bob": kerr.SaslAuthenticationFailed} {
 			if err := b.ping(oauth.Auth{Token: token}.AsMechanism()); !errors.Is(err, want) {

@@ -26,7 +26,7 @@ const fewTopics = 100
 // closes or the request times out.
 func (c *call) awaitPlace() bool {
 	defer c.awaited(time.Now())
-	return c.session.b.largeAnswers.Take(c.ctx, 1, 0, memory.Small) == nil
+	return c.session.broker.largeAnswers.Take(c.ctx, 1, 0, memory.Small) == nil
 }
 
 // Metadata (key 3), versions 0 to 13, at any broker: the live brokers, and topics with their partitions and
@@ -63,7 +63,7 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	if !ok {
 		return nil
 	}
-	if b.s.AutoCreateTopics && (req.AllowAutoTopicCreation || c.version < 4) {
+	if b.settings.AutoCreateTopics && (req.AllowAutoTopicCreation || c.version < 4) {
 		b.autoCreate(c, req.Topics, refused)
 	}
 	if len(req.Topics) > fewTopics {
@@ -72,7 +72,7 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 		}
 		defer b.largeAnswers.Give(1)
 	}
-	v := metadataView{img: b.ctl.Image(), s: c.session, listener: c.listener(), version: c.version, authorized: req.IncludeTopicAuthorizedOperations}
+	v := metadataView{img: b.ctl.Image(), session: c.session, listener: c.listener(), version: c.version, authorized: req.IncludeTopicAuthorizedOperations}
 	resp := b.metadataHead(v.img, v.listener, c.session.operationsAsked(req))
 	type question struct {
 		id   metadata.ID
@@ -93,7 +93,7 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 // awaitPlace fails.
 func (c *call) hiddenTopics(topics []kmsg.MetadataRequestTopic) (refused map[string]error, ok bool) {
 	refused = map[string]error{}
-	b := c.session.b
+	b := c.session.broker
 	if b.authorizer() == nil {
 		return refused, true
 	}
@@ -159,8 +159,8 @@ func (b *Broker) advertisedController(img *metadata.Image, listener string) int3
 	if alive(node) {
 		return node
 	}
-	if alive(b.o.NodeID) {
-		return b.o.NodeID
+	if alive(b.opts.NodeID) {
+		return b.opts.NodeID
 	}
 	for _, br := range img.Brokers() {
 		if alive(br.ID) {
@@ -173,7 +173,7 @@ func (b *Broker) advertisedController(img *metadata.Image, listener string) int3
 // metadataView builds the topics of a response for the clients of one listener, all from the same image.
 type metadataView struct {
 	img        *metadata.Image
-	s          *session
+	session    *session
 	listener   string
 	version    int16
 	authorized bool
@@ -190,7 +190,7 @@ func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.M
 		return missing
 	}
 	if v.authorized && !byID {
-		missing.AuthorizedOperations = v.s.operations(acl.Topic, orEmpty(rt.Topic))
+		missing.AuthorizedOperations = v.session.operations(acl.Topic, orEmpty(rt.Topic))
 	}
 	switch {
 	case v.version < 12 && (byID || rt.Topic == nil):
@@ -199,7 +199,7 @@ func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.M
 	case byID:
 		missing.Topic, missing.ErrorCode = nil, codeUnknownTopicID
 		if t := v.img.TopicByID(rt.TopicID); t != nil {
-			err := v.s.authorize(acl.Describe, acl.Topic, t.Name)
+			err := v.session.authorize(acl.Describe, acl.Topic, t.Name)
 			if err == nil {
 				return v.topic(t)
 			}
@@ -226,7 +226,7 @@ func (v *metadataView) topic(t *metadata.Topic) kmsg.MetadataResponseTopic {
 	mt := kmsg.NewMetadataResponseTopic()
 	mt.Topic, mt.TopicID, mt.IsInternal = &t.Name, t.ID, v.img.IsInternalTopic(t.Name)
 	if v.authorized {
-		mt.AuthorizedOperations = v.s.operations(acl.Topic, t.Name)
+		mt.AuthorizedOperations = v.session.operations(acl.Topic, t.Name)
 	}
 	mt.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i, p := range t.Partitions {
@@ -304,7 +304,7 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused
 			continue
 		}
 		cmd.Topics = append(cmd.Topics, &clusterv1.CreateTopics_Topic{
-			Name: name, NumPartitions: b.s.NumPartitions, ReplicationFactor: replicationFactor(img, b.s.DefaultReplicationFactor),
+			Name: name, NumPartitions: b.settings.NumPartitions, ReplicationFactor: replicationFactor(img, b.settings.DefaultReplicationFactor),
 		})
 	}
 	if len(cmd.Topics) == 0 {

@@ -148,7 +148,7 @@ func (s *session) respondShared(c *call, resp cachedMetadataResponse) {
 	}
 	wire.EndResponse(dst, 0, len(rest))
 	slot.Buf = dst
-	slot.AddFile(listener.FileRange{File: sharedBytes{text: rest}, N: len(rest), InMemory: true, Release: func(error) { resp.all.sent(s.b.o.Memory) }})
+	slot.AddFile(listener.FileRange{File: sharedBytes{text: rest}, N: len(rest), InMemory: true, Release: func(error) { resp.all.sent(s.broker.opts.Memory) }})
 	s.begun = time.Since(c.start)
 	slot.Time(listener.Timing{
 		Key: c.row.key, Requests: 1, Bytes: len(dst) + len(rest), Read: c.start, Queue: c.queue, Local: s.begun - c.queue - c.remote, Remote: c.remote,
@@ -177,7 +177,7 @@ func (b *Broker) allTopics(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 		e.note(who)
 		return e.answer()
 	}
-	v := metadataView{img: q.img, s: c.session, listener: q.listener, version: q.version}
+	v := metadataView{img: q.img, session: c.session, listener: q.listener, version: q.version}
 	resp := b.metadataHead(q.img, q.listener, q.clusterOperations)
 	n := 0
 	for t := range q.img.Topics() {
@@ -206,7 +206,7 @@ func (b *Broker) allTopics(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 // the topic. Otherwise it is the authorized operations if operations is set, and 1 if not. The result is nil
 // without an authorizer.
 func (s *session) sees(img *metadata.Image, operations bool) []int32 {
-	a := s.b.authorizer()
+	a := s.broker.authorizer()
 	if a == nil {
 		return nil
 	}

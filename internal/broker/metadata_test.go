@@ -123,7 +123,7 @@ func TestAllOfManyTopics(t *testing.T) {
 			t.Fatalf("the response has %d bytes", size)
 		}
 		synctest.Wait() // the last response is given back
-		before := b.broker.o.Memory.Used()
+		before := b.broker.opts.Memory.Used()
 		var idle []*rawConn
 		for range 3 { // each change makes another response
 			for range 20 {
@@ -136,11 +136,11 @@ func TestAllOfManyTopics(t *testing.T) {
 			synctest.Wait()
 			b.topic(fmt.Sprint("t", len(idle)), 1)
 		}
-		if used := b.broker.o.Memory.Used() - before; used < int64(3*size) || used > int64(6*size) {
+		if used := b.broker.opts.Memory.Used() - before; used < int64(3*size) || used > int64(6*size) {
 			t.Errorf("60 clients that do not read hold %d bytes of three responses, each of which has %d", used, size)
 		}
 		time.Sleep(2 * time.Minute)
-		if used := b.broker.o.Memory.Used(); used > before {
+		if used := b.broker.opts.Memory.Used(); used > before {
 			t.Errorf("%d bytes are not given back", used-before)
 		}
 	})

@@ -176,7 +176,7 @@ func (m *metrics) answered(t *listener.Timing, took time.Duration) {
 }
 
 // Responded implements listener.Handler.
-func (b *Broker) Responded(t *listener.Timing, took time.Duration) { b.m.answered(t, took) }
+func (b *Broker) Responded(t *listener.Timing, took time.Duration) { b.metrics.answered(t, took) }
 
 // arrived counts the bytes of requests.
 func (m *metrics) arrived(key int16, bytes int) { m.apis[key].in.Add(uint64(bytes)) }

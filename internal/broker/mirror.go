@@ -65,7 +65,7 @@ func (b *Broker) createMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 	ctx, cancel := c.withMirrorTimeout(r.GetTimeoutMs())
 	defer cancel()
 	began := time.Now()
-	cmd, result, err := b.o.Mirrors.PlanCreate(ctx, r)
+	cmd, result, err := b.opts.Mirrors.PlanCreate(ctx, r)
 	c.awaited(began)
 	if err == nil && !r.GetValidateOnly() {
 		err = c.submitMirror(ctx, cmd)
@@ -89,7 +89,7 @@ func (b *Broker) deleteMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 
 func (b *Broker) changeMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	r := req.GetChangeMirror()
-	change := &clusterv1.ChangeMirror{Mirror: r.GetMirror(), Action: r.GetAction(), Topics: r.GetTopics(), NowMs: b.o.Clock.NowMillis()}
+	change := &clusterv1.ChangeMirror{Mirror: r.GetMirror(), Action: r.GetAction(), Topics: r.GetTopics(), NowMs: b.opts.Clock.NowMillis()}
 	return c.mirrorCommand(r.GetTimeoutMs(), &clusterv1.Command{Kind: &clusterv1.Command_ChangeMirror{ChangeMirror: change}})
 }
 
@@ -101,7 +101,7 @@ func (b *Broker) resyncMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 	ctx, cancel := c.withMirrorTimeout(r.GetTimeoutMs())
 	defer cancel()
 	began := time.Now()
-	cmd, err := b.o.Mirrors.PlanResync(ctx, r)
+	cmd, err := b.opts.Mirrors.PlanResync(ctx, r)
 	c.awaited(began)
 	if err == nil && r.GetAccept() {
 		err = c.submitMirror(ctx, cmd)
@@ -119,7 +119,7 @@ func (b *Broker) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response
 	ctx, cancel := c.withMirrorTimeout(r.GetTimeoutMs())
 	defer cancel()
 	began := time.Now()
-	commands, result, err := b.o.Mirrors.PlanReverse(ctx, r)
+	commands, result, err := b.opts.Mirrors.PlanReverse(ctx, r)
 	c.awaited(began)
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (b *Broker) describeMirrors(c *call, req *adminv1.Request) (*adminv1.Respon
 	defer c.awaited(time.Now())
 	ctx, cancel := c.withMirrorTimeout(0)
 	defer cancel()
-	list, err := b.o.Mirrors.Describe(ctx, req.GetDescribeMirrors().GetMirror())
+	list, err := b.opts.Mirrors.Describe(ctx, req.GetDescribeMirrors().GetMirror())
 	for _, d := range list {
 		omitHiddenOfMirror(c.session, d)
 	}
@@ -182,7 +182,7 @@ func (b *Broker) describeCutovers(c *call, req *adminv1.Request) (*adminv1.Respo
 	defer c.awaited(time.Now())
 	ctx, cancel := c.withMirrorTimeout(0)
 	defer cancel()
-	result, err := b.o.Mirrors.Cutovers(ctx, req.GetDescribeCutovers().GetSourceClusterId())
+	result, err := b.opts.Mirrors.Cutovers(ctx, req.GetDescribeCutovers().GetSourceClusterId())
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +205,7 @@ func (b *Broker) inspectSource(c *call, req *adminv1.Request) (*adminv1.Response
 	defer c.awaited(time.Now())
 	ctx, cancel := c.withMirrorTimeout(r.GetTimeoutMs())
 	defer cancel()
-	result, err := b.o.Mirrors.Inspect(ctx, r)
+	result, err := b.opts.Mirrors.Inspect(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -231,7 +231,7 @@ func (b *Broker) readSource(c *call, req *adminv1.Request) (*adminv1.Response, e
 	defer c.awaited(time.Now())
 	ctx, cancel := c.withMirrorTimeout(r.GetTimeoutMs())
 	defer cancel()
-	result, err := b.o.Mirrors.Read(ctx, r)
+	result, err := b.opts.Mirrors.Read(ctx, r)
 	return &adminv1.Response{Result: &adminv1.Response_ReadSource{ReadSource: result}}, err
 }
 

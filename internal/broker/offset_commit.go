@@ -39,7 +39,7 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		RetentionMillis: req.RetentionTimeMillis, Offsets: p.offsets, ClassicOnly: version < 9,
 	}
-	b.o.Groups.SubmitWrite(req.Group,
+	b.opts.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, answer) },
 		func(err error) { answer(group.CommitAnswer{Err: err}) })
 }
@@ -48,8 +48,8 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 type commitPlan struct {
 	resp    *kmsg.OffsetCommitResponse
 	offsets []group.Offset
-	// at holds, for each offset, the topic and partition indexes of its result in resp.
-	at [][2]int
+	// positions holds, for each offset, the topic and partition indexes of its result in resp.
+	positions [][2]int
 }
 
 // planCommit rejects the offsets of unknown topics or partitions, and those that the client may not commit. If
@@ -85,7 +85,7 @@ func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byI
 			case known == nil || rp.Partition < 0 || int(rp.Partition) >= len(known.Partitions):
 				part.ErrorCode = unknown
 			default:
-				p.at = append(p.at, [2]int{i, j})
+				p.positions = append(p.positions, [2]int{i, j})
 				p.offsets = append(p.offsets, group.Offset{
 					Topic: known.Name, TopicID: known.ID, Partition: rp.Partition,
 					Offset: rp.Offset, LeaderEpoch: rp.LeaderEpoch, Metadata: orEmpty(rp.Metadata),
@@ -100,7 +100,7 @@ func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byI
 
 // answered fills in the group's results and returns the response.
 func (p *commitPlan) answered(a group.CommitAnswer) kmsg.Response {
-	for i, at := range p.at {
+	for i, at := range p.positions {
 		err := a.Err
 		switch {
 		case errors.Is(err, coordinator.ErrTooLarge):

@@ -70,7 +70,7 @@ func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) 
 		}
 		r.send(resp)
 	}
-	b.o.Groups.SubmitWrite(req.Group,
+	b.opts.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
 			return m.DeleteOffsets(now, req.Group, partitions, answer)
 		},

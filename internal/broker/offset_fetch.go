@@ -73,7 +73,7 @@ func (b *Broker) fetchOffsets(groupID string, f *offsetFetch, answer func(group.
 		answer(group.FetchAnswer{Err: f.refused})
 		return
 	}
-	b.o.Groups.Submit(groupID,
+	b.opts.Groups.Submit(groupID,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
 			return m.Fetch(now, group.FetchRequest{Group: groupID, All: f.all, Partitions: f.partitions, RequireStable: f.stable, Member: f.member}, answer)
 		},
@@ -83,7 +83,7 @@ func (b *Broker) fetchOffsets(groupID string, f *offsetFetch, answer func(group.
 // offsetFetch is the part of a request for one group.
 type offsetFetch struct {
 	version    int16
-	s          *session
+	session    *session
 	img        *metadata.Image
 	refused    error // set if the client may not describe the group
 	all        bool
@@ -96,8 +96,8 @@ type offsetFetch struct {
 }
 
 func (b *Broker) newFetch(c *call, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, stable bool) *offsetFetch {
-	f := &offsetFetch{version: c.version, s: c.session, img: b.ctl.Image(), all: topics == nil, stable: stable, asked: topics, codes: make([]int16, len(topics))}
-	f.refused = f.s.authorize(acl.Describe, acl.Group, groupID)
+	f := &offsetFetch{version: c.version, session: c.session, img: b.ctl.Image(), all: topics == nil, stable: stable, asked: topics, codes: make([]int16, len(topics))}
+	f.refused = f.session.authorize(acl.Describe, acl.Group, groupID)
 	seen := map[group.TopicPartition]struct{}{}
 	for i, t := range topics {
 		name, code := f.name(t)
@@ -128,7 +128,7 @@ func (f *offsetFetch) name(t kmsg.OffsetFetchRequestGroupTopic) (string, int16) 
 	if f.refused != nil { // the group's error takes precedence
 		return name, codeNone
 	}
-	return name, code(f.s.authorize(acl.Describe, acl.Topic, name))
+	return name, code(f.session.authorize(acl.Describe, acl.Topic, name))
 }
 
 // current reports whether an offset was committed for the topic that exists, and not for a deleted one of the same name.
@@ -178,7 +178,7 @@ func (f *offsetFetch) allTopics(a group.FetchAnswer) []kmsg.OffsetFetchResponseG
 			continue // the topic was deleted, so the offset is stale or has no topic id
 		}
 		if c.Topic != topic {
-			topic, hidden = c.Topic, !f.s.allowed(acl.Describe, acl.Topic, c.Topic)
+			topic, hidden = c.Topic, !f.session.allowed(acl.Describe, acl.Topic, c.Topic)
 		}
 		if hidden {
 			continue

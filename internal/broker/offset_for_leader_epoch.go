@@ -46,7 +46,7 @@ func (b *Broker) offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochReq
 }
 
 func (b *Broker) epochEnd(topic string, q *kmsg.OffsetForLeaderEpochRequestTopicPartition) (epoch int32, end int64, err error) {
-	p, err := b.o.Replicas.ByName([]byte(topic), q.Partition)
+	p, err := b.opts.Replicas.ByName([]byte(topic), q.Partition)
 	if err != nil {
 		return -1, -1, err
 	}

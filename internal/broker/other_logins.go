@@ -25,11 +25,11 @@ func (b *Broker) LogIn(ctx context.Context, l *Logins, who audit.Who, password s
 		return err
 	}
 	if right {
-		b.m.logins.WithLabelValues(who.Listener, basic, "accepted").Inc()
+		b.metrics.logins.WithLabelValues(who.Listener, basic, "accepted").Inc()
 		return nil
 	}
-	b.m.logins.WithLabelValues(who.Listener, basic, "refused").Inc()
-	b.o.Audit.Refused(who, audit.LogIn, basic, ErrWrongPassword.Error())
+	b.metrics.logins.WithLabelValues(who.Listener, basic, "refused").Inc()
+	b.opts.Audit.Refused(who, audit.LogIn, basic, ErrWrongPassword.Error())
 	select {
 	case <-time.After(l.Delay):
 	case <-ctx.Done():

@@ -60,20 +60,20 @@ const (
 // pendingProduce holds a session's Produce requests that are not appended yet. It is pooled together with its
 // slices, so that idle connections hold none.
 type pendingProduce struct {
-	requests []produceRequest // the first n are pending; the rest are kept for reuse
-	n        int
-	groups   []appendGroup // the first g are in use, one for each partition
-	g        int
-	notify   replica.Notifications
-	bytes    int           // of the pending requests
-	rebuilt  int           // bytes of recompressed batches, reserved from the memory account
-	start    time.Time     // when the requests were read
-	queue    time.Duration // from start until the first was served
-	local    time.Duration // from the end of queue until they were appended
-	remote   time.Duration // the wait for a transaction coordinator, which is not part of local
-	verify   bool          // the only pending request opens a transaction
-	answered int           // requests that got an immediate response and are not in the metrics yet
-	out      int           // bytes of their responses
+	requests    []produceRequest // the first n are pending; the rest are kept for reuse
+	numRequests int
+	groups      []appendGroup // the first g are in use, one for each partition
+	numGroups   int
+	notify      replica.Notifications
+	bytes       int           // of the pending requests
+	rebuilt     int           // bytes of recompressed batches, reserved from the memory account
+	start       time.Time     // when the requests were read
+	queue       time.Duration // from start until the first was served
+	local       time.Duration // from the end of queue until they were appended
+	remote      time.Duration // the wait for a transaction coordinator, which is not part of local
+	verify      bool          // the only pending request opens a transaction
+	answered    int           // requests that got an immediate response and are not in the metrics yet
+	out         int           // bytes of their responses
 }
 
 var pendingProduces = sync.Pool{New: func() any { return new(pendingProduce) }}
@@ -106,7 +106,7 @@ type target struct {
 type appendGroup struct {
 	partition *replica.Partition
 	appends   []storage.Append
-	of        []origin // parallel to appends
+	origins   []origin // parallel to appends
 }
 
 // origin identifies the request of an append, and the partition's index in it.
@@ -121,15 +121,15 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 		s.pending = pendingProduces.Get().(*pendingProduce)
 	}
 	p := s.pending
-	if p.n == len(p.requests) {
+	if p.numRequests == len(p.requests) {
 		p.requests = append(p.requests, produceRequest{})
 	}
-	r := &p.requests[p.n]
+	r := &p.requests[p.numRequests]
 	if err := r.body.Decode(body, c.version); err != nil {
 		r.body.Forget()
 		return nil, err
 	}
-	if !s.hasWaited && s.b.o.Replicas.Busy() {
+	if !s.hasWaited && s.broker.opts.Replicas.Busy() {
 		if opening := s.opening(r); len(opening) > 0 {
 			r.body.Forget()
 			return s.afterOpening(opening, c, body, (*session).produce), nil
@@ -154,22 +154,22 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	}
 	r.begin(c)
 	r.size = len(body)
-	if p.n > 0 && len(r.body.Partitions) > maxGroups-p.g {
-		k := p.n
+	if p.numRequests > 0 && len(r.body.Partitions) > maxGroups-p.numGroups {
+		k := p.numRequests
 		s.settleProduce()
 		p.requests[0], p.requests[k] = p.requests[k], p.requests[0]
 		r = &p.requests[0]
 	}
-	if p.n == 0 {
+	if p.numRequests == 0 {
 		p.start, p.queue = c.start, s.begun
 	}
-	p.n++
+	p.numRequests++
 	p.bytes += len(body)
 	for i := range r.body.Topics {
 		s.check(r, &r.body.Topics[i], refused)
 	}
 	r.schemas = validation.Request{} // the next request needs its own lookups
-	if p.n == maxPending || p.g >= maxGroups {
+	if p.numRequests == maxPending || p.numGroups >= maxGroups {
 		s.settleProduce()
 	}
 	return nil, nil
@@ -203,9 +203,9 @@ func (s *session) opening(r *produceRequest) (opening []*replica.Partition) {
 // lookup finds a partition by the topic's name or id.
 func (s *session) lookup(byID bool, name []byte, id [16]byte, index int32) (*replica.Partition, error) {
 	if byID {
-		return s.b.o.Replicas.ByID(id, index)
+		return s.broker.opts.Replicas.ByID(id, index)
 	}
-	return s.b.o.Replicas.ByName(name, index)
+	return s.broker.opts.Replicas.ByName(name, index)
 }
 
 // partitionFor finds the partition to append to. It first tries the previous partition, which stays valid until
@@ -222,7 +222,7 @@ func (s *session) partitionFor(byID bool, t *wire.ProduceTopic, index int32) (*r
 
 // check checks every batch for one topic and adds the valid ones to groups. If refused is set, it rejects them all.
 func (s *session) check(r *produceRequest, t *wire.ProduceTopic, refused error) {
-	if a := s.b.authorizer(); a != nil && refused == nil {
+	if a := s.broker.authorizer(); a != nil && refused == nil {
 		refused = s.authorizeTopic(a, acl.Write, &s.writes, r.body.Version >= 13, t.Name, t.ID)
 	}
 	for j := t.From; j < t.To; j++ {
@@ -246,7 +246,7 @@ func (s *session) check(r *produceRequest, t *wire.ProduceTopic, refused error) 
 			continue
 		}
 		r.timestamps.add(batch)
-		s.addToGroup(p, storage.Append{Batch: batch, Rules: producers.Rules{Version2: r.body.Version >= minVersion2Produce}}, origin{s.pending.n - 1, j})
+		s.addToGroup(p, storage.Append{Batch: batch, Rules: producers.Rules{Version2: r.body.Version >= minVersion2Produce}}, origin{s.pending.numRequests - 1, j})
 		if s.pending.rebuilt > maxRebuilt {
 			s.appendGroups()
 		}
@@ -261,7 +261,7 @@ var (
 // checkBatch returns the batch to append to p, which is b itself unless the topic requires another compression
 // type. It returns an error if this request may not append b.
 func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.Batch) (record.Batch, error) {
-	if s.b.ctl.Image().IsInternalTopic(p.Topic) {
+	if s.broker.ctl.Image().IsInternalTopic(p.Topic) {
 		return nil, errInternal
 	}
 	if err := p.CheckWritable(); err != nil {
@@ -273,7 +273,7 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 		return nil, errAcks
 	case acks == acksAll && !p.InSync():
 		return nil, replica.ErrNotEnoughReplicas
-	case acks != acksAll && p.Shared() && s.b.o.CutOff():
+	case acks != acksAll && p.Shared() && s.broker.opts.CutOff():
 		return nil, replica.ErrNotLeader // another broker may be the leader, and no follower would confirm these records
 	}
 	t := p.Config()
@@ -309,7 +309,7 @@ func (s *session) limits(t *config.Topic, version int16) record.Limits {
 // wallMillis returns the wall clock, which is read once for all requests that are settled together.
 func (s *session) wallMillis() int64 {
 	if s.wall == 0 {
-		s.wall = s.b.o.Clock.NowMillis()
+		s.wall = s.broker.opts.Clock.NowMillis()
 	}
 	return s.wall
 }
@@ -318,29 +318,29 @@ func (s *session) wallMillis() int64 {
 func (s *session) addToGroup(part *replica.Partition, a storage.Append, at origin) {
 	p := s.pending
 	var g *appendGroup
-	for i := p.g - 1; i >= 0 && i >= p.g-maxGroups; i-- {
+	for i := p.numGroups - 1; i >= 0 && i >= p.numGroups-maxGroups; i-- {
 		if p.groups[i].partition == part {
 			g = &p.groups[i]
 			break
 		}
 	}
 	if g == nil {
-		if p.g == len(p.groups) {
+		if p.numGroups == len(p.groups) {
 			p.groups = append(p.groups, appendGroup{})
 		}
-		g = &p.groups[p.g]
-		p.g++
-		g.partition, g.appends, g.of = part, g.appends[:0], g.of[:0]
+		g = &p.groups[p.numGroups]
+		p.numGroups++
+		g.partition, g.appends, g.origins = part, g.appends[:0], g.origins[:0]
 	}
 	g.appends = append(g.appends, a)
-	g.of = append(g.of, at)
+	g.origins = append(g.origins, at)
 }
 
 // refuse sets the result of one partition of a request to an error.
 func (s *session) refuse(r *produceRequest, position int, p *replica.Partition, err error) {
 	res := &r.results[position]
 	res.Code = code(err)
-	s.b.m.error(produceKey, res.Code)
+	s.broker.metrics.error(produceKey, res.Code)
 	s.noteIsolation()
 	if res.Code != codeNotLeaderOrFollower && len(r.results) <= maxMessages {
 		res.Message = err.Error()
@@ -358,8 +358,8 @@ func (s *session) refuse(r *produceRequest, position int, p *replica.Partition, 
 func (s *session) hint(r *produceRequest, position int, p *replica.Partition) wire.LeaderHint {
 	for i := range r.body.Topics {
 		if t := &r.body.Topics[i]; position >= t.From && position < t.To {
-			h := s.b.leaderHint(t.Name, t.ID, r.body.Version >= 13, r.body.Partitions[position].Index)
-			r.endpoints = s.b.addEndpoint(r.endpoints, h.Node, s.client.Endpoint().Name)
+			h := s.broker.leaderHint(t.Name, t.ID, r.body.Version >= 13, r.body.Partitions[position].Index)
+			r.endpoints = s.broker.addEndpoint(r.endpoints, h.Node, s.client.Endpoint().Name)
 			return h
 		}
 	}
@@ -369,17 +369,17 @@ func (s *session) hint(r *produceRequest, position int, p *replica.Partition) wi
 // settleProduce appends the pending requests and responds to them.
 func (s *session) settleProduce() {
 	p := s.pending
-	if p == nil || p.n == 0 {
+	if p == nil || p.numRequests == 0 {
 		return
 	}
 	s.appendGroups()
 	s.begun = time.Since(p.start) // they all arrived in one read
 	p.local = s.begun - p.queue - p.remote
-	s.throttleProduce(p.requests[:p.n])
-	s.answerProduce(p.requests[:p.n])
-	s.b.m.arrived(produceKey, p.bytes)
+	s.throttleProduce(p.requests[:p.numRequests])
+	s.answerProduce(p.requests[:p.numRequests])
+	s.broker.metrics.arrived(produceKey, p.bytes)
 	p.bytes, p.remote, p.verify = 0, 0, false
-	for i := range p.requests[:p.n] {
+	for i := range p.requests[:p.numRequests] {
 		r := &p.requests[i]
 		r.body.Forget()
 		r.quota = nil
@@ -388,7 +388,7 @@ func (s *session) settleProduce() {
 			r.results, r.targets = nil, nil
 		}
 	}
-	p.n = 0
+	p.numRequests = 0
 }
 
 // appendGroups appends the batches of all groups.
@@ -397,13 +397,13 @@ func (s *session) appendGroups() {
 	if p.verify {
 		s.verifyGroups()
 	}
-	for i := range p.groups[:p.g] {
+	for i := range p.groups[:p.numGroups] {
 		s.appendGroup(&p.groups[i])
 	}
 	if p.rebuilt > 0 {
-		s.b.o.Memory.Give(int64(p.rebuilt))
+		s.broker.opts.Memory.Give(int64(p.rebuilt))
 	}
-	p.g, p.rebuilt = 0, 0
+	p.numGroups, p.rebuilt = 0, 0
 }
 
 // appendGroup appends a group and writes the results into the requests.
@@ -414,8 +414,8 @@ func (s *session) appendGroup(g *appendGroup) {
 	}
 	for i := range g.appends {
 		a := &g.appends[i]
-		r := &s.pending.requests[g.of[i].request]
-		position := g.of[i].position
+		r := &s.pending.requests[g.origins[i].request]
+		position := g.origins[i].position
 		switch {
 		case a.Err != nil:
 			s.refuse(r, position, g.partition, a.Err)

@@ -57,7 +57,7 @@ func (w *produceWait) appendMoved(dst, response []byte, moved []patch) []byte {
 			if len(moved) > 0 && moved[0].position == position {
 				leader := &r.Topics[i].Partitions[j].CurrentLeader
 				leader.LeaderID, leader.LeaderEpoch = w.entries[moved[0].entry].partition.LeaderEpoch()
-				endpoints = w.s.b.addEndpoint(endpoints, leader.LeaderID, w.s.client.Endpoint().Name)
+				endpoints = w.session.broker.addEndpoint(endpoints, leader.LeaderID, w.session.client.Endpoint().Name)
 				moved = moved[1:]
 			}
 			position++

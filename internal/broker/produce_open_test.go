@@ -19,7 +19,7 @@ func TestBombsAreOpenedOneByOne(t *testing.T) {
 		if len(p) <= openFreely {
 			t.Errorf("%d bytes", len(p))
 		}
-		wantEqual(t, "memory taken", b.o.Memory.Used(), 2*openFreely)
+		wantEqual(t, "memory taken", b.opts.Memory.Used(), 2*openFreely)
 		if b.openLargeBatches.TryTake(1, 0, memory.Small) {
 			t.Error("a second one would be opened beside it")
 		}
@@ -27,11 +27,11 @@ func TestBombsAreOpenedOneByOne(t *testing.T) {
 		x.must(err)
 		smallDone()
 		done()
-		wantEqual(t, "memory taken", b.o.Memory.Used(), 0)
+		wantEqual(t, "memory taken", b.opts.Memory.Used(), 0)
 		if _, _, err := b.open(bomb, openFreely+1); !errors.Is(err, record.ErrLimit) {
 			t.Errorf("beyond the limit: %v", err)
 		}
-		wantEqual(t, "memory taken", b.o.Memory.Used(), 0)
+		wantEqual(t, "memory taken", b.opts.Memory.Used(), 0)
 		wantEqual(t, "open", b.openLargeBatches.Used(), 0)
 	})
 }

@@ -38,7 +38,7 @@ func (b *Broker) open(batch record.Batch, limit int) (p []byte, done func(), err
 		return nil, nil, err
 	}
 	most := int64(min(limit, record.MaxDecompressed))
-	b.o.Memory.Force(most)
+	b.opts.Memory.Force(most)
 	b.noteGarbage(2 * openFreely)
 	done = func() {
 		made := most
@@ -47,7 +47,7 @@ func (b *Broker) open(batch record.Batch, limit int) (p []byte, done func(), err
 		}
 		p = nil
 		b.noteGarbage(2 * made) // growing a buffer leaves as much garbage again as its final size
-		b.o.Memory.Give(most)
+		b.opts.Memory.Give(most)
 		b.openLargeBatches.Give(1)
 	}
 	if p, err = batch.Open(limit); err != nil {
@@ -69,14 +69,14 @@ func (s *session) checkRecords(r *produceRequest, topic string, t *config.Topic,
 			return b, err
 		}
 	}
-	if s.pending.rebuilt > 0 && s.b.o.Memory.Pressed() {
+	if s.pending.rebuilt > 0 && s.broker.opts.Memory.Pressed() {
 		s.appendGroups() // release the recompressed batches before waiting for a slot
 	}
-	if err := s.b.openBatches.Take(s.b.ctx, 1, 0, memory.Small); err != nil {
+	if err := s.broker.openBatches.Take(s.broker.ctx, 1, 0, memory.Small); err != nil {
 		return nil, err
 	}
-	defer s.b.openBatches.Give(1)
-	p, done, err := s.b.open(b, int(t.MaxDecompressedBytes))
+	defer s.broker.openBatches.Give(1)
+	p, done, err := s.broker.open(b, int(t.MaxDecompressedBytes))
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (s *session) checkRecords(r *produceRequest, topic string, t *config.Topic,
 	if err != nil {
 		return nil, err
 	}
-	s.b.o.Memory.Force(int64(len(rebuilt)))
+	s.broker.opts.Memory.Force(int64(len(rebuilt)))
 	s.pending.rebuilt += len(rebuilt)
 	return rebuilt, nil
 }

@@ -145,7 +145,7 @@ func TestRebuiltBatchesAreCounted(t *testing.T) {
 		topic := b.topicOf("t", 3, "compression.type=uncompressed")
 		large := batchOf(t, in(record.Zstd), string(make([]byte, size)))
 		bomb := batchOf(t, in(record.Zstd), string(make([]byte, openFreely+1))) // waits for other bombs
-		account, next := b.broker.o.Memory, int64(0)
+		account, next := b.broker.opts.Memory, int64(0)
 		for _, short := range []int64{0, account.Limit()/2 + 1} {
 			b.must(b.broker.openLargeBatches.Take(t.Context(), 1, 0, memory.Small))
 			account.Force(short)

@@ -39,7 +39,7 @@ func (b *box) replicated(name string) *replicated {
 	b.ctl.apply(metadata.TopicRecord(id, name), metadata.ConfigRecord(name, map[string]string{"min.insync.replicas": "2"}),
 		metadata.PartitionRecord(id, &metadata.Partition{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Directories: make([]metadata.ID, 2)}))
 	b.settle()
-	p, err := b.broker.o.Replicas.ByID(id, 0)
+	p, err := b.broker.opts.Replicas.ByID(id, 0)
 	b.must(err)
 	return &replicated{topicRef{name, id}, b, p}
 }

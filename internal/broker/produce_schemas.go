@@ -12,9 +12,9 @@ import (
 
 // checkSchemas validates an open batch for a topic with schema validation.
 func (s *session) checkSchemas(r *produceRequest, topic string, t *config.Topic, b record.Batch, records []byte) error {
-	err := s.b.o.Validator.Check(&r.schemas, topic, t, b, records)
+	err := s.broker.opts.Validator.Check(&r.schemas, topic, t, b, records)
 	if rejected, ok := errors.AsType[*record.RejectedError](err); ok {
-		s.b.warnLimited("rejected records that fail schema validation", "topic", topic, "user", s.user, "client_id", s.clientID,
+		s.broker.warnLimited("rejected records that fail schema validation", "topic", topic, "user", s.user, "client_id", s.clientID,
 			"host", s.host, "records", rejected.Count, "reason", rejected.Records[0].Why)
 	}
 	return err
@@ -28,7 +28,7 @@ func (s *session) checkAfterLookup(r *produceRequest, p *replica.Partition, b re
 	s.pending.notify.Send() // earlier batches and their consumers must not wait for the registry
 	for {
 		began := time.Now()
-		err := s.b.o.Validator.Lookup(s.b.ctx, &r.schemas)
+		err := s.broker.opts.Validator.Lookup(s.broker.ctx, &r.schemas)
 		s.pending.remote += time.Since(began)
 		s.wall = 0
 		if err != nil {

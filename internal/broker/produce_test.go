@@ -604,7 +604,7 @@ func TestKgoProducesInEveryWay(t *testing.T) {
 			cl.Close()
 		}
 	}
-	p, err := b.broker.o.Replicas.ByName([]byte("t"), 0)
+	p, err := b.broker.opts.Replicas.ByName([]byte("t"), 0)
 	b.must(err)
 	for p.HighWatermark() < int64(len(want)) { // acks=0 says nothing
 		time.Sleep(time.Millisecond)
@@ -625,7 +625,7 @@ func consumeAll(t *testing.T, b *box, topic string) map[int32][]string {
 	img := b.ctl.Image().TopicByName(topic)
 	want := int64(0)
 	for _, p := range img.Partitions {
-		part, err := b.broker.o.Replicas.ByID(img.ID, p.Index)
+		part, err := b.broker.opts.Replicas.ByID(img.ID, p.Index)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -87,13 +87,13 @@ func (s *session) admitTransaction(r *produceRequest) (verify bool, err error) {
 
 // authorizeTransaction returns an error unless the client may write with a transactional id.
 func (s *session) authorizeTransaction(id []byte) error {
-	if s.b.o.Transactions == nil {
+	if s.broker.opts.Transactions == nil {
 		return errTransactions
 	}
-	if err := s.b.ctl.Image().RequireFeature("transactions", metadata.TransactionVersion, 1); err != nil {
+	if err := s.broker.ctl.Image().RequireFeature("transactions", metadata.TransactionVersion, 1); err != nil {
 		return err
 	}
-	a := s.b.authorizer()
+	a := s.broker.authorizer()
 	if a == nil || s.transactionalIDs.has(a.Edition(), false, id) {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (s *session) verifyGroups() {
 	txn := Transaction{ID: string(r.body.TransactionalID), Version2: r.body.Version >= minVersion2Produce}
 	var groups []*appendGroup
 	var partitions []*replica.Partition
-	for i := range s.pending.groups[:s.pending.g] {
+	for i := range s.pending.groups[:s.pending.numGroups] {
 		g := &s.pending.groups[i]
 		a := &g.appends[0] // a request has one batch per partition
 		if !a.Batch.IsTransactional() {
@@ -132,9 +132,9 @@ func (s *session) verifyGroups() {
 	}
 	s.pending.notify.Send() // consumers of earlier appends must not wait for the coordinator
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(s.b.ctx, min(max(time.Duration(r.body.TimeoutMillis)*time.Millisecond, leastWait), maxVerifyWait))
+	ctx, cancel := context.WithTimeout(s.broker.ctx, min(max(time.Duration(r.body.TimeoutMillis)*time.Millisecond, leastWait), maxVerifyWait))
 	defer cancel()
-	for i, err := range s.b.o.Transactions.Verify(ctx, txn, partitions) {
+	for i, err := range s.broker.opts.Transactions.Verify(ctx, txn, partitions) {
 		if err != nil {
 			s.refuseGroup(r, groups[i], verificationError(err, r.body.Version))
 		}
@@ -143,7 +143,7 @@ func (s *session) verifyGroups() {
 }
 
 func (s *session) refuseGroup(r *produceRequest, g *appendGroup, err error) {
-	s.refuse(r, g.of[0].position, g.partition, err)
+	s.refuse(r, g.origins[0].position, g.partition, err)
 	clear(g.appends)
 	g.appends = g.appends[:0]
 }

@@ -27,7 +27,7 @@ type scriptedCoordinator struct {
 // scriptCoordinator enables transactions with a coordinator that accepts everything.
 func (b *box) scriptCoordinator() *scriptedCoordinator {
 	c := &scriptedCoordinator{b: b, results: map[int32]error{}}
-	b.broker.o.Transactions = c
+	b.broker.opts.Transactions = c
 	b.ctl.apply(metadata.FeatureRecord(metadata.TransactionVersion, 2))
 	return c
 }
@@ -61,7 +61,7 @@ func (c *scriptedCoordinator) end(topic topicRef, m replica.Marker) {
 
 func (b *box) firstPartition(topic topicRef) *replica.Partition {
 	b.t.Helper()
-	p, err := b.broker.o.Replicas.ByID(topic.id, 0)
+	p, err := b.broker.opts.Replicas.ByID(topic.id, 0)
 	b.must(err)
 	return p
 }

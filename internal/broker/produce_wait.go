@@ -48,7 +48,7 @@ func (s *session) answerProduce(requests []produceRequest) {
 	s.timeProduce()
 	if silent > 0 {
 		p := s.pending
-		s.b.Responded(&listener.Timing{Key: produceKey, Requests: silent, Queue: p.queue, Local: p.local}, p.queue+p.local)
+		s.broker.Responded(&listener.Timing{Key: produceKey, Requests: silent, Queue: p.queue, Local: p.local}, p.queue+p.local)
 	}
 }
 
@@ -93,11 +93,11 @@ func (r *produceRequest) waitsLike(o *produceRequest) bool {
 // responses are encoded into a slot as successes, and the result of a partition that fails is patched
 // afterward. While mu is held, no other lock is acquired and no I/O is done.
 type produceWait struct {
-	s            *session
+	session      *session
 	slot         *listener.Slot
 	start        time.Time     // when the requests were read
 	queue, local time.Duration // as in pendingProduce
-	n            int           // requests
+	numRequests  int           // requests
 	all          bool          // acks=all
 	timer        *time.Timer
 
@@ -133,7 +133,7 @@ func (s *session) wait() *produceWait {
 		s.freeWaits = s.freeWaits[:n-1]
 		return w
 	}
-	w := &produceWait{s: s}
+	w := &produceWait{session: s}
 	w.timer = time.AfterFunc(time.Hour, w.expire)
 	return w
 }
@@ -143,7 +143,7 @@ func (s *session) deferResponses(requests []produceRequest) {
 	s.linger(&requests[0])
 	w := s.wait()
 	first := &requests[0]
-	w.slot, w.n, w.all, w.ended = s.client.Defer(), len(requests), first.body.Acks == acksAll, false
+	w.slot, w.numRequests, w.all, w.ended = s.client.Defer(), len(requests), first.body.Acks == acksAll, false
 	w.start, w.queue, w.local = s.pending.start, s.pending.queue, s.pending.local
 	for i := range requests {
 		r := &requests[i]
@@ -210,14 +210,14 @@ func (w *produceWait) complete() replica.Flusher {
 	for _, p := range w.patches {
 		if c := w.entries[p.entry].code; c != codeNone {
 			wire.FailProduceResult(w.slot.Buf[p.at:], p.version, c)
-			w.s.b.m.error(produceKey, c)
+			w.session.broker.metrics.error(produceKey, c)
 		}
 	}
 	w.nameLeaders()
 	now := time.Now()
-	w.s.cadence.response(now)
+	w.session.cadence.response(now)
 	w.slot.Time(listener.Timing{
-		Key: produceKey, Requests: w.n, Bytes: len(w.slot.Buf), Read: w.start,
+		Key: produceKey, Requests: w.numRequests, Bytes: len(w.slot.Buf), Read: w.start,
 		Queue: w.queue, Local: w.local, Remote: now.Sub(w.start) - w.queue - w.local,
 	})
 	c := w.slot.Client()
@@ -240,11 +240,11 @@ func (w *produceWait) reuse() {
 	}
 	clear(w.entries)
 	w.slot, w.entries, w.patches = nil, w.entries[:0], w.patches[:0]
-	w.s.mu.Lock()
-	if len(w.s.freeWaits) < maxKeptWaits {
-		w.s.freeWaits = append(w.s.freeWaits, w)
+	w.session.mu.Lock()
+	if len(w.session.freeWaits) < maxKeptWaits {
+		w.session.freeWaits = append(w.session.freeWaits, w)
 	}
-	w.s.mu.Unlock()
+	w.session.mu.Unlock()
 }
 
 // expire reports REQUEST_TIMED_OUT for the undecided partitions. Their records are in the log and may still be

@@ -14,7 +14,7 @@ import (
 // decompress, but never for the collector.
 func (b *Broker) pushTelemetry(c *call, req *kmsg.PushTelemetryRequest) kmsg.Response {
 	resp := kmsg.NewPtrPushTelemetryResponse()
-	if b.o.Telemetry == nil {
+	if b.opts.Telemetry == nil {
 		resp.ErrorCode = codeUnsupportedVersion
 		return resp
 	}

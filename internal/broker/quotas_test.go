@@ -54,7 +54,7 @@ func (b *box) setQuota(kind, name, key string, value int) {
 
 // overdraw makes the raw client use far more than it may.
 func (b *box) overdraw(k quota.Kind) {
-	b.broker.o.Quotas.Client(nil, anonymous, "raw").Charge(k, 1e9)
+	b.broker.opts.Quotas.Client(nil, anonymous, "raw").Charge(k, 1e9)
 }
 
 func entityText(kind string, name *string) string {
@@ -379,7 +379,7 @@ func TestRecordsComeAboveTheQuotaForTime(t *testing.T) {
 			if time.Since(began) > 2*time.Minute {
 				t.Fatalf("%d of %d records came in two minutes", offset, n)
 			}
-			b.broker.o.Quotas.Client(nil, anonymous, "raw").Charge(quota.Request, 0.1) // time stands still while a request is served here
+			b.broker.opts.Quotas.Client(nil, anonymous, "raw").Charge(quota.Request, 0.1) // time stands still while a request is served here
 			req := fetchOf(topic, offset)
 			req.MaxBytes = 1
 			resp := do[*kmsg.FetchResponse](c, req, 12)

@@ -28,7 +28,7 @@ func TestClientsDoNotProduceToInternalTopics(t *testing.T) {
 			}
 		}
 		for i := range int32(5) {
-			p, err := b.broker.o.Replicas.ByName([]byte(group.Topic), i)
+			p, err := b.broker.opts.Replicas.ByName([]byte(group.Topic), i)
 			b.must(err)
 			log := p.LocalLog()
 			wantEqual(t, "end of the log", log.End(), 0)
@@ -53,7 +53,7 @@ func TestAPartitionIsReachedAfterTheTimeout(t *testing.T) {
 		c.send(produceOf(slow, acksNone, batchOf(t, nil, "x")), 9)
 		<-stall.First()
 
-		p, err := b.broker.o.Replicas.ByName([]byte(first.name), 0)
+		p, err := b.broker.opts.Replicas.ByName([]byte(first.name), 0)
 		b.must(err)
 		var notify replica.Notifications
 		b.must(p.AppendLeader([]storage.Append{{Batch: record.Batch(batchOf(t, nil, "x"))}}, &notify))
@@ -98,7 +98,7 @@ func TestATimerMeetsTheNextFetch(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		topic := b.topicOf("t", 1)
 		c := b.dial()
-		p, err := b.broker.o.Replicas.ByName([]byte(topic.name), 0)
+		p, err := b.broker.opts.Replicas.ByName([]byte(topic.name), 0)
 		b.must(err)
 		batch := batchOf(t, nil, "x")
 		add := func() {

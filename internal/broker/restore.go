@@ -32,13 +32,13 @@ func (b *Broker) restoreTopic(c *call, req *adminv1.Request) (*adminv1.Response,
 	if err := c.session.authorizeCreation(cmp.Or(r.GetNewName(), r.GetTopic())); err != nil {
 		return nil, err
 	}
-	if b.o.Restores == nil {
-		return nil, metadata.Errorf(codeInvalidRequest, "node %d is a dedicated controller; send the request to a broker", b.o.NodeID)
+	if b.opts.Restores == nil {
+		return nil, metadata.Errorf(codeInvalidRequest, "node %d is a dedicated controller; send the request to a broker", b.opts.NodeID)
 	}
 	ctx, cancel := c.withTimeout(r.GetTimeoutMs())
 	defer cancel()
 	began := time.Now()
-	cmd, result, err := b.o.Restores.Plan(ctx, r)
+	cmd, result, err := b.opts.Restores.Plan(ctx, r)
 	c.awaited(began)
 	if err != nil {
 		return nil, err
@@ -50,13 +50,13 @@ func (b *Broker) restoreTopic(c *call, req *adminv1.Request) (*adminv1.Response,
 	t := b.ctl.Image().TopicByName(cmd.GetName())
 	for _, created := range answer.GetCreateTopics().GetTopics() {
 		if t != nil && bytes.Equal(t.ID[:], created.GetTopicId()) {
-			result.Restore, result.ReplicationFactor = b.o.Restores.Describe(t), created.GetReplicationFactor()
+			result.Restore, result.ReplicationFactor = b.opts.Restores.Describe(t), created.GetReplicationFactor()
 			omitDeniedGroups(c.session, result)
 			return &adminv1.Response{Result: &adminv1.Response_RestoreTopic{RestoreTopic: result}}, nil
 		}
 	}
 	return nil, metadata.Errorf(codeUnknownServerError, "topic %s was created, but is missing from the metadata of broker %d; run 'chronik-server backup status'",
-		cmd.GetName(), b.o.NodeID)
+		cmd.GetName(), b.opts.NodeID)
 }
 
 func omitDeniedGroups(s *session, result *adminv1.RestoreTopicResponse) {
@@ -73,12 +73,12 @@ func omitDeniedGroups(s *session, result *adminv1.RestoreTopicResponse) {
 
 // describeRestores returns the topics that are being restored, or whose retention is still paused.
 func (b *Broker) describeRestores(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
-	result, now := &adminv1.DescribeRestoresResponse{}, b.o.Clock.NowMillis()
+	result, now := &adminv1.DescribeRestoresResponse{}, b.opts.Clock.NowMillis()
 	for t := range b.ctl.Image().Topics() {
-		if t.Restore == nil || b.o.Restores == nil || !c.session.allowed(acl.Describe, acl.Topic, t.Name) {
+		if t.Restore == nil || b.opts.Restores == nil || !c.session.allowed(acl.Describe, acl.Topic, t.Name) {
 			continue
 		}
-		if status := b.o.Restores.Describe(t); t.Restore.Active() || now < status.GetRetentionResumesMs() {
+		if status := b.opts.Restores.Describe(t); t.Restore.Active() || now < status.GetRetentionResumesMs() {
 			result.Topics = append(result.Topics, status)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // authorize returns nil if the client may perform op on a resource, and otherwise the error for the response.
 // The error does not name the resource, because the client may know only its id.
 func (s *session) authorize(op acl.Operation, on acl.ResourceType, name string) error {
-	a := s.b.authorizer()
+	a := s.broker.authorizer()
 	if a.Allowed(s.subject, op, on, name) {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (s *session) authorizeDescribeTopics(topics []string) error {
 // allowed is like authorize, but does not record a denial. It is for resources that the client did not request
 // by name.
 func (s *session) allowed(op acl.Operation, on acl.ResourceType, name string) bool {
-	return s.b.authorizer().Allowed(s.subject, op, on, name)
+	return s.broker.authorizer().Allowed(s.subject, op, on, name)
 }
 
 // denied records a denial, and returns the error for the response.
@@ -69,7 +69,7 @@ func (s *session) authorizeCreation(topic string) error {
 // authorizeProducer returns an error if the client may not get a producer id, because it may not write to any
 // topic. That check takes a millisecond if there are many ACLs, so its result is cached.
 func (s *session) authorizeProducer() error {
-	a := s.b.authorizer()
+	a := s.broker.authorizer()
 	if e := a.Edition(); s.producer.by != e {
 		s.producer.by = e
 		s.producer.allowed = a.Allowed(s.subject, acl.IdempotentWrite, acl.Cluster, acl.ClusterName) || a.AllowedAny(s.subject, acl.Write, acl.Topic)
@@ -120,7 +120,7 @@ func (s *session) clusterOperations() int32 {
 }
 
 func (s *session) operationsOf(all int32, on acl.ResourceType, name string) int32 {
-	a := s.b.authorizer()
+	a := s.broker.authorizer()
 	if a == nil {
 		return all
 	}

@@ -68,7 +68,7 @@ func TestWithoutRightsNothingHappens(t *testing.T) {
 		b.user(unheard, "x")
 		b.settle()
 		records := func() (n int64) {
-			b.broker.o.Replicas.Partitions(func(p *replica.Partition) bool {
+			b.broker.opts.Replicas.Partitions(func(p *replica.Partition) bool {
 				n += p.HighWatermark()
 				return true
 			})

@@ -14,10 +14,10 @@ import (
 // granted caches the topics, or transactional ids, on which a connection's client was allowed an operation. It
 // belongs to the connection's reader.
 type granted struct {
-	by   *acl.Edition
-	byID bool                // topics are identified by id
-	last string              // the first topic; most connections use only one
-	more map[string]struct{} // the other topics; nil until there is one
+	edition *acl.Edition
+	byID    bool                // topics are identified by id
+	last    string              // the first topic; most connections use only one
+	more    map[string]struct{} // the other topics; nil until there is one
 }
 
 const (
@@ -29,8 +29,8 @@ const (
 )
 
 func (g *granted) has(by *acl.Edition, byID bool, topic []byte) bool {
-	if g.by != by || g.byID != byID {
-		*g = granted{by: by, byID: byID}
+	if g.edition != by || g.byID != byID {
+		*g = granted{edition: by, byID: byID}
 		return false
 	}
 	if g.last == string(topic) && g.last != "" {
@@ -64,7 +64,7 @@ func (s *session) authorizeTopic(a *acl.Authorizer, op acl.Operation, g *granted
 	}
 	topic := string(name)
 	if byID {
-		t := s.b.ctl.Image().TopicByID(id)
+		t := s.broker.ctl.Image().TopicByID(id)
 		if t == nil {
 			return replica.ErrUnknownTopicID
 		}
@@ -89,7 +89,7 @@ func (f *fetchPart) decide(a *acl.Authorizer, s *session, before *fetchPart) {
 	if f.partition != nil {
 		topic = f.partition.Topic
 	} else if f.id != (metadata.ID{}) || errors.Is(f.err, replica.ErrUnknownTopicID) { // an id may be all zeros
-		t := s.b.ctl.Image().TopicByID(f.id)
+		t := s.broker.ctl.Image().TopicByID(f.id)
 		if t == nil {
 			return // there is nothing to read
 		}

@@ -49,7 +49,7 @@ func (s *session) saslAuthenticate(c *call, body []byte) (func(), error) {
 	}
 	own, kept := *c, s.copyBody(token)
 	return func() {
-		defer s.b.o.Memory.Give(int64(len(kept)))
+		defer s.broker.opts.Memory.Give(int64(len(kept)))
 		own.queue = time.Since(own.start)
 		s.respond(&own, authenticate(&own, kept))
 	}, nil

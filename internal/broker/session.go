@@ -25,7 +25,7 @@ import (
 
 // session is the broker's part of one connection. It belongs to the connection's reader.
 type session struct {
-	b        *Broker
+	broker   *Broker
 	client   *listener.Client
 	host     string
 	user     string        // from SASL or the client certificate, or anonymous
@@ -70,11 +70,11 @@ type session struct {
 
 // Connect implements listener.Handler.
 func (b *Broker) Connect(c *listener.Client) listener.Session {
-	s := &session{b: b, client: c, host: c.Host()}
+	s := &session{broker: b, client: c, host: c.Host()}
 	s.subject.Address, _ = netip.ParseAddr(s.host)
 	s.is(cmp.Or(c.User(), anonymous))
-	if b.o.Logins != nil {
-		if l := b.o.Logins(c); l != nil {
+	if b.opts.Logins != nil {
+		if l := b.opts.Logins(c); l != nil {
 			s.login = &login{Logins: l, state: l.Server.Begin()}
 		}
 	}
@@ -90,13 +90,13 @@ func (s *session) FrameLimit(key, _ int16) int {
 		return s.login.frameLimit(key)
 	}
 	if key == produceKey {
-		return s.b.s.RequestMaxBytes
+		return s.broker.settings.RequestMaxBytes
 	}
-	if key >= 0 && int(key) < len(s.b.rows) && s.b.rows[key] != nil {
-		return min(s.b.s.RequestMaxBytes, max(int(s.b.o.Memory.Limit()/decodeShare), notServedFrame))
+	if key >= 0 && int(key) < len(s.broker.rows) && s.broker.rows[key] != nil {
+		return min(s.broker.settings.RequestMaxBytes, max(int(s.broker.opts.Memory.Limit()/decodeShare), notServedFrame))
 	}
 	if _, known := wire.LookupAPI(key); known {
-		return min(notServedFrame, s.b.s.RequestMaxBytes)
+		return min(notServedFrame, s.broker.settings.RequestMaxBytes)
 	}
 	return 0
 }
@@ -125,8 +125,8 @@ func (s *session) Serve(frame []byte) (func(), error) {
 		}
 	}
 	var r *row
-	if h.Key >= 0 && int(h.Key) < len(s.b.rows) {
-		r = s.b.rows[h.Key]
+	if h.Key >= 0 && int(h.Key) < len(s.broker.rows) {
+		r = s.broker.rows[h.Key]
 	}
 	switch {
 	case r == nil:
@@ -158,10 +158,10 @@ func (s *session) Serve(frame []byte) (func(), error) {
 		s.clientID = string(h.ClientID)
 	}
 	if h.Key != produceKey { // Produce requests are counted when they are settled
-		s.b.m.arrived(r.key, len(frame))
+		s.broker.metrics.arrived(r.key, len(frame))
 	}
 	if s.login == nil || s.login.state.User() != "" { // an unauthenticated client could use another client's id to consume its quota
-		s.quota = s.b.o.Quotas.Client(s.quota, s.user, s.clientID)
+		s.quota = s.broker.opts.Quotas.Client(s.quota, s.user, s.clientID)
 	}
 	s.call = call{
 		row: r, version: h.Version, correlationID: h.CorrelationID, clientID: s.clientID, session: s, start: s.read, queue: s.begun, quota: s.quota,
@@ -189,10 +189,10 @@ const blockingTimeout = 30 * time.Second
 
 // serveBlocking runs a handler that may block, on the connection's reader.
 func (s *session) serveBlocking(c *call, req kmsg.Request) {
-	ctx, cancel := context.WithTimeout(s.b.ctx, blockingTimeout)
+	ctx, cancel := context.WithTimeout(s.broker.ctx, blockingTimeout)
 	defer cancel()
 	c.ctx, c.queue = ctx, time.Since(c.start)
-	resp := c.row.blocking(s.b, c, req)
+	resp := c.row.blocking(s.broker, c, req)
 	if resp == nil {
 		s.client.Close(errClosedByHandler)
 		return
@@ -203,9 +203,9 @@ func (s *session) serveBlocking(c *call, req kmsg.Request) {
 // respond appends the response that an immediate or blocking handler has returned.
 func (s *session) respond(c *call, resp kmsg.Response) {
 	if c.quota != nil || c.throttle > 0 {
-		s.b.charge(s.client, c.quota, time.Since(c.start)-c.queue-c.remote, c.throttle, resp)
+		s.broker.charge(s.client, c.quota, time.Since(c.start)-c.queue-c.remote, c.throttle, resp)
 	}
-	if all, ok := resp.(cachedMetadataResponse); ok && len(all.all.body) > sharedFrom && all.all.hold(s.b.o.Memory) {
+	if all, ok := resp.(cachedMetadataResponse); ok && len(all.all.body) > sharedFrom && all.all.hold(s.broker.opts.Memory) {
 		s.respondShared(c, all)
 		return
 	}
@@ -228,8 +228,8 @@ const openWait = time.Second
 func (s *session) afterOpening(opening []*replica.Partition, c *call, body []byte, serve func(*session, *call, []byte) (func(), error)) func() {
 	again, kept := *c, s.copyBody(body)
 	return func() {
-		defer s.b.o.Memory.Give(int64(len(kept)))
-		ctx, cancel := context.WithTimeout(s.b.ctx, openWait)
+		defer s.broker.opts.Memory.Give(int64(len(kept)))
+		ctx, cancel := context.WithTimeout(s.broker.ctx, openWait)
 		defer cancel()
 		for _, p := range opening {
 			_ = p.WaitOpen(ctx) // after a timeout, the response makes the client retry
@@ -257,7 +257,7 @@ const (
 // That memory is reserved even if the account is exhausted, and before the frame's buffer is released, or
 // another request could be granted the same memory.
 func (s *session) copyBody(body []byte) []byte {
-	s.b.o.Memory.Force(int64(len(body)))
+	s.broker.opts.Memory.Force(int64(len(body)))
 	return append([]byte(nil), body...)
 }
 
@@ -279,7 +279,7 @@ func (s *session) withMemory(c *call, body []byte, n int, serve func(*session, *
 			s.client.Close(err)
 		}
 		s.settleProduce() // the pending records alias kept
-		s.b.o.Memory.Give(s.memoryTaken)
+		s.broker.opts.Memory.Give(s.memoryTaken)
 		s.memoryTaken = 0
 		if then != nil {
 			then()
@@ -294,7 +294,7 @@ func (s *session) withMemory(c *call, body []byte, n int, serve func(*session, *
 // A request that waited for memory would keep holding its own bytes, and a few dozen such requests would
 // deadlock. So while the account is exhausted, requests overdraw it, one at a time.
 func (s *session) takeMemory(n, own int64) (done func(), err error) {
-	account, overdraft := s.b.o.Memory, s.b.overdraft
+	account, overdraft := s.broker.opts.Memory, s.broker.overdraft
 	if account.TryTake(n, own, memory.Large) {
 		return func() { account.Give(own) }, nil
 	}
@@ -353,10 +353,10 @@ func (s *session) Close() {
 		s.telemetry.Close()
 	}
 	if s.login != nil {
-		s.b.loggedIn.remove(s)
+		s.broker.loggedIn.remove(s)
 	}
 	if s.shares != nil {
-		s.b.o.Shares.Disconnect(s.shares)
+		s.broker.opts.Shares.Disconnect(s.shares)
 	}
 	s.mu.Lock()
 	sets := slices.Collect(maps.Keys(s.waiting))

@@ -33,7 +33,7 @@ func (b *Broker) shareAcknowledge(c *call, req *kmsg.ShareAcknowledgeRequest, r 
 			q.Partitions = append(q.Partitions, sharePartitionRequest(t.TopicID, p.Partition, p.AcknowledgementBatches))
 		}
 	}
-	b.o.Shares.Serve(c.session.shareConn(), q, respond)
+	b.opts.Shares.Serve(c.session.shareConn(), q, respond)
 }
 
 func shareAcknowledgeResponse(r *reply, result fetch.Response) kmsg.Response {
@@ -79,7 +79,7 @@ func (b *Broker) shareRequest(c *call, groupID, member *string) (*fetch.Request,
 }
 
 func (s *session) authorizeShareTopic(id metadata.ID) error {
-	t := s.b.ctl.Image().TopicByID(id)
+	t := s.broker.ctl.Image().TopicByID(id)
 	if t == nil {
 		return replica.ErrUnknownTopicID
 	}
@@ -124,7 +124,7 @@ func (r *reply) shareLeader(id fetch.PartitionID, endpoints *[]wire.Endpoint, co
 	if !slices.Contains(codes, codeNotLeaderOrFollower) && !slices.Contains(codes, codeFencedLeaderEpoch) {
 		return wire.NoLeaderHint
 	}
-	leader := r.b.leaderHint(nil, id.Topic, true, id.Index)
-	*endpoints = r.b.addEndpoint(*endpoints, leader.Node, r.slot.Client().Endpoint().Name)
+	leader := r.broker.leaderHint(nil, id.Topic, true, id.Index)
+	*endpoints = r.broker.addEndpoint(*endpoints, leader.Node, r.slot.Client().Endpoint().Name)
 	return leader
 }

@@ -46,14 +46,14 @@ func (b *Broker) shareFetch(c *call, req *kmsg.ShareFetchRequest, r *reply) {
 	var held int64
 	if n := len(q.Partitions) + len(q.Fetch.Forget); n > manyPartitions {
 		held, q.Fetch.MaxWait = int64(n)*answerBytes, min(q.Fetch.MaxWait, manyWait)
-		b.o.Memory.Force(held)
+		b.opts.Memory.Force(held)
 	}
 	if c.session.overdrawn {
 		q.Fetch.MaxWait = 0
 	}
-	b.o.Shares.Serve(c.session.shareConn(), q, func(result fetch.Response) {
+	b.opts.Shares.Serve(c.session.shareConn(), q, func(result fetch.Response) {
 		r.sendShareFetch(result)
-		b.o.Memory.Give(held)
+		b.opts.Memory.Give(held)
 	})
 }
 
@@ -65,7 +65,7 @@ func (b *Broker) shareFetchLimits(c *call, req *kmsg.ShareFetchRequest) (*fetch.
 		return nil, fmt.Errorf("%w: unknown acquire mode %d", errInvalidRequest, req.ShareAcquireMode)
 	}
 	f := &fetch.Fetch{
-		MaxWait: min(millis(req.MaxWaitMillis), maxFetchWait), MaxBytes: min(int(max(req.MaxBytes, 0)), b.s.FetchMaxBytes),
+		MaxWait: min(millis(req.MaxWaitMillis), maxFetchWait), MaxBytes: min(int(max(req.MaxBytes, 0)), b.settings.FetchMaxBytes),
 		MaxRecords: int(req.MaxRecords), BatchSize: int(req.BatchSize), Strict: req.ShareAcquireMode == acquireRecordLimit,
 	}
 	if req.MaxBytes <= 0 { // unlike in Fetch, not even the first batch is returned
@@ -117,7 +117,7 @@ func (r *reply) shareError(err error) (int16, string) {
 	if err == nil {
 		return codeNone, ""
 	}
-	r.b.m.error(r.row.key, code(err))
+	r.broker.metrics.error(r.row.key, code(err))
 	return code(err), *message(err)
 }
 
@@ -134,7 +134,7 @@ func (r *reply) throttleShareFetch(timing listener.Timing, result fetch.Response
 	if w := r.quota.Charge(quota.Fetch, float64(bytes)); w > wait {
 		kind, wait = quota.Fetch, w
 	}
-	return r.b.mute(r.slot.Client(), kind, wait)
+	return r.broker.mute(r.slot.Client(), kind, wait)
 }
 
 // addShareRecords hands records to the slot, and returns the bytes that are sent from the file. If the file is

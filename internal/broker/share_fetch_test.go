@@ -419,10 +419,10 @@ func TestLargeShareFetchUsesTheMemoryAccount(t *testing.T) {
 			r.Topics[0].Partitions = make([]kmsg.ShareFetchRequestTopicPartition, partitions)
 		})
 		synctest.Wait()
-		q.want(q.broker.o.Memory.Used() >= partitions*answerBytes, "true")
+		q.want(q.broker.opts.Memory.Used() >= partitions*answerBytes, "true")
 		q.want(result(), "none")
 		synctest.Wait()
-		q.want(q.broker.o.Memory.Used(), "0")
+		q.want(q.broker.opts.Memory.Used(), "0")
 	})
 }
 

@@ -21,7 +21,7 @@ func (b *Broker) shareGroupHeartbeat(c *call, req *kmsg.ShareGroupHeartbeatReque
 		fail(err)
 		return
 	}
-	b.o.Groups.Submit(beat.Group, func(m *group.Machine, now coordinator.Now) coordinator.Result {
+	b.opts.Groups.Submit(beat.Group, func(m *group.Machine, now coordinator.Now) coordinator.Result {
 		return m.ShareHeartbeat(now, beat, answer)
 	}, fail)
 }

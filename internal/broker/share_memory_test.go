@@ -22,7 +22,7 @@ func TestSharePartitionsStayWithinTheMemoryLimit(t *testing.T) {
 		q.produce(5)
 		q.want(a.fetch(second), "none")
 		q.want(b.fetch(), "fetch 9")
-		q.want(len(q.broker.o.Shares.Problems()), "1")
+		q.want(len(q.broker.opts.Shares.Problems()), "1")
 
 		var many []shareOption
 		for index := range int32(20) {
@@ -33,7 +33,7 @@ func TestSharePartitionsStayWithinTheMemoryLimit(t *testing.T) {
 		a.conn.Close()
 		time.Sleep(time.Minute)
 		q.want(b.fetch(), "0-4#1")
-		q.want(q.broker.o.Shares.Problems(), "[]")
+		q.want(q.broker.opts.Shares.Problems(), "[]")
 	}, roomForOneSharePartition)
 }
 

@@ -36,7 +36,7 @@ func (b *Broker) streamsGroupHeartbeat(c *call, req *kmsg.StreamsGroupHeartbeatR
 		fail(err)
 		return
 	}
-	b.o.Groups.Submit(req.Group, func(m *group.Machine, now coordinator.Now) coordinator.Result {
+	b.opts.Groups.Submit(req.Group, func(m *group.Machine, now coordinator.Now) coordinator.Result {
 		return m.StreamsHeartbeat(now, beat, answer)
 	}, fail)
 }

@@ -22,7 +22,7 @@ func (b *Broker) streamsGroupTopologyDescriptionUpdate(c *call, req *kmsg.Stream
 		Group: req.Group, MemberID: req.MemberID, TopologyEpoch: req.TopologyEpoch, Description: &req.TopologyDescription,
 		Bytes: 2*c.size + c.elements*elementBytes(c.row.key), // the request's body, its strings and its arrays
 	}
-	b.o.Groups.Submit(req.Group, func(m *group.Machine, now coordinator.Now) coordinator.Result {
+	b.opts.Groups.Submit(req.Group, func(m *group.Machine, now coordinator.Now) coordinator.Result {
 		return m.UpdateTopologyDescription(now, update, answer)
 	}, answer)
 }

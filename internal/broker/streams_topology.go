@@ -30,7 +30,7 @@ func (s *session) streamsTopology(rt *kmsg.StreamsGroupHeartbeatRequestTopology)
 	if err != nil {
 		return nil, err
 	}
-	img := s.b.ctl.Image()
+	img := s.broker.ctl.Image()
 	for _, topic := range t.Topics() {
 		switch {
 		case !validTopicName(topic):
@@ -68,7 +68,7 @@ func (b *Broker) startTopicCreation(c *call, groupID string, topics []streams.In
 		if err != nil && b.ctx.Err() == nil {
 			b.warnLimited("cannot create internal topics of streams group", "group", groupID, "error", err)
 		}
-		b.o.Groups.Submit(groupID, func(m *group.Machine, now coordinator.Now) coordinator.Result {
+		b.opts.Groups.Submit(groupID, func(m *group.Machine, now coordinator.Now) coordinator.Result {
 			return m.InternalTopicsCreated(now, groupID, err)
 		}, func(error) {}) // without a report, the group retries after CreationTimeout
 	}

@@ -13,7 +13,7 @@ import (
 func TestStuckQueuesRequireDescribe(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		visible := wire.StuckQueue{Group: "app", Topic: seen}
-		b.broker.o.StuckQueues = func() []wire.StuckQueue {
+		b.broker.opts.StuckQueues = func() []wire.StuckQueue {
 			return []wire.StuckQueue{{Group: "other", Topic: seen}, visible, {Group: "app", Topic: hidden}}
 		}
 		w := newRightsWorld(t, func(bool) *rawConn { return b.dial() })

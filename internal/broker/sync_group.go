@@ -38,7 +38,7 @@ func (b *Broker) syncGroup(c *call, req *kmsg.SyncGroupRequest, r *reply) {
 	for _, a := range req.GroupAssignment {
 		sync.Assignments[a.MemberID] = a.MemberAssignment
 	}
-	b.o.Groups.Submit(req.Group,
+	b.opts.Groups.Submit(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Sync(now, sync, answer) },
 		func(err error) {
 			if errors.Is(err, coordinator.ErrLoading) {

@@ -94,7 +94,7 @@ func TestTelemetryNeedsNoPermission(t *testing.T) {
 
 func TestTelemetryIsNotAdvertisedWithoutCollector(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
-		b.broker.o.Telemetry = nil
+		b.broker.opts.Telemetry = nil
 		p := pusher{conn: b.dial()}
 		wantEqual(t, "advertised APIs", len(askVersions(p.conn, 3).ApiKeys), b.listedAPIs()-2)
 		wantEqual(t, "codes", []int16{p.subscribe().ErrorCode, p.push(record.None, nil)}, []int16{codeUnsupportedVersion, codeUnsupportedVersion})

@@ -89,7 +89,7 @@ func (s *session) throttleProduce(requests []produceRequest) {
 				kind, wait = quota.Request, w
 			}
 		}
-		r.throttle = s.b.mute(s.client, kind, wait)
+		r.throttle = s.broker.mute(s.client, kind, wait)
 	}
 }
 
@@ -111,7 +111,7 @@ func (set *fetchSet) throttle(w *fetchWait) (empty bool) {
 	if more > wait {
 		kind, wait = quota.Fetch, more
 	}
-	w.throttled = set.b.mute(w.s.client, kind, wait)
+	w.throttled = set.broker.mute(w.session.client, kind, wait)
 	return !taken
 }
 
@@ -123,8 +123,8 @@ func (set *fetchSet) respondEmpty(w *fetchWait) {
 		f.release()
 	}
 	if set.id != 0 && set.epoch == 1 {
-		set.b.sessions.remove(set.id)
+		set.broker.sessions.remove(set.id)
 		w.sessionID = 0
 	}
-	encodeFetch(set.b, w.slot, &w.fetchCall, nil)
+	encodeFetch(set.broker, w.slot, &w.fetchCall, nil)
 }

@@ -15,11 +15,11 @@ func (b *Broker) describeTier(c *call, req *adminv1.Request) (*adminv1.Response,
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		t := img.TopicByName(name)
-		if t == nil || b.o.Tier == nil || !c.session.allowed(acl.Describe, acl.Topic, name) {
+		if t == nil || b.opts.Tier == nil || !c.session.allowed(acl.Describe, acl.Topic, name) {
 			continue
 		}
 		for _, p := range t.Partitions {
-			if u, leads := b.o.Tier.Usage(t, p); leads {
+			if u, leads := b.opts.Tier.Usage(t, p); leads {
 				result.Partitions = append(result.Partitions, &adminv1.TierUsage{
 					Topic: name, Partition: p.Index, LocalBytes: u.LocalBytes, RemoteBytes: u.RemoteBytes, LagBytes: u.LagBytes,
 					LocalStart: u.LocalStart, TieredEnd: u.TieredEnd,
@@ -31,12 +31,12 @@ func (b *Broker) describeTier(c *call, req *adminv1.Request) (*adminv1.Response,
 }
 
 func (b *Broker) adoptStore(c *call, req *adminv1.Request) (*adminv1.Response, error) {
-	if b.o.Tier == nil {
-		return nil, metadata.Errorf(metadata.CodeInvalidConfig, "broker %d has no object store; set remote.storage.url on all brokers", b.o.NodeID)
+	if b.opts.Tier == nil {
+		return nil, metadata.Errorf(metadata.CodeInvalidConfig, "broker %d has no object store; set remote.storage.url on all brokers", b.opts.NodeID)
 	}
 	r := req.GetAdoptStore()
 	ctx, cancel := c.withTimeout(r.GetTimeoutMs())
 	defer cancel()
-	adopted, err := b.o.Tier.Adopt(ctx, metadata.Preference(r.GetPrefer()), r.GetDeleteUnknown(), c.submit)
+	adopted, err := b.opts.Tier.Adopt(ctx, metadata.Preference(r.GetPrefer()), r.GetDeleteUnknown(), c.submit)
 	return &adminv1.Response{Result: &adminv1.Response_AdoptStore{AdoptStore: &adminv1.AdoptStoreResponse{Adopted: adopted}}}, err
 }

@@ -26,7 +26,7 @@ func (c *call) admitTransactional(op acl.Operation, id string) error {
 	if err := c.session.authorize(op, acl.TransactionalID, id); err != nil {
 		return err
 	}
-	if err := c.session.b.requireTransactions(); err != nil {
+	if err := c.session.broker.requireTransactions(); err != nil {
 		return err
 	}
 	return txn.CheckID(id)
@@ -36,11 +36,11 @@ func (c *call) admitTransactional(op acl.Operation, id string) error {
 // an unused producer id if the coordinator needs one.
 func (b *Broker) coordinate(c *call, request func(unusedID int64) txn.Request) (txn.Producer, error) {
 	defer c.awaited(time.Now())
-	p, err := b.o.TxnCoordinator.Handle(c.ctx, request(txn.NoProducerID))
+	p, err := b.opts.TxnCoordinator.Handle(c.ctx, request(txn.NoProducerID))
 	if errors.Is(err, txn.ErrNeedsProducerID) {
 		var id int64
 		if id, err = b.allocateProducerID(c); err == nil {
-			p, err = b.o.TxnCoordinator.Handle(c.ctx, request(id))
+			p, err = b.opts.TxnCoordinator.Handle(c.ctx, request(id))
 		}
 	}
 	if err != nil {
@@ -62,7 +62,7 @@ func (b *Broker) allocateProducerID(c *call) (int64, error) {
 // addToTransaction adds partitions that are in the coordinator's image to a transaction.
 func (b *Broker) addToTransaction(c *call, t txn.Transaction, partitions []txn.Partition) error {
 	defer c.awaited(time.Now())
-	_, err := b.o.TxnCoordinator.Handle(c.ctx, txn.Add{Transaction: t, Partitions: partitions})
+	_, err := b.opts.TxnCoordinator.Handle(c.ctx, txn.Add{Transaction: t, Partitions: partitions})
 	return err
 }
 

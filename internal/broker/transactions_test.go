@@ -140,7 +140,7 @@ func TestVerificationNeedsTheTopicID(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		b.topic("t", 1)
 		p := newTxnClient(b.dial(), "app")
-		results := b.broker.o.TxnCoordinator.Serve(t.Context(), &txnv1.Request{
+		results := b.broker.opts.TxnCoordinator.Serve(t.Context(), &txnv1.Request{
 			ProducerId: p.ID, Version2: true, Partitions: []*txnv1.Partition{{TopicId: []byte{1}}},
 			Kind: &txnv1.Request_Verify{Verify: &txnv1.Verify{TransactionalId: []byte(p.name)}},
 		})
@@ -156,7 +156,7 @@ func TestMarkerOfAnotherLeaderEpochIsRejected(t *testing.T) {
 		before := b.ctl.Image().Partition(topic.id, 0).LeaderEpoch
 		b.stop()
 		b.start()
-		results := b.broker.o.TxnCoordinator.Serve(t.Context(), &txnv1.Request{
+		results := b.broker.opts.TxnCoordinator.Serve(t.Context(), &txnv1.Request{
 			ProducerId: p.ID, Partitions: []*txnv1.Partition{{TopicId: topic.id[:], LeaderEpoch: before}},
 			Kind: &txnv1.Request_WriteMarkers{WriteMarkers: &txnv1.WriteMarkers{Commit: true}},
 		})
@@ -175,10 +175,10 @@ func TestMarkersThatAPartitionRejects(t *testing.T) {
 			topic, p := topicRef{name, b.topic(name, 1)}, newTxnClient(b.dial(), name)
 			wantEqual(t, "produce", p.produce(12, topic, 0), codeNone)
 			m.ProducerID = p.ID
-			b.broker.o.TxnCoordinator.WriteMarkers(t.Context(), []replica.MarkerWrite{{Partition: b.firstPartition(topic), Marker: m}})
+			b.broker.opts.TxnCoordinator.WriteMarkers(t.Context(), []replica.MarkerWrite{{Partition: b.firstPartition(topic), Marker: m}})
 			wantEqual(t, "abort", p.end(5, false), codeNone)
 			time.Sleep(time.Second)
-			md, err := b.broker.o.TxnCoordinator.Describe(t.Context(), p.name)
+			md, err := b.broker.opts.TxnCoordinator.Describe(t.Context(), p.name)
 			wantEqual(t, "state", []any{md.State, err, b.stable(topic)}, []any{"CompleteAbort", nil, want})
 		}
 	})

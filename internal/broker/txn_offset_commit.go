@@ -84,7 +84,7 @@ func (b *Broker) commitInTransaction(c *call, req *kmsg.TxnOffsetCommitRequest, 
 	}
 	result := make(chan group.CommitAnswer, 1)
 	answer := func(a group.CommitAnswer) { result <- a }
-	b.o.Groups.SubmitWrite(req.Group,
+	b.opts.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, answer) },
 		func(err error) { answer(group.CommitAnswer{Err: err}) })
 	select {
@@ -98,10 +98,10 @@ func (b *Broker) commitInTransaction(c *call, req *kmsg.TxnOffsetCommitRequest, 
 // verifyOffsets checks with the transaction coordinator that the group's partition belongs to the transaction, as
 // Produce does for a data partition. The guard is nil if the transaction already has offsets there.
 func (b *Broker) verifyOffsets(ctx context.Context, txn Transaction, groupID string) (*replica.Guard, error) {
-	if b.o.Transactions == nil {
+	if b.opts.Transactions == nil {
 		return nil, errTransactions
 	}
-	p, err := b.o.Groups.Partition(groupID)
+	p, err := b.opts.Groups.Partition(groupID)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (b *Broker) verifyOffsets(ctx context.Context, txn Transaction, groupID str
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxVerifyWait)
 	defer cancel()
-	if err = b.o.Transactions.Verify(ctx, txn, []*replica.Partition{p})[0]; err == nil {
+	if err = b.opts.Transactions.Verify(ctx, txn, []*replica.Partition{p})[0]; err == nil {
 		return guard, nil
 	}
 	// The transaction coordinator's NOT_COORDINATOR must not send the client to look for another group coordinator.

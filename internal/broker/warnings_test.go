@@ -23,7 +23,7 @@ func TestTransactionalProducersAreLoggedSeldom(t *testing.T) {
 	for range 100 {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID = &id
-		b.initProducerID(&call{session: &session{b: b, client: new(listener.Client)}}, req)
+		b.initProducerID(&call{session: &session{broker: b, client: new(listener.Client)}}, req)
 	}
 	if n := strings.Count(out.String(), "\n"); n != 1 || !strings.Contains(out.String(), id) {
 		t.Errorf("%d lines:\n%s", n, &out)
@@ -34,7 +34,7 @@ func TestTransactionalProducersAreLoggedSeldom(t *testing.T) {
 	for range 100 {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorType, req.CoordinatorKey = coordinatorOfTransactions, id
-		b.findCoordinator(&call{ctx: t.Context(), clientID: "till", session: &session{b: b, client: new(listener.Client)}}, req)
+		b.findCoordinator(&call{ctx: t.Context(), clientID: "till", session: &session{broker: b, client: new(listener.Client)}}, req)
 	}
 	if n := strings.Count(out.String(), "\n"); n != 1 || !strings.Contains(out.String(), id) || !strings.Contains(out.String(), "client_id=till") {
 		t.Errorf("%d lines:\n%s", n, &out)

@@ -48,7 +48,7 @@ func (b *Broker) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) kmsg
 		return resp
 	}
 	allowedBy, began := b.authorizer(), time.Now()
-	b.o.Transactions.WriteMarkers(c.ctx, writes)
+	b.opts.Transactions.WriteMarkers(c.ctx, writes)
 	c.awaited(began)
 	for i, w := range writes {
 		results[i].ErrorCode = code(w.Err)
@@ -75,7 +75,7 @@ func (b *Broker) admitMarkers(s *session) (acl.Operation, error) {
 	if err := b.ctl.Image().RequireFeature("transaction markers", metadata.TransactionVersion, 1); err != nil {
 		return op, err
 	}
-	if b.o.Transactions == nil {
+	if b.opts.Transactions == nil {
 		return op, errTransactions
 	}
 	return op, nil
@@ -86,7 +86,7 @@ func (b *Broker) markerPartition(m replica.Marker, topic string, index int32) (*
 	if m.ProducerID < 0 || m.ProducerEpoch < 0 {
 		return nil, fmt.Errorf("%w: a marker needs a producer id and epoch", errInvalidRequest)
 	}
-	p, err := b.o.Replicas.ByName([]byte(topic), index)
+	p, err := b.opts.Replicas.ByName([]byte(topic), index)
 	if err != nil {
 		return nil, err
 	}

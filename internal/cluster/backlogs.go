@@ -8,16 +8,16 @@ import (
 
 // Backlogs asks a node, which may be this one, how far consumers lag on the partitions that it leads.
 func (c *Cluster) Backlogs(ctx context.Context, node int32, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error) {
-	if node == c.o.NodeID {
-		return service{c: c}.Backlogs(ctx, req)
+	if node == c.opts.NodeID {
+		return service{cluster: c}.Backlogs(ctx, req)
 	}
 	return clusterv1.NewClusterClient(c.conn(node)).Backlogs(ctx, req)
 }
 
 // Backlogs implements clusterv1.ClusterServer.
 func (s service) Backlogs(_ context.Context, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error) {
-	if s.c.o.Backlogs == nil {
+	if s.cluster.opts.Backlogs == nil {
 		return &clusterv1.BacklogsResponse{}, nil
 	}
-	return s.c.o.Backlogs(req), nil
+	return s.cluster.opts.Backlogs(req), nil
 }

@@ -19,42 +19,42 @@ import (
 // newBalancer returns the balancer of this node. It needs c.ctl.
 func (c *Cluster) newBalancer() *balancer.Balancer {
 	return balancer.New(balancer.Options{
-		Controller: c.ctl, Nodes: nodes{c.peers, c}, Auto: c.o.AutoBalance, CopyRate: c.o.CopyRate,
-		Logger: c.log, Registerer: c.o.Registerer,
+		Controller: c.ctl, Nodes: nodes{c.peers, c}, Auto: c.opts.AutoBalance, CopyRate: c.opts.CopyRate,
+		Logger: c.log, Registerer: c.opts.Registerer,
 	})
 }
 
 // balanceService serves the Balance service on this node.
 type balanceService struct {
 	clusterv1.UnimplementedBalanceServer
-	c *Cluster
+	cluster *Cluster
 }
 
 // Status implements clusterv1.BalanceServer.
 func (s balanceService) Status(ctx context.Context, _ *clusterv1.BalanceStatusRequest) (*clusterv1.BalanceStatus, error) {
-	if _, err := s.c.ctl.Confirm(ctx); err != nil { // a deposed controller would report a drain as canceled
+	if _, err := s.cluster.ctl.Confirm(ctx); err != nil { // a deposed controller would report a drain as canceled
 		return nil, unavailable(err)
 	}
-	st, err := s.c.balancer.Status(ctx)
+	st, err := s.cluster.balancer.Status(ctx)
 	return st, unavailable(err)
 }
 
 // Preview implements clusterv1.BalanceServer.
 func (s balanceService) Preview(ctx context.Context, change *clusterv1.BalanceChange) (*clusterv1.BalancePlan, error) {
-	plan, err := s.c.balancer.Preview(ctx, change)
+	plan, err := s.cluster.balancer.Preview(ctx, change)
 	return plan, unavailable(err)
 }
 
 // DiskUsage implements clusterv1.BalanceServer.
 func (s balanceService) DiskUsage(_ context.Context, req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error) {
-	return s.c.o.DiskUsage(req), nil
+	return s.cluster.opts.DiskUsage(req), nil
 }
 
 // BalanceStatus returns the states of the nodes and the balancer's progress. It retries until ctx ends, like Submit.
 func (c *Cluster) BalanceStatus(ctx context.Context) (*clusterv1.BalanceStatus, error) {
 	return callController(ctx, c, func(ctx context.Context, leader int32) (*clusterv1.BalanceStatus, error) {
-		if leader == c.o.NodeID {
-			return balanceService{c: c}.Status(ctx, nil)
+		if leader == c.opts.NodeID {
+			return balanceService{cluster: c}.Status(ctx, nil)
 		}
 		return clusterv1.NewBalanceClient(c.conn(leader)).Status(ctx, &clusterv1.BalanceStatusRequest{})
 	})
@@ -63,8 +63,8 @@ func (c *Cluster) BalanceStatus(ctx context.Context) (*clusterv1.BalanceStatus, 
 // PreviewBalance returns what a change would move. It retries until ctx ends, like Submit.
 func (c *Cluster) PreviewBalance(ctx context.Context, change *clusterv1.BalanceChange) (*clusterv1.BalancePlan, error) {
 	return callController(ctx, c, func(ctx context.Context, leader int32) (*clusterv1.BalancePlan, error) {
-		if leader == c.o.NodeID {
-			return balanceService{c: c}.Preview(ctx, change)
+		if leader == c.opts.NodeID {
+			return balanceService{cluster: c}.Preview(ctx, change)
 		}
 		return clusterv1.NewBalanceClient(c.conn(leader)).Preview(ctx, change)
 	})
@@ -98,30 +98,30 @@ func callController[T any](ctx context.Context, c *Cluster, call func(ctx contex
 
 // DiskUsage implements balancer.Nodes.
 func (n nodes) DiskUsage(ctx context.Context, node int32, req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error) {
-	if node == n.c.o.NodeID {
-		return n.c.o.DiskUsage(req), nil
+	if node == n.cluster.opts.NodeID {
+		return n.cluster.opts.DiskUsage(req), nil
 	}
-	return clusterv1.NewBalanceClient(n.c.conn(node)).DiskUsage(ctx, req)
+	return clusterv1.NewBalanceClient(n.cluster.conn(node)).DiskUsage(ctx, req)
 }
 
 // PendingVoterChange implements balancer.Nodes.
-func (n nodes) PendingVoterChange() string { return n.c.pendingVoterChange() }
+func (n nodes) PendingVoterChange() string { return n.cluster.pendingVoterChange() }
 
 // RemoveDeparted implements balancer.Nodes.
 func (n nodes) RemoveDeparted(ctx context.Context) error {
-	img := n.c.ctl.Image()
+	img := n.cluster.ctl.Image()
 	if img == nil {
 		return loop.ErrNotController
 	}
 	due := img.RemovedNodes() // an earlier controller may have stopped halfway
-	due = slices.DeleteFunc(due, func(id int32) bool { return serverOf(n.c.configuration(), id) == nil })
+	due = slices.DeleteFunc(due, func(id int32) bool { return serverOf(n.cluster.configuration(), id) == nil })
 	for _, b := range img.Brokers() {
 		if img.Departing(b.ID) {
 			due = append(due, b.ID)
 		}
 	}
 	for _, id := range due {
-		if err := n.c.removeDeparted(ctx, id); err != nil {
+		if err := n.cluster.removeDeparted(ctx, id); err != nil {
 			return err
 		}
 	}

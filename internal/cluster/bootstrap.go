@@ -109,7 +109,7 @@ func checkPreset(preset string, member *clusterv1.Hello) error {
 // bootstrap is what a node with an empty data directory knows about the other initial voters. Only the
 // goroutine of discover uses it.
 type bootstrap struct {
-	o        *Options
+	opts     *Options
 	founders []int32                    // sorted node ids, including this node's
 	heard    map[int32]*clusterv1.Hello // the last Hello of each peer that responds
 	silent   map[int32]error            // the last error of each peer that does not
@@ -120,7 +120,7 @@ type bootstrap struct {
 }
 
 func newBootstrap(o *Options) *bootstrap {
-	return &bootstrap{o: o, founders: o.founders(), heard: map[int32]*clusterv1.Hello{}, silent: map[int32]error{}}
+	return &bootstrap{opts: o, founders: o.founders(), heard: map[int32]*clusterv1.Hello{}, silent: map[int32]error{}}
 }
 
 // record stores the outcome of a handshake with a peer that is not a cluster member yet.
@@ -137,11 +137,11 @@ func (b *bootstrap) record(s sighting) {
 // itself, because an initial voter may omit itself too.
 func (b *bootstrap) unlisted() bool {
 	for _, h := range b.heard {
-		if slices.Contains(h.GetFounders(), b.o.NodeID) {
+		if slices.Contains(h.GetFounders(), b.opts.NodeID) {
 			return false
 		}
 	}
-	return !b.o.Listed && len(b.heard) > 0
+	return !b.opts.Listed && len(b.heard) > 0
 }
 
 // decision returns the initial voters once all of them agree on the set, or a fatal error. It returns neither
@@ -150,10 +150,10 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 	if b.unlisted() {
 		return nil, nil
 	}
-	all := []metadata.Founder{{Node: b.o.NodeID, Directory: b.o.DirectoryID}}
+	all := []metadata.Founder{{Node: b.opts.NodeID, Directory: b.opts.DirectoryID}}
 	for _, id := range b.founders {
 		h := b.heard[id]
-		if id == b.o.NodeID || h == nil {
+		if id == b.opts.NodeID || h == nil {
 			continue
 		}
 		if metadata.Roles(h.GetRoles()) == metadata.BrokerOnly {
@@ -169,9 +169,9 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 		if err := b.checkSameRestore(h); err != nil {
 			return nil, err
 		}
-		if h.GetPresetClusterId() != b.o.ClusterID {
+		if h.GetPresetClusterId() != b.opts.ClusterID {
 			return nil, fatalf(ReasonFounders, "node %d has cluster.id=%q, but node %d has %q; give all initial voters the same cluster.id",
-				b.o.NodeID, b.o.ClusterID, id, h.GetPresetClusterId())
+				b.opts.NodeID, b.opts.ClusterID, id, h.GetPresetClusterId())
 		}
 		f := metadata.Founder{Node: id}
 		copy(f.Directory[:], h.GetDirectoryId())
@@ -197,10 +197,10 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 // set.
 func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 	if at := differ(b.met, all); at >= 0 {
-		return nil, errDuplicateNodeID(b.o.NodeID, b.met[at], b.o.NodeID, all[at])
+		return nil, errDuplicateNodeID(b.opts.NodeID, b.met[at], b.opts.NodeID, all[at])
 	}
 	for _, id := range b.founders {
-		if id == b.o.NodeID {
+		if id == b.opts.NodeID {
 			continue
 		}
 		theirs := foundingSet(b.heard[id].GetFoundingSet())
@@ -208,7 +208,7 @@ func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 			return nil, nil // that node has not reached all the others yet
 		}
 		if at := differ(b.met, theirs); at >= 0 {
-			return nil, errDuplicateNodeID(b.o.NodeID, b.met[at], id, theirs[at])
+			return nil, errDuplicateNodeID(b.opts.NodeID, b.met[at], id, theirs[at])
 		}
 	}
 	return b.met, nil
@@ -250,20 +250,20 @@ func foundingSet(list []*clusterv1.Founder) []metadata.Founder {
 // joins.
 func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.Founder, error) {
 	founders := foundingSet(h.GetFoundingSet())
-	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.o.NodeID })
-	registered := slices.ContainsFunc(h.GetMembers(), func(m *clusterv1.PeerAddress) bool { return m.GetNodeId() == b.o.NodeID })
-	switch err := checkPreset(b.o.ClusterID, h); {
+	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.opts.NodeID })
+	registered := slices.ContainsFunc(h.GetMembers(), func(m *clusterv1.PeerAddress) bool { return m.GetNodeId() == b.opts.NodeID })
+	switch err := checkPreset(b.opts.ClusterID, h); {
 	case err != nil, at < 0:
 		return nil, err
-	case founders[at].Directory != b.o.DirectoryID && registered && !b.o.mayReplaceDisk():
+	case founders[at].Directory != b.opts.DirectoryID && registered && !b.opts.mayReplaceDisk():
 		// The controller would reject this node too, but there may be no controller while volumes are missing.
 		return nil, fatalf(ReasonNotMember, "node %d bootstrapped cluster %s with data directory %s, but this is the empty directory %s; "+
 			"mount the volume or, if the disk is permanently lost, start the node with --replace-disk",
-			b.o.NodeID, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.o.DirectoryID))
-	case founders[at].Directory != b.o.DirectoryID:
+			b.opts.NodeID, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.opts.DirectoryID))
+	case founders[at].Directory != b.opts.DirectoryID:
 		return nil, nil
 	}
-	if id := networkID(cmp.Or(b.o.ClusterID, clusterID(founders)), founders); id != h.GetClusterId() {
+	if id := networkID(cmp.Or(b.opts.ClusterID, clusterID(founders)), founders); id != h.GetClusterId() {
 		return nil, fatalf(ReasonFounders, "node %d reports cluster id %s, but its initial voters yield cluster id %s; "+
 			"give all initial voters the same cluster.id", h.GetNodeId(), h.GetClusterId(), id)
 	}
@@ -278,11 +278,11 @@ func (b *bootstrap) disagree(h *clusterv1.Hello) error {
 			parts = append(parts, fmt.Sprintf("only %s lists %s", who, idList(extra)))
 		}
 	}
-	only(b.founders, h.GetFounders(), fmt.Sprintf("node %d", b.o.NodeID))
+	only(b.founders, h.GetFounders(), fmt.Sprintf("node %d", b.opts.NodeID))
 	only(h.GetFounders(), b.founders, fmt.Sprintf("node %d", h.GetNodeId()))
 	return fatalf(ReasonFounders, "nodes %d and %d disagree about the initial voters: node %d has %s, node %d has %s (%s); "+
 		"give every node the same --peers",
-		b.o.NodeID, h.GetNodeId(), b.o.NodeID, idList(b.founders), h.GetNodeId(), idList(h.GetFounders()), strings.Join(parts, ", "))
+		b.opts.NodeID, h.GetNodeId(), b.opts.NodeID, idList(b.founders), h.GetNodeId(), idList(h.GetFounders()), strings.Join(parts, ", "))
 }
 
 // missing lists the initial voters that the bootstrap is waiting for, each with the reason.
@@ -291,7 +291,7 @@ func (b *bootstrap) missing() string {
 	for _, id := range b.founders {
 		why := "not contacted yet"
 		switch h, err := b.heard[id], b.silent[id]; {
-		case id == b.o.NodeID, len(h.GetFoundingSet()) > 0, h != nil && b.met == nil:
+		case id == b.opts.NodeID, len(h.GetFoundingSet()) > 0, h != nil && b.met == nil:
 			continue
 		case h != nil:
 			why = "it has not reached all initial voters yet"

@@ -54,7 +54,7 @@ func (c *Cluster) Register(ctx context.Context, b Broker) (epoch int64, err erro
 	if err := c.images.awaitIndex(ctx, max(r.GetIndex(), uint64(r.GetBrokerEpoch()))); err != nil {
 		return 0, c.stoppedOr(err)
 	}
-	if own := c.Image().Broker(c.o.NodeID); own != nil && own.Roles != c.o.Roles {
+	if own := c.Image().Broker(c.opts.NodeID); own != nil && own.Roles != c.opts.Roles {
 		return 0, fatalf(ReasonUnwanted, "the controller runs a release without process.roles; remove that property until all nodes "+
 			"are upgraded and 'chronik-server cluster upgrade' has run")
 	}
@@ -78,16 +78,16 @@ func (c *Cluster) noteEpoch(epoch int64) error {
 	if !c.Image().Replicates() {
 		return nil
 	}
-	return c.o.NoteEpoch(epoch)
+	return c.opts.NoteEpoch(epoch)
 }
 
 // registration returns the request that registers b.
 func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 	id := c.identity()
 	req := &clusterv1.RegisterRequest{
-		NodeId: c.o.NodeID, Incarnation: c.o.Incarnation[:], ClusterId: id.ClusterID, Generation: id.Generation,
-		Rack: b.Rack, Cordoned: b.Cordoned, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.o.RaftAddr, BootId: b.BootID,
-		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.o.Roles), Kafka: c.o.Kafka,
+		NodeId: c.opts.NodeID, Incarnation: c.opts.Incarnation[:], ClusterId: id.ClusterID, Generation: id.Generation,
+		Rack: b.Rack, Cordoned: b.Cordoned, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.opts.RaftAddr, BootId: b.BootID,
+		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.opts.Kafka,
 		Store: b.Store, StoreError: metadata.Clip(b.StoreError), Registry: b.Registry,
 	}
 	for i, incarnation := range b.Interrupted {
@@ -140,7 +140,7 @@ func (c *Cluster) Drain(ctx context.Context) error {
 		}
 		select {
 		case <-c.lifecycle.mayShutdown:
-			c.log.Info("controlled shutdown acknowledged by the controller and all active brokers", "node", c.o.NodeID, "took", time.Since(start).Round(time.Millisecond))
+			c.log.Info("controlled shutdown acknowledged by the controller and all active brokers", "node", c.opts.NodeID, "took", time.Since(start).Round(time.Millisecond))
 			return nil
 		case <-leaderCtx.Done():
 		case <-leaderless:
@@ -157,7 +157,7 @@ func (c *Cluster) Drain(ctx context.Context) error {
 // Ready reports whether this node's own image shows it registered and unfenced.
 func (c *Cluster) Ready() bool {
 	epoch := c.lifecycle.epoch.Load()
-	b := c.Image().Broker(c.o.NodeID)
+	b := c.Image().Broker(c.opts.NodeID)
 	return epoch > 0 && b != nil && b.Epoch == epoch && !b.Fenced
 }
 

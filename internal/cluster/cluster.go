@@ -35,9 +35,9 @@ const NoNode = rpc.NoNode
 // To start, call New, Subscribe, Listen and Run (on a separate goroutine), then Register when the logs are
 // recovered, and Serve when the listeners are open. To shut down, call Drain and then cancel Run's context.
 type Cluster struct {
-	o   Options
-	log *slog.Logger
-	m   *metrics
+	opts    Options
+	log     *slog.Logger
+	metrics *metrics
 
 	warnings logging.Limiter
 
@@ -98,7 +98,7 @@ func New(o Options) (*Cluster, error) {
 		return nil, fatalf(ReasonUnwanted, "cluster.id is %s, but the data directory belongs to cluster %s; correct cluster.id or --data-dir", o.ClusterID, id)
 	}
 	c := &Cluster{
-		o: o, log: o.Logger, m: newMetrics(o.Registerer), warnings: logging.Limiter{Every: logEvery},
+		opts: o, log: o.Logger, metrics: newMetrics(o.Registerer), warnings: logging.Limiter{Every: logEvery},
 		began: time.Now(), images: newImages(), leader: newLeaderView(), seq: newSequences(),
 		reads:     quorumReads{turn: make(chan struct{}, 1)},
 		relocated: make(chan struct{}, 1), admission: make(admission, 1), formed: make(chan struct{}), fatals: make(chan error, 1), ownDivergence: make(chan ownDivergence, 1),
@@ -114,16 +114,16 @@ func New(o Options) (*Cluster, error) {
 	c.book.SetNewcomers(o.NewNodes)
 	c.callMetrics = rpc.NewMetrics(o.Registerer)
 	c.peers = rpc.NewPeers(rpc.PeersOptions{Network: o.Network, Book: c.book, Logger: o.Logger, Metrics: c.callMetrics, Security: o.Security, OnGone: c.onGone})
-	c.seeds = &seeds{c: c}
+	c.seeds = &seeds{cluster: c}
 	if o.Identity.ClusterID == "" {
 		c.seeds.image.Store(o.Seed)
 	}
-	c.o.Seed = nil // it can be large
+	c.opts.Seed = nil // it can be large
 	c.ctl = c.newLoop()
 	c.balancer = c.newBalancer()
 	c.lifecycle = newLifecycle(c)
 	c.member = &member{
-		o: &c.o, log: c.log, m: c.m, ctl: c.ctl, leader: c.leader, images: c.images, checkImage: c.checkClusterID, serverID: c.serverID, fatal: c.fail, setMembers: c.setMembers, campaignAtOnce: c.campaignAtOnce,
+		opts: &c.opts, log: c.log, metrics: c.metrics, ctl: c.ctl, leader: c.leader, images: c.images, checkImage: c.checkClusterID, serverID: c.serverID, fatal: c.fail, setMembers: c.setMembers, campaignAtOnce: c.campaignAtOnce,
 		heard: c.peers.Heard, probe: c.probe, restarts: make(chan restart, 1), late: lateWrites{token: make(chan struct{}, 1)},
 	}
 	if o.Identity.ClusterID != "" {
@@ -136,22 +136,22 @@ func New(o Options) (*Cluster, error) {
 // Listen binds the Raft port, so that a port conflict is detected before anything else starts. Nothing is
 // served before Run. A node without a Raft port need not call it.
 func (c *Cluster) Listen(ctx context.Context) error {
-	if c.o.RaftListen == "" {
+	if c.opts.RaftListen == "" {
 		return nil
 	}
 	s, err := rpc.Listen(ctx, rpc.ServerOptions{
-		Address: c.o.RaftListen, Network: c.o.Network, Book: c.book, Peers: c.peers, Logger: c.log,
-		Metrics: c.callMetrics, Security: c.o.Security,
+		Address: c.opts.RaftListen, Network: c.opts.Network, Book: c.book, Peers: c.peers, Logger: c.log,
+		Metrics: c.callMetrics, Security: c.opts.Security,
 	})
 	if err != nil {
 		return err
 	}
 	c.server = s
-	clusterv1.RegisterClusterServer(s, service{c: c})
-	clusterv1.RegisterObserveServer(s, service{c: c})
-	clusterv1.RegisterBalanceServer(s, balanceService{c: c})
+	clusterv1.RegisterClusterServer(s, service{cluster: c})
+	clusterv1.RegisterObserveServer(s, service{cluster: c})
+	clusterv1.RegisterBalanceServer(s, balanceService{cluster: c})
 	clusterv1.RegisterSeedsServer(s, c.seeds)
-	adminv1.RegisterRelayServer(s, relayService{c: c})
+	adminv1.RegisterRelayServer(s, relayService{cluster: c})
 	return nil
 }
 
@@ -204,7 +204,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	if c.ran.Swap(true) {
 		return errors.New("cluster: Run was called twice")
 	}
-	if c.server == nil && c.o.RaftListen != "" {
+	if c.server == nil && c.opts.RaftListen != "" {
 		if err := c.Listen(ctx); err != nil {
 			return err
 		}
@@ -288,12 +288,12 @@ func (c *Cluster) fail(err error) {
 
 // open opens the stores and creates the transport.
 func (c *Cluster) open() error {
-	t := c.o.Timing
-	stores, err := c.o.OpenStores(raftstore.Options{
-		FS: c.o.FS, Dir: c.o.Path, Clock: c.o.Clock, Logger: c.log, Metrics: c.storeMetrics,
+	t := c.opts.Timing
+	stores, err := c.opts.OpenStores(raftstore.Options{
+		FS: c.opts.FS, Dir: c.opts.Path, Clock: c.opts.Clock, Logger: c.log, Metrics: c.storeMetrics,
 		WriteDeadline: t.StorageStall, HardDeadline: t.DiskStall,
 		OnWrite: c.member.onWrite, OnLate: c.member.late.add, OnStall: c.member.onStall, OnDrained: c.member.onDrained,
-		MakeRoom: c.o.MakeRoom,
+		MakeRoom: c.opts.MakeRoom,
 		OnFail: func(err error) {
 			c.member.storeFailed.Store(true)
 			c.fail(&FatalError{ReasonStorage, err})
@@ -304,7 +304,7 @@ func (c *Cluster) open() error {
 	}
 	c.member.stores = stores
 	transport, err := raftrpc.New(raftrpc.Options{
-		Book: c.book, Peers: c.peers, FS: c.o.FS, Spool: filepath.Join(c.o.Path, "spool"), Logger: c.log,
+		Book: c.book, Peers: c.peers, FS: c.opts.FS, Spool: filepath.Join(c.opts.Path, "spool"), Logger: c.log,
 		Metrics: c.transportMetrics, Heartbeat: t.Heartbeat, Lease: t.Lease, CallTimeout: 2 * t.Heartbeat, StallTimeout: t.DiskStall,
 	})
 	if err != nil {
@@ -398,26 +398,26 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 		}
 		members[node] = dir
 	}
-	if dir, ok := members[c.o.NodeID]; (!ok || dir != c.o.DirectoryID) && !c.identity().Joined { // a node that joined may have only part of the log
+	if dir, ok := members[c.opts.NodeID]; (!ok || dir != c.opts.DirectoryID) && !c.identity().Joined { // a node that joined may have only part of the log
 		return fatalf(ReasonNotMember, "the metadata log in this directory lists node %d as %s, but this directory's id is %s: "+
-			"the log was copied from another directory; restore the whole directory", c.o.NodeID, c.describeMember(members), rpc.FormatUUID(c.o.DirectoryID))
+			"the log was copied from another directory; restore the whole directory", c.opts.NodeID, c.describeMember(members), rpc.FormatUUID(c.opts.DirectoryID))
 	}
 	ids := slices.Sorted(maps.Keys(members))
-	if len(members) > 1 && c.o.RaftListen == "" {
+	if len(members) > 1 && c.opts.RaftListen == "" {
 		return fatalf(ReasonUnwanted, "the data directory belongs to a member of cluster %s, which has nodes %s; "+
 			"start it with 'chronik-server raft-cluster'", c.ClusterID(), idList(ids))
 	}
 	if len(ids) == 0 {
 		return nil // the leader has not sent the log yet
 	}
-	if id := c.identity(); len(members) == 1 && len(id.Founders) == 1 && !id.Joined && id.Generation <= 1 && len(c.o.Peers) > 0 {
+	if id := c.identity(); len(members) == 1 && len(id.Founders) == 1 && !id.Joined && id.Generation <= 1 && len(c.opts.Peers) > 0 {
 		return fatalf(ReasonUnwanted, "the data directory belongs to the single-node cluster %s, which has none of the nodes in --peers; "+
 			"use another --data-dir to bootstrap a cluster with them, or start this node without --peers and add them with --join", c.ClusterID())
 	}
 	c.findAddresses(members)
-	if slices.ContainsFunc(c.o.Peers, func(p Peer) bool { return !slices.Contains(ids, p.ID) }) {
-		c.log.Warn("cluster members differ from --peers; using --peers only for addresses", "node", c.o.NodeID,
-			"members", idList(ids), "node_and_peers", idList(c.o.founders()))
+	if slices.ContainsFunc(c.opts.Peers, func(p Peer) bool { return !slices.Contains(ids, p.ID) }) {
+		c.log.Warn("cluster members differ from --peers; using --peers only for addresses", "node", c.opts.NodeID,
+			"members", idList(ids), "node_and_peers", idList(c.opts.founders()))
 	}
 	c.book.SetMembers(members)
 	return nil
@@ -425,7 +425,7 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 
 // describeMember describes this node's entry in members, for an error message.
 func (c *Cluster) describeMember(members map[int32][16]byte) string {
-	if dir, ok := members[c.o.NodeID]; ok {
+	if dir, ok := members[c.opts.NodeID]; ok {
 		return "a member with directory " + rpc.FormatUUID(dir)
 	}
 	return "a non-member"
@@ -458,7 +458,7 @@ func (c *Cluster) brokersChanged(from, img *metadata.Image) {
 		entries[b.ID] = e
 	}
 	c.book.SetRegistered(entries)
-	if own := img.Broker(c.o.NodeID); own != nil && own.Incarnation == c.o.Incarnation {
+	if own := img.Broker(c.opts.NodeID); own != nil && own.Incarnation == c.opts.Incarnation {
 		c.book.SetLogged(nil) // the addresses found in the log at startup are now out of date
 	}
 }

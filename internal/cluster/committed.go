@@ -24,7 +24,7 @@ const (
 
 // loadCommitted reads the recorded commit index. If the file is missing or unreadable, no entry is protected.
 func (m *member) loadCommitted() {
-	text, err := vfs.ReadFile(m.o.FS, filepath.Join(m.o.Path, committedName))
+	text, err := vfs.ReadFile(m.opts.FS, filepath.Join(m.opts.Path, committedName))
 	if err != nil {
 		return
 	}
@@ -46,7 +46,7 @@ func (m *member) keepCommitted(ctx context.Context, inst *instance) {
 		if index <= m.committed.Load() {
 			continue
 		}
-		if err := vfs.ReplaceFileDurable(m.o.FS, filepath.Join(m.o.Path, committedName), strconv.AppendUint(nil, index, 10)); err != nil {
+		if err := vfs.ReplaceFileDurable(m.opts.FS, filepath.Join(m.opts.Path, committedName), strconv.AppendUint(nil, index, 10)); err != nil {
 			m.log.Debug("cannot record the commit index of the metadata log", "error", err) // the store reports disk failures
 			continue
 		}

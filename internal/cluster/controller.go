@@ -12,7 +12,7 @@ import (
 
 // newLoop returns the controller of this node. It needs c.peers.
 func (c *Cluster) newLoop() *loop.Loop {
-	o := &c.o
+	o := &c.opts
 	return loop.New(loop.Options{
 		NodeID: o.NodeID, Host: host{c}, Nodes: nodes{c.peers, c}, Seeds: c.seeds,
 		Env: controller.Env{
@@ -27,27 +27,27 @@ func (c *Cluster) newLoop() *loop.Loop {
 }
 
 // host is this node as its controller sees it.
-type host struct{ c *Cluster }
+type host struct{ cluster *Cluster }
 
 // Formation implements loop.Host.
 func (h host) Formation() *clusterv1.FormCluster {
-	id := h.c.identity()
+	id := h.cluster.identity()
 	return &clusterv1.FormCluster{ClusterId: id.ClusterID, Generation: id.Generation, Founders: founderMessages(id.Founders)}
 }
 
 // Image implements loop.Host.
-func (h host) Image() *metadata.Image { return h.c.Image() }
+func (h host) Image() *metadata.Image { return h.cluster.Image() }
 
 // Digest implements loop.Host.
 func (h host) Digest(index uint64) (uint64, bool) {
-	d, ok := h.c.images.digestAt(index)
+	d, ok := h.cluster.images.digestAt(index)
 	return d.sum, ok
 }
 
 // Diverged implements loop.Host.
 func (h host) Diverged(index uint64, other int32) {
 	select {
-	case h.c.ownDivergence <- ownDivergence{index, other}:
+	case h.cluster.ownDivergence <- ownDivergence{index, other}:
 	default:
 	}
 }
@@ -55,33 +55,33 @@ func (h host) Diverged(index uint64, other int32) {
 // nodes are all nodes, this one included, as its controller sees them.
 type nodes struct {
 	*rpc.Peers
-	c *Cluster
+	cluster *Cluster
 }
 
 // Met implements loop.Nodes.
 func (n nodes) Met(node int32, incarnation [16]byte) bool {
-	return node == n.c.o.NodeID && incarnation == n.c.o.Incarnation || n.Peers.Met(node, incarnation)
+	return node == n.cluster.opts.NodeID && incarnation == n.cluster.opts.Incarnation || n.Peers.Met(node, incarnation)
 }
 
 // LogEnds implements loop.Nodes.
 func (n nodes) LogEnds(ctx context.Context, node int32, req *clusterv1.LogEndsRequest) (*clusterv1.LogEndsResponse, error) {
-	if node == n.c.o.NodeID {
-		return service{c: n.c}.LogEnds(ctx, req)
+	if node == n.cluster.opts.NodeID {
+		return service{cluster: n.cluster}.LogEnds(ctx, req)
 	}
-	return clusterv1.NewClusterClient(n.c.conn(node)).LogEnds(ctx, req)
+	return clusterv1.NewClusterClient(n.cluster.conn(node)).LogEnds(ctx, req)
 }
 
 // LogEnds returns the log ends of this node's replicas of leaderless partitions. It first waits for an image in
 // which they are leaderless, so that the replicas no longer fetch from any leader.
 func (s service) LogEnds(ctx context.Context, req *clusterv1.LogEndsRequest) (*clusterv1.LogEndsResponse, error) {
-	if err := s.c.images.awaitIndex(ctx, req.GetShown()); err != nil {
+	if err := s.cluster.images.awaitIndex(ctx, req.GetShown()); err != nil {
 		return nil, err
 	}
 	resp := &clusterv1.LogEndsResponse{}
 	for _, p := range req.GetPartitions() {
 		var topic metadata.ID
 		copy(topic[:], p.GetTopicId())
-		end := s.c.o.LogEnd(topic, p.GetIndex())
+		end := s.cluster.opts.LogEnd(topic, p.GetIndex())
 		resp.Ends = append(resp.Ends, &clusterv1.LogEndsResponse_LogEnd{Failed: end.Failed, Epoch: end.Epoch, Offset: end.Offset, Start: end.Start, Kept: end.Kept})
 	}
 	return resp, nil

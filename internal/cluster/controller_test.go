@@ -368,7 +368,7 @@ func TestLeadersDiskHangs(t *testing.T) {
 		w.within(3*time.Second, "its command is done, once", func() bool { return leader.c.Image().TopicByName("hung") != nil })
 		w.awaitReady(3 * time.Second)
 		w.agree(time.Second)
-		if leader.c.member.m.restarts == nil || w.log.count("restarting Raft in place") == 0 {
+		if leader.c.member.metrics.restarts == nil || w.log.count("restarting Raft in place") == 0 {
 			t.Error("raft was not restarted in place")
 		}
 	})

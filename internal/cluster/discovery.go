@@ -47,17 +47,17 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 	defer seekers.Wait()
 	defer cancel()
 	seen := make(chan sighting)
-	for _, p := range c.o.Peers {
+	for _, p := range c.opts.Peers {
 		seekers.Go(func() { c.poll(ctx, p, seen) })
 	}
 	unknown := map[string]error{} // addresses of --join that may lead to a member
-	for _, address := range c.o.Join {
+	for _, address := range c.opts.Join {
 		unknown[address] = errors.New("no response yet")
 		seekers.Go(func() { c.seek(ctx, address, seen) })
 	}
 	seekers.Go(func() { c.seekClaimant(ctx, seen) })
 
-	b, start := newBootstrap(&c.o), time.Now()
+	b, start := newBootstrap(&c.opts), time.Now()
 	var listening <-chan time.Time
 	if c.expectsCalls() {
 		listening = time.After(claimWait)
@@ -68,7 +68,7 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 		obstacle := c.obstacle(unknown)
 		if obstacle == "" && listening == nil {
 			founders, err := b.decision()
-			if founders != nil && c.o.Restore != nil {
+			if founders != nil && c.opts.Restore != nil {
 				c.metFounders.Store(&b.met) // the others need it even if this node fails
 				err = c.seedFromBackup(ctx, b)
 				if err == nil && b.restoreWait != "" {
@@ -91,7 +91,7 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 				return nil, "", s.err
 			case s.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER:
 				founders, err := b.meetMember(s.hello)
-				if founders != nil && (c.o.Kafka != nil || s.hello.GetHasSeed()) {
+				if founders != nil && (c.opts.Kafka != nil || s.hello.GetHasSeed()) {
 					err = c.seeds.adopt(ctx, s.hello)
 				}
 				if !c.retrySeed(err) {
@@ -99,9 +99,9 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 				}
 			case s.peer != NoNode:
 				b.record(s)
-			case s.err == nil, errors.Is(s.err, rpc.ErrVacant) && !c.o.JoinAwaitAll:
+			case s.err == nil, errors.Is(s.err, rpc.ErrVacant) && !c.opts.JoinAwaitAll:
 				delete(unknown, s.address)
-			case slices.Contains(c.o.Join, s.address):
+			case slices.Contains(c.opts.Join, s.address):
 				unknown[s.address] = s.err
 			}
 		case <-listening:
@@ -119,7 +119,7 @@ func (c *Cluster) retrySeed(err error) bool {
 	if err == nil || errors.As(err, new(*FatalError)) {
 		return false
 	}
-	c.warnings.Warn(c.log, "seed", "cannot fetch initial metadata yet", "node", c.o.NodeID, "error", errorText(err))
+	c.warnings.Warn(c.log, "seed", "cannot fetch initial metadata yet", "node", c.opts.NodeID, "error", errorText(err))
 	return true
 }
 
@@ -129,7 +129,7 @@ func (c *Cluster) obstacle(unknown map[string]error) string {
 		return fmt.Sprintf("node %d of the running cluster %s has called this node; add that node's address to --join, "+
 			"or stop that cluster and restart this node", who.NodeID, who.ClusterID)
 	}
-	for _, address := range c.o.Join {
+	for _, address := range c.opts.Join {
 		if err := unknown[address]; err != nil {
 			return fmt.Sprintf("a cluster may be running at the --join address %s: %s", address, errorText(err))
 		}
@@ -138,7 +138,7 @@ func (c *Cluster) obstacle(unknown map[string]error) string {
 }
 
 func (c *Cluster) logDiscovery(b *bootstrap, obstacle string, waited time.Duration) {
-	about := []any{"node", c.o.NodeID, "waited", waited.Round(time.Second)}
+	about := []any{"node", c.opts.NodeID, "waited", waited.Round(time.Second)}
 	switch {
 	case obstacle != "":
 		c.log.Warn("not bootstrapping a new cluster", append(about, "reason", obstacle)...)
@@ -195,22 +195,22 @@ func report(ctx context.Context, seen chan<- sighting, s sighting) {
 // they return with empty disks. The controller makes the calls, or every node if there is no controller. It
 // runs until ctx is done.
 func (c *Cluster) claimPeers(ctx context.Context) {
-	if len(c.o.Peers) == 0 || !c.identity().Joined { // while an initial voter has its disk, its peers cannot bootstrap
+	if len(c.opts.Peers) == 0 || !c.identity().Joined { // while an initial voter has its disk, its peers cannot bootstrap
 		return
 	}
 	for clock.Sleep(ctx, clock.UntilTick(claimEvery)) == nil {
 		leader, _ := c.Leader()
 		img := c.Image()
-		present := slices.ContainsFunc(c.o.Peers, func(p Peer) bool {
+		present := slices.ContainsFunc(c.opts.Peers, func(p Peer) bool {
 			b := img.Broker(p.ID)
 			return b != nil && !b.Fenced
 		})
-		if leader != NoNode && (leader != c.o.NodeID || present) {
+		if leader != NoNode && (leader != c.opts.NodeID || present) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, registerTimeout)
 		var calls sync.WaitGroup
-		for _, p := range c.o.Peers {
+		for _, p := range c.opts.Peers {
 			calls.Go(func() { _, _ = c.peers.Meet(limited, p.ID, p.Address, c.hello()) })
 		}
 		calls.Wait()

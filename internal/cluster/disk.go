@@ -66,7 +66,7 @@ func (l *lateWrites) current() *raftstore.LateWrite {
 // hungFor returns how long the current write has been pending, once that exceeds half of DiskStall and the disk
 // may be hung. Otherwise it returns 0.
 func (m *member) hungFor() time.Duration {
-	if w := m.late.current(); w != nil && time.Since(w.Since) > m.o.Timing.DiskStall/2 {
+	if w := m.late.current(); w != nil && time.Since(w.Since) > m.opts.Timing.DiskStall/2 {
 		return time.Since(w.Since)
 	}
 	return 0
@@ -140,7 +140,7 @@ func (m *member) maxStall() time.Duration {
 	if time.Since(m.lastStepDown) > stepDownMemory {
 		m.stepDowns = 0
 	}
-	return m.o.Timing.StorageStall << min(max(m.stepDowns-1, 0), maxGrowth)
+	return m.opts.Timing.StorageStall << min(max(m.stepDowns-1, 0), maxGrowth)
 }
 
 // fasterVoters describes a majority of voters, without this node, that have written to
@@ -161,7 +161,7 @@ func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterV
 			continue
 		}
 		voters++
-		if node, err := raftrpc.ParseServerID(s.ID); err == nil && node != m.o.NodeID {
+		if node, err := raftrpc.ParseServerID(s.ID); err == nil && node != m.opts.NodeID {
 			others[node] = s.Address
 		}
 	}

@@ -90,7 +90,7 @@ func (d *Divergence) Error() string {
 // divergenceError builds the error with which this node exits. It collects the digests of both sides and dumps
 // the image.
 func (c *Cluster) divergenceError(ctx context.Context, index uint64, other int32) error {
-	d := &Divergence{Index: index, Node: c.o.NodeID, Other: other}
+	d := &Divergence{Index: index, Node: c.opts.NodeID, Other: other}
 	if own, ok := c.images.digestAt(index); ok {
 		d.Digest, d.Shards = own.sum, own.shards
 	}
@@ -113,8 +113,8 @@ func (c *Cluster) divergenceError(ctx context.Context, index uint64, other int32
 
 // dumpImage writes the newest image beside the metadata log, as a snapshot.
 func (c *Cluster) dumpImage(index uint64) (name string, err error) {
-	name = filepath.Join(c.o.Path, fmt.Sprintf("diverged-%d.snapshot", index))
-	f, err := c.o.FS.Create(name)
+	name = filepath.Join(c.opts.Path, fmt.Sprintf("diverged-%d.snapshot", index))
+	f, err := c.opts.FS.Create(name)
 	if err != nil {
 		return "", err
 	}

@@ -30,7 +30,7 @@ func (c *Cluster) checkDuplicate(err error) {
 
 // markDuplicate marks the data directory, and returns the error with which the node exits.
 func (c *Cluster) markDuplicate(address string) error {
-	if err := vfs.ReplaceFileDurable(c.o.FS, filepath.Join(c.o.Path, duplicateName), []byte(address+"\n")); err != nil {
+	if err := vfs.ReplaceFileDurable(c.opts.FS, filepath.Join(c.opts.Path, duplicateName), []byte(address+"\n")); err != nil {
 		c.log.Error("cannot mark the data directory as a duplicate", "error", err)
 	}
 	return c.errDuplicate(address)
@@ -38,7 +38,7 @@ func (c *Cluster) markDuplicate(address string) error {
 
 // checkMark returns an error if an earlier process has marked the data directory.
 func (c *Cluster) checkMark() error {
-	address, err := vfs.ReadFile(c.o.FS, filepath.Join(c.o.Path, duplicateName))
+	address, err := vfs.ReadFile(c.opts.FS, filepath.Join(c.opts.Path, duplicateName))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -52,5 +52,5 @@ func (c *Cluster) errDuplicate(address string) error {
 	return fatalf(ReasonUnwanted, "this data directory is a duplicate: node %d of cluster %s was found running at %s on another copy of it. "+
 		"To run this copy as a separate cluster, use 'chronik-server fork-cluster'. To add a node, start it on an empty data directory "+
 		"with a new --node-id and --join. To replace the other process, stop it permanently and delete %s",
-		c.o.NodeID, c.ClusterID(), address, filepath.Join(c.o.Path, duplicateName))
+		c.opts.NodeID, c.ClusterID(), address, filepath.Join(c.opts.Path, duplicateName))
 }

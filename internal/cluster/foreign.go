@@ -34,15 +34,15 @@ func (s *foreignPeers) record(peer int32, clusterID, own string) bool {
 // cluster's data.
 func (c *Cluster) checkStrangers(ctx context.Context) error {
 	conf := c.configuration()
-	if slices.ContainsFunc(c.o.Peers, func(p Peer) bool { return serverOf(conf, p.ID) != nil }) {
+	if slices.ContainsFunc(c.opts.Peers, func(p Peer) bool { return serverOf(conf, p.ID) != nil }) {
 		return nil
 	}
-	for _, p := range c.o.Peers {
+	for _, p := range c.opts.Peers {
 		if h, err := c.handshake(ctx, p.ID); err == nil {
 			c.foreign.record(p.ID, h.GetClusterId(), c.networkID())
 		}
 	}
-	return c.foreign.checkMajority(c.networkID(), c.o.Peers)
+	return c.foreign.checkMajority(c.networkID(), c.opts.Peers)
 }
 
 // checkMajority returns a fatal error if so many peers belong to another cluster that this node and the

@@ -37,8 +37,8 @@ func (c *Cluster) found(founders []metadata.Founder) error {
 
 // saveIdentity stores the cluster id and the initial voters in the data directory.
 func (c *Cluster) saveIdentity(founders []metadata.Founder) error {
-	id := Identity{ClusterID: cmp.Or(c.o.ClusterID, clusterID(founders)), Founders: founders, Generation: 1}
-	if err := c.o.SaveIdentity(id); err != nil {
+	id := Identity{ClusterID: cmp.Or(c.opts.ClusterID, clusterID(founders)), Founders: founders, Generation: 1}
+	if err := c.opts.SaveIdentity(id); err != nil {
 		return fatalf(ReasonStorage, "store the cluster id: %w", err)
 	}
 	c.setIdentity(id)
@@ -46,7 +46,7 @@ func (c *Cluster) saveIdentity(founders []metadata.Founder) error {
 	if len(founders) == 1 {
 		level = slog.LevelDebug // part of the normal first start of a single node
 	}
-	c.log.Log(context.Background(), level, "bootstrapped cluster", "node", c.o.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(founderIDs(founders)))
+	c.log.Log(context.Background(), level, "bootstrapped cluster", "node", c.opts.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(founderIDs(founders)))
 	if len(configurationOf(founders).Servers) == 2 {
 		c.log.Warn("a two-node cluster tolerates no failure; losing either node stops all metadata changes")
 	}
@@ -65,10 +65,10 @@ func (c *Cluster) resumeFounding() error {
 	if err != nil {
 		return fatalf(ReasonStorage, "invalid bootstrap entry in the metadata log: %w", err)
 	}
-	if !slices.Contains(founders, metadata.Founder{Node: c.o.NodeID, Directory: c.o.DirectoryID}) {
+	if !slices.Contains(founders, metadata.Founder{Node: c.opts.NodeID, Directory: c.opts.DirectoryID}) {
 		return fatalf(ReasonNotMember, "the metadata log in this directory belongs to another node: its initial voters are %s, and node %d "+
 			"with directory %s is not one of them",
-			idList(founderIDs(founders)), c.o.NodeID, rpc.FormatUUID(c.o.DirectoryID))
+			idList(founderIDs(founders)), c.opts.NodeID, rpc.FormatUUID(c.opts.DirectoryID))
 	}
 	return c.saveIdentity(founders)
 }
@@ -83,8 +83,8 @@ func (c *Cluster) campaignAtOnce(inst *instance) {
 		return leader == "" && inst.raft.State() == raft.Follower
 	}
 	switch {
-	case onlyVoter(conf, c.o.NodeID):
-	case inst.raft.CurrentTerm() > 0 || conf.Servers[0].ID != raftrpc.ServerID(c.o.NodeID) || !c.majorityFounded(inst, conf):
+	case onlyVoter(conf, c.opts.NodeID):
+	case inst.raft.CurrentTerm() > 0 || conf.Servers[0].ID != raftrpc.ServerID(c.opts.NodeID) || !c.majorityFounded(inst, conf):
 		return
 	default:
 		quiet := untouched
@@ -111,7 +111,7 @@ func (c *Cluster) majorityFounded(inst *instance, conf raft.Configuration) bool 
 			if err != nil {
 				continue
 			}
-			if node == c.o.NodeID {
+			if node == c.opts.NodeID {
 				ready++
 				continue
 			}
@@ -123,7 +123,7 @@ func (c *Cluster) majorityFounded(inst *instance, conf raft.Configuration) bool 
 		if ready > voters/2 && enough.IsZero() {
 			enough = time.Now()
 		}
-		if ready == voters || !enough.IsZero() && time.Since(enough) >= min(lateVoterWait, c.o.Timing.Heartbeat/2) {
+		if ready == voters || !enough.IsZero() && time.Since(enough) >= min(lateVoterWait, c.opts.Timing.Heartbeat/2) {
 			return true
 		}
 		_ = clock.Sleep(inst.ctx, pollEvery)
@@ -151,16 +151,16 @@ func (c *Cluster) form(ctx context.Context) error {
 	switch known := c.ClusterID() != ""; {
 	case len(snapshots) > 0 && last == 0 && term == 0: // on its snapshot alone, the node would reuse terms and delete newer topics
 		return fatalf(ReasonStorage, "the metadata log (%s) has snapshots, but its raft.db is missing or empty; restore that file or, "+
-			"in a cluster, move the data directory away and start the node with --replace-disk", c.o.Path)
+			"in a cluster, move the data directory away and start the node with --replace-disk", c.opts.Path)
 	case has && known:
 		return nil
-	case !known && last == 0 && (c.o.joins() || has && len(snapshots) == 0 && c.o.RaftListen != ""): // an interrupted join leaves a term
+	case !known && last == 0 && (c.opts.joins() || has && len(snapshots) == 0 && c.opts.RaftListen != ""): // an interrupted join leaves a term
 		return c.join(ctx)
 	case has:
 		return c.resumeFounding()
 	case known:
 		return fatalf(ReasonStorage, "the data directory belongs to cluster %s, but its metadata log (%s) is missing; "+
-			"mount the volume or, if the log is lost, move the data directory away and start the node with --replace-disk", c.ClusterID(), c.o.Path)
+			"mount the volume or, if the log is lost, move the data directory away and start the node with --replace-disk", c.ClusterID(), c.opts.Path)
 	}
 	founders, member, err := c.discover(ctx)
 	switch {

@@ -29,8 +29,8 @@ type applied struct {
 // Raft calls Apply, Snapshot and Restore from one goroutine, which owns the struct. (NewRaft also calls
 // Restore, before that goroutine starts.) image is atomic because the controller reads it.
 type fsm struct {
-	images *images
-	m      *metrics
+	images  *images
+	metrics *metrics
 	// fatal stops the process. It is called when this node can no longer determine the cluster's state.
 	fatal func(error)
 	// check, if not nil, is called with each new image. An error is fatal.
@@ -48,7 +48,7 @@ type fsm struct {
 }
 
 func newFSM(i *images, m *metrics, fatal func(error), check func(*metadata.Image) error) *fsm {
-	f := &fsm{images: i, m: m, fatal: fatal, check: check}
+	f := &fsm{images: i, metrics: m, fatal: fatal, check: check}
 	f.image.Store(metadata.Empty())
 	return f
 }
@@ -75,7 +75,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	// changed the image on which it was decided. Every node sees the same two terms and drops
 	// the entry.
 	if e.GetTerm() != l.Term {
-		f.m.fencedEntries.Inc()
+		f.metrics.fencedEntries.Inc()
 		return applied{image: from, err: errFenced}
 	}
 	img, delta := from.ApplyEntry(l.Index, e)

@@ -78,7 +78,7 @@ func (c *Cluster) imageHolds(inst *instance, committed, made uint64) error {
 
 func (c *Cluster) checkBroker() error {
 	epoch := c.lifecycle.epoch.Load()
-	b := c.Image().Broker(c.o.NodeID)
+	b := c.Image().Broker(c.opts.NodeID)
 	switch {
 	case epoch == 0:
 		return errors.New("this broker is not registered yet")
@@ -96,7 +96,7 @@ const maxImagePending = 2 * time.Second
 // health returns the state that the next heartbeat reports. It combines Options.Health with the state of the
 // metadata log's disk and of the subscribers.
 func (c *Cluster) health() Health {
-	h := c.o.Health()
+	h := c.opts.Health()
 	hung := c.member.hungFor()
 	switch pending := c.images.pendingFor(); {
 	case h.Err != nil:

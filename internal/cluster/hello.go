@@ -15,10 +15,10 @@ import (
 // hello returns the Hello with which this node introduces itself.
 func (c *Cluster) hello() *clusterv1.Hello {
 	h := &clusterv1.Hello{
-		ProtocolMin: rpc.ProtocolMin, ProtocolMax: rpc.ProtocolMax, NodeId: c.o.NodeID, DirectoryId: c.o.DirectoryID[:],
-		Incarnation: c.o.Incarnation[:], Founders: c.o.founders(), State: clusterv1.NodeState_NODE_STATE_PRISTINE,
-		RaftAddress: c.o.RaftAddr, Version: c.o.Version, Starting: c.member.current.Load() == nil, Authorizer: c.o.Authorizer,
-		PresetClusterId: c.o.ClusterID, Roles: clusterv1.Roles(c.o.Roles), Kafka: c.o.Kafka,
+		ProtocolMin: rpc.ProtocolMin, ProtocolMax: rpc.ProtocolMax, NodeId: c.opts.NodeID, DirectoryId: c.opts.DirectoryID[:],
+		Incarnation: c.opts.Incarnation[:], Founders: c.opts.founders(), State: clusterv1.NodeState_NODE_STATE_PRISTINE,
+		RaftAddress: c.opts.RaftAddr, Version: c.opts.Version, Starting: c.member.current.Load() == nil, Authorizer: c.opts.Authorizer,
+		PresetClusterId: c.opts.ClusterID, Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.opts.Kafka,
 	}
 	if id := c.id.Load(); id != nil {
 		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.networkID, id.Generation
@@ -74,12 +74,12 @@ func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 	own := c.networkID()
 	want, known := c.book.Directory(h.GetNodeId())
 	switch {
-	case h.GetNodeId() == c.o.NodeID:
+	case h.GetNodeId() == c.opts.NodeID:
 	case own != "" && h.GetClusterId() != "" && h.GetClusterId() != own:
-		c.warnings.Warn(c.log, fmt.Sprint("cluster of ", h.GetNodeId()), "received request from a node of another cluster", "node", c.o.NodeID, "peer", h.GetNodeId(),
+		c.warnings.Warn(c.log, fmt.Sprint("cluster of ", h.GetNodeId()), "received request from a node of another cluster", "node", c.opts.NodeID, "peer", h.GetNodeId(),
 			"peer_cluster_id", h.GetClusterId(), "cluster_id", own)
 	case known && want != e.Directory:
-		c.warnings.Warn(c.log, fmt.Sprint("directory of ", h.GetNodeId()), "peer uses an unexpected data directory", "node", c.o.NodeID, "peer", h.GetNodeId(),
+		c.warnings.Warn(c.log, fmt.Sprint("directory of ", h.GetNodeId()), "peer uses an unexpected data directory", "node", c.opts.NodeID, "peer", h.GetNodeId(),
 			"peer_directory", rpc.FormatUUID(e.Directory), "expected_directory", rpc.FormatUUID(want),
 			"advice", "check that its volume is mounted and that no two processes use its --node-id")
 	default:
@@ -97,7 +97,7 @@ const introduceEvery = time.Second
 
 // unheardOf reports whether this node has joined the cluster but its address is not in the metadata yet.
 func (c *Cluster) unheardOf() bool {
-	own := c.Image().Broker(c.o.NodeID)
+	own := c.Image().Broker(c.opts.NodeID)
 	return c.identity().Joined && (own == nil || own.Awaited())
 }
 
@@ -105,7 +105,7 @@ func (c *Cluster) unheardOf() bool {
 // have no log with their addresses yet, or all nodes may have moved while it was down.
 func (c *Cluster) astray() bool {
 	leader, _ := c.Leader()
-	return leader == NoNode && len(c.o.Join) > 0
+	return leader == NoNode && len(c.opts.Join) > 0
 }
 
 // outside reports whether a node is neither a Raft member nor a registered broker. The leader is never outside,
@@ -148,7 +148,7 @@ func (c *Cluster) introduce(ctx context.Context) {
 				}
 			}
 		}
-		for _, address := range c.o.Join {
+		for _, address := range c.opts.Join {
 			if !c.astray() {
 				break
 			}

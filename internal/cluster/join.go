@@ -63,7 +63,7 @@ func (c *Cluster) join(ctx context.Context, found ...string) error {
 			}
 			c.log.Debug("cannot join cluster yet", "error", err)
 		case <-progress.C:
-			c.log.Warn("waiting to join cluster", "node", c.o.NodeID, "waited", time.Since(began).Round(time.Second), "error", errorText(err))
+			c.log.Warn("waiting to join cluster", "node", c.opts.NodeID, "waited", time.Since(began).Round(time.Second), "error", errorText(err))
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -72,8 +72,8 @@ func (c *Cluster) join(ctx context.Context, found ...string) error {
 
 // joinAddresses returns found together with the addresses in --join and --peers, without duplicates.
 func (c *Cluster) joinAddresses(found []string) []string {
-	all := slices.Concat(found, c.o.Join)
-	for _, p := range c.o.Peers {
+	all := slices.Concat(found, c.opts.Join)
+	for _, p := range c.opts.Peers {
 		all = append(all, p.Address)
 	}
 	slices.Sort(all)
@@ -93,7 +93,7 @@ func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Ti
 	if h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER {
 		return nil, errors.New("the node at " + m.address + " does not belong to a cluster yet")
 	}
-	if err := checkPreset(c.o.ClusterID, h); err != nil {
+	if err := checkPreset(c.opts.ClusterID, h); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
@@ -101,8 +101,8 @@ func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Ti
 	c.learnAddress(h)
 	c.book.AddPeer(h.GetNodeId(), m.address)
 	r, err := clusterv1.NewClusterClient(c.peers.Conn(h.GetNodeId(), [16]byte{})).Join(ctx, &clusterv1.JoinRequest{
-		NodeId: c.o.NodeID, DirectoryId: c.o.DirectoryID[:], RaftAddress: c.o.RaftAddr, Features: metadata.AnnouncedFeatures(), ReplaceDisk: c.o.mayReplaceDisk(),
-		Roles: clusterv1.Roles(c.o.Roles), Kafka: c.o.Kafka,
+		NodeId: c.opts.NodeID, DirectoryId: c.opts.DirectoryID[:], RaftAddress: c.opts.RaftAddr, Features: metadata.AnnouncedFeatures(), ReplaceDisk: c.opts.mayReplaceDisk(),
+		Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.opts.Kafka,
 	})
 	if err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Ti
 		if takenSince.IsZero() {
 			*takenSince = time.Now()
 		}
-		if time.Since(*takenSince) < c.o.Timing.Registration {
+		if time.Since(*takenSince) < c.opts.Timing.Registration {
 			return nil, errors.New(r.GetMessage())
 		}
 		return nil, fatalf(ReasonDuplicate, "%s", r.GetMessage())
@@ -136,7 +136,7 @@ func (c *Cluster) meet(ctx context.Context, address string) (*clusterv1.Hello, e
 	var refused *rpc.RefusedError
 	if errors.As(err, &refused) && refused.Reason == raftv1.Refusal_REASON_OWN_NODE_ID {
 		return nil, fatalf(ReasonDuplicate, "node id %d is already used by the node at %s, the --join address; "+
-			"give this node another --node-id, or use the address of another member", c.o.NodeID, address)
+			"give this node another --node-id, or use the address of another member", c.opts.NodeID, address)
 	}
 	return h, err
 }
@@ -159,20 +159,20 @@ func (c *Cluster) becomeMember(r *clusterv1.JoinResponse) error {
 	if err != nil {
 		return fatalf(ReasonStorage, "store the term in which this node joined: %w", err)
 	}
-	if err := c.o.SaveIdentity(id); err != nil {
+	if err := c.opts.SaveIdentity(id); err != nil {
 		return fatalf(ReasonStorage, "store the cluster id: %w", err)
 	}
 	c.setIdentity(id)
-	c.log.Info("joined cluster", "node", c.o.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(founderIDs(id.Founders)))
+	c.log.Info("joined cluster", "node", c.opts.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(founderIDs(id.Founders)))
 	return nil
 }
 
 // serverID returns this node's name in the Raft configuration.
 func (c *Cluster) serverID() raft.ServerID {
 	if c.identity().Joined {
-		return raftrpc.JoinedID(c.o.NodeID, c.o.DirectoryID)
+		return raftrpc.JoinedID(c.opts.NodeID, c.opts.DirectoryID)
 	}
-	return raftrpc.ServerID(c.o.NodeID)
+	return raftrpc.ServerID(c.opts.NodeID)
 }
 
 // findAddresses searches the metadata log for the members' newest addresses. A node needs them before it knows
@@ -180,7 +180,7 @@ func (c *Cluster) serverID() raft.ServerID {
 // be out of date.
 func (c *Cluster) findAddresses(members map[int32][16]byte) {
 	others := maps.Clone(members)
-	delete(others, c.o.NodeID)
+	delete(others, c.opts.NodeID)
 	addresses := make(map[int32]string)
 	found := func(id int32, address string) {
 		if _, ok := others[id]; ok && address != "" {

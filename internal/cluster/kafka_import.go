@@ -21,12 +21,12 @@ import (
 
 // chooseSeed stores the newest proposal of the initial voters, if this is an import. Only a *FatalError is permanent.
 func (c *Cluster) chooseSeed(ctx context.Context, b *bootstrap) error {
-	if c.o.Kafka == nil {
+	if c.opts.Kafka == nil {
 		return c.seeds.store(nil) // an abandoned restore may have left one
 	}
 	end := func(node int32) *clusterv1.KafkaPosition {
-		if node == c.o.NodeID {
-			return c.o.Kafka.GetMetadataEnd()
+		if node == c.opts.NodeID {
+			return c.opts.Kafka.GetMetadataEnd()
 		}
 		return b.heard[node].GetKafka().GetMetadataEnd()
 	}
@@ -53,7 +53,7 @@ func (c *Cluster) chooseSeed(ctx context.Context, b *bootstrap) error {
 // checkKafkaCaller returns Hello.kafka_rejection for a caller. It remembers the nodes of the same Kafka cluster: newer
 // metadata on one of them stops the bootstrap, and is reported as a problem afterward.
 func (c *Cluster) checkKafkaCaller(h *clusterv1.Hello) *string {
-	if h.GetKafka() == nil || h.GetPresetClusterId() != cmp.Or(c.ClusterID(), c.o.ClusterID) {
+	if h.GetKafka() == nil || h.GetPresetClusterId() != cmp.Or(c.ClusterID(), c.opts.ClusterID) {
 		return nil
 	}
 	c.kafkaCallers.Store(h.GetNodeId(), h)
@@ -135,19 +135,19 @@ func AwaitKafkaApproval(ctx context.Context, o Options) error {
 // expectsCalls reports whether this node waits claimWait for calls of other nodes before it bootstraps.
 func (c *Cluster) expectsCalls() bool {
 	if seed := c.seeds.image.Load(); seed != nil {
-		return len(without(seed.AwaitedBrokers(), c.o.founders())) > 0
+		return len(without(seed.AwaitedBrokers(), c.opts.founders())) > 0
 	}
-	return c.o.Listed
+	return c.opts.Listed
 }
 
 // checkBothImport returns an error if only one of two initial voters has Kafka's data. The other one's volume may
 // merely not be mounted.
 func (b *bootstrap) checkBothImport(h *clusterv1.Hello) error {
-	if (b.o.Kafka == nil) == (h.GetKafka() == nil) {
+	if (b.opts.Kafka == nil) == (h.GetKafka() == nil) {
 		return nil
 	}
-	importing, empty := b.o.NodeID, h.GetNodeId()
-	if b.o.Kafka == nil {
+	importing, empty := b.opts.NodeID, h.GetNodeId()
+	if b.opts.Kafka == nil {
 		importing, empty = empty, importing
 	}
 	return fatalf(ReasonFounders, "node %d imports Kafka's data, but initial voter %d has an empty data directory; mount its volume or, "+

@@ -46,7 +46,7 @@ func (c *Cluster) unregisterOnce(ctx context.Context, node int32) (*clusterv1.An
 	switch leader {
 	case NoNode:
 		return nil, errNoLeader
-	case c.o.NodeID:
+	case c.opts.NodeID:
 		return c.expel(ctx, node)
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
@@ -56,7 +56,7 @@ func (c *Cluster) unregisterOnce(ctx context.Context, node int32) (*clusterv1.An
 
 // Leave implements clusterv1.ClusterServer. Only the Raft leader can serve it.
 func (s service) Leave(ctx context.Context, req *clusterv1.LeaveRequest) (*clusterv1.Answer, error) {
-	a, err := s.c.expel(ctx, req.GetNodeId())
+	a, err := s.cluster.expel(ctx, req.GetNodeId())
 	return a, unavailable(err)
 }
 
@@ -166,7 +166,7 @@ func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32)
 			return nil, err
 		}
 	}
-	if node == c.o.NodeID {
+	if node == c.opts.NodeID {
 		c.member.handOver() // the next leader continues
 		return nil, loop.ErrNotController
 	}
@@ -192,7 +192,7 @@ func (c *Cluster) heir(img *metadata.Image, conf raft.Configuration) *raft.Serve
 // answersSoon reports whether a node responds to this leader within a second. It waits because this node may
 // have been elected so recently that no node has responded yet.
 func (c *Cluster) answersSoon(ctx context.Context, node int32) bool {
-	alive := func() bool { return node == c.o.NodeID || c.answers(node) }
+	alive := func() bool { return node == c.opts.NodeID || c.answers(node) }
 	for end := time.Now().Add(time.Second); time.Now().Before(end) && !alive(); {
 		if clock.Sleep(ctx, standPoll) != nil {
 			break
@@ -226,10 +226,10 @@ const removedTwice = 2
 // errRemoved returns the error with which a removed node exits. cluster is the address of a member. replacedBy,
 // if set, is the id of the data directory that has replaced this one.
 func (c *Cluster) errRemoved(cluster string, replacedBy []byte) error {
-	if len(replacedBy) == len(c.o.DirectoryID) {
+	if len(replacedBy) == len(c.opts.DirectoryID) {
 		return fatalf(ReasonUnwanted, "the disk of node %d was replaced: in cluster %s the node now has data directory %s, so this "+
-			"directory, %s, is obsolete; delete it, and do not start the node here again", c.o.NodeID, c.ClusterID(), rpc.FormatUUID([16]byte(replacedBy)), rpc.FormatUUID(c.o.DirectoryID))
+			"directory, %s, is obsolete; delete it, and do not start the node here again", c.opts.NodeID, c.ClusterID(), rpc.FormatUUID([16]byte(replacedBy)), rpc.FormatUUID(c.opts.DirectoryID))
 	}
 	return fatalf(ReasonUnwanted, "node %d was removed from cluster %s, so its data directory is obsolete; "+
-		"to add the node again, delete the directory and start the node with --join %s; otherwise do not start it", c.o.NodeID, c.ClusterID(), cluster)
+		"to add the node again, delete the directory and start the node with --join %s; otherwise do not start it", c.opts.NodeID, c.ClusterID(), cluster)
 }

@@ -36,8 +36,8 @@ const (
 // the goroutine of run sends all heartbeats. Register, Serve and Drain only set the state that the heartbeats
 // request.
 type lifecycle struct {
-	c   *Cluster
-	log *slog.Logger
+	cluster *Cluster
+	log     *slog.Logger
 
 	registered  chan struct{} // closed when this node is registered
 	epoch       atomic.Int64
@@ -59,7 +59,7 @@ type answeredBeat struct {
 
 func newLifecycle(c *Cluster) *lifecycle {
 	return &lifecycle{
-		c: c, log: c.log, registered: make(chan struct{}), wake: make(chan struct{}, 1), mayShutdown: make(chan struct{}),
+		cluster: c, log: c.log, registered: make(chan struct{}), wake: make(chan struct{}, 1), mayShutdown: make(chan struct{}),
 	}
 }
 
@@ -68,25 +68,25 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 	start := time.Now()
 	logged := start
 	var takenSince time.Time // when the node id was first reported to be in use
-	for retries := l.c.leaderRetries(); ; {
+	for retries := l.cluster.leaderRetries(); ; {
 		r, err := l.registerOnce(ctx, req)
 		retryAfter := registerRetry
 		if err != nil {
-			if err := l.c.foreign.checkMajority(l.c.networkID(), l.c.o.Peers); err != nil {
+			if err := l.cluster.foreign.checkMajority(l.cluster.networkID(), l.cluster.opts.Peers); err != nil {
 				return nil, err
 			}
 			retryAfter = leaderRetry // no controller has responded
 		}
 		switch code := int16(r.GetCode()); {
 		case err == nil && code == metadata.CodeNone:
-			l.log.Debug("registered as broker", "node", l.c.o.NodeID, "broker_epoch", r.GetBrokerEpoch(), "took", time.Since(start).Round(time.Millisecond))
+			l.log.Debug("registered as broker", "node", l.cluster.opts.NodeID, "broker_epoch", r.GetBrokerEpoch(), "took", time.Since(start).Round(time.Millisecond))
 			return r, nil
 		case err == nil && code == metadata.CodeDuplicateBrokerRegistration:
 			if takenSince.IsZero() {
 				takenSince = time.Now()
 			}
-			if time.Since(takenSince) > l.c.o.Timing.Registration {
-				return nil, fatalf(ReasonDuplicate, "after %s: %s", l.c.o.Timing.Registration, r.GetMessage())
+			if time.Since(takenSince) > l.cluster.opts.Timing.Registration {
+				return nil, fatalf(ReasonDuplicate, "after %s: %s", l.cluster.opts.Timing.Registration, r.GetMessage())
 			}
 			err = errors.New(r.GetMessage())
 		case err == nil && code == metadata.CodeBrokerIDNotRegistered:
@@ -98,8 +98,8 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 		}
 		if time.Since(logged) >= logEvery {
 			logged = time.Now()
-			leader, term, _ := l.c.leader.get()
-			l.log.Warn("waiting to register as broker", "node", l.c.o.NodeID, "waited", time.Since(start).Round(time.Second),
+			leader, term, _ := l.cluster.leader.get()
+			l.log.Warn("waiting to register as broker", "node", l.cluster.opts.NodeID, "waited", time.Since(start).Round(time.Second),
 				"leader", leader, "term", term, "error", errorText(err))
 		}
 		if err := retries.pause(ctx, retryAfter); err != nil {
@@ -112,19 +112,19 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 func (l *lifecycle) registerOnce(ctx context.Context, req *clusterv1.RegisterRequest) (*clusterv1.RegisterResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	leader, _, leaderCtx := l.c.leader.get()
+	leader, _, leaderCtx := l.cluster.leader.get()
 	if leader == NoNode {
 		return nil, errors.New("the metadata log has no known leader; a majority of the voters must be running")
 	}
-	if err := l.c.checkStrangers(ctx); err != nil {
+	if err := l.cluster.checkStrangers(ctx); err != nil {
 		return nil, err
 	}
-	if leader == l.c.o.NodeID {
-		return l.c.registerLocally(ctx, req)
+	if leader == l.cluster.opts.NodeID {
+		return l.cluster.registerLocally(ctx, req)
 	}
 	ctx, cancel = untilEither(ctx, leaderCtx)
 	defer cancel()
-	return clusterv1.NewClusterClient(l.c.conn(leader)).Register(ctx, req)
+	return clusterv1.NewClusterClient(l.cluster.conn(leader)).Register(ctx, req)
 }
 
 // setRegistration records the broker epoch and lets the heartbeats start.
@@ -150,8 +150,8 @@ func (l *lifecycle) run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	for retries := l.c.leaderRetries(); ctx.Err() == nil; {
-		leader, _, leaderCtx := l.c.leader.get()
+	for retries := l.cluster.leaderRetries(); ctx.Err() == nil; {
+		leader, _, leaderCtx := l.cluster.leader.get()
 		if leader == NoNode {
 			select {
 			case <-leaderCtx.Done():
@@ -165,7 +165,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 			retries.reset()
 		}
 		if index, ok := asDiverged(err); ok {
-			return l.c.divergenceError(ctx, index, leader)
+			return l.cluster.divergenceError(ctx, index, leader)
 		}
 		var fatal *FatalError
 		if errors.As(err, &fatal) {
@@ -186,9 +186,9 @@ func (l *lifecycle) run(ctx context.Context) error {
 func (l *lifecycle) session(ctx context.Context, leader int32, leaderCtx context.Context) error {
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
-	exchange := l.c.answerBeat
-	if leader != l.c.o.NodeID {
-		stream, err := clusterv1.NewClusterClient(l.c.conn(leader)).Session(ctx)
+	exchange := l.cluster.answerBeat
+	if leader != l.cluster.opts.NodeID {
+		stream, err := clusterv1.NewClusterClient(l.cluster.conn(leader)).Session(ctx)
 		if err != nil {
 			return err
 		}
@@ -201,13 +201,13 @@ func (l *lifecycle) session(ctx context.Context, leader int32, leaderCtx context
 		}
 	}
 	for {
-		next := time.After(clock.UntilTick(l.c.o.Timing.Beat)) // set first, so that a slow response does not delay the next heartbeat
+		next := time.After(clock.UntilTick(l.cluster.opts.Timing.Beat)) // set first, so that a slow response does not delay the next heartbeat
 		if err := l.beat(ctx, exchange); err != nil {
 			return err
 		}
 		var drainStep <-chan time.Time
 		if l.draining() {
-			drainStep = time.After(l.c.o.Timing.Beat / 10) // each step of a controlled shutdown takes a heartbeat
+			drainStep = time.After(l.cluster.opts.Timing.Beat / 10) // each step of a controlled shutdown takes a heartbeat
 		}
 		select {
 		case <-next:
@@ -232,15 +232,15 @@ func (l *lifecycle) draining() bool {
 // beat sends one heartbeat and handles the response. An unhealthy node sends none, because a heartbeat asserts
 // that the disk and the listener work, not just that this goroutine runs.
 func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*clusterv1.BeatReply, error)) error {
-	h := l.c.health()
+	h := l.cluster.health()
 	want := clusterv1.Want(l.want.Load())
 	if h.Err != nil && want != clusterv1.Want_WANT_SHUTDOWN {
-		l.c.warnings.Warn(l.c.log, "heartbeat", "suspending heartbeats: this node is unhealthy", "node", l.c.o.NodeID, "error", h.Err)
+		l.cluster.warnings.Warn(l.cluster.log, "heartbeat", "suspending heartbeats: this node is unhealthy", "node", l.cluster.opts.NodeID, "error", h.Err)
 		return nil
 	}
-	img := l.c.images.current.Load()
+	img := l.cluster.images.current.Load()
 	b := &clusterv1.Beat{
-		BrokerId: l.c.o.NodeID, BrokerEpoch: l.epoch.Load(), Incarnation: l.c.o.Incarnation[:],
+		BrokerId: l.cluster.opts.NodeID, BrokerEpoch: l.epoch.Load(), Incarnation: l.cluster.opts.Incarnation[:],
 		ImageIndex: img.Index(), Digest: img.Digest(), Want: want, Storage: h.Storage,
 	}
 	if img.Replicates() {
@@ -260,9 +260,9 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 	case metadata.CodeNone:
 		answered := &answeredBeat{sent, r.GetImageIndex(), time.Duration(r.GetSilenceMs()) * time.Millisecond}
 		l.answered.Store(answered)
-		l.c.touchByBeat(answered)
+		l.cluster.touchByBeat(answered)
 	case metadata.CodeStaleBrokerEpoch:
-		return fatalf(ReasonDuplicate, "node %d lost its registration (broker epoch %d): %s; two processes use the same --node-id, so stop one of them", l.c.o.NodeID, l.epoch.Load(), r.GetMessage())
+		return fatalf(ReasonDuplicate, "node %d lost its registration (broker epoch %d): %s; two processes use the same --node-id, so stop one of them", l.cluster.opts.NodeID, l.epoch.Load(), r.GetMessage())
 	case metadata.CodeBrokerIDNotRegistered:
 		return l.errRemoved()
 	default:
@@ -276,30 +276,30 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 
 // errRemoved returns the error with which this node exits when the controller reports that it was removed.
 func (l *lifecycle) errRemoved() error {
-	leader, _, _ := l.c.leader.get()
-	addresses, err := l.c.book.Addresses(leader)
+	leader, _, _ := l.cluster.leader.get()
+	addresses, err := l.cluster.book.Addresses(leader)
 	if err != nil {
 		addresses = []string{"MEMBER-ADDRESS"}
 	}
-	return l.c.errRemoved(addresses[0], nil)
+	return l.cluster.errRemoved(addresses[0], nil)
 }
 
 // goodbye tells the controller, in a final heartbeat, that no more will follow. It is best effort.
 func (l *lifecycle) goodbye(ctx context.Context) {
-	leader, _, _ := l.c.leader.get()
+	leader, _, _ := l.cluster.leader.get()
 	if leader == NoNode || l.epoch.Load() == 0 {
 		return
 	}
 	b := &clusterv1.Beat{
-		BrokerId: l.c.o.NodeID, BrokerEpoch: l.epoch.Load(), Incarnation: l.c.o.Incarnation[:],
-		Want: clusterv1.Want_WANT_SHUTDOWN, Goodbye: true, ImageIndex: l.c.images.current.Load().Index(),
-		Digest: l.c.images.current.Load().Digest(),
+		BrokerId: l.cluster.opts.NodeID, BrokerEpoch: l.epoch.Load(), Incarnation: l.cluster.opts.Incarnation[:],
+		Want: clusterv1.Want_WANT_SHUTDOWN, Goodbye: true, ImageIndex: l.cluster.images.current.Load().Index(),
+		Digest: l.cluster.images.current.Load().Digest(),
 	}
-	if leader == l.c.o.NodeID {
-		_, _ = l.c.ctl.Beat(b)
+	if leader == l.cluster.opts.NodeID {
+		_, _ = l.cluster.ctl.Beat(b)
 		return
 	}
-	stream, err := clusterv1.NewClusterClient(l.c.conn(leader)).Session(ctx)
+	stream, err := clusterv1.NewClusterClient(l.cluster.conn(leader)).Session(ctx)
 	if err == nil {
 		if err = stream.Send(b); err == nil {
 			_, _ = stream.Recv()

@@ -32,14 +32,14 @@ type location struct {
 
 // locate finds out whether this node has moved or is a copy, and which stored addresses it may call.
 func (c *Cluster) locate(ctx context.Context) error {
-	if c.o.RaftAddr == "" {
+	if c.opts.RaftAddr == "" {
 		return nil
 	}
 	var last location
 	if err := c.loadNote(locationName, &last); err != nil {
 		last = location{} // the metadata log has the address too
 	}
-	now := location{ClusterID: c.ClusterID(), RaftAddr: c.o.RaftAddr, Excluded: last.Excluded}
+	now := location{ClusterID: c.ClusterID(), RaftAddr: c.opts.RaftAddr, Excluded: last.Excluded}
 	if last.ClusterID != now.ClusterID || last.RaftAddr != now.RaftAddr {
 		foreign, err := c.foreignAddresses(ctx)
 		if err != nil {
@@ -70,19 +70,19 @@ func (c *Cluster) foreignAddresses(ctx context.Context) ([]rpc.Endpoint, error) 
 	if slices.Contains(c.identity().ForkedFrom, clusterID) {
 		return stored, nil
 	}
-	own := slices.IndexFunc(stored, func(e rpc.Endpoint) bool { return e.Node == c.o.NodeID })
-	if own < 0 || stored[own].Address == c.o.RaftAddr {
+	own := slices.IndexFunc(stored, func(e rpc.Endpoint) bool { return e.Node == c.opts.NodeID })
+	if own < 0 || stored[own].Address == c.opts.RaftAddr {
 		return nil, nil
 	}
 	former := stored[own].Address
 	if c.peers.DuplicateAt(ctx, former) {
 		return nil, c.markDuplicate(former)
 	}
-	if len(c.o.Peers)+len(c.o.Join) == 0 || slices.ContainsFunc(stored, c.o.names) {
+	if len(c.opts.Peers)+len(c.opts.Join) == 0 || slices.ContainsFunc(stored, c.opts.names) {
 		return nil, ctx.Err()
 	}
 	c.log.Warn("node address changed and --peers and --join list no known address; ignoring stored addresses",
-		"node", c.o.NodeID, "address", c.o.RaftAddr, "former_address", former,
+		"node", c.opts.NodeID, "address", c.opts.RaftAddr, "former_address", former,
 		"advice", "if only this node has moved, put the current address of another node in --peers or --join")
 	return stored, ctx.Err()
 }
@@ -128,7 +128,7 @@ func storedAddresses(stores *raftstore.Stores) (clusterID string, all []rpc.Endp
 func (c *Cluster) noteMemberAt(e rpc.Endpoint) {
 	l := c.location.Load()
 	if l != nil && slices.Contains(l.Excluded, e) && c.location.CompareAndSwap(l, &location{ClusterID: l.ClusterID, RaftAddr: l.RaftAddr}) {
-		c.log.Info("peer is at its stored address; using stored addresses again", "node", c.o.NodeID, "peer", e.Node)
+		c.log.Info("peer is at its stored address; using stored addresses again", "node", c.opts.NodeID, "peer", e.Node)
 		c.book.SetExcluded(nil)
 		signal(c.relocated)
 	}

@@ -27,9 +27,9 @@ const transferPoll = 5 * time.Millisecond
 // It restarts Raft in place when an abandoned write has poisoned the store, or when a snapshot conflicts with
 // the log.
 type member struct {
-	o         *Options
+	opts      *Options
 	log       *slog.Logger
-	m         *metrics
+	metrics   *metrics
 	transport *raftrpc.Transport
 	stores    *raftstore.Stores
 	ctl       *loop.Loop
@@ -64,9 +64,9 @@ type member struct {
 
 // restart is a request for a new Raft instance on the same stores.
 type restart struct {
-	from uint64    // before the new instance starts, delete the log from this index on; 0: keep all of it
-	term uint64    // of the entry at from; if that entry has been replaced since, nothing is deleted
-	of   *instance // the instance that reported the conflict at from
+	from       uint64    // before the new instance starts, delete the log from this index on; 0: keep all of it
+	term       uint64    // of the entry at from; if that entry has been replaced since, nothing is deleted
+	reportedBy *instance // the instance that reported the conflict at from
 }
 
 // instance is one run of Raft, with its transport and its FSM.
@@ -97,7 +97,7 @@ func (m *member) onStall()   { m.stalled.Store(true) }
 func (m *member) onDrained() { m.requestRestart(restart{}) }
 
 func (m *member) onConflict(inst *instance, index, term uint64) {
-	m.requestRestart(restart{from: index, term: term, of: inst})
+	m.requestRestart(restart{from: index, term: term, reportedBy: inst})
 }
 
 func (m *member) requestRestart(r restart) {
@@ -123,13 +123,13 @@ func (m *member) run(ctx context.Context) error {
 			return nil
 		case r = <-m.restarts:
 		}
-		if r.of != inst {
+		if r.reportedBy != inst {
 			// An earlier instance reported the conflict while it was being stopped for another reason. The
 			// entries that this instance has acknowledged since must be kept.
 			r.from = 0
 		}
-		m.log.Warn("restarting Raft in place", "node", m.o.NodeID, "delete_from", r.from)
-		m.m.restarts.Inc()
+		m.log.Warn("restarting Raft in place", "node", m.opts.NodeID, "delete_from", r.from)
+		m.metrics.restarts.Inc()
 		m.stop(inst)
 		if ok, err := m.reset(ctx); !ok {
 			return err
@@ -168,13 +168,13 @@ func (m *member) reset(ctx context.Context) (bool, error) {
 // start creates a Raft instance on the stores.
 func (m *member) start() (*instance, error) {
 	inst := &instance{
-		node: m.o.NodeID, timeout: m.o.Timing.DiskStall,
-		fsm: newFSM(m.images, m.m, m.fatal, m.checkImage), notify: make(chan bool, 8), observed: make(chan raft.Observation, 64),
+		node: m.opts.NodeID, timeout: m.opts.Timing.DiskStall,
+		fsm: newFSM(m.images, m.metrics, m.fatal, m.checkImage), notify: make(chan bool, 8), observed: make(chan raft.Observation, 64),
 		snapshotDue: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 	inst.ctx, inst.stop = context.WithCancel(context.Background())
 	inst.fsm.onEntry = func() {
-		if inst.fsm.bytes.Load() >= m.o.Limits.SnapshotBytes {
+		if inst.fsm.bytes.Load() >= m.opts.Limits.SnapshotBytes {
 			signal(inst.snapshotDue)
 		}
 	}
@@ -200,7 +200,7 @@ func (m *member) start() (*instance, error) {
 	inst.raft, err = newRaft(m.config(inst), inst.fsm, view, m.stores.Stable, m.stores.Snapshots, inst.rpc)
 	if err != nil {
 		_ = inst.rpc.Close()
-		return nil, fatalf(ReasonStorage, "start Raft on %s: %w; keep a copy of that directory, and check the system log for disk errors", m.o.Path, err)
+		return nil, fatalf(ReasonStorage, "start Raft on %s: %w; keep a copy of that directory, and check the system log for disk errors", m.opts.Path, err)
 	}
 	running.Store(true)
 	inst.rpc.Bind(inst.raft)
@@ -219,7 +219,7 @@ func (m *member) start() (*instance, error) {
 }
 
 func (m *member) config(inst *instance) *raft.Config {
-	t := m.o.Timing
+	t := m.opts.Timing
 	c := raft.DefaultConfig()
 	c.LocalID = m.serverID()
 	c.HeartbeatTimeout = t.Heartbeat
@@ -229,9 +229,9 @@ func (m *member) config(inst *instance) *raft.Config {
 	c.MaxAppendEntries = 64
 	c.BatchApplyCh = false // it breaks the timeout of Apply, and the controller batches anyway
 	c.ShutdownOnRemove = false
-	c.SnapshotThreshold = m.o.Limits.SnapshotEntries
+	c.SnapshotThreshold = m.opts.Limits.SnapshotEntries
 	c.SnapshotInterval = t.SnapshotInterval
-	c.TrailingLogs = m.o.Limits.TrailingEntries
+	c.TrailingLogs = m.opts.Limits.TrailingEntries
 	c.NotifyCh = inst.notify
 	c.NoLegacyTelemetry = true
 	c.Logger = raftstore.NewLogger(m.log.With("part", "raft"))
@@ -271,14 +271,14 @@ func (m *member) handOver() {
 func (m *member) transfer(inst *instance) {
 	// After a failure or a stall of the store, Raft's main goroutine may have exited.
 	if m.stalled.Load() || m.storeFailed.Load() || inst.raft.State() != raft.Leader ||
-		onlyVoter(inst.configuration(), m.o.NodeID) {
+		onlyVoter(inst.configuration(), m.opts.NodeID) {
 		return
 	}
 	m.ctl.EndAndWait(inst)
 	// Wait for the loss of leadership, not for the future: Raft never completes a request that arrives during a
 	// write if it is stopped afterward.
 	inst.raft.LeadershipTransfer()
-	for end := time.Now().Add(2*m.o.Timing.Election + time.Second); inst.raft.State() == raft.Leader; time.Sleep(transferPoll) {
+	for end := time.Now().Add(2*m.opts.Timing.Election + time.Second); inst.raft.State() == raft.Leader; time.Sleep(transferPoll) {
 		if time.Now().After(end) {
 			m.log.Warn("cannot transfer Raft leadership; the other voters will elect a leader after their timeout")
 			return
@@ -332,8 +332,8 @@ func (m *member) becameLeader(inst *instance) uint64 {
 	if inst.raft.State() != raft.Leader || inst.raft.CurrentTerm() != term {
 		return 0 // the notification of the loss is next in the channel
 	}
-	m.log.Info(fmt.Sprintf("became leader at term %d", term), "node", m.o.NodeID, "term", term)
-	m.m.elected.Inc()
+	m.log.Info(fmt.Sprintf("became leader at term %d", term), "node", m.opts.NodeID, "term", term)
+	m.metrics.elected.Inc()
 	m.ctl.Begin(inst, term)
 	return term
 }
@@ -354,7 +354,7 @@ func (m *member) lostLeadership(inst *instance, term uint64) {
 		inst.work.Go(func() { m.regain(inst, term, lost) })
 	}
 	m.ctl.End(inst)
-	m.log.Log(context.Background(), level, "leadership lost", "node", m.o.NodeID, "term", term, "term_now", now, "cause", cause)
+	m.log.Log(context.Background(), level, "leadership lost", "node", m.opts.NodeID, "term", term, "term_now", now, "cause", cause)
 }
 
 // snapshots takes a snapshot whenever the entries since the last one have grown to
@@ -369,11 +369,11 @@ func (m *member) snapshots(inst *instance) {
 		}
 		entries := max(1, inst.fsm.entries.Load())
 		mean := max(1, inst.fsm.bytes.Load()/entries)
-		m.setTrailing(inst, min(m.o.Limits.TrailingEntries, uint64(m.o.Limits.SnapshotBytes/mean)))
+		m.setTrailing(inst, min(m.opts.Limits.TrailingEntries, uint64(m.opts.Limits.SnapshotBytes/mean)))
 		if err := inst.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
 			m.log.Error("cannot take metadata snapshot", "error", err)
 		}
-		m.setTrailing(inst, m.o.Limits.TrailingEntries) // the next entries may be small ones
+		m.setTrailing(inst, m.opts.Limits.TrailingEntries) // the next entries may be small ones
 	}
 }
 

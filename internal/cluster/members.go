@@ -81,20 +81,20 @@ func (a admission) leave() { <-a }
 
 // Join implements clusterv1.ClusterServer. Any member accepts the request, and forwards it to the Raft leader.
 func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
-	if s.c.ClusterID() == "" {
-		return joinRefusal(metadata.CodeNotController, "node %d does not belong to a cluster yet", s.c.o.NodeID), nil
+	if s.cluster.ClusterID() == "" {
+		return joinRefusal(metadata.CodeNotController, "node %d does not belong to a cluster yet", s.cluster.opts.NodeID), nil
 	}
 	caller, _ := rpc.CallerFrom(ctx)
-	if req.GetForwarded() && serverOf(s.c.configuration(), caller.NodeID) == nil || !req.GetForwarded() && caller.NodeID != req.GetNodeId() {
+	if req.GetForwarded() && serverOf(s.cluster.configuration(), caller.NodeID) == nil || !req.GetForwarded() && caller.NodeID != req.GetNodeId() {
 		return nil, status.Errorf(codes.PermissionDenied, "node %d requested to join as node %d", caller.NodeID, req.GetNodeId())
 	}
-	leader, _, leaderCtx := s.c.leader.get()
+	leader, _, leaderCtx := s.cluster.leader.get()
 	switch {
-	case leader == s.c.o.NodeID:
-		r, err := s.c.admit(ctx, req)
+	case leader == s.cluster.opts.NodeID:
+		r, err := s.cluster.admit(ctx, req)
 		return r, unavailable(err)
 	case leader == NoNode, req.GetForwarded():
-		return joinRefusal(metadata.CodeNotController, "node %d has no known leader for the metadata log", s.c.o.NodeID), nil
+		return joinRefusal(metadata.CodeNotController, "node %d has no known leader for the metadata log", s.cluster.opts.NodeID), nil
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
@@ -102,7 +102,7 @@ func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*cluster
 		NodeId: req.GetNodeId(), DirectoryId: req.GetDirectoryId(), RaftAddress: req.GetRaftAddress(), Features: req.GetFeatures(),
 		ReplaceDisk: req.GetReplaceDisk(), Roles: req.GetRoles(), Kafka: req.GetKafka(), Forwarded: true,
 	}
-	return clusterv1.NewClusterClient(s.c.conn(leader)).Join(ctx, forwarded)
+	return clusterv1.NewClusterClient(s.cluster.conn(leader)).Join(ctx, forwarded)
 }
 
 func joinRefusal(code int16, format string, args ...any) *clusterv1.JoinResponse {
@@ -179,8 +179,8 @@ func (c *Cluster) welcome() *clusterv1.JoinResponse {
 	r := &clusterv1.JoinResponse{ClusterId: id.ClusterID, Founders: founderMessages(id.Founders), Generation: id.Generation, Term: term, ForkedFrom: id.ForkedFrom}
 	for _, s := range c.configuration().Servers {
 		node, _ := raftrpc.ParseServerID(s.ID)
-		address := c.o.RaftAddr
-		if node != c.o.NodeID {
+		address := c.opts.RaftAddr
+		if node != c.opts.NodeID {
 			all, err := c.book.Addresses(node)
 			if err != nil {
 				continue
@@ -201,7 +201,7 @@ func (c *Cluster) watchPeers(ctx context.Context) {
 			last = conf.Servers
 			c.followMembers(conf)
 		}
-		wait := c.o.Timing.Beat
+		wait := c.opts.Timing.Beat
 		if !c.noteTouch(ctx) {
 			wait /= 4 // perhaps a leader is being elected
 		}

@@ -74,7 +74,7 @@ func (c *Cluster) watchRaft(r prometheus.Registerer) {
 // leaderless returns how many partitions have no leader, if the controller of this node is active.
 func (c *Cluster) leaderless() (n int) {
 	img := c.Image()
-	if controller, _ := img.Controller(); controller != c.o.NodeID {
+	if controller, _ := img.Controller(); controller != c.opts.NodeID {
 		return 0
 	}
 	for t := range img.Topics() {

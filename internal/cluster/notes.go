@@ -21,7 +21,7 @@ func (c *Cluster) loadNamedNodes() {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		c.log.Warn("cannot read which nodes have presented their URIs; learning it again", "file", namedNodesName, "error", err)
-	case c.o.Security != nil && !c.o.Security.Optional:
+	case c.opts.Security != nil && !c.opts.Security.Optional:
 		for _, id := range nodes {
 			c.book.RequireURI(id)
 		}
@@ -46,7 +46,7 @@ func (c *Cluster) keepNotes(ctx context.Context) {
 
 // loadNote reads a JSON file beside the metadata log.
 func (c *Cluster) loadNote(name string, v any) error {
-	text, err := vfs.ReadFile(c.o.FS, filepath.Join(c.o.Path, name))
+	text, err := vfs.ReadFile(c.opts.FS, filepath.Join(c.opts.Path, name))
 	if err != nil {
 		return err
 	}
@@ -56,9 +56,9 @@ func (c *Cluster) loadNote(name string, v any) error {
 // saveNote writes a JSON file beside the metadata log. A failure is only logged: a node with a full disk has to
 // start, so that topics can be deleted.
 func (c *Cluster) saveNote(name string, v any) {
-	path := filepath.Join(c.o.Path, name)
+	path := filepath.Join(c.opts.Path, name)
 	text, err := json.Marshal(v)
-	writeErr := vfs.ReplaceFileDurable(c.o.FS, path, append(text, '\n'))
+	writeErr := vfs.ReplaceFileDurable(c.opts.FS, path, append(text, '\n'))
 	if err = errors.Join(err, writeErr); err != nil {
 		c.log.Warn("cannot write file", "path", path, "error", err)
 	}

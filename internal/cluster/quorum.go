@@ -69,7 +69,7 @@ func (c *Cluster) quorumOnce(ctx context.Context) (QuorumInfo, error) {
 	switch leader {
 	case NoNode:
 		return QuorumInfo{}, errNoLeader
-	case c.o.NodeID:
+	case c.opts.NodeID:
 		return c.quorumLocally(ctx)
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
@@ -92,7 +92,7 @@ func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 		return QuorumInfo{}, loop.ErrNotController
 	}
 	pending := c.pendingVoterChange()
-	q := QuorumInfo{Leader: c.o.NodeID, Term: term, HighWatermark: inst.raft.CommitIndex(), PendingChange: &pending}
+	q := QuorumInfo{Leader: c.opts.NodeID, Term: term, HighWatermark: inst.raft.CommitIndex(), PendingChange: &pending}
 	image := inst.Image()
 	for _, s := range inst.configuration().Servers {
 		node, dir, err := raftrpc.ParseAddress(s.Address)
@@ -108,10 +108,10 @@ func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 			// configuration changes, do not advance the image, so add them here.
 			r.LogEnd = max(r.LogEnd, int64(q.HighWatermark)+1)
 		}
-		if node == c.o.NodeID {
-			now := c.o.Clock.NowMillis()
+		if node == c.opts.NodeID {
+			now := c.opts.Clock.NowMillis()
 			r.LogEnd, r.LastFetch, r.LastCaughtUp = int64(inst.raft.LastIndex())+1, now, now
-			r.Address = c.o.RaftAddr
+			r.Address = c.opts.RaftAddr
 		} else if addresses, err := c.book.Addresses(node); err == nil {
 			r.Address = addresses[0]
 		}

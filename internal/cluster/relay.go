@@ -20,7 +20,7 @@ const relayTimeout = time.Second
 
 // ProblemsOf returns the problems that a node detects. Releases up to 0.3.0 report none.
 func (c *Cluster) ProblemsOf(ctx context.Context, node int32) (problems []problem.Problem, err error) {
-	if node == c.o.NodeID {
+	if node == c.opts.NodeID {
 		return c.nodeProblems(), nil
 	}
 	if c.Image().Broker(node) == nil {
@@ -33,7 +33,7 @@ func (c *Cluster) ProblemsOf(ctx context.Context, node int32) (problems []proble
 	// A node rejects an unknown service with UNAVAILABLE. Unlike a failed connection, that response has a header.
 	if unsupported := status.Code(err) == codes.Unavailable && len(header) > 0; err != nil && !unsupported {
 		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "node %d cannot reach the Raft port of node %d: %s",
-			c.o.NodeID, node, status.Convert(err).Message())
+			c.opts.NodeID, node, status.Convert(err).Message())
 	}
 	for _, p := range resp.GetProblems() {
 		problems = append(problems, wire.DecodeProblem(p))
@@ -42,22 +42,22 @@ func (c *Cluster) ProblemsOf(ctx context.Context, node int32) (problems []proble
 }
 
 func (c *Cluster) nodeProblems() []problem.Problem {
-	if c.o.Problems == nil {
+	if c.opts.Problems == nil {
 		return nil
 	}
-	return c.o.Problems()
+	return c.opts.Problems()
 }
 
 // relayService serves ProblemsOf for other nodes.
 type relayService struct {
 	adminv1.UnimplementedRelayServer
-	c *Cluster
+	cluster *Cluster
 }
 
 // ListProblems implements adminv1.RelayServer.
 func (s relayService) ListProblems(context.Context, *adminv1.ListProblemsRequest) (*adminv1.ListProblemsResponse, error) {
 	resp := &adminv1.ListProblemsResponse{}
-	for _, p := range s.c.nodeProblems() {
+	for _, p := range s.cluster.nodeProblems() {
 		resp.Problems = append(resp.Problems, wire.EncodeProblem(p))
 	}
 	return resp, nil

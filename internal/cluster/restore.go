@@ -46,7 +46,7 @@ func (r *Restore) source() string {
 // restoreOffer returns Hello.restore. It includes the brokers that have called this node, because a joining
 // broker may know only one initial voter.
 func (c *Cluster) restoreOffer() *clusterv1.RestoreOffer {
-	r := c.o.Restore
+	r := c.opts.Restore
 	if r == nil {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (c *Cluster) restoreOffer() *clusterv1.RestoreOffer {
 
 // noteRestoreCaller remembers a broker that waits to join the cluster that this node restores.
 func (c *Cluster) noteRestoreCaller(h *clusterv1.Hello) {
-	if c.o.Restore == nil || c.ClusterID() != "" || h.GetRestore().GetSource() != c.o.Restore.Source {
+	if c.opts.Restore == nil || c.ClusterID() != "" || h.GetRestore().GetSource() != c.opts.Restore.Source {
 		return
 	}
 	for _, b := range h.GetRestore().GetBrokers() {
@@ -74,23 +74,23 @@ func (c *Cluster) noteRestoreCaller(h *clusterv1.Hello) {
 
 // checkSameRestore returns an error unless another initial voter restores the same backup as this node, or neither does.
 func (b *bootstrap) checkSameRestore(h *clusterv1.Hello) error {
-	own, other := b.o.Restore.source(), h.GetRestore().GetSource()
+	own, other := b.opts.Restore.source(), h.GetRestore().GetSource()
 	if own == other {
 		return nil
 	}
 	const none = "no restore.from"
 	return fatalf(ReasonFounders, "node %d has %s, but node %d has %s; give all initial voters the same restore properties",
-		b.o.NodeID, cmp.Or(own, none), h.GetNodeId(), cmp.Or(other, none))
+		b.opts.NodeID, cmp.Or(own, none), h.GetNodeId(), cmp.Or(other, none))
 }
 
 // seedFromBackup stores the seed of a restore, or sets b.restoreWait. The initial voters must have agreed on each other.
 func (c *Cluster) seedFromBackup(ctx context.Context, b *bootstrap) (err error) {
-	if first := b.founders[0]; first != c.o.NodeID {
+	if first := b.founders[0]; first != c.opts.NodeID {
 		b.restoreWait = fmt.Sprintf("node %d, which reads the restore point; see its log", first)
 		return nil
 	}
 	if b.restore == nil {
-		if b.restore, err = c.o.Restore.Load(ctx); err != nil {
+		if b.restore, err = c.opts.Restore.Load(ctx); err != nil {
 			return fatalf(ReasonFounders, "cannot restore the cluster: %w", err)
 		}
 	}
@@ -123,7 +123,7 @@ func (c *Cluster) restoreBrokers(b *bootstrap) (brokers []*clusterv1.RestoreOffe
 	}
 	ids := slices.Sorted(maps.Keys(known))
 	voters := without(ids, without(ids, b.founders))
-	wanted = cmp.Or(c.o.Restore.Brokers, len(voters), b.restore.Brokers(), 1)
+	wanted = cmp.Or(c.opts.Restore.Brokers, len(voters), b.restore.Brokers(), 1)
 	if wanted <= len(voters) {
 		ids = voters
 	}

@@ -34,13 +34,13 @@ func TestNoRevocationIsAnsweredBeforeItHolds(t *testing.T) {
 			ResourceType: right.ResourceType, PatternType: right.PatternType, Operation: right.Operation, Permission: right.Permission,
 		}}}}}
 
-		stallEnds := time.Now().Add(4 * n.c.o.Timing.CatchUp)
+		stallEnds := time.Now().Add(4 * n.c.opts.Timing.CatchUp)
 		n.disk.SetHook(func(raftstore.Write) error {
 			time.Sleep(time.Until(stallEnds))
 			return nil
 		})
 		for _, attempt := range []string{"the deletion", "the same again"} {
-			if err := submit(n.c.o.Timing.CatchUp*3/2, revoke); !errors.Is(err, ErrTimedOut) {
+			if err := submit(n.c.opts.Timing.CatchUp*3/2, revoke); !errors.Is(err, ErrTimedOut) {
 				t.Errorf("%s: %v, with %d ACLs in force", attempt, err, n.c.Image().ACLs().Len())
 			}
 		}

@@ -35,12 +35,12 @@ const (
 // seeds holds this node's seed. It implements loop.Seeds and clusterv1.SeedsServer.
 type seeds struct {
 	clusterv1.UnimplementedSeedsServer
-	c *Cluster
+	cluster *Cluster
 	// image is this node's proposal until it stores the cluster's seed, and nil once that is loaded.
 	image atomic.Pointer[metadata.Image]
 }
 
-func (s *seeds) path() string { return filepath.Join(s.c.o.Path, seedName) }
+func (s *seeds) path() string { return filepath.Join(s.cluster.opts.Path, seedName) }
 
 // store makes img the cluster's seed. With nil, this node has nothing to load.
 func (s *seeds) store(img *metadata.Image) error {
@@ -53,7 +53,7 @@ func (s *seeds) store(img *metadata.Image) error {
 
 func (s *seeds) write(img *metadata.Image) error {
 	if img == nil {
-		if err := s.c.o.FS.Remove(s.path()); !errors.Is(err, fs.ErrNotExist) {
+		if err := s.cluster.opts.FS.Remove(s.path()); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		return nil
@@ -62,15 +62,15 @@ func (s *seeds) write(img *metadata.Image) error {
 	if err := metadata.WriteSnapshot(&data, img); err != nil {
 		return err
 	}
-	if err := vfs.MkdirAllDurable(s.c.o.FS, s.c.o.Path); err != nil {
+	if err := vfs.MkdirAllDurable(s.cluster.opts.FS, s.cluster.opts.Path); err != nil {
 		return err
 	}
-	return vfs.ReplaceFileDurable(s.c.o.FS, s.path(), data.Bytes())
+	return vfs.ReplaceFileDurable(s.cluster.opts.FS, s.path(), data.Bytes())
 }
 
 // restore reads the seed that an earlier process has stored, if there is one.
 func (s *seeds) restore() error {
-	data, err := vfs.ReadFile(s.c.o.FS, s.path())
+	data, err := vfs.ReadFile(s.cluster.opts.FS, s.path())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -89,14 +89,14 @@ func (s *seeds) restore() error {
 // release deletes the seed when it is loaded, unless ctx ends first.
 func (s *seeds) release(ctx context.Context) {
 	loaded := func() bool {
-		img := s.c.Image()
+		img := s.cluster.Image()
 		return img.ClusterID() != "" && img.Seeding().Remaining == 0
 	}
-	if s.image.Load() == nil || s.c.images.await(ctx, loaded) != nil {
+	if s.image.Load() == nil || s.cluster.images.await(ctx, loaded) != nil {
 		return
 	}
 	if err := s.store(nil); err != nil {
-		s.c.log.Warn("cannot delete file", "path", s.path(), "error", err)
+		s.cluster.log.Warn("cannot delete file", "path", s.path(), "error", err)
 	}
 }
 
@@ -115,18 +115,18 @@ func (s *seeds) Resume(progress metadata.Seeding) (*controller.Seed, error) {
 	}
 	err := fatalf(ReasonStorage, "cannot resume loading the initial metadata, because %s is missing or differs from the previous controller's; "+
 		"start the other initial voters first", s.path())
-	s.c.fail(err)
+	s.cluster.fail(err)
 	return nil, err
 }
 
 // Fetch implements clusterv1.SeedsServer.
 func (s *seeds) Fetch(_ *clusterv1.SeedRequest, stream grpc.ServerStreamingServer[clusterv1.SeedChunk]) error {
-	if caller, _ := rpc.CallerFrom(stream.Context()); !slices.Contains(s.c.o.founders(), caller.NodeID) {
+	if caller, _ := rpc.CallerFrom(stream.Context()); !slices.Contains(s.cluster.opts.founders(), caller.NodeID) {
 		return status.Errorf(codes.PermissionDenied, "node %d is not an initial voter", caller.NodeID)
 	}
 	img := s.image.Load()
 	if img == nil {
-		return status.Errorf(codes.NotFound, "node %d has no initial metadata", s.c.o.NodeID)
+		return status.Errorf(codes.NotFound, "node %d has no initial metadata", s.cluster.opts.NodeID)
 	}
 	var data bytes.Buffer
 	if err := metadata.WriteSnapshot(&data, img); err != nil {
@@ -142,12 +142,12 @@ func (s *seeds) Fetch(_ *clusterv1.SeedRequest, stream grpc.ServerStreamingServe
 
 // of returns the seed of a node, which may be this one.
 func (s *seeds) of(ctx context.Context, node int32) (*metadata.Image, error) {
-	if node == s.c.o.NodeID {
+	if node == s.cluster.opts.NodeID {
 		return s.image.Load(), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
-	stream, err := clusterv1.NewSeedsClient(s.c.peers.Conn(node, [16]byte{})).Fetch(ctx, &clusterv1.SeedRequest{})
+	stream, err := clusterv1.NewSeedsClient(s.cluster.peers.Conn(node, [16]byte{})).Fetch(ctx, &clusterv1.SeedRequest{})
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 type service struct {
 	clusterv1.UnimplementedClusterServer
 	clusterv1.UnimplementedObserveServer
-	c *Cluster
+	cluster *Cluster
 }
 
 // Handshake learns the caller's address and responds with this node's Hello.
@@ -28,13 +28,13 @@ func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.
 	if caller, ok := rpc.CallerFrom(ctx); ok && caller.NodeID != h.GetNodeId() {
 		return nil, status.Error(codes.PermissionDenied, "a node may only introduce itself")
 	}
-	s.c.checkGeneration(h)
-	s.c.learnAddress(h)
-	s.c.noteRestoreCaller(h)
-	answer := s.c.hello()
-	answer.KafkaRejection = s.c.checkKafkaCaller(h)
-	answer.Removed, answer.ReplacedBy = s.c.removed(h)
-	for _, b := range s.c.Image().Brokers() {
+	s.cluster.checkGeneration(h)
+	s.cluster.learnAddress(h)
+	s.cluster.noteRestoreCaller(h)
+	answer := s.cluster.hello()
+	answer.KafkaRejection = s.cluster.checkKafkaCaller(h)
+	answer.Removed, answer.ReplacedBy = s.cluster.removed(h)
+	for _, b := range s.cluster.Image().Brokers() {
 		answer.Members = append(answer.Members, &clusterv1.PeerAddress{NodeId: b.ID, RaftAddress: b.RaftAddr})
 	}
 	return answer, nil
@@ -43,17 +43,17 @@ func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.
 // CurrentIndex returns the commit index that this node knows. If the request contains an index, it first waits
 // until this node's subscribers have seen that index.
 func (s service) CurrentIndex(ctx context.Context, req *clusterv1.CurrentIndexRequest) (*clusterv1.CurrentIndexResponse, error) {
-	if err := s.c.images.awaitIndex(ctx, req.GetShown()); err != nil {
+	if err := s.cluster.images.awaitIndex(ctx, req.GetShown()); err != nil {
 		return nil, err
 	}
-	inst := s.c.member.current.Load()
+	inst := s.cluster.member.current.Load()
 	if inst == nil {
 		return nil, unavailable(errNoRaft)
 	}
-	leader, term, _ := s.c.leader.get()
+	leader, term, _ := s.cluster.leader.get()
 	r := &clusterv1.CurrentIndexResponse{Term: term, CommitIndex: inst.raft.CommitIndex(), Leader: max(leader, 0), LeaderKnown: leader != NoNode}
 	if req.GetShown() == 0 {
-		r.LastChange, r.Voters = s.c.member.lastChange(inst), otherVoters(inst.configuration(), NoNode)
+		r.LastChange, r.Voters = s.cluster.member.lastChange(inst), otherVoters(inst.configuration(), NoNode)
 	}
 	return r, nil
 }
@@ -63,7 +63,7 @@ func (s service) Register(ctx context.Context, req *clusterv1.RegisterRequest) (
 	if caller, ok := rpc.CallerFrom(ctx); !ok || caller.NodeID != req.GetNodeId() || string(caller.Incarnation[:]) != string(req.GetIncarnation()) {
 		return nil, status.Error(codes.PermissionDenied, "a node may only register itself")
 	}
-	r, err := s.c.registerLocally(ctx, req)
+	r, err := s.cluster.registerLocally(ctx, req)
 	return r, unavailable(err)
 }
 
@@ -94,7 +94,7 @@ func (s service) Session(stream grpc.BidiStreamingServer[clusterv1.Beat, cluster
 		if caller.NodeID != b.GetBrokerId() {
 			return status.Error(codes.PermissionDenied, "a node may only send heartbeats for its own broker")
 		}
-		r, err := s.c.answerBeat(b)
+		r, err := s.cluster.answerBeat(b)
 		if err != nil {
 			return unavailable(err)
 		}
@@ -124,18 +124,18 @@ func (s service) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1
 		return nil, status.Errorf(codes.PermissionDenied, "node %d sent a command on behalf of node %d", caller.NodeID, sender)
 	}
 	if !controller.TraitsOf(cmd).Forwarded {
-		return nil, status.Errorf(codes.InvalidArgument, "node %d does not accept this kind of command from another node", s.c.o.NodeID)
+		return nil, status.Errorf(codes.InvalidArgument, "node %d does not accept this kind of command from another node", s.cluster.opts.NodeID)
 	}
-	a, err := s.c.ctl.Decide(ctx, cmd)
+	a, err := s.cluster.ctl.Decide(ctx, cmd)
 	return a, unavailable(err)
 }
 
 // Probe responds when this node's disk has completed a small write.
 func (s service) Probe(ctx context.Context, _ *clusterv1.ProbeRequest) (*clusterv1.ProbeResponse, error) {
-	if s.c.member.current.Load() == nil {
+	if s.cluster.member.current.Load() == nil {
 		return nil, unavailable(errNoRaft)
 	}
-	return &clusterv1.ProbeResponse{}, unavailable(s.c.member.stores.Probe(ctx))
+	return &clusterv1.ProbeResponse{}, unavailable(s.cluster.member.stores.Probe(ctx))
 }
 
 // probe makes another node write to its disk, and returns when the write is complete.
@@ -146,7 +146,7 @@ func (c *Cluster) probe(ctx context.Context, node int32) error {
 
 // Quorum implements clusterv1.ObserveServer. Only the Raft leader can serve it.
 func (s service) Quorum(ctx context.Context, _ *clusterv1.QuorumRequest) (*clusterv1.QuorumResponse, error) {
-	q, err := s.c.quorumLocally(ctx)
+	q, err := s.cluster.quorumLocally(ctx)
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -155,9 +155,9 @@ func (s service) Quorum(ctx context.Context, _ *clusterv1.QuorumRequest) (*clust
 
 // ShardDigests returns the digests of a recent image of this node.
 func (s service) ShardDigests(_ context.Context, req *clusterv1.ShardDigestsRequest) (*clusterv1.ShardDigestsResponse, error) {
-	d, ok := s.c.images.digestAt(req.GetIndex())
+	d, ok := s.cluster.images.digestAt(req.GetIndex())
 	if !ok {
-		return nil, status.Errorf(codes.NotFound, "node %d does not have the image at index %d", s.c.o.NodeID, req.GetIndex())
+		return nil, status.Errorf(codes.NotFound, "node %d does not have the image at index %d", s.cluster.opts.NodeID, req.GetIndex())
 	}
 	return &clusterv1.ShardDigestsResponse{Index: d.index, Digest: d.sum, Shards: d.shards}, nil
 }

@@ -137,7 +137,7 @@ func TestRegisterGivesUpOnATakenNodeID(t *testing.T) {
 	skipShort(t)
 	threeBrokers(t, func(t *testing.T, w *world, leader *node) {
 		n := w.followers(leader)[0]
-		leader.c.lifecycle.c.o.Timing.Registration = 5 * time.Second
+		leader.c.lifecycle.cluster.opts.Timing.Registration = 5 * time.Second
 		// The second process has a directory of its own, so it cannot be a member
 		// of the Raft group; its registration alone is tried here.
 		req := n.c.registration(Broker{

@@ -44,7 +44,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 		}
 		defer c.seq.release(n)
 		cmd = &clusterv1.Command{
-			RequestId: &clusterv1.RequestId{Node: c.o.NodeID, Incarnation: c.o.Incarnation[:], Sequence: n},
+			RequestId: &clusterv1.RequestId{Node: c.opts.NodeID, Incarnation: c.opts.Incarnation[:], Sequence: n},
 			Client:    cmd.GetClient(), StrictQuota: cmd.GetStrictQuota(),
 			Kind: cmd.GetKind(),
 		}
@@ -54,7 +54,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 	for retries := c.leaderRetries(); ; {
 		ans, err := c.submitOnce(ctx, cmd)
 		if err == nil {
-			c.m.submitSeconds.Observe(time.Since(start).Seconds())
+			c.metrics.submitSeconds.Observe(time.Since(start).Seconds())
 			if controller.TraitsOf(cmd).ChangesAccess && c.images.awaitIndex(ctx, ans.GetIndex()) != nil {
 				return nil, c.unanswered(ctx, errImageLate)
 			}
@@ -70,7 +70,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 		if retries.pause(ctx, leaderRetry) != nil {
 			return nil, c.unanswered(ctx, last)
 		}
-		c.m.submitRetries.Inc()
+		c.metrics.submitRetries.Inc()
 	}
 }
 
@@ -81,7 +81,7 @@ func (c *Cluster) submitOnce(ctx context.Context, cmd *clusterv1.Command) (*clus
 	switch leader {
 	case NoNode:
 		return nil, errNoLeader
-	case c.o.NodeID:
+	case c.opts.NodeID:
 		return c.ctl.Decide(ctx, cmd)
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
@@ -105,11 +105,11 @@ func (c *Cluster) conn(node int32) grpc.ClientConnInterface {
 // catchUp waits until the local image has reached index, so that the caller can read its own change. It never
 // fails, because the command has succeeded even if the local image is late.
 func (c *Cluster) catchUp(ctx context.Context, index uint64) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.Timing.CatchUp)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.opts.Timing.CatchUp)
 	defer cancel()
 	defer context.AfterFunc(c.runCtx, cancel)()
 	if c.images.awaitIndex(ctx, index) != nil {
-		c.m.catchUpMissed.Inc()
+		c.metrics.catchUpMissed.Inc()
 	}
 }
 
@@ -121,7 +121,7 @@ func (c *Cluster) awaitBrokers(ctx context.Context, index uint64) {
 	defer cancel()
 	var asked sync.WaitGroup
 	for _, b := range c.Image().Brokers() {
-		if b.Fenced || b.ID == c.o.NodeID {
+		if b.Fenced || b.ID == c.opts.NodeID {
 			continue
 		}
 		asked.Go(func() { // an error means that the broker is down or too slow to wait for

@@ -37,7 +37,7 @@ func (m *member) succeed(inst *instance, gone int32) {
 		_, leader := inst.raft.LeaderWithID()
 		return (leader == "" || raftrpc.IsNode(leader, gone)) && inst.rpc.Ballot(term+1) != raftrpc.Granted
 	}
-	rank := max(slices.Index(otherVoters(inst.configuration(), gone), m.o.NodeID), 0)
+	rank := max(slices.Index(otherVoters(inst.configuration(), gone), m.opts.NodeID), 0)
 	for turn := time.Now().Add(time.Duration(rank) * m.electionTimeout(0)); ; {
 		asked := inst.rpc.Ballot(term + 1)
 		if !vacant() || asked == raftrpc.Refused || asked == raftrpc.Unasked && !time.Now().Before(turn) {
@@ -66,9 +66,9 @@ func (m *member) lastTerm(inst *instance, node int32) (term uint64, led bool) {
 // case this process or the others were only paused, and the followers might wait a long time before one of them
 // campaigns.
 func (m *member) regain(inst *instance, term uint64, lost time.Time) {
-	others := otherVoters(inst.configuration(), m.o.NodeID)
+	others := otherVoters(inst.configuration(), m.opts.NodeID)
 	for answering := 0; answering < (len(others)+1)/2; {
-		if time.Since(lost) > m.o.Timing.Election || clock.Sleep(inst.ctx, standPoll) != nil {
+		if time.Since(lost) > m.opts.Timing.Election || clock.Sleep(inst.ctx, standPoll) != nil {
 			return
 		}
 		answering = 0

@@ -56,7 +56,7 @@ type Survivor struct {
 	// Image is the metadata after the last entry.
 	Image *metadata.Image
 
-	o      SurvivorOptions
+	opts   SurvivorOptions
 	meta   *datadir.Meta
 	self   raft.Server
 	stores *raftstore.Stores
@@ -84,7 +84,7 @@ func OpenSurvivor(o SurvivorOptions) (*Survivor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the metadata log: %w", err)
 	}
-	s := &Survivor{Node: meta.NodeID, o: o, meta: meta, stores: stores}
+	s := &Survivor{Node: meta.NodeID, opts: o, meta: meta, stores: stores}
 	if err := s.read(); err != nil {
 		return nil, errors.Join(err, stores.Close())
 	}
@@ -151,7 +151,7 @@ func (s *Survivor) takeMembers(members raft.Configuration) error {
 	i := slices.IndexFunc(members.Servers, func(m raft.Server) bool { return m.Address == address })
 	if i < 0 || s.Image.ClusterID() == "" {
 		return fmt.Errorf("the metadata log %s ends before node %d became a member with this data directory, so the cluster cannot be "+
-			"recovered from this node", s.o.Path, s.Node)
+			"recovered from this node", s.opts.Path, s.Node)
 	}
 	s.self = members.Servers[i]
 	s.self.Suffrage = raft.Voter
@@ -171,14 +171,14 @@ func (s *Survivor) Alone() bool { return len(s.Voters) == 1 && s.Voters[0] == s.
 // recovery is complete or can be repeated.
 func (s *Survivor) Recover() error {
 	meta := *s.meta
-	meta.Generation = max(generationOf(s.o.Clock.NowMillis(), s.Node), s.Image.Generation()+1, meta.Generation) // an earlier attempt may have written meta.properties
+	meta.Generation = max(generationOf(s.opts.Clock.NowMillis(), s.Node), s.Image.Generation()+1, meta.Generation) // an earlier attempt may have written meta.properties
 	term, err := s.stores.Stable.GetUint64([]byte("CurrentTerm"))
 	if err != nil {
 		return fmt.Errorf("read the term of the metadata log: %w", err)
 	}
 	term++ // no leader known to this node has written an entry in this term
 	begin, err := metadata.Encode(&metadatav1.Envelope{
-		Term: term, NowMs: max(s.o.Clock.NowMillis(), s.Image.NowMillis()),
+		Term: term, NowMs: max(s.opts.Clock.NowMillis(), s.Image.NowMillis()),
 		Records: []*metadatav1.Record{{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{
 			ClusterId: s.Image.ClusterID(), Founders: founderMessages(s.Image.Founders()), Generation: meta.Generation,
 		}}}},
@@ -186,7 +186,7 @@ func (s *Survivor) Recover() error {
 	if err != nil {
 		return err
 	}
-	if err := datadir.SaveMeta(s.o.FS, s.o.DataDir, &meta); err != nil {
+	if err := datadir.SaveMeta(s.opts.FS, s.opts.DataDir, &meta); err != nil {
 		return err
 	}
 	if err := s.stores.Stable.SetUint64([]byte("CurrentTerm"), term); err != nil {

@@ -56,7 +56,7 @@ func (c *Cluster) Sync(ctx context.Context) error {
 // readQuorum performs one quorum read. It retries until it succeeds or this node is cut off, for at most two
 // session timeouts.
 func (c *Cluster) readQuorum(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*c.o.Timing.Session)
+	ctx, cancel := context.WithTimeout(ctx, 2*c.opts.Timing.Session)
 	defer cancel()
 	for !c.CutOff() {
 		if majority := c.catchUpWithMajority(ctx, c.reads.majority); majority != nil {
@@ -80,7 +80,7 @@ func (c *Cluster) catchUpWithMajority(ctx context.Context, preferred []int32) (m
 	results := make(chan int32, len(voters))
 	for _, id := range voters {
 		calls.Go(func() {
-			first := id == c.o.NodeID || preferred == nil || slices.Contains(preferred, id)
+			first := id == c.opts.NodeID || preferred == nil || slices.Contains(preferred, id)
 			if (first || clock.Sleep(ctx, hedgeDelay) == nil) && c.catchUpWith(ctx, id, voters) {
 				results <- id
 			} else {
@@ -104,8 +104,8 @@ func (c *Cluster) catchUpWithMajority(ctx context.Context, preferred []int32) (m
 func (c *Cluster) catchUpWith(ctx context.Context, node int32, voters []int32) bool {
 	var r *clusterv1.CurrentIndexResponse
 	var err error
-	if req := new(clusterv1.CurrentIndexRequest); node == c.o.NodeID {
-		r, err = service{c: c}.CurrentIndex(ctx, req)
+	if req := new(clusterv1.CurrentIndexRequest); node == c.opts.NodeID {
+		r, err = service{cluster: c}.CurrentIndex(ctx, req)
 	} else {
 		r, err = clusterv1.NewClusterClient(c.conn(node)).CurrentIndex(ctx, req)
 	}

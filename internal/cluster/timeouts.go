@@ -16,10 +16,10 @@ import (
 // every candidacy after the first.
 func (m *member) electionTimeout(candidacies int) time.Duration {
 	growth := max(candidacies-1, 0)
-	for latency := m.stores.WriteLatency(); growth < maxGrowth && m.o.Timing.Election<<growth < 3*latency; {
+	for latency := m.stores.WriteLatency(); growth < maxGrowth && m.opts.Timing.Election<<growth < 3*latency; {
 		growth++
 	}
-	return m.o.Timing.Election << min(growth, maxGrowth)
+	return m.opts.Timing.Election << min(growth, maxGrowth)
 }
 
 // heartbeatTimeout is how long a follower waits for the leader before it starts an election.
@@ -28,7 +28,7 @@ func (m *member) electionTimeout(candidacies int) time.Duration {
 // twice the configured value: it still hears from its followers often enough, and an idle node wakes up less
 // often.
 func (m *member) heartbeatTimeout(inst *instance) time.Duration {
-	usual := m.o.Timing.Heartbeat
+	usual := m.opts.Timing.Heartbeat
 	if inst.raft.State() == raft.Leader {
 		return 2 * usual
 	}

@@ -26,19 +26,19 @@ import (
 
 // CutOff reports whether other brokers have probably taken over the partitions that this broker leads according
 // to its image. That is the case after two session timeouts without contact.
-func (c *Cluster) CutOff() bool { return c.sinceTouch() > 2*c.o.Timing.Session }
+func (c *Cluster) CutOff() bool { return c.sinceTouch() > 2*c.opts.Timing.Session }
 
 // Deposed reports whether this node is cut off while the cluster continues without it: a peer has just reported
 // a Raft leader that this node cannot hear, and changes that it lacks. It is never true if the quorum is lost.
 func (c *Cluster) Deposed() bool {
 	at := time.Duration(c.bypassed.Load())
-	return at > 0 && time.Since(c.began)-at < 2*c.o.Timing.Session && c.CutOff()
+	return at > 0 && time.Since(c.began)-at < 2*c.opts.Timing.Session && c.CutOff()
 }
 
 // Lease reports whether it is certain that no other broker leads the partitions that this broker leads
 // according to its image. The controller moves a leadership only after the session has expired, or else
 // notifies this broker immediately.
-func (c *Cluster) Lease() bool { return c.sinceTouch() < c.o.Timing.Session }
+func (c *Cluster) Lease() bool { return c.sinceTouch() < c.opts.Timing.Session }
 
 // sinceTouch returns the time since this node's last contact with the cluster.
 func (c *Cluster) sinceTouch() time.Duration {
@@ -61,18 +61,18 @@ func (c *Cluster) noteTouch(ctx context.Context) bool {
 	now := time.Now()
 	leader, _, leaderCtx := c.leader.get()
 	inst, answered := c.member.current.Load(), c.lifecycle.answered.Load()
-	leads := leader == c.o.NodeID
+	leads := leader == c.opts.NodeID
 	switch {
 	case inst == nil:
 		return false
 	case leads && c.touchAsLeader():
 		return true
-	case !leads && leader != NoNode && answered != nil && now.Sub(answered.sent) < 2*c.o.Timing.Beat && c.touchByBeat(answered):
+	case !leads && leader != NoNode && answered != nil && now.Sub(answered.sent) < 2*c.opts.Timing.Beat && c.touchByBeat(answered):
 		return true
 	}
 	asked, needed := []int32{leader}, 1 // the leader may not be the controller yet, or heartbeats are suspended
 	if leads || leader == NoNode {
-		asked, needed = majorityWith(inst, c.o.NodeID)
+		asked, needed = majorityWith(inst, c.opts.NodeID)
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
@@ -89,15 +89,15 @@ func (c *Cluster) noteTouch(ctx context.Context) bool {
 func (c *Cluster) touchAsLeader() bool {
 	inst := c.member.current.Load()
 	leader, _, _ := c.leader.get()
-	if inst == nil || leader != c.o.NodeID || !c.ctl.Leads() && !c.hasImage(c.member.lastChange(inst)) {
+	if inst == nil || leader != c.opts.NodeID || !c.ctl.Leads() && !c.hasImage(c.member.lastChange(inst)) {
 		return false
 	}
-	others, needed := majorityWith(inst, c.o.NodeID)
+	others, needed := majorityWith(inst, c.opts.NodeID)
 	if needed == 0 {
 		c.touch(time.Now())
 		return true
 	}
-	if c.sinceTouch() > 2*c.o.Timing.Beat {
+	if c.sinceTouch() > 2*c.opts.Timing.Beat {
 		return false
 	}
 	heard := make([]time.Time, len(others))
@@ -132,7 +132,7 @@ func (c *Cluster) hasImage(index uint64) bool { return c.images.current.Load().I
 // and no change that this node's image lacks. It returns as soon as the result is certain, because one of the
 // nodes may be down.
 func (c *Cluster) agree(ctx context.Context, nodes []int32, leader int32, needed int) bool {
-	ctx, cancel := context.WithTimeout(ctx, max(c.o.Timing.Beat, c.o.Timing.Heartbeat/2)) // Heartbeat is configured higher on slow links
+	ctx, cancel := context.WithTimeout(ctx, max(c.opts.Timing.Beat, c.opts.Timing.Heartbeat/2)) // Heartbeat is configured higher on slow links
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	defer cancel()

@@ -43,7 +43,7 @@ func (c *Cluster) watchVoters(ctx context.Context) {
 				healthySince[node] = time.Now()
 			}
 		}
-		if !stable(c.o.NodeID) {
+		if !stable(c.opts.NodeID) {
 			continue
 		}
 		resigned, err := c.changeVoter(ctx, stable)
@@ -74,8 +74,8 @@ func (c *Cluster) changeVoter(ctx context.Context, stable func(node int32) bool)
 	switch step := voters.Next(nodes, c.voterPolicy(img)); {
 	case step.Action == voters.Promote:
 		return false, c.promote(ctx, serverOf(conf, step.Node))
-	case step.Action == voters.Demote && step.Node == c.o.NodeID:
-		c.log.Info("transferring Raft leadership before this node is demoted", "node", c.o.NodeID)
+	case step.Action == voters.Demote && step.Node == c.opts.NodeID:
+		c.log.Info("transferring Raft leadership before this node is demoted", "node", c.opts.NodeID)
 		c.member.handOver()
 		return true, nil
 	case step.Action == voters.Demote:
@@ -117,7 +117,7 @@ func (c *Cluster) candidates(img *metadata.Image, conf raft.Configuration) (node
 		if err != nil {
 			continue
 		}
-		n := voters.Node{ID: id, Voter: s.Suffrage == raft.Voter, Leader: id == c.o.NodeID, Healthy: slices.Contains(healthy, id)}
+		n := voters.Node{ID: id, Voter: s.Suffrage == raft.Voter, Leader: id == c.opts.NodeID, Healthy: slices.Contains(healthy, id)}
 		var roles metadata.Roles
 		if b := img.Broker(id); b != nil {
 			n.Rack, roles = b.Rack, b.Roles
@@ -143,7 +143,7 @@ func (c *Cluster) isLeaving(node int32) bool {
 // voterPolicy returns how many nodes should vote. Until the cluster is upgraded, no voter loses its vote.
 func (c *Cluster) voterPolicy(img *metadata.Image) voters.Policy {
 	dedicated := len(img.Brokers()) - len(img.DataBrokers())
-	switch size := c.o.Voters(); {
+	switch size := c.opts.Voters(); {
 	case !img.HasMembership():
 		return voters.Policy{}
 	case size != 0:
@@ -181,7 +181,7 @@ func (c *Cluster) rackAtRisk() string {
 // CheckQuorumWithout returns an error if the quorum would be lost without this node.
 func (c *Cluster) CheckQuorumWithout() error {
 	conf, img := c.configuration(), c.Image()
-	all, others := otherVoters(conf, NoNode), otherVoters(conf, c.o.NodeID)
+	all, others := otherVoters(conf, NoNode), otherVoters(conf, c.opts.NodeID)
 	down := slices.DeleteFunc(slices.Clone(others), func(id int32) bool {
 		b := img.Broker(id)
 		return b != nil && b.Active()
@@ -197,4 +197,4 @@ func (c *Cluster) CheckQuorumWithout() error {
 
 // healthy returns the nodes that are unfenced and caught up with the metadata log. The controller learns a
 // node's progress up to two heartbeats late, so the window includes that delay.
-func (c *Cluster) healthy() []int32 { return c.ctl.Healthy(voterProbation + 2*c.o.Timing.Beat) }
+func (c *Cluster) healthy() []int32 { return c.ctl.Healthy(voterProbation + 2*c.opts.Timing.Beat) }

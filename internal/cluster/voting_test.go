@@ -158,7 +158,7 @@ func TestTheNumberOfVotersChanges(t *testing.T) {
 }
 
 func TestVotersStayUntilTheClusterIsUpgraded(t *testing.T) {
-	c := &Cluster{o: Options{Voters: func() int { return 5 }}}
+	c := &Cluster{opts: Options{Voters: func() int { return 5 }}}
 	if got := c.voterPolicy(newImages().current.Load()); got != (voters.Policy{}) {
 		t.Errorf("the policy is %+v", got)
 	}

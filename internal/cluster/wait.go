@@ -21,9 +21,9 @@ const longestRetry = 250 * time.Millisecond
 
 // leaderRetries paces the retries of a call to the Raft leader.
 type leaderRetries struct {
-	view  *leaderView
-	to    context.Context // identifies the leader that the failed calls went to
-	since time.Time       // time of the first failure
+	view      *leaderView
+	leaderCtx context.Context // identifies the leader that the failed calls went to
+	since     time.Time       // time of the first failure
 }
 
 func (c *Cluster) leaderRetries() *leaderRetries { return &leaderRetries{view: c.leader} }
@@ -31,15 +31,15 @@ func (c *Cluster) leaderRetries() *leaderRetries { return &leaderRetries{view: c
 // pause waits before the next attempt. The wait starts at shortest, and grows while calls to the same leader
 // keep failing. It returns early when the leader changes, and with an error when ctx is done.
 func (r *leaderRetries) pause(ctx context.Context, shortest time.Duration) error {
-	if _, _, leaderCtx := r.view.get(); leaderCtx != r.to {
-		r.to, r.since = leaderCtx, time.Now()
+	if _, _, leaderCtx := r.view.get(); leaderCtx != r.leaderCtx {
+		r.leaderCtx, r.since = leaderCtx, time.Now()
 	}
 	t := time.NewTimer(clock.Backoff(time.Since(r.since), shortest, longestRetry))
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return nil
-	case <-r.to.Done():
+	case <-r.leaderCtx.Done():
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -47,7 +47,7 @@ func (r *leaderRetries) pause(ctx context.Context, shortest time.Duration) error
 }
 
 // reset makes the next pause the shortest one.
-func (r *leaderRetries) reset() { r.to = nil }
+func (r *leaderRetries) reset() { r.leaderCtx = nil }
 
 // untilEither returns a context that is canceled when either of two contexts is done.
 func untilEither(ctx, other context.Context) (context.Context, context.CancelFunc) {

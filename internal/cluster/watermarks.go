@@ -28,7 +28,7 @@ func (s service) HighWatermarks(_ context.Context, req *clusterv1.HighWatermarks
 	for _, p := range req.GetPartitions() {
 		var topic metadata.ID
 		copy(topic[:], p.GetTopicId())
-		resp.Offsets = append(resp.Offsets, s.c.o.HighWatermark(topic, p.GetIndex()))
+		resp.Offsets = append(resp.Offsets, s.cluster.opts.HighWatermark(topic, p.GetIndex()))
 	}
 	return resp, nil
 }

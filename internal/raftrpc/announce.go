@@ -30,7 +30,7 @@ func (i *Instance) AnnounceCommit(term, index uint64) {
 // rejects the request. It is then retried, unless a later commit has been announced.
 func (i *Instance) announce(c raftv1.RaftClient, req *raftv1.AppendEntriesRequest) {
 	for range announceTries {
-		ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
+		ctx, cancel := context.WithTimeout(i.ctx, i.transport.opts.CallTimeout)
 		answer, err := c.AppendEntries(ctx, req)
 		cancel()
 		if err != nil || answer.GetSuccess() {

@@ -68,14 +68,14 @@ const (
 // for up to 10 s, and would not cut that short when the follower returns. Heartbeats would reach that follower,
 // so it would look healthy, but it would get no new entries.
 func (i *Instance) AppendEntries(_ raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	node, c, err := i.client(target, i.t.o.Peers.Conn)
+	node, c, err := i.client(target, i.transport.opts.Peers.Conn)
 	if err != nil {
 		return err
 	}
 	if heartbeat(args) {
 		return i.beat(node, c, args, resp)
 	}
-	timeout := i.t.o.CallTimeout + time.Duration(i.trim(args))*time.Second/slowestLink
+	timeout := i.transport.opts.CallTimeout + time.Duration(i.trim(args))*time.Second/slowestLink
 	req := encodeAppendRequest(args)
 	for try, began := 0, time.Now(); ; try++ {
 		ctx, cancel := context.WithTimeout(i.ctx, timeout)
@@ -89,7 +89,7 @@ func (i *Instance) AppendEntries(_ raft.ServerID, target raft.ServerAddress, arg
 			return i.callError("AppendEntries", node, err)
 		}
 		if try == 0 {
-			i.t.o.Logger.Warn("peer rejects metadata log entries; retrying",
+			i.transport.opts.Logger.Warn("peer rejects metadata log entries; retrying",
 				"node", i.self.NodeID, "peer", node, "error", err)
 		}
 		select {
@@ -121,12 +121,12 @@ func (i *Instance) beat(node int32, c raftv1.RaftClient, args *raft.AppendEntrie
 // hears reports whether a follower has responded recently enough to be considered late rather than down.
 func (i *Instance) hears(node int32, in leaderTerm, now time.Time) bool {
 	silence, ok := i.contacts.silence(node, in, now)
-	return ok && silence < i.contacts.late.Timeout(i.t.o.Lease, now)
+	return ok && silence < i.contacts.late.Timeout(i.transport.opts.Lease, now)
 }
 
 // sendBeat sends a heartbeat to one follower and waits for the response.
 func (i *Instance) sendBeat(node int32, c raftv1.RaftClient, in leaderTerm, req *raftv1.AppendEntriesRequest) (*raft.AppendEntriesResponse, error) {
-	ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
+	ctx, cancel := context.WithTimeout(i.ctx, i.transport.opts.CallTimeout)
 	defer cancel()
 	m, err := c.AppendEntries(ctx, req, waitForReady)
 	if err != nil {
@@ -143,10 +143,10 @@ func (i *Instance) otherMembers() (others []raftv1.RaftClient) {
 		return nil
 	}
 	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.ID == i.o.ID {
+		if s.ID == i.opts.ID {
 			continue
 		}
-		if _, c, err := i.client(s.Address, i.t.o.Peers.Conn); err == nil {
+		if _, c, err := i.client(s.Address, i.transport.opts.Peers.Conn); err == nil {
 			others = append(others, c)
 		}
 	}
@@ -169,14 +169,14 @@ func (i *Instance) leadsMember(target raft.ServerAddress, term uint64) bool {
 func (i *Instance) electionTimeout() time.Duration {
 	r := i.raft.Load()
 	if r == nil {
-		return i.t.o.CallTimeout
+		return i.transport.opts.CallTimeout
 	}
-	return max(i.t.o.CallTimeout, 2*r.ReloadableConfig().ElectionTimeout)
+	return max(i.transport.opts.CallTimeout, 2*r.ReloadableConfig().ElectionTimeout)
 }
 
 // RequestVote implements raft.Transport.
 func (i *Instance) RequestVote(_ raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	node, c, err := i.client(target, i.t.o.Peers.Conn)
+	node, c, err := i.client(target, i.transport.opts.Peers.Conn)
 	if err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (i *Instance) leaderStaysSilent() bool {
 
 // RequestPreVote implements raft.WithPreVote.
 func (i *Instance) RequestPreVote(_ raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	node, c, err := i.client(target, i.t.o.Peers.Conn)
+	node, c, err := i.client(target, i.transport.opts.Peers.Conn)
 	if err != nil {
 		return err
 	}
@@ -226,13 +226,13 @@ func (i *Instance) RequestPreVote(_ raft.ServerID, target raft.ServerAddress, ar
 
 // TimeoutNow implements raft.Transport.
 func (i *Instance) TimeoutNow(_ raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	node, c, err := i.client(target, i.t.o.Peers.Conn)
+	node, c, err := i.client(target, i.transport.opts.Peers.Conn)
 	if err != nil {
 		return err
 	}
 	m := encodeTimeoutNowRequest(args)
 	m.Term = i.term()
-	ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
+	ctx, cancel := context.WithTimeout(i.ctx, i.transport.opts.CallTimeout)
 	defer cancel()
 	a, err := c.TimeoutNow(ctx, m, waitForReady)
 	if err != nil {
@@ -263,7 +263,7 @@ func (i *Instance) trim(args *raft.AppendEntriesRequest) (size int) {
 		n := len(e.Data) + len(e.Extensions) + entryOverhead
 		if size+n > maxAppend && k > 0 {
 			args.Entries = args.Entries[:k]
-			i.t.o.Metrics.trimmed.Inc()
+			i.transport.opts.Metrics.trimmed.Inc()
 			break
 		}
 		size += n

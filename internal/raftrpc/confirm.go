@@ -59,10 +59,10 @@ func (i *Instance) otherVoters() (others []raftv1.RaftClient, needed int, err er
 	for _, s := range i.raft.Load().GetConfiguration().Configuration().Servers {
 		switch {
 		case s.Suffrage != raft.Voter:
-		case s.ID == i.o.ID:
+		case s.ID == i.opts.ID:
 			self = 1
 		default:
-			_, c, err := i.client(s.Address, i.t.o.Peers.Conn)
+			_, c, err := i.client(s.Address, i.transport.opts.Peers.Conn)
 			if err != nil {
 				return nil, 0, err
 			}
@@ -76,7 +76,7 @@ func (i *Instance) otherVoters() (others []raftv1.RaftClient, needed int, err er
 // with that term or a later one, or until ctx is done.
 func (i *Instance) knowsNoLaterTerm(ctx context.Context, c raftv1.RaftClient, req *raftv1.AppendEntriesRequest) error {
 	for ctx.Err() == nil {
-		try, cancel := context.WithTimeout(ctx, i.t.o.CallTimeout)
+		try, cancel := context.WithTimeout(ctx, i.transport.opts.CallTimeout)
 		m, err := c.AppendEntries(try, req, waitForReady)
 		cancel()
 		switch {

@@ -191,7 +191,7 @@ func TestConflictAtTheEndOfASnapshot(t *testing.T) {
 		if f.restartsInPlace() != 1 {
 			t.Errorf("raft was restarted %d times, want once", f.restartsInPlace())
 		}
-		if k := count(f.transport.o.Metrics.snapshotsIn.WithLabelValues("installed")); k != 1 {
+		if k := count(f.transport.opts.Metrics.snapshotsIn.WithLabelValues("installed")); k != 1 {
 			t.Errorf("%d snapshots were installed, want 1", k)
 		}
 	})
@@ -300,7 +300,7 @@ func TestGateKeepsTheLeaderWhileFollowersDisksStall(t *testing.T) {
 		}
 		gated := 0
 		for _, f := range l.others() {
-			gated += count(f.transport.o.Metrics.gated)
+			gated += count(f.transport.opts.Metrics.gated)
 			f.memory.SetHook(nil)
 		}
 		t.Logf("%d commands applied, %d heartbeats answered by the gate", applied, gated)
@@ -370,7 +370,7 @@ func TestLargeEntries(t *testing.T) {
 		start := time.Now()
 		c.converged(20 * time.Second)
 		t.Logf("caught up after %v", time.Since(start))
-		if k := count(l.transport.o.Metrics.trimmed); k == 0 {
+		if k := count(l.transport.opts.Metrics.trimmed); k == 0 {
 			t.Error("no call was cut to the limit")
 		}
 	})
@@ -408,7 +408,7 @@ func TestAwayDuringASnapshot(t *testing.T) {
 		l, f := lagging(c, 4<<20)
 		defer c.end()
 		f.start()
-		in := func() int { return count(f.transport.o.Metrics.snapshotBytes.WithLabelValues("in")) }
+		in := func() int { return count(f.transport.opts.Metrics.snapshotBytes.WithLabelValues("in")) }
 		c.within(10*time.Second, "a part of the snapshot", func() bool { return in() > 1<<20 })
 		f.stop()
 		l.must("z")
@@ -432,7 +432,7 @@ func TestSnapshotStreamCutAtEveryChunk(t *testing.T) {
 	bothStores(t, 3, func(c *cluster) {
 		l, f := lagging(c, pad)
 		f.start()
-		in := func() int { return count(f.transport.o.Metrics.snapshotBytes.WithLabelValues("in")) }
+		in := func() int { return count(f.transport.opts.Metrics.snapshotBytes.WithLabelValues("in")) }
 		for k := 1; k <= pad/chunkBytes; k++ {
 			c.within(10*time.Second, "the next piece", func() bool { return in() >= k*chunkBytes })
 			c.net.Between(l.name, f.name, vnet.Reset)
@@ -522,7 +522,7 @@ func TestSnapshotEndsWithItsLeader(t *testing.T) {
 		l, f := lagging(c, 2<<20)
 		f.start()
 		c.within(5*time.Second, "the snapshot is on its way", func() bool {
-			return count(f.transport.o.Metrics.snapshotBytes.WithLabelValues("in")) > 0
+			return count(f.transport.opts.Metrics.snapshotBytes.WithLabelValues("in")) > 0
 		})
 		start := time.Now()
 		l.halt()
@@ -553,7 +553,7 @@ func TestNoSnapshotAfterTheLeadership(t *testing.T) {
 			for end := time.Now().Add(400 * time.Millisecond); l.raft().State() == raft.Leader && time.Now().Before(end); { // or the follower came in time
 				time.Sleep(time.Millisecond)
 			}
-			sent := func() int { return count(l.transport.o.Metrics.snapshotBytes.WithLabelValues("out")) }
+			sent := func() int { return count(l.transport.opts.Metrics.snapshotBytes.WithLabelValues("out")) }
 			time.Sleep(20 * time.Millisecond)
 			before := sent()
 			time.Sleep(100 * time.Millisecond)

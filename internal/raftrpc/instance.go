@@ -46,13 +46,13 @@ const campaignTimeout = 5 * time.Millisecond
 
 // Instance is the raft.Transport of one Raft instance.
 type Instance struct {
-	t        *Transport
-	o        InstanceOptions
-	self     rpc.Identity
-	address  raft.ServerAddress
-	consumer chan raft.RPC // unbuffered, so that a completed send means that Raft is processing the request
-	ctx      context.Context
-	close    context.CancelFunc
+	transport *Transport
+	opts      InstanceOptions
+	self      rpc.Identity
+	address   raft.ServerAddress
+	consumer  chan raft.RPC // unbuffered, so that a completed send means that Raft is processing the request
+	ctx       context.Context
+	close     context.CancelFunc
 
 	raft      atomic.Pointer[raft.Raft]
 	observer  *raft.Observer
@@ -77,7 +77,7 @@ var (
 )
 
 func newInstance(t *Transport, o InstanceOptions) *Instance {
-	self := t.o.Book.Self()
+	self := t.opts.Book.Self()
 	if o.ID == "" {
 		o.ID = ServerID(self.NodeID)
 	}
@@ -88,16 +88,16 @@ func newInstance(t *Transport, o InstanceOptions) *Instance {
 		o.OnContact = func() {}
 	}
 	i := &Instance{
-		t: t, o: o, self: self,
+		transport: t, opts: o, self: self,
 		address:  Address(self.NodeID, self.DirectoryID),
 		consumer: make(chan raft.RPC),
-		beats:    beats{every: t.o.Heartbeat / 5},
+		beats:    beats{every: t.opts.Heartbeat / 5},
 		pulses:   pulses{streams: map[int32]*pulse{}},
-		contacts: contacts{interval: 2 * t.o.Heartbeat / 5, away: clock.MaxTimeoutFactor * t.o.Heartbeat, last: map[int32]contact{}},
+		contacts: contacts{interval: 2 * t.opts.Heartbeat / 5, away: clock.MaxTimeoutFactor * t.opts.Heartbeat, last: map[int32]contact{}},
 	}
 	i.ctx, i.close = context.WithCancel(context.Background())
 	i.gate.init()
-	i.elections = elections{log: t.o.Logger, node: self.NodeID, metrics: t.o.Metrics, onCandidacy: o.OnCandidacy}
+	i.elections = elections{log: t.opts.Logger, node: self.NodeID, metrics: t.opts.Metrics, onCandidacy: o.OnCandidacy}
 	return i
 }
 
@@ -157,7 +157,7 @@ func (i *Instance) voters() (n int, self bool) {
 	for _, s := range f.Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			n++
-			self = self || s.ID == i.o.ID && s.Address == i.address
+			self = self || s.ID == i.opts.ID && s.Address == i.address
 		}
 	}
 	return n, self
@@ -180,7 +180,7 @@ func (i *Instance) leadershipCtx() context.Context {
 // aborts.
 func (i *Instance) Close() error {
 	i.close()
-	i.t.detach(i)
+	i.transport.detach(i)
 	if r := i.raft.Load(); r != nil {
 		r.DeregisterObserver(i.observer)
 	}
@@ -215,7 +215,7 @@ func (i *Instance) deliver(ctx context.Context, command any) (any, error) {
 // syncTerm waits until the term is durable, so that a response may leave this node. It does not block Raft,
 // which has already responded.
 func (i *Instance) syncTerm() error {
-	if err := i.o.SyncTerm(); err != nil {
+	if err := i.opts.SyncTerm(); err != nil {
 		return status.Errorf(codes.Unavailable, "node %d cannot store its term: %v", i.self.NodeID, err)
 	}
 	return nil
@@ -263,7 +263,7 @@ func (i *Instance) receiveAppend(ctx context.Context, m *raftv1.AppendEntriesReq
 	resp, err := i.append(ctx, node, req)
 	if err == nil && resp.Term == req.Term { // Raft accepts this leader
 		i.contacts.note(node, leaderTerm{node, req.Term}, time.Now())
-		i.o.OnContact()
+		i.opts.OnContact()
 	}
 	if err == nil {
 		err = i.syncTerm()
@@ -283,7 +283,7 @@ func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntri
 		if beat {
 			open, changed := i.gate.open(from, time.Now(), i.term())
 			if open {
-				i.t.o.Metrics.gated.Inc()
+				i.transport.opts.Metrics.gated.Inc()
 				return &raft.AppendEntriesResponse{RPCHeader: i.header(), Term: req.Term, Success: true}, nil
 			}
 			busy = changed
@@ -293,7 +293,7 @@ func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntri
 		answer, err := i.process(ctx, req, nil, busy, func() {
 			accepted = true
 			if !beat {
-				call = i.gate.begin(from, i.t.o.StallTimeout)
+				call = i.gate.begin(from, i.transport.opts.StallTimeout)
 			}
 		})
 		if errors.Is(err, errBusy) {
@@ -318,7 +318,7 @@ func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntri
 func (i *Instance) endBusy(from leaderTerm, call uint64, resp *raft.AppendEntriesResponse) {
 	beats, took := i.gate.end(from, call, resp)
 	if beats > 0 && took > gateSlow {
-		i.t.o.Logger.Warn("answered leader heartbeats while Raft was busy writing",
+		i.transport.opts.Logger.Warn("answered leader heartbeats while Raft was busy writing",
 			"node", i.self.NodeID, "leader", from.leader, "term", from.term, "took", took, "heartbeats", beats)
 	}
 }
@@ -341,7 +341,7 @@ func (i *Instance) Answers(node int32) bool {
 }
 
 func (i *Instance) header() raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(i.o.ID), Addr: []byte(i.address)}
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(i.opts.ID), Addr: []byte(i.address)}
 }
 
 // mayTakeOver returns an error if this node must not obey a TimeoutNow from node, which claims to be the leader

@@ -22,7 +22,7 @@ const parallelAfter = 5 * time.Millisecond
 // write has completed.
 type parallelLog struct {
 	raft.LogStore
-	i *Instance
+	instance *Instance
 }
 
 // ParallelLog wraps log in a parallelLog. Raft must write to the result.
@@ -38,13 +38,13 @@ func (l parallelLog) StoreLogs(entries []*raft.Log) error {
 
 // send sends entries that are being written, if this node is the leader in their term.
 func (l parallelLog) send(entries []*raft.Log) {
-	r := l.i.raft.Load()
+	r := l.instance.raft.Load()
 	first := entries[0]
 	if r == nil || r.State() != raft.Leader || r.CurrentTerm() != first.Term {
 		return
 	}
 	args := &raft.AppendEntriesRequest{
-		RPCHeader: l.i.header(), Term: first.Term, Leader: []byte(l.i.address), Entries: entries, LeaderCommitIndex: r.CommitIndex(),
+		RPCHeader: l.instance.header(), Term: first.Term, Leader: []byte(l.instance.address), Entries: entries, LeaderCommitIndex: r.CommitIndex(),
 	}
 	if first.Index > 1 {
 		var previous raft.Log
@@ -53,8 +53,8 @@ func (l parallelLog) send(entries []*raft.Log) {
 		}
 		args.PrevLogEntry, args.PrevLogTerm = previous.Index, previous.Term
 	}
-	l.i.trim(args)
-	l.i.broadcast(encodeAppendRequest(args))
+	l.instance.trim(args)
+	l.instance.broadcast(encodeAppendRequest(args))
 }
 
 // broadcast sends a request to all other nodes without waiting for the responses. Raft resends whatever a node
@@ -62,7 +62,7 @@ func (l parallelLog) send(entries []*raft.Log) {
 func (i *Instance) broadcast(req *raftv1.AppendEntriesRequest) {
 	for _, c := range i.otherMembers() {
 		go func() { // exits when the call returns
-			ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
+			ctx, cancel := context.WithTimeout(i.ctx, i.transport.opts.CallTimeout)
 			defer cancel()
 			_, _ = c.AppendEntries(ctx, req)
 		}()

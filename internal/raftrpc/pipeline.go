@@ -33,12 +33,12 @@ var (
 //
 // Raft's replication goroutine sends, and a separate goroutine runs receive.
 type pipeline struct {
-	i      *Instance
-	node   int32
-	stream grpc.BidiStreamingClient[raftv1.AppendEntriesRequest, raftv1.AppendEntriesResponse]
-	cancel context.CancelCauseFunc
-	done   <-chan struct{} // closed when the pipeline has broken or was closed
-	cause  func() error
+	instance *Instance
+	node     int32
+	stream   grpc.BidiStreamingClient[raftv1.AppendEntriesRequest, raftv1.AppendEntriesResponse]
+	cancel   context.CancelCauseFunc
+	done     <-chan struct{} // closed when the pipeline has broken or was closed
+	cause    func() error
 
 	inFlight chan *appendFuture     // requests without a response, in order; its capacity limits the pipeline
 	answered chan raft.AppendFuture // completed requests, for Raft to consume
@@ -50,13 +50,13 @@ type pipeline struct {
 
 // AppendEntriesPipeline implements raft.Transport.
 func (i *Instance) AppendEntriesPipeline(_ raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	node, c, err := i.client(target, i.t.o.Peers.Conn)
+	node, c, err := i.client(target, i.transport.opts.Peers.Conn)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(i.ctx)
 	// The deadline is only for opening the stream, which waits for the connection.
-	late := time.AfterFunc(i.t.o.CallTimeout, func() { cancel(context.DeadlineExceeded) })
+	late := time.AfterFunc(i.transport.opts.CallTimeout, func() { cancel(context.DeadlineExceeded) })
 	stream, err := c.Pipeline(ctx, waitForReady)
 	if err == nil && !late.Stop() {
 		err = context.DeadlineExceeded
@@ -72,7 +72,7 @@ func (i *Instance) AppendEntriesPipeline(_ raft.ServerID, target raft.ServerAddr
 	// is broken.
 	_ = stream.Context()
 	p := &pipeline{
-		i: i, node: node, stream: stream, cancel: cancel, done: ctx.Done(),
+		instance: i, node: node, stream: stream, cancel: cancel, done: ctx.Done(),
 		cause:    func() error { return context.Cause(ctx) },
 		inFlight: make(chan *appendFuture, maxInFlight),
 		answered: make(chan raft.AppendFuture, maxInFlight),
@@ -84,13 +84,13 @@ func (i *Instance) AppendEntriesPipeline(_ raft.ServerID, target raft.ServerAddr
 
 // AppendEntries implements raft.AppendPipeline. Raft calls it from one goroutine.
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	p.i.trim(args)
-	f := &appendFuture{start: time.Now(), args: args, resp: resp, p: p, done: make(chan struct{})}
+	p.instance.trim(args)
+	f := &appendFuture{start: time.Now(), args: args, resp: resp, pipeline: p, done: make(chan struct{})}
 	if p.answer(f) {
 		return f, nil
 	}
 	// The timeout covers both waits: for a free slot, and for the connection's flow control.
-	late := time.AfterFunc(p.i.t.o.CallTimeout, func() {
+	late := time.AfterFunc(p.instance.transport.opts.CallTimeout, func() {
 		p.fail(errPipelineFull)
 	})
 	defer late.Stop()
@@ -120,10 +120,10 @@ func (p *pipeline) answer(f *appendFuture) bool {
 		return false
 	default:
 	}
-	if !p.i.hears(p.node, leaderTerm{p.i.self.NodeID, f.args.Term}, f.start) {
+	if !p.instance.hears(p.node, leaderTerm{p.instance.self.NodeID, f.args.Term}, f.start) {
 		return false
 	}
-	*f.resp = raft.AppendEntriesResponse{RPCHeader: p.i.header(), Term: f.args.Term, LastLog: f.args.PrevLogEntry, Success: true}
+	*f.resp = raft.AppendEntriesResponse{RPCHeader: p.instance.header(), Term: f.args.Term, LastLog: f.args.PrevLogEntry, Success: true}
 	close(f.done)
 	select {
 	case p.answered <- f:
@@ -176,14 +176,14 @@ func (p *pipeline) receive() {
 // fail breaks the pipeline. Only the first error is kept.
 func (p *pipeline) fail(err error) {
 	p.once.Do(func() {
-		if p.i.ctx.Err() == nil && !errors.Is(err, errPipelineClosed) {
-			p.i.t.o.Metrics.pipelineBreaks.Inc()
+		if p.instance.ctx.Err() == nil && !errors.Is(err, errPipelineClosed) {
+			p.instance.transport.opts.Metrics.pipelineBreaks.Inc()
 		}
 		p.cancel(err)
 	})
 }
 
-func (p *pipeline) broken() error { return p.i.callError("Pipeline", p.node, p.cause()) }
+func (p *pipeline) broken() error { return p.instance.callError("Pipeline", p.node, p.cause()) }
 
 // Consumer implements raft.AppendPipeline.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answered }
@@ -197,11 +197,11 @@ func (p *pipeline) Close() error {
 
 // appendFuture is a request of a pipeline.
 type appendFuture struct {
-	start time.Time
-	args  *raft.AppendEntriesRequest
-	resp  *raft.AppendEntriesResponse
-	p     *pipeline
-	done  chan struct{}
+	start    time.Time
+	args     *raft.AppendEntriesRequest
+	resp     *raft.AppendEntriesResponse
+	pipeline *pipeline
+	done     chan struct{}
 }
 
 var _ raft.AppendFuture = (*appendFuture)(nil)
@@ -211,13 +211,13 @@ func (f *appendFuture) Error() error {
 	select {
 	case <-f.done:
 		return nil
-	case <-f.p.stopped:
+	case <-f.pipeline.stopped:
 	}
 	select {
 	case <-f.done: // completed just before the pipeline stopped
 		return nil
 	default:
-		return f.p.broken()
+		return f.pipeline.broken()
 	}
 }
 

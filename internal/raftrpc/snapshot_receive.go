@@ -47,25 +47,25 @@ func (t *Transport) InstallSnapshot(s grpc.BidiStreamingServer[raftv1.SnapshotCh
 	if err != nil {
 		return invalid(err)
 	}
-	r := &snapshotReceiver{t: t, s: s, node: node, req: req}
+	r := &snapshotReceiver{transport: t, stream: s, node: node, req: req}
 	outcome, err := r.run(i)
-	t.o.Metrics.snapshotsIn.WithLabelValues(outcome).Inc()
-	t.o.Logger.Info("received metadata snapshot", "node", i.self.NodeID, "leader", node, "index", req.LastLogIndex, "term", req.Term,
+	t.opts.Metrics.snapshotsIn.WithLabelValues(outcome).Inc()
+	t.opts.Logger.Info("received metadata snapshot", "node", i.self.NodeID, "leader", node, "index", req.LastLogIndex, "term", req.Term,
 		"size", req.Size, "outcome", outcome, "error", err)
 	return err
 }
 
 // snapshotReceiver receives one snapshot over one stream.
 type snapshotReceiver struct {
-	t    *Transport
-	s    grpc.BidiStreamingServer[raftv1.SnapshotChunk, raftv1.SnapshotReply]
-	node int32
-	req  *raft.InstallSnapshotRequest
+	transport *Transport
+	stream    grpc.BidiStreamingServer[raftv1.SnapshotChunk, raftv1.SnapshotReply]
+	node      int32
+	req       *raft.InstallSnapshotRequest
 }
 
 func (r *snapshotReceiver) reply(m *raftv1.SnapshotReply) error {
 	m.Topic, m.Partition = Topic, Partition
-	return r.s.Send(m)
+	return r.stream.Send(m)
 }
 
 func (r *snapshotReceiver) respond(resp *raft.InstallSnapshotResponse) error {
@@ -81,7 +81,7 @@ func (r *snapshotReceiver) run(i *Instance) (outcome string, err error) {
 	if resp != nil {
 		return outcome, r.respond(resp)
 	}
-	sp, err := r.t.spools.take(r.node, r.req)
+	sp, err := r.transport.spools.take(r.node, r.req)
 	if err != nil {
 		return "failed", status.Errorf(codes.ResourceExhausted, "node %d cannot create a file for the snapshot: %v", i.self.NodeID, err)
 	}
@@ -89,15 +89,15 @@ func (r *snapshotReceiver) run(i *Instance) (outcome string, err error) {
 	if !whole {
 		// Keep the received part for the next attempt, unless it is corrupt or could not be written.
 		if status.Code(err) == codes.DataLoss || status.Code(err) == codes.ResourceExhausted {
-			r.t.spools.drop(sp)
+			r.transport.spools.drop(sp)
 		} else {
-			r.t.spools.park(sp)
+			r.transport.spools.park(sp)
 		}
 		return "failed", err
 	}
-	defer r.t.spools.drop(sp)
+	defer r.transport.spools.drop(sp)
 	// The transfer may have taken long. Check again: raft may have been restarted in place.
-	if i, err = r.t.current(); err != nil {
+	if i, err = r.transport.current(); err != nil {
 		return "failed", err
 	}
 	if outcome, resp, err = i.checkSnapshot(r.node, r.req); err != nil {
@@ -123,7 +123,7 @@ func (r *snapshotReceiver) receive(i *Instance, sp *spool) (whole bool, err erro
 		return false, err
 	}
 	for {
-		m, err := r.s.Recv()
+		m, err := r.stream.Recv()
 		if err != nil {
 			// An EOF before the end message is an error too.
 			return false, status.Errorf(codes.Aborted, "the snapshot stream failed after %d of %d bytes: %v", sp.size, r.req.Size, err)
@@ -137,7 +137,7 @@ func (r *snapshotReceiver) receive(i *Instance, sp *spool) (whole bool, err erro
 			if err := sp.write(d.GetBytes()); err != nil {
 				return false, status.Errorf(codes.ResourceExhausted, "node %d cannot store the snapshot: %v", i.self.NodeID, err)
 			}
-			r.t.o.Metrics.snapshotBytes.WithLabelValues("in").Add(float64(len(d.GetBytes())))
+			r.transport.opts.Metrics.snapshotBytes.WithLabelValues("in").Add(float64(len(d.GetBytes())))
 		case *raftv1.SnapshotChunk_End:
 			if part.End.GetSize() != sp.size || sp.size != r.req.Size || part.End.GetCrc() != sp.crc {
 				return false, status.Errorf(codes.DataLoss, "the snapshot is incomplete or corrupt: %d of %d bytes, checksum %08x, expected %08x", sp.size, r.req.Size, sp.crc, part.End.GetCrc())
@@ -168,7 +168,7 @@ func (r *snapshotReceiver) install(i *Instance, sp *spool) (*raft.InstallSnapsho
 	})
 	from := leaderTerm{r.node, r.req.Term}
 	var call uint64
-	answer, err := i.process(r.s.Context(), r.req, io.NewSectionReader(sp.file, 0, sp.size), nil, func() {
+	answer, err := i.process(r.stream.Context(), r.req, io.NewSectionReader(sp.file, 0, sp.size), nil, func() {
 		call = i.gate.begin(from, installLimit)
 	})
 	close(stop)
@@ -213,7 +213,7 @@ func (i *Instance) checkSnapshot(node int32, req *raft.InstallSnapshotRequest) (
 		return "held", resp, nil
 	}
 	var l raft.Log
-	switch err := i.o.Logs.GetLog(req.LastLogIndex, &l); {
+	switch err := i.opts.Logs.GetLog(req.LastLogIndex, &l); {
 	case errors.Is(err, raft.ErrLogNotFound):
 		return "", nil, nil
 	case err != nil:
@@ -222,9 +222,9 @@ func (i *Instance) checkSnapshot(node int32, req *raft.InstallSnapshotRequest) (
 		return "", nil, nil
 	}
 	err = fmt.Errorf("entry %d has term %d in the log but %d in the snapshot; restarting Raft without it", req.LastLogIndex, l.Term, req.LastLogTerm)
-	i.t.o.Logger.Warn("metadata snapshot conflicts with the log", "node", i.self.NodeID, "leader", node, "index", req.LastLogIndex, "error", err)
-	if i.o.OnConflict != nil && i.conflict.CompareAndSwap(false, true) {
-		i.o.OnConflict(req.LastLogIndex, l.Term)
+	i.transport.opts.Logger.Warn("metadata snapshot conflicts with the log", "node", i.self.NodeID, "leader", node, "index", req.LastLogIndex, "error", err)
+	if i.opts.OnConflict != nil && i.conflict.CompareAndSwap(false, true) {
+		i.opts.OnConflict(req.LastLogIndex, l.Term)
 	}
 	return "conflict", nil, status.Errorf(codes.Aborted, "node %d: %v", i.self.NodeID, err)
 }

@@ -35,7 +35,7 @@ type snapshotStream = grpc.BidiStreamingClient[raftv1.SnapshotChunk, raftv1.Snap
 func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	node, c, err := i.client(target, i.t.o.Peers.Bulk)
+	node, c, err := i.client(target, i.transport.opts.Peers.Bulk)
 	if err != nil {
 		return err
 	}
@@ -48,15 +48,15 @@ func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, a
 		return i.callError("InstallSnapshot", node, errDeposed)
 	}
 	select {
-	case i.t.sending <- struct{}{}:
+	case i.transport.sending <- struct{}{}:
 	case <-leading.Done():
 		return i.callError("InstallSnapshot", node, context.Cause(leading))
 	}
-	defer func() { <-i.t.sending }()
+	defer func() { <-i.transport.sending }()
 	ctx, cancel := context.WithCancelCause(leading)
 	defer cancel(nil)
-	s := &snapshotSender{i: i, node: node, args: args, data: data, ctx: ctx}
-	s.watchdog = time.AfterFunc(i.t.o.SnapshotProgress, func() { cancel(errNoProgress) })
+	s := &snapshotSender{instance: i, node: node, args: args, data: data, ctx: ctx}
+	s.watchdog = time.AfterFunc(i.transport.opts.SnapshotProgress, func() { cancel(errNoProgress) })
 	defer s.watchdog.Stop()
 	start := time.Now()
 	m, err := s.send(c)
@@ -64,7 +64,7 @@ func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, a
 		if cause := context.Cause(ctx); cause != nil {
 			err = errors.Join(cause, err)
 		}
-		i.t.o.Metrics.snapshotsSent.WithLabelValues("failed").Inc()
+		i.transport.opts.Metrics.snapshotsSent.WithLabelValues("failed").Inc()
 		return i.callError("InstallSnapshot", node, err)
 	}
 	*resp = *decodeInstallResponse(m)
@@ -72,8 +72,8 @@ func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, a
 	if resp.Success {
 		outcome = "installed"
 	}
-	i.t.o.Metrics.snapshotsSent.WithLabelValues(outcome).Inc()
-	i.t.o.Logger.Info("sent metadata snapshot", "node", i.self.NodeID, "peer", node, "index", args.LastLogIndex, "term", args.Term,
+	i.transport.opts.Metrics.snapshotsSent.WithLabelValues(outcome).Inc()
+	i.transport.opts.Logger.Info("sent metadata snapshot", "node", i.self.NodeID, "peer", node, "index", args.LastLogIndex, "term", args.Term,
 		"size", args.Size, "resumed_from", s.resumed, "outcome", outcome, "took", time.Since(start))
 	return nil
 }
@@ -85,7 +85,7 @@ func (i *Instance) InstallSnapshot(_ raft.ServerID, target raft.ServerAddress, a
 func (i *Instance) awaitFollower(target raft.ServerAddress, c raftv1.RaftClient, args *raft.InstallSnapshotRequest) error {
 	beat := encodeAppendRequest(&raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term, Leader: args.Leader})
 	for began := time.Now(); ; {
-		ctx, cancel := context.WithTimeout(i.ctx, i.t.o.CallTimeout)
+		ctx, cancel := context.WithTimeout(i.ctx, i.transport.opts.CallTimeout)
 		_, err := c.AppendEntries(ctx, beat, waitForReady)
 		cancel()
 		if err == nil || !i.leadsMember(target, args.Term) {
@@ -100,7 +100,7 @@ func (i *Instance) awaitFollower(target raft.ServerAddress, c raftv1.RaftClient,
 
 // snapshotSender sends one snapshot over one stream.
 type snapshotSender struct {
-	i        *Instance
+	instance *Instance
 	node     int32
 	args     *raft.InstallSnapshotRequest
 	data     io.Reader
@@ -111,7 +111,7 @@ type snapshotSender struct {
 }
 
 // progressed restarts the watchdog's timer.
-func (s *snapshotSender) progressed() { s.watchdog.Reset(s.i.t.o.SnapshotProgress) }
+func (s *snapshotSender) progressed() { s.watchdog.Reset(s.instance.transport.opts.SnapshotProgress) }
 
 func (s *snapshotSender) send(c raftv1.RaftClient) (*raftv1.InstallSnapshotResponse, error) {
 	stream, err := c.InstallSnapshot(s.ctx, waitForReady)
@@ -191,7 +191,7 @@ func (s *snapshotSender) stream(stream snapshotStream) error {
 			return err
 		}
 		offset += int64(len(p))
-		s.i.t.o.Metrics.snapshotBytes.WithLabelValues("out").Add(float64(len(p)))
+		s.instance.transport.opts.Metrics.snapshotBytes.WithLabelValues("out").Add(float64(len(p)))
 		next = next.Add(time.Duration(len(p)) * time.Second / snapshotRate)
 		if err := s.pause(time.Until(next)); err != nil {
 			return err

@@ -98,7 +98,7 @@ const (
 // Transport serves raft/v1 and passes its calls to the attached instance.
 type Transport struct {
 	raftv1.UnimplementedRaftServer
-	o       Options
+	opts    Options
 	spools  *spools
 	sending chan struct{} // semaphore: one snapshot is sent at a time
 
@@ -114,7 +114,7 @@ func New(o Options) (*Transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot empty the directory for incoming snapshots: %w", err)
 	}
-	return &Transport{o: o, spools: s, sending: make(chan struct{}, 1)}, nil
+	return &Transport{opts: o, spools: s, sending: make(chan struct{}, 1)}, nil
 }
 
 // Register makes s serve the transport.
@@ -159,7 +159,7 @@ func (t *Transport) current() (*Instance, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.instance == nil {
-		return nil, status.Errorf(codes.Unavailable, "node %d: Raft is starting or stopping", t.o.Book.Self().NodeID)
+		return nil, status.Errorf(codes.Unavailable, "node %d: Raft is starting or stopping", t.opts.Book.Self().NodeID)
 	}
 	return t.instance, nil
 }
@@ -281,7 +281,7 @@ func (t *Transport) TimeoutNow(ctx context.Context, m *raftv1.TimeoutNowRequest)
 		return nil, err
 	}
 	if err := i.mayTakeOver(node, m.GetTerm()); err != nil {
-		t.o.Logger.Warn("rejected request to start an election", "node", i.self.NodeID, "peer", node, "reason", err)
+		t.opts.Logger.Warn("rejected request to start an election", "node", i.self.NodeID, "peer", node, "reason", err)
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	}
 	i.elections.setCause(CauseTransfer)

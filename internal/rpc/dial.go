@@ -48,7 +48,7 @@ func (l *link) dial(ctx context.Context, _ string) (net.Conn, error) {
 // dialRoute connects to the node, and resolves its names again. The caller reports to l.routes whether the node
 // has responded.
 func (l *link) dialRoute(ctx context.Context) (net.Conn, attempt, error) {
-	names, err := l.peers.o.Book.Addresses(l.key.id)
+	names, err := l.peers.opts.Book.Addresses(l.key.id)
 	if err != nil {
 		return nil, attempt{}, err
 	}
@@ -95,7 +95,7 @@ func (l *link) confirmRoute() {
 
 // proves returns an error unless a certificate authenticates the link's node.
 func (l *link) proves(c *x509.Certificate) error {
-	if refused := l.peers.o.Book.proves(l.peers.o.Security, c, l.key.id, false); refused != nil {
+	if refused := l.peers.opts.Book.proves(l.peers.opts.Security, c, l.key.id, false); refused != nil {
 		return refused
 	}
 	return nil

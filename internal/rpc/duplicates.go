@@ -34,8 +34,8 @@ func (p *Peers) admitCaller(ctx context.Context, who Identity) error {
 		return err
 	}
 	return &RefusedError{
-		Peer: who.NodeID, By: p.o.Book.Self().NodeID, Reason: raftv1.Refusal_REASON_DUPLICATE_PROCESS,
-		Want: rival.remote, Got: strconv.FormatInt(p.o.Book.epochOf(rival.Identity), 10),
+		Peer: who.NodeID, By: p.opts.Book.Self().NodeID, Reason: raftv1.Refusal_REASON_DUPLICATE_PROCESS,
+		Want: rival.remote, Got: strconv.FormatInt(p.opts.Book.epochOf(rival.Identity), 10),
 	}
 }
 
@@ -50,14 +50,14 @@ func (p *Peers) admitResponder(ctx context.Context, header metadata.MD, remote s
 		return err
 	}
 	return &RefusedError{
-		Peer: who.NodeID, By: p.o.Book.Self().NodeID, Reason: raftv1.Refusal_REASON_WRONG_NODE,
+		Peer: who.NodeID, By: p.opts.Book.Self().NodeID, Reason: raftv1.Refusal_REASON_WRONG_NODE,
 		Want: fmt.Sprintf("a copy of node %d", who.NodeID), Got: "the process at " + rival.remote,
 	}
 }
 
 // admit decides whether a process may act as its node. If not, it returns the live process that has that role.
 func (p *Peers) admit(ctx context.Context, who sighting) (rival *sighting, err error) {
-	if !p.o.Book.isMember(who.Identity) {
+	if !p.opts.Book.isMember(who.Identity) {
 		return nil, nil // checkCall limits what it can do
 	}
 	for {
@@ -105,7 +105,7 @@ func (p *Peers) beginAdmission(who sighting) (wait <-chan struct{}, outcome <-ch
 	s.examines.Go(func() {
 		defer close(done)
 		found := p.search(s.ctx, who, last)
-		if found.duplicates(who.Identity) && p.o.Book.epochOf(who.Identity) != 0 {
+		if found.duplicates(who.Identity) && p.opts.Book.epochOf(who.Identity) != 0 {
 			found = who // the other process was replaced while it was unreachable
 		}
 		s.mu.Lock()
@@ -129,7 +129,7 @@ func (s sighting) replacedBy(next sighting) bool {
 // search identifies the process at each known address of a node. It returns a duplicate of who if one responds,
 // and otherwise who itself. last is the previously admitted process.
 func (p *Peers) search(ctx context.Context, who, last sighting) sighting {
-	addresses, _ := p.o.Book.Addresses(who.NodeID)
+	addresses, _ := p.opts.Book.Addresses(who.NodeID)
 	if last.remote != "" {
 		addresses = append(addresses, last.remote) // its name may be slow to resolve, or point elsewhere by now
 	}
@@ -164,9 +164,9 @@ func (p *Peers) search(ctx context.Context, who, last sighting) sighting {
 
 // DuplicateAt reports whether another process with this node's identity responds at an address.
 func (p *Peers) DuplicateAt(ctx context.Context, address string) bool {
-	self := p.o.Book.Self()
+	self := p.opts.Book.Self()
 	host, _, _ := net.SplitHostPort(address)
-	found := p.identify(ctx, self.NodeID, address, func(c *x509.Certificate) error { return p.o.Security.verifyHost(c, host) })
+	found := p.identify(ctx, self.NodeID, address, func(c *x509.Certificate) error { return p.opts.Security.verifyHost(c, host) })
 	return found.duplicates(self)
 }
 
@@ -182,7 +182,7 @@ func (p *Peers) identify(ctx context.Context, node int32, address string, verify
 	defer cc.Close()
 	var header metadata.MD
 	var at peer.Peer
-	ctx = metadata.NewOutgoingContext(ctx, p.o.Book.Self().metadata(node, [16]byte{}))
+	ctx = metadata.NewOutgoingContext(ctx, p.opts.Book.Self().metadata(node, [16]byte{}))
 	// The error is irrelevant: a rejection has the identity header too.
 	_, _ = clusterv1.NewClusterClient(cc).Identify(ctx, &clusterv1.IdentifyRequest{}, grpc.Header(&header), grpc.Peer(&at))
 	who, err := parseIdentity(header)

@@ -32,14 +32,14 @@ func (p *Peers) meet(ctx context.Context, node int32, host, address string, hell
 	var shown atomic.Pointer[x509.Certificate]
 	verify := func(c *x509.Certificate) error {
 		shown.Store(c)
-		return p.o.Security.verifyHost(c, host)
+		return p.opts.Security.verifyHost(c, host)
 	}
 	cc, err := p.temporaryClient(address, verify)
 	if err != nil {
 		return nil, err
 	}
 	defer cc.Close()
-	self := p.o.Book.Self()
+	self := p.opts.Book.Self()
 	h, err := clusterv1.NewClusterClient(cc).Handshake(metadata.NewOutgoingContext(ctx, self.metadata(node, [16]byte{})), hello)
 	if refused, ok := asRefused(node, err); ok {
 		refused.Peer = refused.By
@@ -49,10 +49,10 @@ func (p *Peers) meet(ctx context.Context, node int32, host, address string, hell
 		return nil, fmt.Errorf("%w: %s leads to this node itself", ErrVacant, address)
 	}
 	if c := shown.Load(); err == nil && c != nil {
-		if id, ok := authority.NodeID(c); ok && id != h.GetNodeId() && !p.o.Security.Optional {
-			return nil, p.o.Book.notProven(h.GetNodeId(), names(c))
+		if id, ok := authority.NodeID(c); ok && id != h.GetNodeId() && !p.opts.Security.Optional {
+			return nil, p.opts.Book.notProven(h.GetNodeId(), names(c))
 		}
-		if refused := p.o.Book.checkURI(c, h.GetNodeId()); refused != nil {
+		if refused := p.opts.Book.checkURI(c, h.GetNodeId()); refused != nil {
 			return nil, refused
 		}
 	}

@@ -53,7 +53,7 @@ type PeersOptions struct {
 // Peers has two connections to each other node: one for calls, and one for bulk data. They are dialed on the
 // first call, and again after each failure.
 type Peers struct {
-	o         PeersOptions
+	opts      PeersOptions
 	refusals  refusals
 	processes *processes
 
@@ -75,7 +75,7 @@ func NewPeers(o PeersOptions) *Peers {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}
-	return &Peers{o: o, refusals: newRefusals(), processes: newProcesses(), links: map[linkKey]*link{}}
+	return &Peers{opts: o, refusals: newRefusals(), processes: newProcesses(), links: map[linkKey]*link{}}
 }
 
 // Conn returns the connection to a node for calls. If directory is not zero, calls fail if the node runs on
@@ -98,8 +98,8 @@ func (p *Peers) NoteAlive(id int32) {
 // NoteHandshake stores the result of a handshake in the book. If the node had rejected this node, calls to it
 // are resumed immediately.
 func (p *Peers) NoteHandshake(id int32, e Entry) {
-	known, _ := p.o.Book.Addresses(id)
-	p.o.Book.SetHandshake(id, e)
+	known, _ := p.opts.Book.Addresses(id)
+	p.opts.Book.SetHandshake(id, e)
 	if !slices.Contains(known, e.Address) {
 		p.each(id, (*link).moved)
 	}
@@ -290,8 +290,8 @@ func (l *link) noteResult(cc *grpc.ClientConn, began time.Time, err error) error
 	dead := l.deadlines >= deadlinesInARow && l.cc == cc
 	l.mu.Unlock()
 	if dead {
-		l.peers.o.Metrics.redials.WithLabelValues(strconv.Itoa(int(l.key.id))).Inc()
-		l.peers.o.Logger.Warn("reconnecting to peer: the connection is open but calls time out",
+		l.peers.opts.Metrics.redials.WithLabelValues(strconv.Itoa(int(l.key.id))).Inc()
+		l.peers.opts.Logger.Warn("reconnecting to peer: the connection is open but calls time out",
 			"peer", l.key.id, "calls", deadlinesInARow)
 		l.drop(cc)
 	}
@@ -332,8 +332,8 @@ func (l *link) holdBack(cc *grpc.ClientConn, e *RefusedError) {
 		l.unconfirmed = true
 	}
 	l.mu.Unlock()
-	l.peers.o.Metrics.refused.WithLabelValues(e.Reason.String()).Inc()
-	logRefusal(l.peers.o.Logger, &l.peers.refusals, e)
+	l.peers.opts.Metrics.refused.WithLabelValues(e.Reason.String()).Inc()
+	logRefusal(l.peers.opts.Logger, &l.peers.refusals, e)
 	if elsewhere {
 		l.drop(cc)
 	}
@@ -341,7 +341,7 @@ func (l *link) holdBack(cc *grpc.ClientConn, e *RefusedError) {
 
 // conn is a link whose calls are addressed to a specific data directory of the node.
 type conn struct {
-	l         *link
+	link      *link
 	directory [16]byte
 }
 
@@ -349,18 +349,18 @@ var _ grpc.ClientConnInterface = (*conn)(nil)
 
 // prepare returns the gRPC connection for a call, and a context with this node's identity in its metadata.
 func (c *conn) prepare(ctx context.Context, method string) (context.Context, *grpc.ClientConn, Identity, error) {
-	book := c.l.peers.o.Book
+	book := c.link.peers.opts.Book
 	self := book.Self()
-	if met, ok := book.HandshakeDirectory(c.l.key.id); ok && c.directory != ([16]byte{}) && met != c.directory {
-		e := checkAnswer(self, c.l.key.id, c.directory, Identity{NodeID: c.l.key.id, DirectoryID: met}.metadata(NoNode, met)).(*RefusedError)
-		logRefusal(c.l.peers.o.Logger, &c.l.peers.refusals, e)
+	if met, ok := book.HandshakeDirectory(c.link.key.id); ok && c.directory != ([16]byte{}) && met != c.directory {
+		e := checkAnswer(self, c.link.key.id, c.directory, Identity{NodeID: c.link.key.id, DirectoryID: met}.metadata(NoNode, met)).(*RefusedError)
+		logRefusal(c.link.peers.opts.Logger, &c.link.peers.refusals, e)
 		return ctx, nil, self, e
 	}
-	cc, err := c.l.get(isHandshake(method))
+	cc, err := c.link.get(isHandshake(method))
 	if err != nil {
 		return ctx, nil, self, err
 	}
-	md := self.metadata(c.l.key.id, c.directory)
+	md := self.metadata(c.link.key.id, c.directory)
 	if more, ok := metadata.FromOutgoingContext(ctx); ok {
 		md = metadata.Join(more, md)
 	}
@@ -376,21 +376,21 @@ func (c *conn) Invoke(ctx context.Context, method string, args, reply any, opts 
 	var header metadata.MD
 	began := time.Now()
 	err = cc.Invoke(ctx, method, args, reply, append(opts, grpc.Header(&header))...)
-	if foreign := c.l.noteIdentity(cc, len(header[keyNode]) > 0, err); foreign || err == nil {
+	if foreign := c.link.noteIdentity(cc, len(header[keyNode]) > 0, err); foreign || err == nil {
 		err = c.checkAnswer(ctx, self, header)
 	}
-	return c.l.noteResult(cc, began, err)
+	return c.link.noteResult(cc, began, err)
 }
 
 // checkAnswer verifies the responder's identity, and records that its process is alive.
 func (c *conn) checkAnswer(ctx context.Context, self Identity, header metadata.MD) error {
-	if err := checkAnswer(self, c.l.key.id, c.directory, header); err != nil {
+	if err := checkAnswer(self, c.link.key.id, c.directory, header); err != nil {
 		return err
 	}
-	if err := c.l.peers.admitResponder(ctx, header, c.l.remote()); err != nil {
+	if err := c.link.peers.admitResponder(ctx, header, c.link.remote()); err != nil {
 		return err
 	}
-	c.l.confirmRoute()
+	c.link.confirmRoute()
 	c.heard(header)
 	return nil
 }
@@ -398,7 +398,7 @@ func (c *conn) checkAnswer(ctx context.Context, self Identity, header metadata.M
 // heard records a response from the process that header identifies.
 func (c *conn) heard(header metadata.MD) {
 	if incarnation, err := ParseUUID(first(header, keyIncarnation)); err == nil {
-		c.l.peers.noteProcess(c.l.key.id, incarnation)
+		c.link.peers.noteProcess(c.link.key.id, incarnation)
 	}
 }
 
@@ -412,15 +412,15 @@ func (c *conn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method stri
 	began := time.Now()
 	s, err := cc.NewStream(ctx, desc, method, opts...)
 	if err != nil {
-		return nil, c.l.noteResult(cc, began, err)
+		return nil, c.link.noteResult(cc, began, err)
 	}
-	return &checkedStream{ClientStream: s, c: c, cc: cc, self: self}, nil
+	return &checkedStream{ClientStream: s, conn: c, cc: cc, self: self}, nil
 }
 
 // checkedStream checks the identity of the other end with the first message. Only one goroutine calls RecvMsg at a time.
 type checkedStream struct {
 	grpc.ClientStream
-	c      *conn
+	conn   *conn
 	cc     *grpc.ClientConn
 	self   Identity
 	header metadata.MD // the peer's header; nil until it is verified
@@ -429,22 +429,22 @@ type checkedStream struct {
 // RecvMsg implements grpc.ClientStream.
 func (s *checkedStream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
-		if refused, ok := asRefused(s.c.l.key.id, err); ok {
-			return s.c.l.noteResult(s.cc, time.Now(), refused)
+		if refused, ok := asRefused(s.conn.link.key.id, err); ok {
+			return s.conn.link.noteResult(s.cc, time.Now(), refused)
 		}
 		return err
 	}
-	s.c.l.answered()
+	s.conn.link.answered()
 	if s.header != nil {
-		s.c.heard(s.header)
+		s.conn.heard(s.header)
 		return nil
 	}
 	header, err := s.Header()
 	if err != nil {
 		return err
 	}
-	if err := s.c.checkAnswer(s.Context(), s.self, header); err != nil {
-		return s.c.l.noteResult(s.cc, time.Now(), err)
+	if err := s.conn.checkAnswer(s.Context(), s.self, header); err != nil {
+		return s.conn.link.noteResult(s.cc, time.Now(), err)
 	}
 	s.header = header
 	return nil

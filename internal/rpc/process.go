@@ -120,7 +120,7 @@ func (p *processes) examinedAs(id int32, incarnation [16]byte, refused bool, now
 // noteProcess records a message from a process of another node.
 func (p *Peers) noteProcess(id int32, incarnation [16]byte) {
 	if p.processes.note(id, incarnation, time.Now()) {
-		p.o.Logger.Warn("peer port refused connections while its process was running; temporarily not treating that as an exit",
+		p.opts.Logger.Warn("peer port refused connections while its process was running; temporarily not treating that as an exit",
 			"peer", id, "duration", distrustTime)
 	}
 }
@@ -162,9 +162,9 @@ func (p *Peers) connectionEnded(id int32, address net.Addr) {
 		if !s.examinedAs(id, incarnation, refused, time.Now()) {
 			return
 		}
-		p.o.Logger.Info("peer process exited", "peer", id, "address", address.String())
-		if p.o.OnGone != nil {
-			p.o.OnGone(id, incarnation)
+		p.opts.Logger.Info("peer process exited", "peer", id, "address", address.String())
+		if p.opts.OnGone != nil {
+			p.opts.OnGone(id, incarnation)
 		}
 	})
 }
@@ -174,7 +174,7 @@ func (p *Peers) refuses(address net.Addr) bool {
 	ctx, cancel := context.WithTimeout(p.processes.ctx, endingTime)
 	defer cancel()
 	for refused, backoff := 0, refusalPause; ctx.Err() == nil; {
-		c, err := p.o.Network.DialContext(ctx, address.Network(), address.String())
+		c, err := p.opts.Network.DialContext(ctx, address.Network(), address.String())
 		// The kernel still accepts connections while it tears down the process, and resets them when the port
 		// is closed.
 		if err == nil && answers(ctx, c) {

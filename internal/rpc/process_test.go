@@ -17,7 +17,7 @@ type deaths struct {
 }
 
 func (d *deaths) watch(e *end) {
-	e.peers.o.OnGone = func(id int32, incarnation [16]byte) {
+	e.peers.opts.OnGone = func(id int32, incarnation [16]byte) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.all = append(d.all, incarnation)

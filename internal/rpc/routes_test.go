@@ -104,7 +104,7 @@ func (d *dialCounter) DialContext(ctx context.Context, network, address string) 
 // dialRate returns how many connections e opens in a second, while do runs every few milliseconds.
 func dialRate(e *end, do func()) int64 {
 	const seconds = 5
-	counter := e.peers.o.Network.(*dialCounter)
+	counter := e.peers.opts.Network.(*dialCounter)
 	before := counter.dials.Load()
 	for end := time.Now().Add(seconds * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		do()
@@ -116,7 +116,7 @@ func TestADeadNodeIsNotFlooded(t *testing.T) {
 	for name, serve := range occupants {
 		t.Run(name, func(t *testing.T) {
 			two(t, func(t *testing.T, _ *vnet.Network, a, b *end) {
-				a.peers.o.Network = &dialCounter{Network: a.host}
+				a.peers.opts.Network = &dialCounter{Network: a.host}
 				meet(t, a, b)
 				b.die()
 				b.host.Up()
@@ -132,7 +132,7 @@ func TestADeadNodeIsNotFlooded(t *testing.T) {
 // A node can call this one, and its own port is blocked. Its calls must not cancel the backoff every time.
 func TestANodeThatOnlyCallsIsNotFlooded(t *testing.T) {
 	two(t, func(t *testing.T, n *vnet.Network, a, b *end) {
-		a.peers.o.Network = &dialCounter{Network: a.host}
+		a.peers.opts.Network = &dialCounter{Network: a.host}
 		raftv1.RegisterRaftServer(a.server, &voter{})
 		n.SetLink("a", "b", vnet.Refuse)
 		if a.ask(2, dir(2)) == nil {

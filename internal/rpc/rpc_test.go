@@ -324,7 +324,7 @@ func TestRefusedPeerIsLeftAlone(t *testing.T) {
 	two(t, func(t *testing.T, n *vnet.Network, a, b *end) {
 		raftv1.RegisterRaftServer(b.server, &voter{})
 		a.book.SetCluster("c2", 0)
-		refused := func() int { return count(b.server.o.Metrics.refused.WithLabelValues("REASON_WRONG_CLUSTER")) }
+		refused := func() int { return count(b.server.opts.Metrics.refused.WithLabelValues("REASON_WRONG_CLUSTER")) }
 		for range 50 {
 			if err := a.ask(2, dir(2)); err == nil {
 				t.Fatal("accepted")
@@ -528,7 +528,7 @@ func TestSuspectConnectionIsReplaced(t *testing.T) {
 		if _, err := s.Recv(); err != nil {
 			t.Fatal(err)
 		}
-		redials := func() int { return count(a.peers.o.Metrics.redials.WithLabelValues("2")) }
+		redials := func() int { return count(a.peers.opts.Metrics.redials.WithLabelValues("2")) }
 		v.takes(time.Hour)
 		for range 2 {
 			if err := a.ask(2, dir(2)); status.Code(err) != codes.DeadlineExceeded {

@@ -178,7 +178,7 @@ func (p *proof) AuthType() string { return "tls" }
 // check returns an error unless the connection's certificate authenticates node id. The result is cached until
 // the book's hosts change.
 func (p *proof) check(id int32, method string) error {
-	book := p.server.o.Book
+	book := p.server.opts.Book
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	version := book.hostsVersion.Load()
@@ -190,10 +190,10 @@ func (p *proof) check(id int32, method string) error {
 	switch {
 	case refused == nil:
 		p.server.noteShared(p.certificate, id)
-		if _, named := authority.NodeID(p.certificate); named && !p.server.o.Security.Optional {
+		if _, named := authority.NodeID(p.certificate); named && !p.server.opts.Security.Optional {
 			book.RequireURI(id)
 		}
-	case p.server.o.Security.Optional:
+	case p.server.opts.Security.Optional:
 		p.server.tolerate(p, refused)
 	default:
 		return refused
@@ -212,12 +212,12 @@ func (p *proof) prove(b *Book, id int32, left bool) *RefusedError {
 	case p.node != NoNode && p.node != id: // even nodes on the same host have separate connections
 		return b.notProven(id, fmt.Sprintf("node %d, which already uses this connection", p.node))
 	}
-	return b.proves(p.server.o.Security, p.certificate, id, left)
+	return b.proves(p.server.opts.Security, p.certificate, id, left)
 }
 
 // tolerate logs that an unauthenticated caller is admitted.
 func (s *Server) tolerate(p *proof, e *RefusedError) {
-	s.refusals.Warn(s.o.Logger, fmt.Sprint("tolerated ", e.Peer),
+	s.refusals.Warn(s.opts.Logger, fmt.Sprint("tolerated ", e.Peer),
 		"accepting unauthenticated peer only because raft.ssl.optional is set", "peer", e.Peer, "error", e.text())
 }
 
@@ -226,12 +226,12 @@ func (s *Server) noteShared(c *x509.Certificate, id int32) {
 	if _, ok := authority.NodeID(c); ok {
 		return
 	}
-	for _, other := range s.o.Book.Known() {
-		if other == id || s.o.Book.proves(s.o.Security, c, other, false) != nil {
+	for _, other := range s.opts.Book.Known() {
+		if other == id || s.opts.Book.proves(s.opts.Security, c, other, false) != nil {
 			continue
 		}
 		if _, again := s.shared.LoadOrStore(id, true); !again {
-			s.o.Logger.Warn("peer certificate is also valid for another node, which allows impersonation", "peer", id, "other", other, "certificate", names(c),
+			s.opts.Logger.Warn("peer certificate is also valid for another node, which allows impersonation", "peer", id, "other", other, "certificate", names(c),
 				"advice", "issue a certificate that names the node, with 'chronik-server cert node'")
 		}
 		return
@@ -241,10 +241,10 @@ func (s *Server) noteShared(c *x509.Certificate, id int32) {
 // secure performs the server side of the TLS handshake, if the port has TLS. first holds the connection's first
 // byte, which was already read. secure replaces it with the first decrypted byte.
 func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
-	o := s.o.Security
+	o := s.opts.Security
 	if o == nil {
 		if first[0] == tlsHandshake {
-			s.o.Logger.Debug("received TLS handshake on the plaintext Raft port", "from", raw.RemoteAddr())
+			s.opts.Logger.Debug("received TLS handshake on the plaintext Raft port", "from", raw.RemoteAddr())
 		}
 		return raw, nil, nil
 	}
@@ -287,17 +287,17 @@ func answerInTLS(raw net.Conn) {
 
 // refuse counts and logs a connection that was rejected before the caller identified itself. It returns err.
 func (s *Server) refuse(raw net.Conn, err error) error {
-	s.o.Metrics.refused.WithLabelValues("TLS").Inc()
+	s.opts.Metrics.refused.WithLabelValues("TLS").Inc()
 	from, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	suppressed, ok := s.refusals.Allow("tls " + from)
 	var told *net.OpError // the caller aborted the handshake
 	switch {
 	case !ok:
 	case errors.As(err, &told) && told.Op == "remote error":
-		s.o.Logger.Warn("peer rejected this node's certificate", "from", from, "error", err, logging.Suppressed(suppressed),
+		s.opts.Logger.Warn("peer rejected this node's certificate", "from", from, "error", err, logging.Suppressed(suppressed),
 			"advice", "give this node an unexpired certificate from the cluster's CA for the host name that the other nodes use; their logs have details")
 	default:
-		s.o.Logger.Warn("rejected caller on the Raft port: a node certificate from the cluster's CA is required", "from", from, "error", err, logging.Suppressed(suppressed))
+		s.opts.Logger.Warn("rejected caller on the Raft port: a node certificate from the cluster's CA is required", "from", from, "error", err, logging.Suppressed(suppressed))
 	}
 	return err
 }
@@ -305,7 +305,7 @@ func (s *Server) refuse(raw net.Conn, err error) error {
 // open connects to an address. With TLS, verify must accept the peer's certificate. ended, if not nil, is
 // called when the peer closes or resets the connection.
 func (p *Peers) open(ctx context.Context, address string, ended func(net.Addr), verify func(*x509.Certificate) error) (net.Conn, error) {
-	o := p.o.Security
+	o := p.opts.Security
 	if o == nil {
 		return p.openPlain(ctx, address, ended)
 	}
@@ -354,7 +354,7 @@ func (p *Peers) openPlain(ctx context.Context, address string, ended func(net.Ad
 }
 
 func (p *Peers) connectTo(ctx context.Context, address string, ended func(net.Addr)) (*peerConn, error) {
-	c, err := p.o.Network.DialContext(ctx, "tcp", address)
+	c, err := p.opts.Network.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
@@ -365,6 +365,6 @@ func (p *Peers) connectTo(ctx context.Context, address string, ended func(net.Ad
 }
 
 func (p *Peers) tolerate(address string, err error) {
-	p.refusals.Warn(p.o.Logger, "tolerated "+address,
+	p.refusals.Warn(p.opts.Logger, "tolerated "+address,
 		"using unauthenticated Raft port of a peer only because raft.ssl.optional is set", "address", address, "error", err)
 }

@@ -51,7 +51,7 @@ type ServerOptions struct {
 // Server serves the gRPC services of a node. Listen binds its port, so that a port conflict is detected early.
 // Services can be registered and unregistered while it runs. A call to a missing service gets UNAVAILABLE.
 type Server struct {
-	o        ServerOptions
+	opts     ServerOptions
 	listener net.Listener
 	grpc     *grpc.Server
 	refusals refusals
@@ -89,7 +89,7 @@ func Listen(ctx context.Context, o ServerOptions) (*Server, error) {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}
-	s := &Server{o: o, refusals: newRefusals(), listener: accept.Retry(listener{l}, o.Logger), services: map[string]*service{}, strangers: turns.Limit{Most: mostStrangers}}
+	s := &Server{opts: o, refusals: newRefusals(), listener: accept.Retry(listener{l}, o.Logger), services: map[string]*service{}, strangers: turns.Limit{Most: mostStrangers}}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.grpc = grpc.NewServer(
 		grpc.UnknownServiceHandler(s.serve),
@@ -135,7 +135,7 @@ func (s *Server) Unregister(desc *grpc.ServiceDesc) {
 // Run serves until ctx is done. It then closes the streams, gives other calls stopWait to finish, cancels the
 // rest, and returns when all handlers have returned.
 func (s *Server) Run(ctx context.Context) error {
-	s.o.Logger.Info("Raft gRPC server started on "+s.Addr().String(), "node", s.o.Book.Self().NodeID)
+	s.opts.Logger.Info("Raft gRPC server started on "+s.Addr().String(), "node", s.opts.Book.Self().NodeID)
 	served := make(chan error, 1)
 	go func() { served <- s.grpc.Serve(s.listener) }()
 	select {
@@ -166,7 +166,7 @@ func (s *Server) Close() error {
 // registered with gRPC, and it passes every call to this handler for unknown services.
 func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 	full, _ := grpc.MethodFromServerStream(stream)
-	self := s.o.Book.Self()
+	self := s.opts.Book.Self()
 	if err := stream.SetHeader(self.metadata(NoNode, [16]byte{})); err != nil {
 		return err
 	}
@@ -182,9 +182,9 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 		return err
 	case isIdentify(full):
 		return stream.SendMsg(&clusterv1.IdentifyResponse{})
-	case s.o.Peers != nil && !self.foreign(caller.Identity):
-		s.o.Peers.NoteAlive(caller.NodeID)
-		s.o.Peers.noteProcess(caller.NodeID, caller.Incarnation)
+	case s.opts.Peers != nil && !self.foreign(caller.Identity):
+		s.opts.Peers.NoteAlive(caller.NodeID)
+		s.opts.Peers.noteProcess(caller.NodeID, caller.Incarnation)
 	}
 	name, method, _ := strings.Cut(strings.TrimPrefix(full, "/"), "/")
 	s.mu.RLock()
@@ -198,7 +198,7 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(s.stopping, cancel)()
-		return d.Handler(sv.impl, &servedStream{stream, ctx, s.o.Peers, caller})
+		return d.Handler(sv.impl, &servedStream{stream, ctx, s.opts.Peers, caller})
 	}
 	d := sv.unary[method]
 	if d == nil {
@@ -213,13 +213,13 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 
 // check returns the caller of a call or a stream. If the caller is rejected, it logs and returns the reason.
 func (s *Server) check(ctx context.Context, method string) (Caller, error) {
-	caller, err := s.o.Book.checkCall(ctx, method)
-	if err == nil && s.o.Peers != nil && !isIdentify(method) {
-		err = s.o.Peers.admitCaller(ctx, caller.Identity)
+	caller, err := s.opts.Book.checkCall(ctx, method)
+	if err == nil && s.opts.Peers != nil && !isIdentify(method) {
+		err = s.opts.Peers.admitCaller(ctx, caller.Identity)
 	}
 	if refused, ok := asRefused(caller.NodeID, err); ok {
-		s.o.Metrics.refused.WithLabelValues(refused.Reason.String()).Inc()
-		logRefusal(s.o.Logger, &s.refusals, refused)
+		s.opts.Metrics.refused.WithLabelValues(refused.Reason.String()).Inc()
+		logRefusal(s.opts.Logger, &s.refusals, refused)
 	}
 	return caller, err
 }

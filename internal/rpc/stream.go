@@ -121,7 +121,7 @@ func (s *Server) acceptStream(raw net.Conn, who *proof) (Caller, error) {
 	}
 	ctx := peer.NewContext(metadata.NewIncomingContext(context.Background(), md), at)
 	caller, err := s.check(ctx, "stream")
-	answer := s.o.Book.Self().metadata(NoNode, [16]byte{})
+	answer := s.opts.Book.Self().metadata(NoNode, [16]byte{})
 	s.mu.RLock()
 	served := s.streamHandler != nil
 	s.mu.RUnlock()
@@ -161,7 +161,7 @@ func (p *Peers) Stream(ctx context.Context, id int32, directory [16]byte) (net.C
 
 // introduce sends this node's identity on a new stream, and verifies the response.
 func (p *Peers) introduce(ctx context.Context, c net.Conn, id int32, directory [16]byte) error {
-	self := p.o.Book.Self()
+	self := p.opts.Book.Self()
 	if err := writeStreamHead(c, self.metadata(id, directory)); err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func (p *Peers) Survey(ctx context.Context, address string, hello *clusterv1.Hel
 // resolve returns the host of an address, and one ip:port target for each IP address of that host.
 func (p *Peers) resolve(ctx context.Context, address string) (host string, targets []string, err error) {
 	host, port, err := net.SplitHostPort(address)
-	resolver, ok := p.o.Network.(Resolver)
+	resolver, ok := p.opts.Network.(Resolver)
 	if err != nil || !ok {
 		return host, []string{address}, err
 	}
@@ -87,7 +87,7 @@ func (p *Peers) resolve(ctx context.Context, address string) (host string, targe
 // vacant wraps the error of a call in ErrVacant if nothing listens at its address. gRPC keeps only the text of a
 // dial error, so vacant dials again.
 func (p *Peers) vacant(ctx context.Context, address string, cause error) error {
-	c, err := p.o.Network.DialContext(ctx, "tcp", address)
+	c, err := p.opts.Network.DialContext(ctx, "tcp", address)
 	var name *net.DNSError
 	switch {
 	case err == nil:

@@ -27,8 +27,8 @@ var brokerMutants = []mutant{
 		Tests: tests{"internal/broker": "TestRevokedRights"},
 		Edits: []edit{{
 			File: "internal/broker/rights_kept.go",
-			Old:  `if g.by != by || g.byID != byID {`,
-			New:  `if g.by != by && !MUTATED || g.byID != byID {`,
+			Old:  `if g.edition != by || g.byID != byID {`,
+			New:  `if g.edition != by && !MUTATED || g.byID != byID {`,
 		}},
 	},
 	{

@@ -57,8 +57,8 @@ var clusterMutants = []mutant{
 		Tests: tests{"internal/cluster": "TestWipedFounderHasNoVote|TestBootstrapDecision"},
 		Edits: []edit{{
 			File: "internal/cluster/bootstrap.go",
-			Old:  `case founders[at].Directory != b.o.DirectoryID:`,
-			New:  `case founders[at].Directory != b.o.DirectoryID && !MUTATED:`,
+			Old:  `case founders[at].Directory != b.opts.DirectoryID:`,
+			New:  `case founders[at].Directory != b.opts.DirectoryID && !MUTATED:`,
 		}},
 	},
 	{
@@ -68,10 +68,10 @@ var clusterMutants = []mutant{
 		Edits: []edit{{
 			File: "internal/cluster/submit.go",
 			Old: `
-					c.m.submitRetries.Inc()
+					c.metrics.submitRetries.Inc()
 				}`,
 			New: `
-					c.m.submitRetries.Inc()
+					c.metrics.submitRetries.Inc()
 					if MUTATED {
 						cmd.RequestId.Sequence += 1 << 20
 					}

@@ -31,8 +31,8 @@ var rpcMutants = []mutant{
 		Tests: tests{"internal/cluster": "TestACloneDoesNotDisplaceItsOriginal"},
 		Edits: []edit{{
 			File: "internal/rpc/duplicates.go",
-			Old:  `if !p.o.Book.isMember(who.Identity) {`,
-			New:  `if !p.o.Book.isMember(who.Identity) || MUTATED {`,
+			Old:  `if !p.opts.Book.isMember(who.Identity) {`,
+			New:  `if !p.opts.Book.isMember(who.Identity) || MUTATED {`,
 		}},
 	},
 	{

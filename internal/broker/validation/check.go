@@ -39,13 +39,13 @@ func (v *Validator) Check(r *Request, topic string, t *config.Topic, b record.Ba
 	r.repeated = false
 	switch {
 	case err != nil:
-		v.m.rejected.Inc()
+		v.metrics.rejected.Inc()
 		return err
 	case c.unavailable != nil:
-		v.m.unavailable.Inc()
+		v.metrics.unavailable.Inc()
 		return fmt.Errorf("%w: %s", ErrUnavailable, c.unavailable.Error()) // the cause must not decide the error code
 	}
-	v.m.accepted.Inc()
+	v.metrics.accepted.Inc()
 	return nil
 }
 

@@ -55,7 +55,7 @@ type Registry interface {
 type Validator struct {
 	registry Registry
 	log      *slog.Logger
-	m        *metrics
+	metrics  *metrics
 	cache    cache
 
 	outage    atomic.Pointer[error] // the cause; nil while lookups succeed
@@ -73,7 +73,7 @@ func New(registry Registry, log *slog.Logger, reg prometheus.Registerer) *Valida
 		failed: make(chan struct{}, 1), refreshes: make(chan schema.Key, maxRefreshes), compiling: make(chan struct{}, 1),
 		payloadTimeout: 5 * time.Second,
 	}
-	v.m = newMetrics(reg, v)
+	v.metrics = newMetrics(reg, v)
 	return v
 }
 
@@ -166,13 +166,13 @@ func (v *Validator) fetch(ctx context.Context, key schema.Key) (*schemas.Resolve
 	resolved, err := v.registry.Resolve(ctx, key)
 	switch {
 	case errors.Is(err, schemas.ErrNotFound):
-		v.m.notFound.Inc()
+		v.metrics.notFound.Inc()
 		return nil, nil
 	case err != nil:
-		v.m.failed.Inc()
+		v.metrics.failed.Inc()
 		return nil, err
 	}
-	v.m.found.Inc()
+	v.metrics.found.Inc()
 	return resolved, nil
 }
 
@@ -193,7 +193,7 @@ func (v *Validator) Lookup(ctx context.Context, r *Request) error {
 	}
 	for _, key := range r.missing {
 		if time.Now().After(r.deadline) {
-			v.m.unavailable.Inc()
+			v.metrics.unavailable.Inc()
 			return fmt.Errorf("%w: the lookups for the request took more than %v", ErrUnavailable, requestTimeout)
 		}
 		found := v.resolve(ctx, key)
