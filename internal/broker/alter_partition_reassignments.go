@@ -86,9 +86,9 @@ func reassignmentResults(req *kmsg.AlterPartitionAssignmentsRequest, err error) 
 	return topics
 }
 
-// partitionsAtOnce bounds the partitions of one command, because all their changes must fit into one entry of
+// partitionsPerCommand bounds the partitions of one command, because all their changes must fit into one entry of
 // the metadata log.
-const partitionsAtOnce = 500
+const partitionsPerCommand = 500
 
 // place is the position of a partition in a request and in its response.
 type place struct{ topic, partition int }
@@ -100,8 +100,8 @@ type place struct{ topic, partition int }
 // error only if the first command failed, and with it the whole request. Otherwise the earlier changes remain
 // in effect.
 func inParts(all []place, submit func(part []place) error, fail func(at place, err error)) error {
-	for done := 0; done < len(all); done += partitionsAtOnce {
-		err := submit(all[done:min(done+partitionsAtOnce, len(all))])
+	for done := 0; done < len(all); done += partitionsPerCommand {
+		err := submit(all[done:min(done+partitionsPerCommand, len(all))])
 		if err == nil {
 			continue
 		}

@@ -168,7 +168,7 @@ func TestManyReassignments(t *testing.T) {
 		wantEqual(t, "cancelled", ask(nil), map[int16]int{codeNone: 2 * partitions, codeUnknownTopicOrPartition: unknown})
 		wantEqual(t, "on their way after that", moving(), 0)
 		b.ctl.loseAfterNext()
-		wantEqual(t, "half way", ask([]int32{3}), map[int16]int{codeNone: partitionsAtOnce, codeRequestTimedOut: 2*partitions + unknown - partitionsAtOnce})
-		wantEqual(t, "on their way after half", moving(), partitionsAtOnce)
+		wantEqual(t, "half way", ask([]int32{3}), map[int16]int{codeNone: partitionsPerCommand, codeRequestTimedOut: 2*partitions + unknown - partitionsPerCommand})
+		wantEqual(t, "on their way after half", moving(), partitionsPerCommand)
 	})
 }

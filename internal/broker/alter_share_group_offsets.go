@@ -31,7 +31,7 @@ func (b *Broker) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffset
 	}
 	var notes []func(error)
 	for _, id := range consumer.SortedIDs(offsets) {
-		notes = append(notes, s.noting(change{
+		notes = append(notes, s.auditCallback(change{
 			action: "reset share offsets", name: req.GroupID, op: acl.Read, on: acl.Group, own: true, more: []string{"topic", img.TopicByID(id).Name},
 		}))
 	}

@@ -29,14 +29,14 @@ func (w where) String() string {
 // row is one API in the table. Dispatch, ApiVersions, metrics and docs/reference/protocol.md are derived from
 // it.
 type row struct {
-	key      int16
-	name     string
-	min, max int16 // versions
-	where    where
-	note     string           // the parts of the API that are not served, for docs/reference/protocol.md
-	feature  metadata.Feature // the level from which ApiVersions lists the API; zero: always
-	rights   []right          // what the client needs; empty if isFree is set
-	isFree   bool
+	key         int16
+	name        string
+	min, max    int16 // versions
+	where       where
+	note        string           // the parts of the API that are not served, for docs/reference/protocol.md
+	feature     metadata.Feature // the level from which ApiVersions lists the API; zero: always
+	permissions []permission     // what the client needs; empty if isFree is set
+	isFree      bool
 
 	needsCollector bool // ApiVersions lists the API only if the broker collects client metrics
 

@@ -61,10 +61,10 @@ func (s *session) changed(a *acl.Authorizer, list ...change) {
 	}
 }
 
-// noting returns a callback that audits the outcome of a change that a coordinator has started. It captures the
+// auditCallback returns a callback that audits the outcome of a change that a coordinator has started. It captures the
 // client's identity now, because the callback runs later on another goroutine. After an error the outcome is
 // unknown, since the records may be in the log, unless they were rejected as too large.
-func (s *session) noting(c change) func(error) {
+func (s *session) auditCallback(c change) func(error) {
 	who, rule := s.who(), s.rule(s.broker.authorizer(), c)
 	return func(err error) {
 		switch {

@@ -62,6 +62,6 @@ func (c *call) auditBackup(action string, id int64, err error) {
 		change.more = []string{"point", strconv.FormatInt(id, 10)}
 	}
 	if err == nil || code(err) == metadata.CodeRequestTimedOut || code(err) == metadata.CodeUnknownServerError {
-		c.session.noting(change)(err)
+		c.session.auditCallback(change)(err)
 	}
 }

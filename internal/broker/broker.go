@@ -197,7 +197,7 @@ type Broker struct {
 
 	metadataCache sync.Map // []*cachedMetadata, by the name of the listener
 	users         atomic.Pointer[sasl.Users]
-	loggedIn      loggedIn
+	userSessions  userSessions
 
 	// These semaphores limit concurrency.
 	openBatches      *memory.Account // batches that are being decompressed and checked

@@ -200,11 +200,11 @@ func possibleChanges(cmd *clusterv1.Command) []change {
 	if e := cmd.GetElectLeaders(); e.GetAll() { // only the response names the partitions
 		return []change{{action: "elect leader", name: "all partitions", more: []string{"unclean", strconv.FormatBool(e.GetUnclean())}, op: acl.Alter, on: acl.Cluster}}
 	}
-	return changes(cmd, assumed(cmd))
+	return changes(cmd, successAnswer(cmd))
 }
 
-// assumed returns the response that a command would get if it succeeded completely.
-func assumed(cmd *clusterv1.Command) *clusterv1.Answer {
+// successAnswer returns the response that a command would get if it succeeded completely.
+func successAnswer(cmd *clusterv1.Command) *clusterv1.Answer {
 	switch k := cmd.GetKind().(type) {
 	case *clusterv1.Command_CreateTopics:
 		a := &clusterv1.CreateTopicsAnswer{}

@@ -22,11 +22,11 @@ func (b *Broker) createPartitions(c *call, req *kmsg.CreatePartitionsRequest) km
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	for _, rt := range req.Topics {
 		if err := c.session.authorize(acl.Alter, acl.Topic, rt.Topic); err != nil {
-			resp.Topics = append(resp.Topics, grown(rt.Topic, code(err), err.Error()))
+			resp.Topics = append(resp.Topics, createPartitionsResult(rt.Topic, code(err), err.Error()))
 			continue
 		}
 		if b.ctl.Image().IsInternalTopic(rt.Topic) {
-			resp.Topics = append(resp.Topics, grown(rt.Topic, codeInvalidRequest,
+			resp.Topics = append(resp.Topics, createPartitionsResult(rt.Topic, codeInvalidRequest,
 				"cannot change the partition count of "+rt.Topic+": its coordinators would no longer find their state"))
 			continue
 		}
@@ -42,17 +42,17 @@ func (b *Broker) createPartitions(c *call, req *kmsg.CreatePartitionsRequest) km
 	answer, err := c.submit(ctx, &clusterv1.Command{StrictQuota: c.version >= 3, Kind: &clusterv1.Command_CreatePartitions{CreatePartitions: cmd}})
 	if err != nil {
 		for _, t := range cmd.Topics {
-			resp.Topics = append(resp.Topics, grown(t.Name, submitCode(err), err.Error()))
+			resp.Topics = append(resp.Topics, createPartitionsResult(t.Name, submitCode(err), err.Error()))
 		}
 		return resp
 	}
 	for _, t := range answer.GetCreatePartitions().GetTopics() {
-		resp.Topics = append(resp.Topics, grown(t.GetName(), int16(t.GetCode()), t.GetMessage()))
+		resp.Topics = append(resp.Topics, createPartitionsResult(t.GetName(), int16(t.GetCode()), t.GetMessage()))
 	}
 	return resp
 }
 
-func grown(topic string, errorCode int16, why string) kmsg.CreatePartitionsResponseTopic {
+func createPartitionsResult(topic string, errorCode int16, why string) kmsg.CreatePartitionsResponseTopic {
 	t := kmsg.NewCreatePartitionsResponseTopic()
 	t.Topic, t.ErrorCode = topic, errorCode
 	if errorCode != codeNone {

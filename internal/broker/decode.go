@@ -77,12 +77,12 @@ func (s *session) decodeLarge(c *call, body []byte, elements int) {
 	case then != nil:
 		then()
 	}
-	s.broker.noteGarbage(n)
+	s.broker.addGarbage(n)
 }
 
-// noteGarbage records n bytes of new garbage. It forces a collection if a lot has accumulated while memory is
+// addGarbage records n bytes of new garbage. It forces a collection if a lot has accumulated while memory is
 // short.
-func (b *Broker) noteGarbage(n int64) {
+func (b *Broker) addGarbage(n int64) {
 	if b.garbage.Add(n) < decodeGarbage || !b.opts.Memory.Pressed() {
 		return
 	}

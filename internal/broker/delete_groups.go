@@ -19,7 +19,7 @@ func (b *Broker) deleteGroups(c *call, req *kmsg.DeleteGroupsRequest, r *reply) 
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
 	g := pendingAnswers{left: len(req.Groups) + 1, done: func() { r.send(resp) }}
 	for i, id := range req.Groups {
-		note := c.session.noting(change{action: "delete group", name: id, op: acl.Delete, on: acl.Group, own: true})
+		note := c.session.auditCallback(change{action: "delete group", name: id, op: acl.Delete, on: acl.Group, own: true})
 		begun := false // tombstones were submitted
 		answer := func(err error) {
 			if begun || err == nil {

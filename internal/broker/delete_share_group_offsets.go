@@ -33,7 +33,7 @@ func (b *Broker) deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffs
 		err := cmp.Or[error](denied, metadata.Errorf(codeUnknownTopicOrPartition, "the group has no offsets for the topic"))
 		resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: name, ErrorCode: code(err), ErrorMessage: message(err)})
 		if t := img.TopicByName(name); t != nil && denied == nil {
-			note := s.noting(change{
+			note := s.auditCallback(change{
 				action: "delete share offsets", name: req.GroupID, op: acl.Delete, on: acl.Group, own: true, more: []string{"topic", name},
 			})
 			onFound[t.ID] = func(err error) {

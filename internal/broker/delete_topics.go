@@ -37,7 +37,7 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 	img, all := b.ctl.Image(), c.session.allowed(acl.Delete, acl.Cluster, acl.ClusterName)
 	for i := range req.Topics {
 		if !all {
-			if refused := c.session.keptTopic(img, &req.Topics[i]); refused != nil {
+			if refused := c.session.deniedDeletion(img, &req.Topics[i]); refused != nil {
 				resp.Topics = append(resp.Topics, *refused)
 				continue
 			}
@@ -70,9 +70,9 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 	return resp
 }
 
-// keptTopic returns the error result for a topic that the client may not delete, or nil if it may. A client
+// deniedDeletion returns the error result for a topic that the client may not delete, or nil if it may. A client
 // without DESCRIBE permission learns neither the topic's name nor whether that name exists.
-func (s *session) keptTopic(img *metadata.Image, rt *kmsg.DeleteTopicsRequestTopic) *kmsg.DeleteTopicsResponseTopic {
+func (s *session) deniedDeletion(img *metadata.Image, rt *kmsg.DeleteTopicsRequestTopic) *kmsg.DeleteTopicsResponseTopic {
 	kept := kmsg.NewDeleteTopicsResponseTopic()
 	kept.Topic, kept.TopicID = rt.Topic, rt.TopicID
 	name, byID := orEmpty(rt.Topic), rt.TopicID != metadata.ID{}

@@ -35,9 +35,9 @@ var _ Configs = (*config.Live)(nil)
 // resources, and a broker's description is a hundred times longer than its name.
 const (
 	maxDescribed = 64 << 20
-	// lookedAt is what a property that the request filters out counts toward maxDescribed. Examining it costs
+	// skippedPropertyBytes is what a property that the request filters out counts toward maxDescribed. Examining it costs
 	// as much CPU time as encoding this many bytes.
-	lookedAt = 64
+	skippedPropertyBytes = 64
 )
 
 var errDescribed = metadata.Errorf(codePolicyViolation, "the response would exceed %d bytes; request fewer resources at a time", maxDescribed)
@@ -82,7 +82,7 @@ func (b *Broker) describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) kmsg
 				d.Configs = append(d.Configs, describedConfig(e, req))
 				size += describedSize(&d.Configs[len(d.Configs)-1])
 			} else {
-				size += lookedAt
+				size += skippedPropertyBytes
 			}
 		}
 		resp.Resources = append(resp.Resources, d)

@@ -82,7 +82,7 @@ func TestManyElections(t *testing.T) {
 		wantEqual(t, "elected again", ask(), map[int16]int{})
 		b.ctl.topicElsewhere(topics+1, partitions, 3, 2, 3)
 		b.ctl.loseAfterNext()
-		wantEqual(t, "half way", ask(), map[int16]int{codeNone: partitionsAtOnce, codeRequestTimedOut: partitions - partitionsAtOnce})
-		wantEqual(t, "led after half", led(), topics*partitions+partitionsAtOnce)
+		wantEqual(t, "half way", ask(), map[int16]int{codeNone: partitionsPerCommand, codeRequestTimedOut: partitions - partitionsPerCommand})
+		wantEqual(t, "led after half", led(), topics*partitions+partitionsPerCommand)
 	})
 }

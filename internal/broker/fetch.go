@@ -102,7 +102,7 @@ type fetchCall struct {
 
 // fetch serves one request: it responds immediately, or leaves the request waiting for records.
 func (s *session) fetch(c *call, body []byte) (func(), error) {
-	s.noteIsolation()
+	s.recordIsolation()
 	q := &s.fetching
 	if err := q.Decode(body, c.version); err != nil {
 		return nil, err

@@ -19,9 +19,9 @@ const (
 	// session with more partitions may. As in Kafka, larger sessions win, because a fetch without a session
 	// costs time for every partition that it lists.
 	evictAfter = 2 * time.Minute
-	// lookAgain is how long the cache, after it found nothing to evict for a session, rejects sessions of up to
+	// evictionBackoff is how long the cache, after it found nothing to evict for a session, rejects sessions of up to
 	// that size without searching again.
-	lookAgain = time.Second
+	evictionBackoff = time.Second
 	// endAfter is the idle time after which a session expires. An unused session slows down every append to its
 	// partitions. The time must exceed max.poll.interval.ms, five minutes by default, for which a busy consumer
 	// may send nothing.
@@ -42,7 +42,7 @@ type fetchSessions struct {
 	byID    map[int32]*fetchSet
 	parts   int
 	sweeper *time.Timer // nil without sessions
-	full    time.Time   // until then, sessions of up to fullFor partitions are rejected; see lookAgain
+	full    time.Time   // until then, sessions of up to fullFor partitions are rejected; see evictionBackoff
 	fullFor int
 }
 
@@ -154,7 +154,7 @@ func (c *fetchSessions) roomLocked(n int, now time.Time) (evicted *fetchSet, ok 
 	case smallest != nil && smallest.size < n && c.parts-smallest.size+n <= maxSessionParts:
 		evicted = smallest
 	default:
-		c.full, c.fullFor = now.Add(lookAgain), n
+		c.full, c.fullFor = now.Add(evictionBackoff), n
 		return nil, false
 	}
 	c.dropLocked(evicted)

@@ -231,7 +231,7 @@ func (set *fetchSet) answerInBackground() {
 // respond completes the response with the parts that readParts has chosen. The set is idle before the client can read the
 // response, so that its next request finds the set idle.
 func (set *fetchSet) respond(w *fetchWait) {
-	if w.session.loginEnded() || set.throttle(w) {
+	if w.session.authExpired() || set.throttle(w) {
 		set.respondEmpty(w)
 	} else {
 		encodeFetch(set.broker, w.slot, &w.fetchCall, set.chosen)
@@ -286,8 +286,8 @@ func (set *fetchSet) idle() {
 func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 	unknown := false
 	set.chosen = set.chosen[:0]
-	rights := set.broker.authorizer()
-	edition := rights.Edition()
+	authorizer := set.broker.authorizer()
+	edition := authorizer.Edition()
 	if set.id != 0 && set.decided != edition { // report revoked permissions even for partitions without new records
 		set.decided = edition
 		for _, f := range set.index {
@@ -304,7 +304,7 @@ func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 			continue
 		}
 		if edition != f.decided {
-			f.decide(rights, w.session, before)
+			f.decide(authorizer, w.session, before)
 		}
 		before = f
 		n := f.read(set.broker, &w.fetchCall, w.maxBytes-total, total == 0)
@@ -416,13 +416,13 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 	if len(q.Partitions) > fewParts {
 		named = make(map[*replica.Partition]*fetchPart, len(q.Partitions))
 	}
-	rights := set.broker.authorizer()
+	authorizer := set.broker.authorizer()
 	for i := range q.Topics {
 		t := &q.Topics[i]
 		name := ""
-		decided, forbidden := rights.Edition(), false
-		if rights != nil {
-			switch code(s.authorizeTopic(rights, acl.Read, &s.reads, q.Version >= 13, t.Name, t.ID)) {
+		decided, forbidden := authorizer.Edition(), false
+		if authorizer != nil {
+			switch code(s.authorizeTopic(authorizer, acl.Read, &s.reads, q.Version >= 13, t.Name, t.ID)) {
 			case codeNone:
 			case codeTopicAuthorizationFailed:
 				forbidden = true

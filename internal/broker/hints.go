@@ -44,8 +44,8 @@ func (b *Broker) addEndpoint(to []wire.Endpoint, node int32, listener string) []
 	return append(to, wire.Endpoint{Node: node, Host: at.Host, Port: at.Port, Rack: br.Rack})
 }
 
-// noteIsolation records that the client produces or fetches while this broker is isolated.
-func (s *session) noteIsolation() {
+// recordIsolation records that the client produces or fetches while this broker is isolated.
+func (s *session) recordIsolation() {
 	if s.broker.opts.Replicas.Isolated() {
 		s.stranded.Store(true)
 	}

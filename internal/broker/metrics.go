@@ -20,9 +20,9 @@ type metrics struct {
 	served []int16 // keys that have a row
 	errors *prometheus.CounterVec
 
-	logins  *prometheus.CounterVec
-	expired prometheus.Counter
-	refused *prometheus.CounterVec
+	authentications *prometheus.CounterVec
+	expired         prometheus.Counter
+	refused         *prometheus.CounterVec
 
 	requests, seconds, phase, in, out *prometheus.Desc
 }
@@ -114,7 +114,7 @@ func newMetrics(r prometheus.Registerer, rows []row) *metrics {
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_kafka_errors_total", Help: "Errors returned in Produce and Fetch responses, counted per partition, by API and error code.",
 		}, []string{"api", "code"}),
-		logins: prometheus.NewCounterVec(prometheus.CounterOpts{
+		authentications: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_logins_total", Help: "Client authentication attempts, by listener, SASL mechanism and result (accepted or refused).",
 		}, []string{"listener", "mechanism", "result"}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -129,7 +129,7 @@ func newMetrics(r prometheus.Registerer, rows []row) *metrics {
 		m.apis[rows[i].key].name = rows[i].name
 		m.served = append(m.served, rows[i].key)
 	}
-	r.MustRegister(m, m.errors, m.logins, m.expired, m.refused)
+	r.MustRegister(m, m.errors, m.authentications, m.expired, m.refused)
 	return m
 }
 

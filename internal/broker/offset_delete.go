@@ -47,7 +47,7 @@ func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) 
 	}
 	notes := make([]func(error), len(partitions))
 	for k, p := range partitions {
-		notes[k] = c.session.noting(change{
+		notes[k] = c.session.auditCallback(change{
 			action: "delete offset", name: req.Group, op: acl.Delete, on: acl.Group, own: true,
 			more: []string{"topic", p.Topic, "partition", strconv.Itoa(int(p.Partition))},
 		})

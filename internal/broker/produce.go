@@ -341,7 +341,7 @@ func (s *session) refuse(r *produceRequest, position int, p *replica.Partition, 
 	res := &r.results[position]
 	res.Code = code(err)
 	s.broker.metrics.error(produceKey, res.Code)
-	s.noteIsolation()
+	s.recordIsolation()
 	if res.Code != codeNotLeaderOrFollower && len(r.results) <= maxMessages {
 		res.Message = err.Error()
 		res.Records = recordErrors(err)

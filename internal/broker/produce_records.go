@@ -39,14 +39,14 @@ func (b *Broker) open(batch record.Batch, limit int) (p []byte, done func(), err
 	}
 	most := int64(min(limit, record.MaxDecompressed))
 	b.opts.Memory.Force(most)
-	b.noteGarbage(2 * openFreely)
+	b.addGarbage(2 * openFreely)
 	done = func() {
 		made := most
 		if err == nil {
 			made = int64(len(p))
 		}
 		p = nil
-		b.noteGarbage(2 * made) // growing a buffer leaves as much garbage again as its final size
+		b.addGarbage(2 * made) // growing a buffer leaves as much garbage again as its final size
 		b.opts.Memory.Give(most)
 		b.openLargeBatches.Give(1)
 	}

@@ -64,7 +64,7 @@ GROUP_AUTHORIZATION_FAILED or CLUSTER_AUTHORIZATION_FAILED, and listings omit th
 		if r.feature.Level > 0 {
 			note = fmt.Sprintf("advertised only at %s=%d or higher", r.feature.Name, r.feature.Level)
 		}
-		fmt.Fprintf(&b, "| %d | %s | %d-%d | %s | %s | %s | %s |\n", r.key, r.name, r.min, r.max, r.where, handling, r.rightsText(), note)
+		fmt.Fprintf(&b, "| %d | %s | %d-%d | %s | %s | %s | %s |\n", r.key, r.name, r.min, r.max, r.where, handling, r.permissionsText(), note)
 	}
 	b.WriteString("\nThese APIs of a Kafka 4.4 broker are not served:\n\n")
 	served := map[int16]bool{}

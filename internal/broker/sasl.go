@@ -25,7 +25,7 @@ const (
 
 func (b *Broker) saslHandshake(c *call, req *kmsg.SASLHandshakeRequest) kmsg.Response {
 	resp := kmsg.NewPtrSASLHandshakeResponse()
-	l := c.session.login
+	l := c.session.auth
 	if l == nil {
 		resp.ErrorCode = codeIllegalSASLState
 		return resp
@@ -57,7 +57,7 @@ func (s *session) saslAuthenticate(c *call, body []byte) (func(), error) {
 
 func authenticate(c *call, token []byte) kmsg.Response {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
-	l := c.session.login
+	l := c.session.auth
 	if l == nil {
 		resp.ErrorCode = codeIllegalSASLState
 		resp.ErrorMessage = kmsg.StringPtr("this listener does not use SASL; connect with security.protocol=PLAINTEXT")

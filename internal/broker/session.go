@@ -30,7 +30,7 @@ type session struct {
 	host     string
 	user     string        // from SASL or the client certificate, or anonymous
 	subject  acl.Subject   // the user and the client's address, for authorization
-	login    *login        // nil on a listener without SASL
+	auth     *authState    // nil on a listener without SASL
 	clientID string        // of the last request; cached to avoid an allocation, because it rarely changes
 	quota    *quota.Client // of the last request; nil if there are no quotas
 	read     time.Time     // when the requests that are being served were read
@@ -38,7 +38,7 @@ type session struct {
 	wall     int64         // the wall clock for all requests that are settled together; 0 until it is needed
 
 	servedMetadata atomic.Bool
-	stranded       atomic.Bool // see noteIsolation
+	stranded       atomic.Bool // see recordIsolation
 
 	softwareName, softwareVersion string             // from ApiVersions
 	misrouted                     bool               // the connection closes once the response is written
@@ -53,8 +53,8 @@ type session struct {
 	pending          *pendingProduce    // nil while there is nothing to append
 	lastPartition    *replica.Partition // the target of the last append, which the next request is likely to share
 	cadence          cadence            // of the Produce requests
-	writes, reads    granted            // the topics that the client may write and read
-	transactionalIDs granted            // the transactional ids that it may write with
+	writes, reads    grantCache         // the topics that the client may write and read
+	transactionalIDs grantCache         // the transactional ids that it may write with
 	producer         struct {           // the cached result of authorizeProducer
 		by      *acl.Edition
 		allowed bool
@@ -72,22 +72,22 @@ type session struct {
 func (b *Broker) Connect(c *listener.Client) listener.Session {
 	s := &session{broker: b, client: c, host: c.Host()}
 	s.subject.Address, _ = netip.ParseAddr(s.host)
-	s.is(cmp.Or(c.User(), anonymous))
+	s.setUser(cmp.Or(c.User(), anonymous))
 	if b.opts.Logins != nil {
 		if l := b.opts.Logins(c); l != nil {
-			s.login = &login{Logins: l, state: l.Server.Begin()}
+			s.auth = &authState{Logins: l, state: l.Server.Begin()}
 		}
 	}
 	return s
 }
 
-// is sets the client's user name and principal.
-func (s *session) is(user string) { s.user, s.subject.Principal = user, "User:"+user }
+// setUser sets the client's user name and principal.
+func (s *session) setUser(user string) { s.user, s.subject.Principal = user, "User:"+user }
 
 // FrameLimit implements listener.Session.
 func (s *session) FrameLimit(key, _ int16) int {
-	if s.login != nil && s.login.state.User() == "" {
-		return s.login.frameLimit(key)
+	if s.auth != nil && s.auth.state.User() == "" {
+		return s.auth.frameLimit(key)
 	}
 	if key == produceKey {
 		return s.broker.settings.RequestMaxBytes
@@ -112,14 +112,14 @@ const notServedFrame = 1 << 20
 
 // Serve implements listener.Session.
 func (s *session) Serve(frame []byte) (func(), error) {
-	if s.login != nil && s.login.bare {
+	if s.auth != nil && s.auth.bare {
 		return s.token(frame), nil
 	}
 	h, err := wire.Prefix(frame)
 	if err != nil {
 		return nil, err
 	}
-	if s.login != nil {
+	if s.auth != nil {
 		if err := s.admit(h.Key); err != nil {
 			return nil, err
 		}
@@ -160,7 +160,7 @@ func (s *session) Serve(frame []byte) (func(), error) {
 	if h.Key != produceKey { // Produce requests are counted when they are settled
 		s.broker.metrics.arrived(r.key, len(frame))
 	}
-	if s.login == nil || s.login.state.User() != "" { // an unauthenticated client could use another client's id to consume its quota
+	if s.auth == nil || s.auth.state.User() != "" { // an unauthenticated client could use another client's id to consume its quota
 		s.quota = s.broker.opts.Quotas.Client(s.quota, s.user, s.clientID)
 	}
 	s.call = call{
@@ -339,8 +339,8 @@ func (s *session) Written() {
 		s.pending = nil
 		pendingProduces.Put(p)
 	}
-	if s.login != nil && s.login.failed != nil {
-		s.client.Close(s.login.failed)
+	if s.auth != nil && s.auth.failed != nil {
+		s.client.Close(s.auth.failed)
 	}
 	if s.misrouted {
 		s.client.Close(errMisrouted)
@@ -352,8 +352,8 @@ func (s *session) Close() {
 	if s.telemetry != nil {
 		s.telemetry.Close()
 	}
-	if s.login != nil {
-		s.broker.loggedIn.remove(s)
+	if s.auth != nil {
+		s.broker.userSessions.remove(s)
 	}
 	if s.shares != nil {
 		s.broker.opts.Shares.Disconnect(s.shares)

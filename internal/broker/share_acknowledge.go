@@ -88,7 +88,7 @@ func (s *session) authorizeShareTopic(id metadata.ID) error {
 
 func (s *session) shareConn() *fetch.Conn {
 	if s.shares == nil {
-		s.shares = &fetch.Conn{Expired: s.loginEnded}
+		s.shares = &fetch.Conn{Expired: s.authExpired}
 	}
 	return s.shares
 }

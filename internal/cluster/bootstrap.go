@@ -41,9 +41,9 @@ import (
 const maxVoters = 5
 
 // clusterID derives the id of a cluster from its initial voters.
-func clusterID(founders []metadata.Founder) string {
+func clusterID(initialVoters []metadata.Founder) string {
 	h := sha256.New()
-	for _, f := range founders {
+	for _, f := range initialVoters {
 		var node [4]byte
 		binary.BigEndian.PutUint32(node[:], uint32(f.Node))
 		h.Write(node[:])
@@ -54,13 +54,13 @@ func clusterID(founders []metadata.Founder) string {
 
 // configurationOf returns the Raft configuration of a new cluster. With three or more initial voters, an odd
 // number of them vote.
-func configurationOf(founders []metadata.Founder) raft.Configuration {
-	voters := min(len(founders), maxVoters)
+func configurationOf(initialVoters []metadata.Founder) raft.Configuration {
+	voters := min(len(initialVoters), maxVoters)
 	if voters > 2 && voters%2 == 0 {
 		voters--
 	}
 	var c raft.Configuration
-	for n, f := range founders {
+	for n, f := range initialVoters {
 		s := raft.Server{Suffrage: raft.Voter, ID: raftrpc.ServerID(f.Node), Address: raftrpc.Address(f.Node, f.Directory)}
 		if n >= voters {
 			s.Suffrage = raft.Nonvoter
@@ -70,29 +70,29 @@ func configurationOf(founders []metadata.Founder) raft.Configuration {
 	return c
 }
 
-// foundersOf reads the initial voters from the configuration in the bootstrap entry.
-func foundersOf(c raft.Configuration) ([]metadata.Founder, error) {
-	var founders []metadata.Founder
+// initialVotersOf reads the initial voters from the configuration in the bootstrap entry.
+func initialVotersOf(c raft.Configuration) ([]metadata.Founder, error) {
+	var initialVoters []metadata.Founder
 	for _, s := range c.Servers {
 		node, dir, err := raftrpc.ParseAddress(s.Address)
 		if err != nil {
 			return nil, err
 		}
-		founders = append(founders, metadata.Founder{Node: node, Directory: dir})
+		initialVoters = append(initialVoters, metadata.Founder{Node: node, Directory: dir})
 	}
-	sortFounders(founders)
-	return founders, nil
+	sortInitialVoters(initialVoters)
+	return initialVoters, nil
 }
 
-func sortFounders(f []metadata.Founder) {
+func sortInitialVoters(f []metadata.Founder) {
 	slices.SortFunc(f, func(a, b metadata.Founder) int { return int(a.Node) - int(b.Node) })
 }
 
 // networkID returns the id by which nodes recognize the members of their cluster. Operators copy a preset
 // cluster id from one deployment to the next, so a preset id is extended with the id derived from the initial
 // voters.
-func networkID(id string, founders []metadata.Founder) string {
-	if derived := clusterID(founders); id != derived {
+func networkID(id string, initialVoters []metadata.Founder) string {
+	if derived := clusterID(initialVoters); id != derived {
 		return id + "#" + derived
 	}
 	return id
@@ -109,18 +109,18 @@ func checkPreset(preset string, member *clusterv1.Hello) error {
 // bootstrap is what a node with an empty data directory knows about the other initial voters. Only the
 // goroutine of discover uses it.
 type bootstrap struct {
-	opts     *Options
-	founders []int32                    // sorted node ids, including this node's
-	heard    map[int32]*clusterv1.Hello // the last Hello of each peer that responds
-	silent   map[int32]error            // the last error of each peer that does not
-	met      []metadata.Founder         // fixed when all initial voters have responded; nil until then
+	opts          *Options
+	initialVoters []int32                    // sorted node ids, including this node's
+	heard         map[int32]*clusterv1.Hello // the last Hello of each peer that responds
+	silent        map[int32]error            // the last error of each peer that does not
+	met           []metadata.Founder         // fixed when all initial voters have responded; nil until then
 
 	restore     RestorePoint // nil until it is loaded
 	restoreWait string       // what a restore waits for, or ""
 }
 
 func newBootstrap(o *Options) *bootstrap {
-	return &bootstrap{opts: o, founders: o.founders(), heard: map[int32]*clusterv1.Hello{}, silent: map[int32]error{}}
+	return &bootstrap{opts: o, initialVoters: o.initialVoters(), heard: map[int32]*clusterv1.Hello{}, silent: map[int32]error{}}
 }
 
 // record stores the outcome of a handshake with a peer that is not a cluster member yet.
@@ -146,21 +146,21 @@ func (b *bootstrap) unlisted() bool {
 
 // decision returns the initial voters once all of them agree on the set, or a fatal error. It returns neither
 // while some are missing.
-func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
+func (b *bootstrap) decision() (initialVoters []metadata.Founder, err error) {
 	if b.unlisted() {
 		return nil, nil
 	}
 	all := []metadata.Founder{{Node: b.opts.NodeID, Directory: b.opts.DirectoryID}}
-	for _, id := range b.founders {
+	for _, id := range b.initialVoters {
 		h := b.heard[id]
 		if id == b.opts.NodeID || h == nil {
 			continue
 		}
 		if metadata.Roles(h.GetRoles()) == metadata.BrokerOnly {
-			return nil, fatalf(ReasonFounders, "--peers lists node %d as an initial voter, but it has process.roles=broker; "+
+			return nil, fatalf(ReasonInitialVoters, "--peers lists node %d as an initial voter, but it has process.roles=broker; "+
 				"list only nodes with the controller role", id)
 		}
-		if !slices.Equal(h.GetFounders(), b.founders) {
+		if !slices.Equal(h.GetFounders(), b.initialVoters) {
 			return nil, b.disagree(h)
 		}
 		if err := b.checkBothImport(h); err != nil {
@@ -170,23 +170,23 @@ func (b *bootstrap) decision() (founders []metadata.Founder, err error) {
 			return nil, err
 		}
 		if h.GetPresetClusterId() != b.opts.ClusterID {
-			return nil, fatalf(ReasonFounders, "node %d has cluster.id=%q, but node %d has %q; give all initial voters the same cluster.id",
+			return nil, fatalf(ReasonInitialVoters, "node %d has cluster.id=%q, but node %d has %q; give all initial voters the same cluster.id",
 				b.opts.NodeID, b.opts.ClusterID, id, h.GetPresetClusterId())
 		}
 		f := metadata.Founder{Node: id}
 		copy(f.Directory[:], h.GetDirectoryId())
 		for _, other := range all {
 			if other.Directory == f.Directory {
-				return nil, fatalf(ReasonFounders, "nodes %d and %d have the same directory id %s: one data directory is a copy of the other; "+
+				return nil, fatalf(ReasonInitialVoters, "nodes %d and %d have the same directory id %s: one data directory is a copy of the other; "+
 					"delete the copy and start that node with an empty directory", other.Node, f.Node, rpc.FormatUUID(f.Directory))
 			}
 		}
 		all = append(all, f)
 	}
-	if len(all) < len(b.founders) {
+	if len(all) < len(b.initialVoters) {
 		return nil, nil
 	}
-	sortFounders(all)
+	sortInitialVoters(all)
 	if b.met == nil {
 		b.met = all // never changed again: other nodes may already rely on it
 	}
@@ -199,11 +199,11 @@ func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 	if at := differ(b.met, all); at >= 0 {
 		return nil, errDuplicateNodeID(b.opts.NodeID, b.met[at], b.opts.NodeID, all[at])
 	}
-	for _, id := range b.founders {
+	for _, id := range b.initialVoters {
 		if id == b.opts.NodeID {
 			continue
 		}
-		theirs := foundingSet(b.heard[id].GetFoundingSet())
+		theirs := decodeInitialVoters(b.heard[id].GetFoundingSet())
 		if len(theirs) != len(b.met) {
 			return nil, nil // that node has not reached all the others yet
 		}
@@ -226,22 +226,22 @@ func differ(a, b []metadata.Founder) int {
 
 // errDuplicateNodeID returns the error for an initial voter that was seen with two different data directories.
 func errDuplicateNodeID(one int32, a metadata.Founder, other int32, b metadata.Founder) error {
-	return fatalf(ReasonFounders, "node %d saw node %d with data directory %s, but node %d saw it with %s: "+
+	return fatalf(ReasonInitialVoters, "node %d saw node %d with data directory %s, but node %d saw it with %s: "+
 		"two processes use --node-id %d; stop one or give it another id. If its directory was replaced, restart the initial voters",
 		one, a.Node, rpc.FormatUUID(a.Directory), other, rpc.FormatUUID(b.Directory), a.Node)
 }
 
-// foundingSet decodes and sorts the initial voters that a node has sent: those of its cluster, or of the
+// decodeInitialVoters decodes and sorts the initial voters that a node has sent: those of its cluster, or of the
 // cluster that it is about to bootstrap.
-func foundingSet(list []*clusterv1.Founder) []metadata.Founder {
-	var founders []metadata.Founder
+func decodeInitialVoters(list []*clusterv1.Founder) []metadata.Founder {
+	var initialVoters []metadata.Founder
 	for _, f := range list {
 		x := metadata.Founder{Node: f.GetNodeId()}
 		copy(x.Directory[:], f.GetDirectoryId())
-		founders = append(founders, x)
+		initialVoters = append(initialVoters, x)
 	}
-	sortFounders(founders)
-	return founders
+	sortInitialVoters(initialVoters)
+	return initialVoters
 }
 
 // meetMember decides what to do when another node is already a member of a cluster. If this directory is one of
@@ -249,25 +249,25 @@ func foundingSet(list []*clusterv1.Founder) []metadata.Founder {
 // That is safe because a node with an empty directory has never voted. Otherwise it returns nil, and this node
 // joins.
 func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.Founder, error) {
-	founders := foundingSet(h.GetFoundingSet())
-	at := slices.IndexFunc(founders, func(f metadata.Founder) bool { return f.Node == b.opts.NodeID })
+	initialVoters := decodeInitialVoters(h.GetFoundingSet())
+	at := slices.IndexFunc(initialVoters, func(f metadata.Founder) bool { return f.Node == b.opts.NodeID })
 	registered := slices.ContainsFunc(h.GetMembers(), func(m *clusterv1.PeerAddress) bool { return m.GetNodeId() == b.opts.NodeID })
 	switch err := checkPreset(b.opts.ClusterID, h); {
 	case err != nil, at < 0:
 		return nil, err
-	case founders[at].Directory != b.opts.DirectoryID && registered && !b.opts.mayReplaceDisk():
+	case initialVoters[at].Directory != b.opts.DirectoryID && registered && !b.opts.mayReplaceDisk():
 		// The controller would reject this node too, but there may be no controller while volumes are missing.
 		return nil, fatalf(ReasonNotMember, "node %d bootstrapped cluster %s with data directory %s, but this is the empty directory %s; "+
 			"mount the volume or, if the disk is permanently lost, start the node with --replace-disk",
-			b.opts.NodeID, h.GetClusterId(), rpc.FormatUUID(founders[at].Directory), rpc.FormatUUID(b.opts.DirectoryID))
-	case founders[at].Directory != b.opts.DirectoryID:
+			b.opts.NodeID, h.GetClusterId(), rpc.FormatUUID(initialVoters[at].Directory), rpc.FormatUUID(b.opts.DirectoryID))
+	case initialVoters[at].Directory != b.opts.DirectoryID:
 		return nil, nil
 	}
-	if id := networkID(cmp.Or(b.opts.ClusterID, clusterID(founders)), founders); id != h.GetClusterId() {
-		return nil, fatalf(ReasonFounders, "node %d reports cluster id %s, but its initial voters yield cluster id %s; "+
+	if id := networkID(cmp.Or(b.opts.ClusterID, clusterID(initialVoters)), initialVoters); id != h.GetClusterId() {
+		return nil, fatalf(ReasonInitialVoters, "node %d reports cluster id %s, but its initial voters yield cluster id %s; "+
 			"give all initial voters the same cluster.id", h.GetNodeId(), h.GetClusterId(), id)
 	}
-	return founders, nil
+	return initialVoters, nil
 }
 
 // disagree returns the error for a peer that lists different initial voters than this node.
@@ -278,17 +278,17 @@ func (b *bootstrap) disagree(h *clusterv1.Hello) error {
 			parts = append(parts, fmt.Sprintf("only %s lists %s", who, idList(extra)))
 		}
 	}
-	only(b.founders, h.GetFounders(), fmt.Sprintf("node %d", b.opts.NodeID))
-	only(h.GetFounders(), b.founders, fmt.Sprintf("node %d", h.GetNodeId()))
-	return fatalf(ReasonFounders, "nodes %d and %d disagree about the initial voters: node %d has %s, node %d has %s (%s); "+
+	only(b.initialVoters, h.GetFounders(), fmt.Sprintf("node %d", b.opts.NodeID))
+	only(h.GetFounders(), b.initialVoters, fmt.Sprintf("node %d", h.GetNodeId()))
+	return fatalf(ReasonInitialVoters, "nodes %d and %d disagree about the initial voters: node %d has %s, node %d has %s (%s); "+
 		"give every node the same --peers",
-		b.opts.NodeID, h.GetNodeId(), b.opts.NodeID, idList(b.founders), h.GetNodeId(), idList(h.GetFounders()), strings.Join(parts, ", "))
+		b.opts.NodeID, h.GetNodeId(), b.opts.NodeID, idList(b.initialVoters), h.GetNodeId(), idList(h.GetFounders()), strings.Join(parts, ", "))
 }
 
 // missing lists the initial voters that the bootstrap is waiting for, each with the reason.
 func (b *bootstrap) missing() string {
 	var parts []string
-	for _, id := range b.founders {
+	for _, id := range b.initialVoters {
 		why := "not contacted yet"
 		switch h, err := b.heard[id], b.silent[id]; {
 		case id == b.opts.NodeID, len(h.GetFoundingSet()) > 0, h != nil && b.met == nil:
@@ -320,14 +320,14 @@ func idList(ids []int32) string {
 	return strings.Join(s, ", ")
 }
 
-func founderIDs(f []metadata.Founder) (ids []int32) {
+func initialVoterIDs(f []metadata.Founder) (ids []int32) {
 	for _, x := range f {
 		ids = append(ids, x.Node)
 	}
 	return ids
 }
 
-func founderMessages(f []metadata.Founder) (all []*clusterv1.Founder) {
+func encodeInitialVoters(f []metadata.Founder) (all []*clusterv1.Founder) {
 	for _, x := range f {
 		all = append(all, &clusterv1.Founder{NodeId: x.Node, DirectoryId: bytes.Clone(x.Directory[:])})
 	}

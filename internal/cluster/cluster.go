@@ -64,19 +64,19 @@ type Cluster struct {
 	relocated chan struct{}            // signals that location must be saved
 
 	admission admission
-	leaving   sync.Map // node id to the time.Time when takeVote demoted it
+	leaving   sync.Map // node id to the time.Time when demoteBeforeRemoval demoted it
 
 	id atomic.Pointer[Identity] // nil until this node belongs to a cluster
 	// metInitialVoters is set during the bootstrap, when this node has reached all other initial voters.
-	metFounders atomic.Pointer[[]metadata.Founder]
-	formed      chan struct{} // closed when id is set
+	metInitialVoters atomic.Pointer[[]metadata.Founder]
+	formed           chan struct{} // closed when id is set
 
 	ownDivergence chan ownDivergence // capacity 1
 
-	began    time.Time
-	touched  atomic.Int64 // time of the last contact with the cluster, relative to began; see lease.go
-	bypassed atomic.Int64 // when a peer last reported a Raft leader that this node cannot hear, relative to began
-	reads    quorumReads
+	began     time.Time
+	contactAt atomic.Int64 // time of the last contact with the cluster, relative to began; see lease.go
+	bypassed  atomic.Int64 // when a peer last reported a Raft leader that this node cannot hear, relative to began
+	reads     quorumReads
 
 	callMetrics      *rpc.Metrics
 	transportMetrics *raftrpc.Metrics
@@ -123,7 +123,7 @@ func New(o Options) (*Cluster, error) {
 	c.balancer = c.newBalancer()
 	c.lifecycle = newLifecycle(c)
 	c.member = &member{
-		opts: &c.opts, log: c.log, metrics: c.metrics, ctl: c.ctl, leader: c.leader, images: c.images, checkImage: c.checkClusterID, serverID: c.serverID, fatal: c.fail, setMembers: c.setMembers, campaignAtOnce: c.campaignAtOnce,
+		opts: &c.opts, log: c.log, metrics: c.metrics, ctl: c.ctl, leader: c.leader, images: c.images, checkImage: c.checkClusterID, serverID: c.serverID, fatal: c.fail, setMembers: c.setMembers, campaignImmediately: c.campaignImmediately,
 		heard: c.peers.Heard, probe: c.probe, restarts: make(chan restart, 1), late: lateWrites{token: make(chan struct{}, 1)},
 	}
 	if o.Identity.ClusterID != "" {
@@ -350,7 +350,7 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 	})
 	parts.Go(func() { c.introduce(ctx) })
 	parts.Go(func() { c.claimPeers(ctx) })
-	parts.Go(func() { c.keepNotes(ctx) })
+	parts.Go(func() { c.keepStateFiles(ctx) })
 	parts.Go(func() { c.seeds.release(ctx) })
 	parts.Go(func() { c.watchOwnDivergence(ctx) })
 	parts.Go(func() { c.watchPeers(ctx) })
@@ -417,7 +417,7 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 	c.findAddresses(members)
 	if slices.ContainsFunc(c.opts.Peers, func(p Peer) bool { return !slices.Contains(ids, p.ID) }) {
 		c.log.Warn("cluster members differ from --peers; using --peers only for addresses", "node", c.opts.NodeID,
-			"members", idList(ids), "node_and_peers", idList(c.opts.founders()))
+			"members", idList(ids), "node_and_peers", idList(c.opts.initialVoters()))
 	}
 	c.book.SetMembers(members)
 	return nil

@@ -17,9 +17,9 @@ import (
 
 const (
 	committedName = "committed"
-	// noteCommitted is how often the commit index is recorded, if it has advanced. That is often enough: an
+	// committedInterval is how often the commit index is recorded, if it has advanced. That is often enough: an
 	// older copy of a disk lacks more than the entries of one interval.
-	noteCommitted = 5 * time.Second
+	committedInterval = 5 * time.Second
 )
 
 // loadCommitted reads the recorded commit index. If the file is missing or unreadable, no entry is protected.
@@ -41,7 +41,7 @@ func (m *member) loadCommitted() {
 
 // keepCommitted periodically records the commit index of an instance, until ctx is done.
 func (m *member) keepCommitted(ctx context.Context, inst *instance) {
-	for clock.Sleep(ctx, noteCommitted) == nil {
+	for clock.Sleep(ctx, committedInterval) == nil {
 		index := inst.raft.AppliedIndex()
 		if index <= m.committed.Load() {
 			continue

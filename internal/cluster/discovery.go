@@ -41,7 +41,7 @@ type sighting struct {
 
 // discover waits until this node can bootstrap a cluster, and returns the initial voters. If it finds a cluster
 // that this node must join, it returns the address of a member instead.
-func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, member string, err error) {
+func (c *Cluster) discover(ctx context.Context) (initialVoters []metadata.Founder, member string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var seekers sync.WaitGroup
 	defer seekers.Wait()
@@ -67,21 +67,21 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 	for {
 		obstacle := c.obstacle(unknown)
 		if obstacle == "" && listening == nil {
-			founders, err := b.decision()
-			if founders != nil && c.opts.Restore != nil {
-				c.metFounders.Store(&b.met) // the others need it even if this node fails
+			initialVoters, err := b.decision()
+			if initialVoters != nil && c.opts.Restore != nil {
+				c.metInitialVoters.Store(&b.met) // the others need it even if this node fails
 				err = c.seedFromBackup(ctx, b)
 				if err == nil && b.restoreWait != "" {
-					founders, listening = nil, time.After(joinRetry)
+					initialVoters, listening = nil, time.After(joinRetry)
 				}
-			} else if founders != nil {
+			} else if initialVoters != nil {
 				err = c.chooseSeed(ctx, b)
 			}
-			if (err != nil || founders != nil) && !c.retrySeed(err) {
-				return founders, "", err
+			if (err != nil || initialVoters != nil) && !c.retrySeed(err) {
+				return initialVoters, "", err
 			}
 			if met := b.met; met != nil {
-				c.metFounders.Store(&met)
+				c.metInitialVoters.Store(&met)
 			}
 		}
 		select {
@@ -90,12 +90,12 @@ func (c *Cluster) discover(ctx context.Context) (founders []metadata.Founder, me
 			case errors.As(s.err, new(*FatalError)):
 				return nil, "", s.err
 			case s.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER:
-				founders, err := b.meetMember(s.hello)
-				if founders != nil && (c.opts.Kafka != nil || s.hello.GetHasSeed()) {
+				initialVoters, err := b.meetMember(s.hello)
+				if initialVoters != nil && (c.opts.Kafka != nil || s.hello.GetHasSeed()) {
 					err = c.seeds.adopt(ctx, s.hello)
 				}
 				if !c.retrySeed(err) {
-					return founders, s.address, err
+					return initialVoters, s.address, err
 				}
 			case s.peer != NoNode:
 				b.record(s)

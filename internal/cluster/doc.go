@@ -24,10 +24,10 @@
 //   - The controller fences a node whose process has exited, that is silent, whose disk has failed, or that
 //     announces its shutdown. It never fences a node because the controller itself was paused or the machine is
 //     busy (package loop, succession.go, timeouts.go).
-//   - A node that may have been replaced as partition leader learns that within a second (touch.go).
+//   - A node that may have been replaced as partition leader learns that within a second (lease.go).
 //   - A node whose image differs from the majority's at the same index exits (diverged.go).
 //   - A node that was left out when its cluster was recovered serves no clients, even if its disk reappears
-//     (survivor.go, generation.go).
+//     (quorum_recovery.go, generation.go).
 //   - A vote is permanently tied to a data directory: the initial voters are pairs of node id and directory id,
 //     and a wiped disk gets a new directory id (bootstrap.go).
 //   - A process that runs on a copy of a data directory does not displace the live node, and a copy of a

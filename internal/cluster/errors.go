@@ -15,8 +15,8 @@ type Reason int
 
 // The reasons for which Run returns a FatalError.
 const (
-	// ReasonFounders: the peers disagree about the initial voters or about how to bootstrap.
-	ReasonFounders Reason = iota + 1
+	// ReasonInitialVoters: the peers disagree about the initial voters or about how to bootstrap.
+	ReasonInitialVoters Reason = iota + 1
 	// ReasonNotMember: this node or its directory is not a member of the cluster that its peers form.
 	ReasonNotMember
 	// ReasonUnwanted: the cluster will never accept this node with its current settings and data directory.
@@ -34,7 +34,7 @@ const (
 // String names the reason in a few words.
 func (r Reason) String() string {
 	switch r {
-	case ReasonFounders:
+	case ReasonInitialVoters:
 		return "initial voters disagree"
 	case ReasonNotMember:
 		return "not a member"

@@ -29,10 +29,10 @@ func (s *foreignPeers) record(peer int32, clusterID, own string) bool {
 	return true
 }
 
-// checkStrangers returns a fatal error if no node in --peers is a member of this node's cluster, and a majority
+// checkForeignPeers returns a fatal error if no node in --peers is a member of this node's cluster, and a majority
 // belongs to another cluster. This node may have a quorum without them, and would then serve the wrong
 // cluster's data.
-func (c *Cluster) checkStrangers(ctx context.Context) error {
+func (c *Cluster) checkForeignPeers(ctx context.Context) error {
 	conf := c.configuration()
 	if slices.ContainsFunc(c.opts.Peers, func(p Peer) bool { return serverOf(conf, p.ID) != nil }) {
 		return nil

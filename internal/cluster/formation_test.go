@@ -242,7 +242,7 @@ func TestFoundersThatDisagree(t *testing.T) {
 			n := w.nodes[id]
 			w.within(time.Second, "the process ends", n.ended)
 			f := n.fatal()
-			if f.Reason != ReasonFounders || !strings.Contains(f.Error(), "only node 3 lists 4") {
+			if f.Reason != ReasonInitialVoters || !strings.Contains(f.Error(), "only node 3 lists 4") {
 				t.Errorf("node %d: %v (%v)", id, f, f.Reason)
 			}
 		}
@@ -410,7 +410,7 @@ func TestBootstrapDecision(t *testing.T) {
 	member := func(id int32, founders ...metadata.Founder) *clusterv1.Hello {
 		return &clusterv1.Hello{
 			NodeId: id, State: clusterv1.NodeState_NODE_STATE_MEMBER,
-			ClusterId: clusterID(founders), FoundingSet: founderMessages(founders),
+			ClusterId: clusterID(founders), FoundingSet: encodeInitialVoters(founders),
 		}
 	}
 	self := metadata.Founder{Node: 2, Directory: [16]byte{15: 2}}
@@ -431,16 +431,16 @@ func TestBootstrapDecision(t *testing.T) {
 		{name: "one missing", heard: []*clusterv1.Hello{hello(1, 1, 1, 2, 3)}},
 		{name: "all, and one has not met all", heard: []*clusterv1.Hello{met(1, 1, 2, 3), met(3)}},
 		{name: "all", heard: []*clusterv1.Hello{met(1, 1, 2, 3), met(3, 1, 2, 3)}, found: 3},
-		{name: "one has met another", heard: []*clusterv1.Hello{met(1, 1, 2, 3), met(3, 1, 9, 3)}, reason: ReasonFounders, text: "two processes use --node-id 2"},
-		{name: "another set", heard: []*clusterv1.Hello{hello(1, 1, 1, 2)}, reason: ReasonFounders, text: "only node 2 lists 3"},
-		{name: "copied directory", heard: []*clusterv1.Hello{hello(1, 2, 1, 2, 3)}, reason: ReasonFounders, text: "same directory id"},
-		{name: "two peers with a copy", heard: []*clusterv1.Hello{hello(1, 1, 1, 2, 3), hello(3, 1, 1, 2, 3)}, reason: ReasonFounders, text: "nodes 1 and 3"},
+		{name: "one has met another", heard: []*clusterv1.Hello{met(1, 1, 2, 3), met(3, 1, 9, 3)}, reason: ReasonInitialVoters, text: "two processes use --node-id 2"},
+		{name: "another set", heard: []*clusterv1.Hello{hello(1, 1, 1, 2)}, reason: ReasonInitialVoters, text: "only node 2 lists 3"},
+		{name: "copied directory", heard: []*clusterv1.Hello{hello(1, 2, 1, 2, 3)}, reason: ReasonInitialVoters, text: "same directory id"},
+		{name: "two peers with a copy", heard: []*clusterv1.Hello{hello(1, 1, 1, 2, 3), hello(3, 1, 1, 2, 3)}, reason: ReasonInitialVoters, text: "nodes 1 and 3"},
 		{name: "one was quicker", heard: []*clusterv1.Hello{member(1, one, self, three)}, found: 3},
 		{name: "members without us", heard: []*clusterv1.Hello{member(1, one, three)}},
 		{name: "members with another directory", heard: []*clusterv1.Hello{wiped}, reason: ReasonNotMember, text: "mount"},
 		{name: "members that have removed us", heard: []*clusterv1.Hello{removed}},
 		{name: "peers that bootstrap without us", heard: []*clusterv1.Hello{hello(1, 1, 1, 3), hello(3, 3, 1, 3)}},
-		{name: "an id that does not follow", heard: []*clusterv1.Hello{lying}, reason: ReasonFounders, text: "its initial voters yield"},
+		{name: "an id that does not follow", heard: []*clusterv1.Hello{lying}, reason: ReasonInitialVoters, text: "its initial voters yield"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			b := newBootstrap(&Options{NodeID: 2, DirectoryID: self.Directory, Peers: []Peer{{ID: 1}, {ID: 3}}})

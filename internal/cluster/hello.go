@@ -16,17 +16,17 @@ import (
 func (c *Cluster) hello() *clusterv1.Hello {
 	h := &clusterv1.Hello{
 		ProtocolMin: rpc.ProtocolMin, ProtocolMax: rpc.ProtocolMax, NodeId: c.opts.NodeID, DirectoryId: c.opts.DirectoryID[:],
-		Incarnation: c.opts.Incarnation[:], Founders: c.opts.founders(), State: clusterv1.NodeState_NODE_STATE_PRISTINE,
+		Incarnation: c.opts.Incarnation[:], Founders: c.opts.initialVoters(), State: clusterv1.NodeState_NODE_STATE_PRISTINE,
 		RaftAddress: c.opts.RaftAddr, Version: c.opts.Version, Starting: c.member.current.Load() == nil, Authorizer: c.opts.Authorizer,
 		PresetClusterId: c.opts.ClusterID, Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.opts.Kafka,
 	}
 	if id := c.id.Load(); id != nil {
 		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.networkID, id.Generation
-		h.FoundingSet, h.HasSeed = founderMessages(id.Founders), !id.Joined && c.seeds.image.Load() != nil
+		h.FoundingSet, h.HasSeed = encodeInitialVoters(id.Founders), !id.Joined && c.seeds.image.Load() != nil
 		return h
 	}
-	if met := c.metFounders.Load(); met != nil {
-		h.FoundingSet = founderMessages(*met)
+	if met := c.metInitialVoters.Load(); met != nil {
+		h.FoundingSet = encodeInitialVoters(*met)
 	}
 	h.Restore = c.restoreOffer()
 	return h
@@ -44,12 +44,12 @@ func (c *Cluster) handshake(ctx context.Context, id int32) (*clusterv1.Hello, er
 		c.checkDuplicate(err)
 		return nil, err
 	}
-	c.noteHello(h)
+	c.applyHello(h)
 	return h, nil
 }
 
-// noteHello processes the response to a handshake.
-func (c *Cluster) noteHello(h *clusterv1.Hello) {
+// applyHello processes the response to a handshake.
+func (c *Cluster) applyHello(h *clusterv1.Hello) {
 	c.checkGeneration(h)
 	c.learnAddress(h)
 	if own := c.networkID(); own == "" || h.GetClusterId() != own || len(h.GetMembers()) == 0 {
@@ -60,7 +60,7 @@ func (c *Cluster) noteHello(h *clusterv1.Hello) {
 		c.book.Vouch(m.GetNodeId(), m.GetRaftAddress())
 		told[m.GetNodeId()] = m.GetRaftAddress()
 	}
-	if c.astray() { // any of them may be the leader, which needs this node's address
+	if c.needsJoinAddresses() { // any of them may be the leader, which needs this node's address
 		c.book.SetTold(told)
 	}
 }
@@ -87,7 +87,7 @@ func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 			c.noteMemberAt(rpc.Endpoint{Node: h.GetNodeId(), Address: e.Address})
 		}
 		c.peers.NoteHandshake(h.GetNodeId(), e)
-		c.compareRights(h)
+		c.compareAuthorizer(h)
 	}
 }
 
@@ -95,15 +95,15 @@ func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 // all nodes while it knows no leader.
 const introduceEvery = time.Second
 
-// unheardOf reports whether this node has joined the cluster but its address is not in the metadata yet.
-func (c *Cluster) unheardOf() bool {
+// addressUnpublished reports whether this node has joined the cluster but its address is not in the metadata yet.
+func (c *Cluster) addressUnpublished() bool {
 	own := c.Image().Broker(c.opts.NodeID)
 	return c.identity().Joined && (own == nil || own.Awaited())
 }
 
-// astray reports whether this node knows no leader and should look for members at the --join addresses. It may
+// needsJoinAddresses reports whether this node knows no leader and should look for members at the --join addresses. It may
 // have no log with their addresses yet, or all nodes may have moved while it was down.
-func (c *Cluster) astray() bool {
+func (c *Cluster) needsJoinAddresses() bool {
 	leader, _ := c.Leader()
 	return leader == NoNode && len(c.opts.Join) > 0
 }
@@ -127,7 +127,7 @@ func (c *Cluster) introduce(ctx context.Context) {
 		}
 		for _, id := range c.book.Known() {
 			if leader != NoNode && c.outside(id, leader) {
-				if c.lifecycle.epoch.Load() != 0 { // until this node is registered, checkStrangers may be using the connection
+				if c.lifecycle.epoch.Load() != 0 { // until this node is registered, checkForeignPeers may be using the connection
 					c.peers.Disconnect(id)
 				}
 				delete(met, id) // it may join again
@@ -140,7 +140,7 @@ func (c *Cluster) introduce(ctx context.Context) {
 			if err != nil {
 				continue
 			}
-			met[id] = !c.foreign.record(id, h.GetClusterId(), c.networkID()) && !c.unheardOf()
+			met[id] = !c.foreign.record(id, h.GetClusterId(), c.networkID()) && !c.addressUnpublished()
 			if h.GetRemoved() && leader == NoNode {
 				removed++
 				if removed == removedTwice {
@@ -149,11 +149,11 @@ func (c *Cluster) introduce(ctx context.Context) {
 			}
 		}
 		for _, address := range c.opts.Join {
-			if !c.astray() {
+			if !c.needsJoinAddresses() {
 				break
 			}
 			if h, err := c.meet(ctx, address); err == nil {
-				c.noteHello(h)
+				c.applyHello(h)
 			}
 		}
 		_ = clock.Sleep(ctx, introduceEvery)

@@ -30,20 +30,20 @@ func (c *Cluster) chooseSeed(ctx context.Context, b *bootstrap) error {
 		}
 		return b.heard[node].GetKafka().GetMetadataEnd()
 	}
-	newest := slices.MaxFunc(b.founders, func(x, y int32) int { return metadata.CompareKafkaPositions(end(x), end(y)) })
+	newest := slices.MaxFunc(b.initialVoters, func(x, y int32) int { return metadata.CompareKafkaPositions(end(x), end(y)) })
 	seed, err := c.seeds.of(ctx, newest)
 	if err != nil {
 		return err
 	}
 	voters := seed.KafkaOrigin().GetVoters()
-	if absent := without(voters, b.founders); 2*len(absent) >= len(voters) {
-		return fatalf(ReasonFounders, "the import needs a majority of Kafka's voters (%s), but the initial voters are %s; "+
-			"list Kafka's controllers in controller.quorum.voters", idList(voters), idList(b.founders))
+	if absent := without(voters, b.initialVoters); 2*len(absent) >= len(voters) {
+		return fatalf(ReasonInitialVoters, "the import needs a majority of Kafka's voters (%s), but the initial voters are %s; "+
+			"list Kafka's controllers in controller.quorum.voters", idList(voters), idList(b.initialVoters))
 	}
 	for _, caller := range c.kafkaCallers.Range {
 		h := caller.(*clusterv1.Hello)
 		if err := controller.CheckKafkaData(seed, h.GetNodeId(), h.GetKafka()); err != nil {
-			return fatalf(ReasonFounders, "%s", err.Message)
+			return fatalf(ReasonInitialVoters, "%s", err.Message)
 		}
 	}
 	c.log.Info("chose newest Kafka metadata", "source_node", newest, "epoch", end(newest).GetEpoch(), "offset", end(newest).GetOffset())
@@ -135,7 +135,7 @@ func AwaitKafkaApproval(ctx context.Context, o Options) error {
 // expectsCalls reports whether this node waits claimWait for calls of other nodes before it bootstraps.
 func (c *Cluster) expectsCalls() bool {
 	if seed := c.seeds.image.Load(); seed != nil {
-		return len(without(seed.AwaitedBrokers(), c.opts.founders())) > 0
+		return len(without(seed.AwaitedBrokers(), c.opts.initialVoters())) > 0
 	}
 	return c.opts.Listed
 }
@@ -150,7 +150,7 @@ func (b *bootstrap) checkBothImport(h *clusterv1.Hello) error {
 	if b.opts.Kafka == nil {
 		importing, empty = empty, importing
 	}
-	return fatalf(ReasonFounders, "node %d imports Kafka's data, but initial voter %d has an empty data directory; mount its volume or, "+
+	return fatalf(ReasonInitialVoters, "node %d imports Kafka's data, but initial voter %d has an empty data directory; mount its volume or, "+
 		"if the disk is lost, remove node %[2]d from controller.quorum.voters on all nodes, and start it with replace.disk=true", importing, empty)
 }
 

@@ -75,7 +75,7 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 		return nil, loop.ErrNotController
 	}
 	if img.Replicates() && c.answersSoon(ctx, node) {
-		if a, err := c.takeVote(ctx, img, node); a != nil || err != nil {
+		if a, err := c.demoteBeforeRemoval(ctx, img, node); a != nil || err != nil {
 			return a, err
 		}
 		if img.Broker(node) == nil {
@@ -133,10 +133,10 @@ func refusal(format string, args ...any) *clusterv1.Answer {
 	return &clusterv1.Answer{Code: int32(metadata.CodeInvalidRequest), Message: fmt.Sprintf(format, args...)}
 }
 
-// takeVote demotes a live node that is the only voter or one of two, and returns a response that tells the
+// demoteBeforeRemoval demotes a live node that is the only voter or one of two, and returns a response that tells the
 // operator to stop it, or why it cannot be demoted. It returns nil for a node that can be stopped without a
 // demotion.
-func (c *Cluster) takeVote(ctx context.Context, img *metadata.Image, node int32) (*clusterv1.Answer, error) {
+func (c *Cluster) demoteBeforeRemoval(ctx context.Context, img *metadata.Image, node int32) (*clusterv1.Answer, error) {
 	conf := c.configuration()
 	voters := otherVoters(conf, NoNode)
 	if !slices.Contains(voters, node) {

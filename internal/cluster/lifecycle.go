@@ -116,7 +116,7 @@ func (l *lifecycle) registerOnce(ctx context.Context, req *clusterv1.RegisterReq
 	if leader == NoNode {
 		return nil, errors.New("the metadata log has no known leader; a majority of the voters must be running")
 	}
-	if err := l.cluster.checkStrangers(ctx); err != nil {
+	if err := l.cluster.checkForeignPeers(ctx); err != nil {
 		return nil, err
 	}
 	if leader == l.cluster.opts.NodeID {
@@ -260,7 +260,7 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 	case metadata.CodeNone:
 		answered := &answeredBeat{sent, r.GetImageIndex(), time.Duration(r.GetSilenceMs()) * time.Millisecond}
 		l.answered.Store(answered)
-		l.cluster.touchByBeat(answered)
+		l.cluster.recordBeatContact(answered)
 	case metadata.CodeStaleBrokerEpoch:
 		return fatalf(ReasonDuplicate, "node %d lost its registration (broker epoch %d): %s; two processes use the same --node-id, so stop one of them", l.cluster.opts.NodeID, l.epoch.Load(), r.GetMessage())
 	case metadata.CodeBrokerIDNotRegistered:

@@ -36,7 +36,7 @@ func (c *Cluster) locate(ctx context.Context) error {
 		return nil
 	}
 	var last location
-	if err := c.loadNote(locationName, &last); err != nil {
+	if err := c.loadStateFile(locationName, &last); err != nil {
 		last = location{} // the metadata log has the address too
 	}
 	now := location{ClusterID: c.ClusterID(), RaftAddr: c.opts.RaftAddr, Excluded: last.Excluded}
@@ -55,7 +55,7 @@ func (c *Cluster) locate(ctx context.Context) error {
 		} else {
 			// This must be durable before the node registers its new address. Afterward, a restart could no
 			// longer detect the move.
-			c.saveNote(locationName, now)
+			c.saveStateFile(locationName, now)
 		}
 	}
 	c.location.Store(&now)

@@ -164,7 +164,7 @@ func TestFollowerMeetsTheLeaderWhereItsSnapshotEnds(t *testing.T) {
 			recs := []*metadata.Record{producerIDs(int64(i) * 1000)}
 			if i == 2 {
 				recs = append(recs, &metadata.Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{
-					ClusterId: cluster, Founders: founderMessages(founders), Generation: 1,
+					ClusterId: cluster, Founders: encodeInitialVoters(founders), Generation: 1,
 				}}})
 			}
 			history = append(history, entry(t, i, 3, 3, recs...))

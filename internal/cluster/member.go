@@ -41,8 +41,8 @@ type member struct {
 	fatal    func(error)
 	// setMembers is called with the Raft configuration of each new instance. An error is fatal.
 	setMembers func(raft.Configuration) error
-	// campaignAtOnce may make a new instance a candidate without waiting for the election timeout.
-	campaignAtOnce func(*instance)
+	// campaignImmediately may make a new instance a candidate without waiting for the election timeout.
+	campaignImmediately func(*instance)
 	// heard returns when a message from another node last arrived.
 	heard func(node int32) time.Time
 	// probe makes another node write to the disk of its metadata log.
@@ -214,7 +214,7 @@ func (m *member) start() (*instance, error) {
 		m.stop(inst)
 		return nil, err
 	}
-	inst.work.Go(func() { m.campaignAtOnce(inst) })
+	inst.work.Go(func() { m.campaignImmediately(inst) })
 	return inst, nil
 }
 

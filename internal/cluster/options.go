@@ -371,8 +371,8 @@ func (o *Options) joins() bool {
 // mayReplaceDisk reports whether this node may take the place of a member whose disk is lost.
 func (o *Options) mayReplaceDisk() bool { return o.ReplaceDisk || o.ReplaceDiskAuto }
 
-// founders returns the sorted ids of this node and its peers.
-func (o *Options) founders() []int32 {
+// initialVoters returns the sorted ids of this node and its peers.
+func (o *Options) initialVoters() []int32 {
 	ids := []int32{o.NodeID}
 	for _, p := range o.Peers {
 		ids = append(ids, p.ID)

@@ -79,19 +79,19 @@ func (b *bootstrap) checkSameRestore(h *clusterv1.Hello) error {
 		return nil
 	}
 	const none = "no restore.from"
-	return fatalf(ReasonFounders, "node %d has %s, but node %d has %s; give all initial voters the same restore properties",
+	return fatalf(ReasonInitialVoters, "node %d has %s, but node %d has %s; give all initial voters the same restore properties",
 		b.opts.NodeID, cmp.Or(own, none), h.GetNodeId(), cmp.Or(other, none))
 }
 
 // seedFromBackup stores the seed of a restore, or sets b.restoreWait. The initial voters must have agreed on each other.
 func (c *Cluster) seedFromBackup(ctx context.Context, b *bootstrap) (err error) {
-	if first := b.founders[0]; first != c.opts.NodeID {
+	if first := b.initialVoters[0]; first != c.opts.NodeID {
 		b.restoreWait = fmt.Sprintf("node %d, which reads the restore point; see its log", first)
 		return nil
 	}
 	if b.restore == nil {
 		if b.restore, err = c.opts.Restore.Load(ctx); err != nil {
-			return fatalf(ReasonFounders, "cannot restore the cluster: %w", err)
+			return fatalf(ReasonInitialVoters, "cannot restore the cluster: %w", err)
 		}
 	}
 	brokers, wanted := c.restoreBrokers(b)
@@ -103,7 +103,7 @@ func (c *Cluster) seedFromBackup(ctx context.Context, b *bootstrap) (err error) 
 	}
 	seed, err := b.restore.Seed(brokers)
 	if err != nil {
-		return fatalf(ReasonFounders, "cannot restore the cluster: %w", err)
+		return fatalf(ReasonInitialVoters, "cannot restore the cluster: %w", err)
 	}
 	return c.seeds.store(seed)
 }
@@ -113,7 +113,7 @@ func (c *Cluster) seedFromBackup(ctx context.Context, b *bootstrap) (err error) 
 func (c *Cluster) restoreBrokers(b *bootstrap) (brokers []*clusterv1.RestoreOffer_Broker, wanted int) {
 	known := map[int32]*clusterv1.RestoreOffer_Broker{}
 	offers := []*clusterv1.RestoreOffer{c.restoreOffer()}
-	for _, id := range b.founders[1:] {
+	for _, id := range b.initialVoters[1:] {
 		offers = append(offers, b.heard[id].GetRestore())
 	}
 	for _, offer := range offers {
@@ -122,7 +122,7 @@ func (c *Cluster) restoreBrokers(b *bootstrap) (brokers []*clusterv1.RestoreOffe
 		}
 	}
 	ids := slices.Sorted(maps.Keys(known))
-	voters := without(ids, without(ids, b.founders))
+	voters := without(ids, without(ids, b.initialVoters))
 	wanted = cmp.Or(c.opts.Restore.Brokers, len(voters), b.restore.Brokers(), 1)
 	if wanted <= len(voters) {
 		ids = voters

@@ -121,7 +121,7 @@ func (s *seeds) Resume(progress metadata.Seeding) (*controller.Seed, error) {
 
 // Fetch implements clusterv1.SeedsServer.
 func (s *seeds) Fetch(_ *clusterv1.SeedRequest, stream grpc.ServerStreamingServer[clusterv1.SeedChunk]) error {
-	if caller, _ := rpc.CallerFrom(stream.Context()); !slices.Contains(s.cluster.opts.founders(), caller.NodeID) {
+	if caller, _ := rpc.CallerFrom(stream.Context()); !slices.Contains(s.cluster.opts.initialVoters(), caller.NodeID) {
 		return status.Errorf(codes.PermissionDenied, "node %d is not an initial voter", caller.NodeID)
 	}
 	img := s.image.Load()

@@ -109,8 +109,8 @@ func (s service) Session(stream grpc.BidiStreamingServer[clusterv1.Beat, cluster
 func (c *Cluster) answerBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 	r, err := c.ctl.Beat(b)
 	if err == nil {
-		c.touchAsLeader()
-		r.SilenceMs = uint32(c.sinceTouch().Milliseconds())
+		c.recordLeaderContact()
+		r.SilenceMs = uint32(c.sinceContact().Milliseconds())
 	}
 	return r, err
 }

@@ -22,7 +22,7 @@ func TestFoundingWritesTheLinesOfAnElection(t *testing.T) {
 		c.start()
 		defer c.end()
 		start := time.Now()
-		if err := c.nodes[0].instance().Campaign(t.Context(), CauseFounding, nil); err != nil {
+		if err := c.nodes[0].instance().Campaign(t.Context(), CauseBootstrap, nil); err != nil {
 			t.Fatal(err)
 		}
 		l := c.leader(time.Second)
@@ -68,7 +68,7 @@ func TestSingleVoter(t *testing.T) {
 		c.start()
 		defer c.end()
 		start := time.Now()
-		if err := c.nodes[0].instance().Campaign(t.Context(), CauseFounding, nil); err != nil {
+		if err := c.nodes[0].instance().Campaign(t.Context(), CauseBootstrap, nil); err != nil {
 			t.Fatal(err)
 		}
 		l := c.leader(time.Second)

@@ -88,11 +88,11 @@ type Cause string
 
 // The causes of an election.
 const (
-	CauseTimeout  Cause = "timeout"  // the heartbeat timeout expired
-	CauseDead     Cause = "dead"     // the leader's process is known to have exited
-	CauseLate     Cause = "late"     // this leader's lease expired, and a majority is responding again
-	CauseTransfer Cause = "transfer" // the leader requested it
-	CauseFounding Cause = "founding" // the first election, or a single voter
+	CauseTimeout   Cause = "timeout"  // the heartbeat timeout expired
+	CauseDead      Cause = "dead"     // the leader's process is known to have exited
+	CauseLate      Cause = "late"     // this leader's lease expired, and a majority is responding again
+	CauseTransfer  Cause = "transfer" // the leader requested it
+	CauseBootstrap Cause = "founding" // the first election, or a single voter
 )
 
 // Transport serves raft/v1 and passes its calls to the attached instance.

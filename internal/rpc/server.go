@@ -64,12 +64,12 @@ type Server struct {
 	services      map[string]*service
 	streamHandler StreamHandler // nil: streams are rejected
 
-	streams   sync.WaitGroup // the running stream handlers
-	strangers turns.Limit    // connections whose caller has not identified itself yet
+	streams      sync.WaitGroup // the running stream handlers
+	unidentified turns.Limit    // connections whose caller has not identified itself yet
 }
 
-// mostStrangers limits the unidentified connections per address. A node has one or two, briefly.
-const mostStrangers = 200
+// maxUnidentified limits the unidentified connections per address. A node has one or two, briefly.
+const maxUnidentified = 200
 
 // service is a registered gRPC service.
 type service struct {
@@ -89,7 +89,7 @@ func Listen(ctx context.Context, o ServerOptions) (*Server, error) {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}
-	s := &Server{opts: o, refusals: newRefusals(), listener: accept.Retry(listener{l}, o.Logger), services: map[string]*service{}, strangers: turns.Limit{Most: mostStrangers}}
+	s := &Server{opts: o, refusals: newRefusals(), listener: accept.Retry(listener{l}, o.Logger), services: map[string]*service{}, unidentified: turns.Limit{Most: maxUnidentified}}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.grpc = grpc.NewServer(
 		grpc.UnknownServiceHandler(s.serve),

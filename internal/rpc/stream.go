@@ -69,10 +69,10 @@ type splitter struct {
 // ServerHandshake implements credentials.TransportCredentials. gRPC calls it in a goroutine of the connection.
 func (c splitter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	from, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-	if !c.server.strangers.Enter(from) {
-		return nil, nil, fmt.Errorf("rpc: %s already has %d unidentified connections", from, mostStrangers)
+	if !c.server.unidentified.Enter(from) {
+		return nil, nil, fmt.Errorf("rpc: %s already has %d unidentified connections", from, maxUnidentified)
 	}
-	defer c.server.strangers.Leave(from)
+	defer c.server.unidentified.Leave(from)
 	defer context.AfterFunc(c.server.stopping, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })() // shutdown would otherwise wait for the handshake
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(raw, first); err != nil {

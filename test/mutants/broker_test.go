@@ -26,7 +26,7 @@ var brokerMutants = []mutant{
 		Bug:   "a client that has written to a topic may do so for ever",
 		Tests: tests{"internal/broker": "TestRevokedRights"},
 		Edits: []edit{{
-			File: "internal/broker/rights_kept.go",
+			File: "internal/broker/authorization_cache.go",
 			Old:  `if g.edition != by || g.byID != byID {`,
 			New:  `if g.edition != by && !MUTATED || g.byID != byID {`,
 		}},

@@ -57,8 +57,8 @@ var clusterMutants = []mutant{
 		Tests: tests{"internal/cluster": "TestWipedFounderHasNoVote|TestBootstrapDecision"},
 		Edits: []edit{{
 			File: "internal/cluster/bootstrap.go",
-			Old:  `case founders[at].Directory != b.opts.DirectoryID:`,
-			New:  `case founders[at].Directory != b.opts.DirectoryID && !MUTATED:`,
+			Old:  `case initialVoters[at].Directory != b.opts.DirectoryID:`,
+			New:  `case initialVoters[at].Directory != b.opts.DirectoryID && !MUTATED:`,
 		}},
 	},
 	{

@@ -66,7 +66,7 @@ var fileMutants = []mutant{
 		Bug:   "a node that has lost raft.db starts from its snapshot",
 		Tests: tests{"test/fake/corruption": "TestSweep"},
 		Edits: []edit{{
-			File: "internal/cluster/founding.go",
+			File: "internal/cluster/initial_voters.go",
 			Old:  `last == 0 && term == 0`,
 			New:  `last == 0 && term == 0 && !MUTATED`,
 		}},

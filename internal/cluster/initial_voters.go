@@ -26,57 +26,57 @@ const (
 	lateVoterWait = 100 * time.Millisecond
 )
 
-// found makes this node a member of a new cluster. It writes the bootstrap entry first and the identity second.
-func (c *Cluster) found(founders []metadata.Founder) error {
-	entry := &raft.Log{Index: 1, Term: 0, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(founders))}
+// bootstrapCluster makes this node a member of a new cluster. It writes the bootstrap entry first and the identity second.
+func (c *Cluster) bootstrapCluster(initialVoters []metadata.Founder) error {
+	entry := &raft.Log{Index: 1, Term: 0, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(initialVoters))}
 	if err := c.member.stores.Log.StoreLog(entry); err != nil {
 		return fatalf(ReasonStorage, "write the bootstrap entry: %w", err)
 	}
-	return c.saveIdentity(founders)
+	return c.saveIdentity(initialVoters)
 }
 
 // saveIdentity stores the cluster id and the initial voters in the data directory.
-func (c *Cluster) saveIdentity(founders []metadata.Founder) error {
-	id := Identity{ClusterID: cmp.Or(c.opts.ClusterID, clusterID(founders)), Founders: founders, Generation: 1}
+func (c *Cluster) saveIdentity(initialVoters []metadata.Founder) error {
+	id := Identity{ClusterID: cmp.Or(c.opts.ClusterID, clusterID(initialVoters)), Founders: initialVoters, Generation: 1}
 	if err := c.opts.SaveIdentity(id); err != nil {
 		return fatalf(ReasonStorage, "store the cluster id: %w", err)
 	}
 	c.setIdentity(id)
 	level := slog.LevelInfo
-	if len(founders) == 1 {
+	if len(initialVoters) == 1 {
 		level = slog.LevelDebug // part of the normal first start of a single node
 	}
-	c.log.Log(context.Background(), level, "bootstrapped cluster", "node", c.opts.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(founderIDs(founders)))
-	if len(configurationOf(founders).Servers) == 2 {
+	c.log.Log(context.Background(), level, "bootstrapped cluster", "node", c.opts.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(initialVoterIDs(initialVoters)))
+	if len(configurationOf(initialVoters).Servers) == 2 {
 		c.log.Warn("a two-node cluster tolerates no failure; losing either node stops all metadata changes")
 	}
 	return nil
 }
 
-// resumeFounding reads the initial voters from the bootstrap entry of a node that stopped before it saved its
+// resumeBootstrap reads the initial voters from the bootstrap entry of a node that stopped before it saved its
 // identity. Such a node has never been a leader or a follower, because Raft starts later.
-func (c *Cluster) resumeFounding() error {
+func (c *Cluster) resumeBootstrap() error {
 	var entry raft.Log
 	if err := c.member.stores.Log.GetLog(1, &entry); err != nil || entry.Type != raft.LogConfiguration || entry.Term != 0 {
 		return fatalf(ReasonNotMember, "the data directory has a metadata log but no cluster id, and the log does not start with a bootstrap "+
 			"entry: meta.properties was lost, or the log was copied from elsewhere; restore the whole directory (%v)", err)
 	}
-	founders, err := foundersOf(raft.DecodeConfiguration(entry.Data))
+	initialVoters, err := initialVotersOf(raft.DecodeConfiguration(entry.Data))
 	if err != nil {
 		return fatalf(ReasonStorage, "invalid bootstrap entry in the metadata log: %w", err)
 	}
-	if !slices.Contains(founders, metadata.Founder{Node: c.opts.NodeID, Directory: c.opts.DirectoryID}) {
+	if !slices.Contains(initialVoters, metadata.Founder{Node: c.opts.NodeID, Directory: c.opts.DirectoryID}) {
 		return fatalf(ReasonNotMember, "the metadata log in this directory belongs to another node: its initial voters are %s, and node %d "+
 			"with directory %s is not one of them",
-			idList(founderIDs(founders)), c.opts.NodeID, rpc.FormatUUID(c.opts.DirectoryID))
+			idList(initialVoterIDs(initialVoters)), c.opts.NodeID, rpc.FormatUUID(c.opts.DirectoryID))
 	}
-	return c.saveIdentity(founders)
+	return c.saveIdentity(initialVoters)
 }
 
-// campaignAtOnce starts an election without waiting for the election timeout, in the two cases where no other
+// campaignImmediately starts an election without waiting for the election timeout, in the two cases where no other
 // node would campaign: this node is the only voter, or it has the lowest id in a cluster that has no term yet
 // and a majority has bootstrapped. The first election is then neither delayed nor split.
-func (c *Cluster) campaignAtOnce(inst *instance) {
+func (c *Cluster) campaignImmediately(inst *instance) {
 	conf := inst.configuration()
 	untouched := func() bool {
 		leader, _ := inst.raft.LeaderWithID()
@@ -84,20 +84,20 @@ func (c *Cluster) campaignAtOnce(inst *instance) {
 	}
 	switch {
 	case onlyVoter(conf, c.opts.NodeID):
-	case inst.raft.CurrentTerm() > 0 || conf.Servers[0].ID != raftrpc.ServerID(c.opts.NodeID) || !c.majorityFounded(inst, conf):
+	case inst.raft.CurrentTerm() > 0 || conf.Servers[0].ID != raftrpc.ServerID(c.opts.NodeID) || !c.majorityBootstrapped(inst, conf):
 		return
 	default:
 		quiet := untouched
 		untouched = func() bool { return quiet() && inst.raft.CurrentTerm() == 0 }
 	}
-	if err := inst.rpc.Campaign(inst.ctx, raftrpc.CauseFounding, untouched); err != nil && inst.ctx.Err() == nil {
+	if err := inst.rpc.Campaign(inst.ctx, raftrpc.CauseBootstrap, untouched); err != nil && inst.ctx.Err() == nil {
 		c.log.Debug("cannot start election immediately; waiting for the election timeout", "error", err)
 	}
 }
 
-// majorityFounded waits until all voters have bootstrapped, or until a majority has and lateVoterWait has
+// majorityBootstrapped waits until all voters have bootstrapped, or until a majority has and lateVoterWait has
 // passed. It returns false if a term starts in the meantime.
-func (c *Cluster) majorityFounded(inst *instance, conf raft.Configuration) bool {
+func (c *Cluster) majorityBootstrapped(inst *instance, conf raft.Configuration) bool {
 	id := c.networkID()
 	var enough time.Time // when a majority was first seen to be ready
 	for inst.ctx.Err() == nil && inst.raft.CurrentTerm() == 0 {
@@ -157,19 +157,19 @@ func (c *Cluster) form(ctx context.Context) error {
 	case !known && last == 0 && (c.opts.joins() || has && len(snapshots) == 0 && c.opts.RaftListen != ""): // an interrupted join leaves a term
 		return c.join(ctx)
 	case has:
-		return c.resumeFounding()
+		return c.resumeBootstrap()
 	case known:
 		return fatalf(ReasonStorage, "the data directory belongs to cluster %s, but its metadata log (%s) is missing; "+
 			"mount the volume or, if the log is lost, move the data directory away and start the node with --replace-disk", c.ClusterID(), c.opts.Path)
 	}
-	founders, member, err := c.discover(ctx)
+	initialVoters, member, err := c.discover(ctx)
 	switch {
 	case err != nil:
 		return err
-	case founders == nil:
+	case initialVoters == nil:
 		return c.join(ctx, member)
 	}
-	return c.found(founders)
+	return c.bootstrapCluster(initialVoters)
 }
 
 // setIdentity publishes the identity of this node's cluster. It must be called only once.

@@ -457,7 +457,7 @@ func (w *rightsWorld) nameTopics(req any, names ...string) {
 // Each API has a question, and says what rights it needs.
 func TestEveryAPIHasRights(t *testing.T) {
 	for _, r := range apis() {
-		if len(r.rights) == 0 != r.isFree {
+		if len(r.permissions) == 0 != r.isFree {
 			t.Errorf("%s: the table does not say what rights it needs", r.name)
 		}
 		if len(questions[r.key]) == 0 {

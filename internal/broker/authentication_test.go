@@ -357,7 +357,7 @@ func TestDeletedUsersAreGone(t *testing.T) {
 		wantEqual(t, "closed", c.closed(), true)
 		do[*kmsg.MetadataResponse](stays, kmsg.NewPtrMetadataRequest(), 12)
 		synctest.Wait()
-		wantEqual(t, "connections that are remembered", len(b.broker.loggedIn.of("a")), 0)
+		wantEqual(t, "connections that are remembered", len(b.broker.userSessions.of("a")), 0)
 	}, withLogins)
 }
 

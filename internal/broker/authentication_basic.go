@@ -17,18 +17,18 @@ const basic = "BASIC"
 // LogIn authenticates a client of a non-Kafka port by its password, like SASL/PLAIN and with the same limits.
 // Any error other than ErrWrongPassword means that the password was not checked.
 func (b *Broker) LogIn(ctx context.Context, l *Logins, who audit.Who, password string) error {
-	right := false
-	check := func() { right = l.Server.CheckPassword(who.User, []byte(password)) }
+	valid := false
+	check := func() { valid = l.Server.CheckPassword(who.User, []byte(password)) }
 	if !l.Server.Hashes(who.User, []byte(password)) {
 		check()
 	} else if err := b.InTurn(ctx, who.Address, check); err != nil {
 		return err
 	}
-	if right {
-		b.metrics.logins.WithLabelValues(who.Listener, basic, "accepted").Inc()
+	if valid {
+		b.metrics.authentications.WithLabelValues(who.Listener, basic, "accepted").Inc()
 		return nil
 	}
-	b.metrics.logins.WithLabelValues(who.Listener, basic, "refused").Inc()
+	b.metrics.authentications.WithLabelValues(who.Listener, basic, "refused").Inc()
 	b.opts.Audit.Refused(who, audit.LogIn, basic, ErrWrongPassword.Error())
 	select {
 	case <-time.After(l.Delay):

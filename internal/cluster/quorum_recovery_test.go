@@ -66,7 +66,7 @@ func newLeftDisk(t *testing.T, l layout) *leftDisk {
 	topic := func(name string) *metadatav1.Record {
 		return &metadatav1.Record{Kind: &metadatav1.Record_Topic{Topic: &metadatav1.Topic{Id: fmt.Appendf(nil, "%16s", name), Name: name}}}
 	}
-	formed := &metadatav1.ClusterFormed{ClusterId: clusterID(founders), Founders: founderMessages(founders), Generation: 1}
+	formed := &metadatav1.ClusterFormed{ClusterId: clusterID(founders), Founders: encodeInitialVoters(founders), Generation: 1}
 	meta := &datadir.Meta{NodeID: 1, ClusterID: clusterID(founders), DirectoryID: founders[0].Directory}
 	d.must(errors.Join(vfs.MkdirAllDurable(d.fs, "data"), datadir.SaveMeta(d.fs, "data", meta)))
 
@@ -380,7 +380,7 @@ func TestAMajorityOfOlderCopies(t *testing.T) {
 			}
 		}
 		w.agree(time.Second)
-		time.Sleep(2 * noteCommitted)
+		time.Sleep(2 * committedInterval)
 		whole, older := w.nodes[2], []*node{w.nodes[1], w.nodes[3]}
 		for _, n := range w.nodes {
 			n.stop()

@@ -213,13 +213,13 @@ type holder struct {
 // holders are all whose answers a question is about.
 func (q *question) holders(r *row) []holder {
 	all := []holder{{what: "nothing"}}
-	rights := r.rights
+	rights := r.permissions
 	if q.need > 0 {
 		rights = rights[:q.need]
 	}
 	rights = rights[q.skip:]
 	named := false
-	bind := func(n right, pattern acl.PatternType, name string, permission acl.Permission) acl.Binding {
+	bind := func(n permission, pattern acl.PatternType, name string, permission acl.Permission) acl.Binding {
 		if n.on == acl.Cluster {
 			pattern, name = acl.Literal, acl.ClusterName // Kafka takes no other
 		} else {
@@ -232,7 +232,7 @@ func (q *question) holders(r *row) []holder {
 	}
 	of := cmp.Or(q.of, seen)
 	// with has the rights that leave picks: of each a binding.
-	with := func(what string, pick func(i int, n right) bool, pattern acl.PatternType, name string) holder {
+	with := func(what string, pick func(i int, n permission) bool, pattern acl.PatternType, name string) holder {
 		h := holder{what: what}
 		for i, n := range rights {
 			if pick(i, n) {
@@ -241,7 +241,7 @@ func (q *question) holders(r *row) []holder {
 		}
 		return h
 	}
-	main := func(_ int, n right) bool { return !n.instead }
+	main := func(_ int, n permission) bool { return !n.instead }
 	mains := 0
 	for _, n := range rights {
 		if !n.instead {
@@ -273,9 +273,9 @@ func (q *question) holders(r *row) []holder {
 		text := n.op.String() + " " + strings.ToLower(n.on.String())
 		switch {
 		case n.instead:
-			all = append(all, with(text+" instead", func(j int, m right) bool { return i == j || !m.instead && j != i-1 }, acl.Literal, of))
+			all = append(all, with(text+" instead", func(j int, m permission) bool { return i == j || !m.instead && j != i-1 }, acl.Literal, of))
 		case mains > 1:
-			all = append(all, with("not "+text, func(j int, m right) bool { return i != j && !m.instead }, acl.Literal, of))
+			all = append(all, with("not "+text, func(j int, m permission) bool { return i != j && !m.instead }, acl.Literal, of))
 		}
 	}
 	if named {
@@ -293,7 +293,7 @@ func (q *question) holders(r *row) []holder {
 // tell asks every question about the APIs with versions, as everybody, and returns the answers as the file has them.
 func (w *rightsWorld) tell(versions map[int16][2]int16) string {
 	var text strings.Builder
-	text.WriteString("# What Kafka 4.4.0 answers to who has which rights: see rights_test.go. Topics and groups are seen, hidden and gone.\n")
+	text.WriteString("# What Kafka 4.4.0 answers to who has which rights: see authorization_test.go. Topics and groups are seen, hidden and gone.\n")
 	for _, r := range apis() {
 		served, ok := versions[r.key]
 		if !ok {

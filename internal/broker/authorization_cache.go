@@ -11,9 +11,9 @@ import (
 // Produce and Fetch cache the authorizer's decisions for as long as its edition is unchanged. They therefore
 // query it once per topic, and a revocation takes effect with the next image.
 
-// granted caches the topics, or transactional ids, on which a connection's client was allowed an operation. It
+// grantCache caches the topics, or transactional ids, on which a connection's client was allowed an operation. It
 // belongs to the connection's reader.
-type granted struct {
+type grantCache struct {
 	edition *acl.Edition
 	byID    bool                // topics are identified by id
 	last    string              // the first topic; most connections use only one
@@ -28,9 +28,9 @@ const (
 	maxGrantedName = 249
 )
 
-func (g *granted) has(by *acl.Edition, byID bool, topic []byte) bool {
+func (g *grantCache) has(by *acl.Edition, byID bool, topic []byte) bool {
 	if g.edition != by || g.byID != byID {
-		*g = granted{edition: by, byID: byID}
+		*g = grantCache{edition: by, byID: byID}
 		return false
 	}
 	if g.last == string(topic) && g.last != "" {
@@ -40,7 +40,7 @@ func (g *granted) has(by *acl.Edition, byID bool, topic []byte) bool {
 	return ok
 }
 
-func (g *granted) add(topic []byte) {
+func (g *grantCache) add(topic []byte) {
 	switch {
 	case len(topic) > maxGrantedName:
 		return
@@ -54,7 +54,7 @@ func (g *granted) add(topic []byte) {
 }
 
 // authorizeTopic is like authorize, for a topic given by name or id, and uses the cache g. a must not be nil.
-func (s *session) authorizeTopic(a *acl.Authorizer, op acl.Operation, g *granted, byID bool, name []byte, id metadata.ID) error {
+func (s *session) authorizeTopic(a *acl.Authorizer, op acl.Operation, g *grantCache, byID bool, name []byte, id metadata.ID) error {
 	key := name
 	if byID {
 		key = id[:]

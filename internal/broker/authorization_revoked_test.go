@@ -132,7 +132,7 @@ func (c *boxController) show(img *metadata.Image) (before *metadata.Image) {
 
 // Who may write to all topics does not make a broker remember names that no topic can have.
 func TestLongNamesAreNotKept(t *testing.T) {
-	a, g := new(acl.Edition), granted{}
+	a, g := new(acl.Edition), grantCache{}
 	for length, kept := range map[int]bool{1: true, maxGrantedName: true, maxGrantedName + 1: false, 30_000: false} {
 		name := bytes.Repeat([]byte("x"), length)
 		g.has(a, false, name)

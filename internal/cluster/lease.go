@@ -26,7 +26,7 @@ import (
 
 // CutOff reports whether other brokers have probably taken over the partitions that this broker leads according
 // to its image. That is the case after two session timeouts without contact.
-func (c *Cluster) CutOff() bool { return c.sinceTouch() > 2*c.opts.Timing.Session }
+func (c *Cluster) CutOff() bool { return c.sinceContact() > 2*c.opts.Timing.Session }
 
 // Deposed reports whether this node is cut off while the cluster continues without it: a peer has just reported
 // a Raft leader that this node cannot hear, and changes that it lacks. It is never true if the quorum is lost.
@@ -38,26 +38,26 @@ func (c *Cluster) Deposed() bool {
 // Lease reports whether it is certain that no other broker leads the partitions that this broker leads
 // according to its image. The controller moves a leadership only after the session has expired, or else
 // notifies this broker immediately.
-func (c *Cluster) Lease() bool { return c.sinceTouch() < c.opts.Timing.Session }
+func (c *Cluster) Lease() bool { return c.sinceContact() < c.opts.Timing.Session }
 
-// sinceTouch returns the time since this node's last contact with the cluster.
-func (c *Cluster) sinceTouch() time.Duration {
-	return time.Since(c.began) - time.Duration(c.touched.Load())
+// sinceContact returns the time since this node's last contact with the cluster.
+func (c *Cluster) sinceContact() time.Duration {
+	return time.Since(c.began) - time.Duration(c.contactAt.Load())
 }
 
-// touch records that this node was in contact with the cluster at the given time. It ignores the zero time, and
+// recordContact records that this node was in contact with the cluster at the given time. It ignores the zero time, and
 // never moves the last contact backward.
-func (c *Cluster) touch(at time.Time) {
+func (c *Cluster) recordContact(at time.Time) {
 	for after := int64(at.Sub(c.began)); !at.IsZero(); {
-		if last := c.touched.Load(); after <= last || c.touched.CompareAndSwap(last, after) {
+		if last := c.contactAt.Load(); after <= last || c.contactAt.CompareAndSwap(last, after) {
 			return
 		}
 	}
 }
 
-// noteTouch checks whether this node is in contact with the cluster, and records the contact. It queries other
+// checkContact checks whether this node is in contact with the cluster, and records the contact. It queries other
 // nodes if necessary. It returns false if it cannot confirm contact.
-func (c *Cluster) noteTouch(ctx context.Context) bool {
+func (c *Cluster) checkContact(ctx context.Context) bool {
 	now := time.Now()
 	leader, _, leaderCtx := c.leader.get()
 	inst, answered := c.member.current.Load(), c.lifecycle.answered.Load()
@@ -65,9 +65,9 @@ func (c *Cluster) noteTouch(ctx context.Context) bool {
 	switch {
 	case inst == nil:
 		return false
-	case leads && c.touchAsLeader():
+	case leads && c.recordLeaderContact():
 		return true
-	case !leads && leader != NoNode && answered != nil && now.Sub(answered.sent) < 2*c.opts.Timing.Beat && c.touchByBeat(answered):
+	case !leads && leader != NoNode && answered != nil && now.Sub(answered.sent) < 2*c.opts.Timing.Beat && c.recordBeatContact(answered):
 		return true
 	}
 	asked, needed := []int32{leader}, 1 // the leader may not be the controller yet, or heartbeats are suspended
@@ -78,15 +78,15 @@ func (c *Cluster) noteTouch(ctx context.Context) bool {
 	defer cancel()
 	agreed := c.agree(ctx, asked, leader, needed)
 	if agreed {
-		c.touch(now)
+		c.recordContact(now)
 	}
 	return agreed
 }
 
-// touchAsLeader records when this node, the Raft leader, last heard from a majority. It returns false if the
+// recordLeaderContact records when this node, the Raft leader, last heard from a majority. It returns false if the
 // voters must be queried instead: after a pause of this process, the messages that it reads may have been sent
 // before another leader took over.
-func (c *Cluster) touchAsLeader() bool {
+func (c *Cluster) recordLeaderContact() bool {
 	inst := c.member.current.Load()
 	leader, _, _ := c.leader.get()
 	if inst == nil || leader != c.opts.NodeID || !c.ctl.Leads() && !c.hasImage(c.member.lastChange(inst)) {
@@ -94,10 +94,10 @@ func (c *Cluster) touchAsLeader() bool {
 	}
 	others, needed := majorityWith(inst, c.opts.NodeID)
 	if needed == 0 {
-		c.touch(time.Now())
+		c.recordContact(time.Now())
 		return true
 	}
-	if c.sinceTouch() > 2*c.opts.Timing.Beat {
+	if c.sinceContact() > 2*c.opts.Timing.Beat {
 		return false
 	}
 	heard := make([]time.Time, len(others))
@@ -105,17 +105,17 @@ func (c *Cluster) touchAsLeader() bool {
 		heard[i] = c.peers.Heard(id)
 	}
 	slices.SortFunc(heard, func(a, b time.Time) int { return b.Compare(a) })
-	c.touch(heard[needed-1])
+	c.recordContact(heard[needed-1])
 	return true
 }
 
-// touchByBeat records the contact that an accepted heartbeat proves. It returns false if this node's image is
+// recordBeatContact records the contact that an accepted heartbeat proves. It returns false if this node's image is
 // older than the controller's was.
-func (c *Cluster) touchByBeat(b *answeredBeat) bool {
+func (c *Cluster) recordBeatContact(b *answeredBeat) bool {
 	if !c.hasImage(b.index) {
 		return false
 	}
-	c.touch(b.sent.Add(-b.silence))
+	c.recordContact(b.sent.Add(-b.silence))
 	return true
 }
 

@@ -24,21 +24,21 @@ type Logins struct {
 	Renewal func(mechanism string) time.Duration // connections.max.reauth.ms; nil or 0: sessions do not expire
 }
 
-// login is the SASL state of a connection that must authenticate. Until it has, only ApiVersions, SaslHandshake
+// authState is the SASL state of a connection that must authenticate. Until it has, only ApiVersions, SaslHandshake
 // and SaslAuthenticate are served.
 //
 // A SASL session may expire. The client must then re-authenticate as the same user on the same connection, and
 // any other request closes the connection (KIP-368).
-type login struct {
+type authState struct {
 	*Logins
-	state   *sasl.Login
-	bare    bool          // frames are raw SASL tokens, as after SaslHandshake version 0
-	renewed time.Time     // when the last re-authentication started
-	ends    atomic.Int64  // session expiry in nanoseconds after Broker.began; 0: never
-	named   atomic.Bool   // the user is in the node's static configuration, so deleting a SCRAM user does not affect it
-	failed  error         // if set, the connection is closed once the response is written
-	noted   bool          // the failure has been logged
-	worked  time.Duration // CPU time spent on the last token
+	state         *sasl.Login
+	bare          bool          // frames are raw SASL tokens, as after SaslHandshake version 0
+	renewed       time.Time     // when the last re-authentication started
+	ends          atomic.Int64  // session expiry in nanoseconds after Broker.began; 0: never
+	named         atomic.Bool   // the user is in the node's static configuration, so deleting a SCRAM user does not affect it
+	failed        error         // if set, the connection is closed once the response is written
+	failureLogged bool          // the failure has been logged
+	worked        time.Duration // CPU time spent on the last token
 }
 
 // unauthenticatedFrame is the largest frame accepted before authentication, except for SaslAuthenticate.
@@ -47,19 +47,19 @@ const unauthenticatedFrame = 64 << 10
 // renewEvery is the minimum interval between re-authentications, as in Kafka.
 const renewEvery = time.Second
 
-// longestLogin caps the lifetime of a SASL session. A Duration holds 292 years. The margin prevents overflow
+// maxAuthLifetime caps the lifetime of a SASL session. A Duration holds 292 years. The margin prevents overflow
 // when the lifetime is added to a time, both here and in clients, which also compute in nanoseconds.
-const longestLogin = 100 * 365 * 24 * time.Hour
+const maxAuthLifetime = 100 * 365 * 24 * time.Hour
 
 // LoginTime converts an arbitrary number of milliseconds from a token or a property to a duration between zero
 // and a hundred years.
 func LoginTime(ms int64) time.Duration {
-	return time.Duration(min(max(ms, 0), longestLogin.Milliseconds())) * time.Millisecond
+	return time.Duration(min(max(ms, 0), maxAuthLifetime.Milliseconds())) * time.Millisecond
 }
 
 // frameLimit is FrameLimit before authentication. A short request is read even if it is not allowed yet, so
 // that the log can name it.
-func (l *login) frameLimit(key int16) int {
+func (l *authState) frameLimit(key int16) int {
 	if key == saslAuthenticateKey {
 		return l.Receive
 	}
@@ -69,18 +69,18 @@ func (l *login) frameLimit(key int16) int {
 	return min(l.Receive, unauthenticatedFrame)
 }
 
-// loginEnded reports whether the SASL session has expired. Any goroutine may call it.
-func (s *session) loginEnded() bool {
-	if s.login == nil {
+// authExpired reports whether the SASL session has expired. Any goroutine may call it.
+func (s *session) authExpired() bool {
+	if s.auth == nil {
 		return false
 	}
-	ends := s.login.ends.Load()
+	ends := s.auth.ends.Load()
 	return ends != 0 && int64(time.Since(s.broker.began)) >= ends
 }
 
 // admit returns an error if the connection's authentication state does not allow a request.
 func (s *session) admit(key int16) error {
-	l := s.login
+	l := s.auth
 	if l.failed != nil {
 		return l.failed
 	}
@@ -97,7 +97,7 @@ func (s *session) admit(key int16) error {
 		if key != apiVersionsKey && key != saslHandshakeKey && key != saslAuthenticateKey {
 			return fmt.Errorf("broker: %s request before SASL authentication; this listener requires security.protocol=SASL_PLAINTEXT or SASL_SSL", name())
 		}
-	case key != saslHandshakeKey && s.loginEnded():
+	case key != saslHandshakeKey && s.authExpired():
 		s.broker.metrics.expired.Inc()
 		return fmt.Errorf("broker: %s request from %q after the SASL session expired without re-authentication (connections.max.reauth.ms)", name(), s.user)
 	}
@@ -106,7 +106,7 @@ func (s *session) admit(key int16) error {
 
 // handshake starts an authentication or re-authentication. For version 0, it switches the listener to raw
 // tokens.
-func (l *login) handshake(s *session, mechanism string, version int16) (code int16) {
+func (l *authState) handshake(s *session, mechanism string, version int16) (code int16) {
 	if l.state.User() != "" {
 		if l.ends.Load() == 0 || !l.renewed.IsZero() && time.Since(l.renewed) < renewEvery {
 			return codeIllegalSASLState
@@ -114,7 +114,7 @@ func (l *login) handshake(s *session, mechanism string, version int16) (code int
 		l.renewed = time.Now()
 	}
 	if err := l.state.Handshake(mechanism); err != nil {
-		s.refuseLogin(err)
+		s.failAuthentication(err)
 		if errors.Is(err, sasl.ErrMechanism) {
 			return codeUnsupportedSASLMechanism
 		}
@@ -126,23 +126,23 @@ func (l *login) handshake(s *session, mechanism string, version int16) (code int
 
 // next processes one token from the client. It may block while it waits for a turn to hash a password, and
 // after a failure, to slow down password guessing.
-func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Duration, err error) {
+func (l *authState) next(s *session, token []byte) (reply []byte, lifetime time.Duration, err error) {
 	users := s.broker.Users()
 	reply, done, err := l.take(s, token)
 	if err != nil {
-		s.refuseLogin(err)
+		s.failAuthentication(err)
 		return nil, 0, err
 	}
 	if !done {
 		if why := l.state.Failing(); why != nil { // record it now, because many clients do not reply to an error challenge
-			s.noteRefusal(why)
+			s.recordAuthFailure(why)
 		}
 		return reply, 0, nil
 	}
 	l.expectTokens(s, false)
 	s.client.MarkAuthenticated()
 	if l.Renewal != nil {
-		lifetime = min(l.Renewal(l.state.Mechanism()), longestLogin)
+		lifetime = min(l.Renewal(l.state.Mechanism()), maxAuthLifetime)
 	}
 	limited := lifetime > 0
 	if at := l.state.Ends(); at != 0 { // the token may already have expired, within the allowed clock skew
@@ -156,12 +156,12 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 	}
 	l.ends.Store(ends)
 	if user := l.state.User(); s.user != user { // do not write during re-authentication: other goroutines may be reading
-		s.is(user)
+		s.setUser(user)
 	}
-	s.broker.metrics.logins.WithLabelValues(s.client.Endpoint().Name, l.state.Mechanism(), "accepted").Inc()
+	s.broker.metrics.authentications.WithLabelValues(s.client.Endpoint().Name, l.state.Mechanism(), "accepted").Inc()
 	if l.state.Mechanism() != sasl.OAuthBearer { // OAuth users belong to the identity provider, so they cannot be deleted here
 		l.named.Store(l.state.Named())
-		s.broker.loggedIn.add(s)
+		s.broker.userSessions.add(s)
 		if !l.state.Named() && s.broker.Users().Deleted(s.user, users) { // deleted while the password was being checked
 			s.client.Close(errNoUser)
 		}
@@ -170,7 +170,7 @@ func (l *login) next(s *session, token []byte) (reply []byte, lifetime time.Dura
 }
 
 // take passes a token to the SASL state machine. If a password must be hashed, it first waits for a turn.
-func (l *login) take(s *session, token []byte) (reply []byte, done bool, err error) {
+func (l *authState) take(s *session, token []byte) (reply []byte, done bool, err error) {
 	l.worked = 0
 	if !l.state.Hashes(token) {
 		return l.state.Next(token) // cheap, but may wait for an identity provider's keys
@@ -207,7 +207,7 @@ func (b *Broker) InTurn(ctx context.Context, address string, work func()) error 
 var errClientGone = errors.New("broker: the client closed the connection")
 
 // expectTokens tells the listener whether the next frames are raw SASL tokens instead of Kafka requests.
-func (l *login) expectTokens(s *session, bare bool) {
+func (l *authState) expectTokens(s *session, bare bool) {
 	if l.bare == bare {
 		return
 	}
@@ -219,33 +219,33 @@ func (l *login) expectTokens(s *session, bare bool) {
 	s.client.TakeTokens(limit)
 }
 
-// refuseLogin records a failed authentication and sleeps for the failure delay. The connection is closed once
+// failAuthentication records a failed authentication and sleeps for the failure delay. The connection is closed once
 // the response is written.
-func (s *session) refuseLogin(why error) {
-	s.login.failed = fmt.Errorf("broker: authentication failed: %w", why)
-	s.noteRefusal(why)
+func (s *session) failAuthentication(why error) {
+	s.auth.failed = fmt.Errorf("broker: authentication failed: %w", why)
+	s.recordAuthFailure(why)
 	ctx, stop := s.client.UntilStopped()
 	defer stop()
 	select {
-	case <-time.After(s.login.Delay):
+	case <-time.After(s.auth.Delay):
 	case <-ctx.Done():
 	}
 }
 
-func (s *session) noteRefusal(why error) {
-	if s.login.noted {
+func (s *session) recordAuthFailure(why error) {
+	if s.auth.failureLogged {
 		return
 	}
-	s.login.noted = true
+	s.auth.failureLogged = true
 	var refused *sasl.Refused
 	user := ""
 	if errors.As(why, &refused) {
 		user = refused.User
 	}
-	s.broker.metrics.logins.WithLabelValues(s.client.Endpoint().Name, s.login.state.Mechanism(), "refused").Inc()
+	s.broker.metrics.authentications.WithLabelValues(s.client.Endpoint().Name, s.auth.state.Mechanism(), "refused").Inc()
 	who := s.who()
 	who.User = user
-	s.broker.opts.Audit.Refused(who, audit.LogIn, s.login.state.Mechanism(), why.Error())
+	s.broker.opts.Audit.Refused(who, audit.LogIn, s.auth.state.Mechanism(), why.Error())
 }
 
 // token serves a raw SASL token, which is not wrapped in a Kafka request.
@@ -253,7 +253,7 @@ func (s *session) token(frame []byte) func() {
 	token := s.copyBody(frame)
 	return func() {
 		defer s.broker.opts.Memory.Give(int64(len(token)))
-		reply, _, err := s.login.next(s, token)
+		reply, _, err := s.auth.next(s, token)
 		if err != nil { // raw tokens cannot carry an error
 			s.client.Close(err)
 			return
@@ -265,13 +265,13 @@ func (s *session) token(frame []byte) func() {
 	}
 }
 
-// loggedIn indexes the authenticated connections by user, so that a deleted user's connections can be closed.
-type loggedIn struct {
+// userSessions indexes the authenticated connections by user, so that a deleted user's connections can be closed.
+type userSessions struct {
 	mu    sync.Mutex
 	users map[string]map[*session]struct{}
 }
 
-func (l *loggedIn) add(s *session) {
+func (l *userSessions) add(s *session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.users == nil {
@@ -283,7 +283,7 @@ func (l *loggedIn) add(s *session) {
 	l.users[s.user][s] = struct{}{}
 }
 
-func (l *loggedIn) remove(s *session) {
+func (l *userSessions) remove(s *session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.users[s.user], s)
@@ -296,7 +296,7 @@ func (l *loggedIn) remove(s *session) {
 var errNoUser = errors.New("broker: the user was deleted")
 
 // of returns the connections of a user.
-func (l *loggedIn) of(user string) []*session {
+func (l *userSessions) of(user string) []*session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Collect(maps.Keys(l.users[user]))
@@ -311,8 +311,8 @@ func (b *Broker) Users() *sasl.Users { return b.users.Load() }
 func (b *Broker) OnImage(img *metadata.Image, d *metadata.Delta) {
 	b.users.Store(sasl.UsersOf(img, b.users.Load()))
 	for _, user := range d.DeletedUsers() {
-		for _, s := range b.loggedIn.of(user) {
-			if !s.login.named.Load() {
+		for _, s := range b.userSessions.of(user) {
+			if !s.auth.named.Load() {
 				s.client.Close(errNoUser)
 			}
 		}

@@ -133,8 +133,8 @@ func (s *session) operationsOf(all int32, on acl.ResourceType, name string) int3
 	return may
 }
 
-// right is a permission that an API requires on each requested resource of a type.
-type right struct {
+// permission is a permission that an API requires on each requested resource of a type.
+type permission struct {
 	op      acl.Operation
 	on      acl.ResourceType
 	instead bool   // it is an alternative to the previous permission
@@ -144,20 +144,20 @@ type right struct {
 // needs adds a required operation on each of the resource types.
 func (r row) needs(op acl.Operation, on ...acl.ResourceType) row {
 	for _, t := range on {
-		r.rights = append(r.rights, right{op: op, on: t})
+		r.permissions = append(r.permissions, permission{op: op, on: t})
 	}
 	return r
 }
 
 // or adds an alternative to the previous permission.
 func (r row) or(op acl.Operation, on acl.ResourceType) row {
-	r.rights = append(r.rights, right{op: op, on: on, instead: true})
+	r.permissions = append(r.permissions, permission{op: op, on: on, instead: true})
 	return r
 }
 
 // to documents what the previous permission is for, if the rest of the API works without it.
 func (r row) to(do string) row {
-	r.rights[len(r.rights)-1].to = do
+	r.permissions[len(r.permissions)-1].to = do
 	return r
 }
 
@@ -170,7 +170,7 @@ func (r row) free() row {
 // Permission returns the operation that an API needs on a type of resource, for advice after a denial.
 func Permission(key int16, on acl.ResourceType) (op acl.Operation, found bool) {
 	for _, r := range apis() {
-		for _, n := range r.rights {
+		for _, n := range r.permissions {
 			if r.key == key && n.on == on {
 				return n.op, true
 			}
@@ -179,20 +179,20 @@ func Permission(key int16, on acl.ResourceType) (op acl.Operation, found bool) {
 	return op, false
 }
 
-// rightsText describes the API's permissions for docs/reference/protocol.md.
-func (r *row) rightsText() string {
+// permissionsText describes the API's permissions for docs/reference/protocol.md.
+func (r *row) permissionsText() string {
 	if r.isFree {
 		return "none"
 	}
 	var b strings.Builder
-	for i, n := range r.rights {
+	for i, n := range r.permissions {
 		switch {
 		case n.instead:
 			b.WriteString(" or ")
 		case i > 0:
 			b.WriteString(", ")
 		}
-		if i == 0 || r.rights[i-1].op != n.op {
+		if i == 0 || r.permissions[i-1].op != n.op {
 			b.WriteString(n.op.String() + " ")
 		}
 		b.WriteString(strings.ToLower(n.on.String()))

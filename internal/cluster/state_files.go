@@ -17,7 +17,7 @@ const namedNodesName = "named-nodes"
 // mandatory TLS clears the list, which is how a cluster switches to certificates without URIs.
 func (c *Cluster) loadNamedNodes() {
 	var nodes []int32
-	switch err := c.loadNote(namedNodesName, &nodes); {
+	switch err := c.loadStateFile(namedNodesName, &nodes); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		c.log.Warn("cannot read which nodes have presented their URIs; learning it again", "file", namedNodesName, "error", err)
@@ -26,26 +26,26 @@ func (c *Cluster) loadNamedNodes() {
 			c.book.RequireURI(id)
 		}
 	case len(nodes) > 0:
-		c.saveNote(namedNodesName, []int32{})
+		c.saveStateFile(namedNodesName, []int32{})
 	}
 }
 
-// keepNotes writes the small files beside the metadata log when their content changes, until ctx ends.
-func (c *Cluster) keepNotes(ctx context.Context) {
+// keepStateFiles writes the small files beside the metadata log when their content changes, until ctx ends.
+func (c *Cluster) keepStateFiles(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.relocated:
-			c.saveNote(locationName, c.location.Load())
+			c.saveStateFile(locationName, c.location.Load())
 		case <-c.book.NamedChanged():
-			c.saveNote(namedNodesName, c.book.Named())
+			c.saveStateFile(namedNodesName, c.book.Named())
 		}
 	}
 }
 
-// loadNote reads a JSON file beside the metadata log.
-func (c *Cluster) loadNote(name string, v any) error {
+// loadStateFile reads a JSON file beside the metadata log.
+func (c *Cluster) loadStateFile(name string, v any) error {
 	text, err := vfs.ReadFile(c.opts.FS, filepath.Join(c.opts.Path, name))
 	if err != nil {
 		return err
@@ -53,9 +53,9 @@ func (c *Cluster) loadNote(name string, v any) error {
 	return json.Unmarshal(text, v)
 }
 
-// saveNote writes a JSON file beside the metadata log. A failure is only logged: a node with a full disk has to
+// saveStateFile writes a JSON file beside the metadata log. A failure is only logged: a node with a full disk has to
 // start, so that topics can be deleted.
-func (c *Cluster) saveNote(name string, v any) {
+func (c *Cluster) saveStateFile(name string, v any) {
 	path := filepath.Join(c.opts.Path, name)
 	text, err := json.Marshal(v)
 	writeErr := vfs.ReplaceFileDurable(c.opts.FS, path, append(text, '\n'))
