@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// Logins holds the SASL settings of a listener that requires authentication.
-type Logins struct {
+// Authentication holds the SASL settings of a listener that requires authentication.
+type Authentication struct {
 	Server  *sasl.Server
 	Receive int                                  // sasl.server.max.receive.size
 	Delay   time.Duration                        // connection.failed.authentication.delay.ms
@@ -30,7 +30,7 @@ type Logins struct {
 // A SASL session may expire. The client must then re-authenticate as the same user on the same connection, and
 // any other request closes the connection (KIP-368).
 type authState struct {
-	*Logins
+	*Authentication
 	state         *sasl.Login
 	bare          bool          // frames are raw SASL tokens, as after SaslHandshake version 0
 	renewed       time.Time     // when the last re-authentication started
@@ -51,9 +51,9 @@ const renewEvery = time.Second
 // when the lifetime is added to a time, both here and in clients, which also compute in nanoseconds.
 const maxAuthLifetime = 100 * 365 * 24 * time.Hour
 
-// LoginTime converts an arbitrary number of milliseconds from a token or a property to a duration between zero
+// AuthDuration converts an arbitrary number of milliseconds from a token or a property to a duration between zero
 // and a hundred years.
-func LoginTime(ms int64) time.Duration {
+func AuthDuration(ms int64) time.Duration {
 	return time.Duration(min(max(ms, 0), maxAuthLifetime.Milliseconds())) * time.Millisecond
 }
 
@@ -146,7 +146,7 @@ func (l *authState) next(s *session, token []byte) (reply []byte, lifetime time.
 	}
 	limited := lifetime > 0
 	if at := l.state.Ends(); at != 0 { // the token may already have expired, within the allowed clock skew
-		if left := LoginTime(at - s.broker.opts.Clock.NowMillis()); !limited || left < lifetime {
+		if left := AuthDuration(at - s.broker.opts.Clock.NowMillis()); !limited || left < lifetime {
 			lifetime, limited = left, true
 		}
 	}

@@ -8,15 +8,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 )
 
-// ErrWrongPassword is the error with which LogIn rejects credentials.
+// ErrWrongPassword is the error with which AuthenticatePassword rejects credentials.
 var ErrWrongPassword = errors.New("there is no such user, or the password is wrong")
 
-// basic is the mechanism of LogIn in metrics and in the audit log.
+// basic is the mechanism of AuthenticatePassword in metrics and in the audit log.
 const basic = "BASIC"
 
-// LogIn authenticates a client of a non-Kafka port by its password, like SASL/PLAIN and with the same limits.
+// AuthenticatePassword authenticates a client of a non-Kafka port by its password, like SASL/PLAIN and with the same limits.
 // Any error other than ErrWrongPassword means that the password was not checked.
-func (b *Broker) LogIn(ctx context.Context, l *Logins, who audit.Who, password string) error {
+func (b *Broker) AuthenticatePassword(ctx context.Context, l *Authentication, who audit.Who, password string) error {
 	valid := false
 	check := func() { valid = l.Server.CheckPassword(who.User, []byte(password)) }
 	if !l.Server.Hashes(who.User, []byte(password)) {

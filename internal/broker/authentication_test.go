@@ -29,7 +29,7 @@ import (
 
 // withLogins has every client log in.
 func withLogins(b *box) {
-	b.logins = &Logins{
+	b.logins = &Authentication{
 		Server: &sasl.Server{
 			Mechanisms: func() []string { return sasl.Mechanisms }, Users: func() *sasl.Users { return b.broker.Users() }, Passwords: map[string]string{"root": "way in"},
 		},

@@ -57,7 +57,7 @@ type box struct {
 	offsets binding.TopicSettings // also those of __transaction_state
 	txns    binding.TransactionSettings
 	flags   []config.Setting   // of the configuration that requests show and change
-	logins  *Logins            // how clients must log in, but for those of OUTSIDE; nil: they need not
+	logins  *Authentication    // how clients must log in, but for those of OUTSIDE; nil: they need not
 	rights  *acl.Settings      // of the authorizer; nil: there is none
 	at      *listener.Endpoint // of boxPort; nil: plaintext
 	loggers *logging.Loggers
@@ -191,7 +191,7 @@ func (b *box) start() {
 	b.broker, err = New(Options{
 		NodeID: 1, Controller: b.ctl, Groups: groups, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Memory: account, Quotas: quotas,
 		TxnCoordinator: txns, Transactions: txns, ShareState: shareState, Shares: shares, ShareLag: localShareLag(shareState, replicas, log),
-		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Logins: func(c *listener.Client) *Logins {
+		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Authentication: func(c *listener.Client) *Authentication {
 			if c.Endpoint().Name == "OUTSIDE" {
 				return nil
 			}

@@ -132,9 +132,9 @@ type Options struct {
 	// Shares delivers records to share groups.
 	Shares *fetch.Manager
 
-	// Logins returns the SASL settings for a connection, or nil if its listener does not use SASL. If the
+	// Authentication returns the SASL settings for a connection, or nil if its listener does not use SASL. If the
 	// function is nil, no listener does.
-	Logins func(*listener.Client) *Logins
+	Authentication func(*listener.Client) *Authentication
 
 	// Authorizer holds the authorizer's settings. Nil disables authorization.
 	Authorizer *acl.Settings

@@ -73,9 +73,9 @@ func (b *Broker) Connect(c *listener.Client) listener.Session {
 	s := &session{broker: b, client: c, host: c.Host()}
 	s.subject.Address, _ = netip.ParseAddr(s.host)
 	s.setUser(cmp.Or(c.User(), anonymous))
-	if b.opts.Logins != nil {
-		if l := b.opts.Logins(c); l != nil {
-			s.auth = &authState{Logins: l, state: l.Server.Begin()}
+	if b.opts.Authentication != nil {
+		if l := b.opts.Authentication(c); l != nil {
+			s.auth = &authState{Authentication: l, state: l.Server.Begin()}
 		}
 	}
 	return s

@@ -410,7 +410,7 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 	if len(ids) == 0 {
 		return nil // the leader has not sent the log yet
 	}
-	if id := c.identity(); len(members) == 1 && len(id.Founders) == 1 && !id.Joined && id.Generation <= 1 && len(c.opts.Peers) > 0 {
+	if id := c.identity(); len(members) == 1 && len(id.InitialVoters) == 1 && !id.Joined && id.Generation <= 1 && len(c.opts.Peers) > 0 {
 		return fatalf(ReasonUnwanted, "the data directory belongs to the single-node cluster %s, which has none of the nodes in --peers; "+
 			"use another --data-dir to bootstrap a cluster with them, or start this node without --peers and add them with --join", c.ClusterID())
 	}

@@ -32,7 +32,7 @@ type host struct{ cluster *Cluster }
 // Formation implements loop.Host.
 func (h host) Formation() *clusterv1.FormCluster {
 	id := h.cluster.identity()
-	return &clusterv1.FormCluster{ClusterId: id.ClusterID, Generation: id.Generation, Founders: encodeInitialVoters(id.Founders)}
+	return &clusterv1.FormCluster{ClusterId: id.ClusterID, Generation: id.Generation, Founders: encodeInitialVoters(id.InitialVoters)}
 }
 
 // Image implements loop.Host.

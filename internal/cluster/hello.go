@@ -22,7 +22,7 @@ func (c *Cluster) hello() *clusterv1.Hello {
 	}
 	if id := c.id.Load(); id != nil {
 		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.networkID, id.Generation
-		h.FoundingSet, h.HasSeed = encodeInitialVoters(id.Founders), !id.Joined && c.seeds.image.Load() != nil
+		h.FoundingSet, h.HasSeed = encodeInitialVoters(id.InitialVoters), !id.Joined && c.seeds.image.Load() != nil
 		return h
 	}
 	if met := c.metInitialVoters.Load(); met != nil {

@@ -37,7 +37,7 @@ func (c *Cluster) bootstrapCluster(initialVoters []metadata.Founder) error {
 
 // saveIdentity stores the cluster id and the initial voters in the data directory.
 func (c *Cluster) saveIdentity(initialVoters []metadata.Founder) error {
-	id := Identity{ClusterID: cmp.Or(c.opts.ClusterID, clusterID(initialVoters)), Founders: initialVoters, Generation: 1}
+	id := Identity{ClusterID: cmp.Or(c.opts.ClusterID, clusterID(initialVoters)), InitialVoters: initialVoters, Generation: 1}
 	if err := c.opts.SaveIdentity(id); err != nil {
 		return fatalf(ReasonStorage, "store the cluster id: %w", err)
 	}
@@ -175,7 +175,7 @@ func (c *Cluster) form(ctx context.Context) error {
 // setIdentity publishes the identity of this node's cluster. It must be called only once.
 func (c *Cluster) setIdentity(id Identity) {
 	id.Generation = max(id.Generation, 1)
-	id.networkID = networkID(id.ClusterID, id.Founders)
+	id.networkID = networkID(id.ClusterID, id.InitialVoters)
 	c.id.Store(&id)
 	c.book.SetCluster(id.networkID, id.Generation)
 	close(c.formed)

@@ -148,7 +148,7 @@ func errNodeZero(address string) error {
 
 // becomeMember stores the term and the cluster identity from a successful join response.
 func (c *Cluster) becomeMember(r *clusterv1.JoinResponse) error {
-	id := Identity{ClusterID: r.GetClusterId(), Generation: r.GetGeneration(), Joined: true, Founders: decodeInitialVoters(r.GetFounders()), ForkedFrom: r.GetForkedFrom()}
+	id := Identity{ClusterID: r.GetClusterId(), Generation: r.GetGeneration(), Joined: true, InitialVoters: decodeInitialVoters(r.GetFounders()), ForkedFrom: r.GetForkedFrom()}
 	for _, m := range r.GetMembers() {
 		c.book.AddPeer(m.GetNodeId(), m.GetRaftAddress())
 	}
@@ -163,7 +163,7 @@ func (c *Cluster) becomeMember(r *clusterv1.JoinResponse) error {
 		return fatalf(ReasonStorage, "store the cluster id: %w", err)
 	}
 	c.setIdentity(id)
-	c.log.Info("joined cluster", "node", c.opts.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(initialVoterIDs(id.Founders)))
+	c.log.Info("joined cluster", "node", c.opts.NodeID, "cluster_id", id.ClusterID, "initial_voters", idList(initialVoterIDs(id.InitialVoters)))
 	return nil
 }
 

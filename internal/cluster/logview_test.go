@@ -175,7 +175,7 @@ func TestFollowerMeetsTheLeaderWhereItsSnapshotEnds(t *testing.T) {
 		}
 		for _, id := range w.ids() {
 			n := w.nodes[id]
-			n.identity = Identity{ClusterID: cluster, Founders: founders, Generation: 1}
+			n.identity = Identity{ClusterID: cluster, InitialVoters: founders, Generation: 1}
 			stores, err := n.disk.Open(raftstore.Options{FS: n.fs, Dir: "data/__raft_metadata-0"})
 			if err != nil {
 				t.Fatal(err)

@@ -176,7 +176,7 @@ func nextChange(conf raft.Configuration, node int32, dir metadata.ID) func(*raft
 func (c *Cluster) welcome() *clusterv1.JoinResponse {
 	id := c.identity()
 	_, term, _ := c.leader.get()
-	r := &clusterv1.JoinResponse{ClusterId: id.ClusterID, Founders: encodeInitialVoters(id.Founders), Generation: id.Generation, Term: term, ForkedFrom: id.ForkedFrom}
+	r := &clusterv1.JoinResponse{ClusterId: id.ClusterID, Founders: encodeInitialVoters(id.InitialVoters), Generation: id.Generation, Term: term, ForkedFrom: id.ForkedFrom}
 	for _, s := range c.configuration().Servers {
 		node, _ := raftrpc.ParseServerID(s.ID)
 		address := c.opts.RaftAddr

@@ -35,8 +35,8 @@ type LogEnd = controller.LogEnd
 // joined a cluster.
 type Identity struct {
 	ClusterID string
-	// Founders are the nodes that bootstrapped the cluster, sorted by node id.
-	Founders []metadata.Founder
+	// InitialVoters are the nodes that bootstrapped the cluster, sorted by node id.
+	InitialVoters []metadata.Founder
 	// Generation increases with every quorum recovery.
 	Generation uint64
 	// Joined is set if this data directory joined an existing cluster instead of bootstrapping it.

@@ -148,7 +148,7 @@ func (c *Cluster) voterPolicy(img *metadata.Image) voters.Policy {
 		return voters.Policy{}
 	case size != 0:
 		return voters.Policy{Size: size}
-	case max(len(c.identity().Founders), dedicated) >= maxVoters:
+	case max(len(c.identity().InitialVoters), dedicated) >= maxVoters:
 		return voters.Policy{Size: maxVoters, Flexible: true}
 	}
 	return voters.Policy{Size: 3}

@@ -86,7 +86,7 @@ func (n *Node) identify(r *http.Request, who *audit.Who) (err error) {
 		return admin.ErrLogin
 	}
 	who.User = user
-	err = n.broker.LogIn(r.Context(), &broker.Logins{
+	err = n.broker.AuthenticatePassword(r.Context(), &broker.Authentication{
 		Server: &sasl.Server{Users: n.broker.Users, Passwords: jaas.PlainPasswords(setting("plain.sasl.jaas.config"))},
 		Delay:  time.Duration(number(setting("connection.failed.authentication.delay.ms"))) * time.Millisecond,
 	}, *who, password)

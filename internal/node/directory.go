@@ -144,7 +144,7 @@ func (d *dataDirectory) checkCluster(node int32, mode config.Mode) error {
 func (d *dataDirectory) identity() cluster.Identity {
 	id := cluster.Identity{ClusterID: d.meta.ClusterID, Joined: d.meta.Joined, Generation: d.meta.Generation, ForkedFrom: d.meta.ForkedFrom}
 	for _, f := range d.meta.InitialVoters {
-		id.Founders = append(id.Founders, metadata.Founder{Node: f.NodeID, Directory: f.DirectoryID})
+		id.InitialVoters = append(id.InitialVoters, metadata.Founder{Node: f.NodeID, Directory: f.DirectoryID})
 	}
 	return id
 }
@@ -157,7 +157,7 @@ func (d *dataDirectory) saveIdentity(id cluster.Identity) error {
 	meta := d.meta
 	meta.ClusterID, meta.Joined, meta.Generation, meta.ForkedFrom = id.ClusterID, id.Joined, id.Generation, id.ForkedFrom
 	meta.InitialVoters = nil
-	for _, f := range id.Founders {
+	for _, f := range id.InitialVoters {
 		meta.InitialVoters = append(meta.InitialVoters, datadir.InitialVoter{NodeID: f.Node, DirectoryID: f.Directory})
 	}
 	if err := datadir.SaveMeta(d.fs, d.path, &meta); err != nil {

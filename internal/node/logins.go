@@ -25,7 +25,7 @@ func number(text string) int64 {
 
 // logins says how the client of a connection must log in, by the properties that are in force when it connects; nil if it must not. The mechanisms, and when
 // logins end, are those in force at each login.
-func (n *Node) logins(c *listener.Client) *broker.Logins {
+func (n *Node) logins(c *listener.Client) *broker.Authentication {
 	at := c.Endpoint()
 	if !at.SASL {
 		return nil
@@ -34,8 +34,8 @@ func (n *Node) logins(c *listener.Client) *broker.Logins {
 }
 
 // loginsAt makes the logins of a listener of its properties.
-func (n *Node) loginsAt(at *listener.Endpoint, tokens func(string) (user string, ends int64, err error)) *broker.Logins {
-	return &broker.Logins{
+func (n *Node) loginsAt(at *listener.Endpoint, tokens func(string) (user string, ends int64, err error)) *broker.Authentication {
+	return &broker.Authentication{
 		Server: &sasl.Server{
 			Mechanisms: func() []string { return config.Items(at.Setting("sasl.enabled.mechanisms")) },
 			Users:      n.broker.Users,
@@ -43,13 +43,13 @@ func (n *Node) loginsAt(at *listener.Endpoint, tokens func(string) (user string,
 			Tokens:     tokens,
 		},
 		Receive: int(number(at.Setting("sasl.server.max.receive.size"))),
-		Delay:   broker.LoginTime(number(at.Setting("connection.failed.authentication.delay.ms"))),
+		Delay:   broker.AuthDuration(number(at.Setting("connection.failed.authentication.delay.ms"))),
 		Renewal: func(mechanism string) time.Duration {
 			text := at.Setting(strings.ToLower(mechanism) + ".connections.max.reauth.ms")
 			if text == "" {
 				text = at.Setting("connections.max.reauth.ms")
 			}
-			return broker.LoginTime(number(text))
+			return broker.AuthDuration(number(text))
 		},
 	}
 }
@@ -98,7 +98,7 @@ func (n *Node) newTokens(l *config.Listener) (*oauth.Checker, error) {
 
 // tokenOptions says how tokens are checked, by the properties of a listener.
 func (n *Node) tokenOptions(setting func(property string) string) oauth.Options {
-	ms := func(text string) time.Duration { return broker.LoginTime(number(text)) }
+	ms := func(text string) time.Duration { return broker.AuthDuration(number(text)) }
 	return oauth.Options{
 		URL: setting("sasl.oauthbearer.jwks.endpoint.url"), Allowed: config.CheckKeysURL, FS: n.env.FS, Clock: n.env.Clock,
 		Issuer: setting("sasl.oauthbearer.expected.issuer"), Audience: config.Items(setting("sasl.oauthbearer.expected.audience")),

@@ -12,7 +12,7 @@ import (
 )
 
 // loginsWith returns the logins of the listeners A and B of a node with some properties.
-func loginsWith(t *testing.T, pairs ...string) (a, b *broker.Logins) {
+func loginsWith(t *testing.T, pairs ...string) (a, b *broker.Authentication) {
 	t.Helper()
 	cfg := settings(t, append(pairs, "kafka.port", "", "listeners", "A://127.0.0.1:0,B://127.0.0.1:0",
 		"listener.security.protocol.map", "A:SASL_PLAINTEXT,B:SASL_PLAINTEXT", "sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256")...)
@@ -22,7 +22,7 @@ func loginsWith(t *testing.T, pairs ...string) (a, b *broker.Logins) {
 
 // The limits of logins are those of the mechanism, else of the listener, else of the node.
 func TestLimitsOfLogins(t *testing.T) {
-	check := func(what string, l *broker.Logins, want string) {
+	check := func(what string, l *broker.Authentication, want string) {
 		t.Helper()
 		got := fmt.Sprintf("%d bytes, refused after %s, PLAIN for %s, SCRAM for %s", l.Receive, l.Delay, l.Renewal("PLAIN"), l.Renewal("SCRAM-SHA-256"))
 		if got != want {
