@@ -21,7 +21,7 @@ const (
 	controller             // any broker; it forwards the request to the active controller
 )
 
-// String returns the name that docs/reference/protocol.md gives it.
+// String returns the name that docs/reference/protocol.md uses.
 func (w where) String() string {
 	return [...]string{"any broker", "partition leader", "group coordinator", "transaction coordinator", "controller, forwarded"}[w]
 }

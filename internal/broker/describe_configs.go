@@ -130,7 +130,8 @@ func (b *Broker) describeResource(img *metadata.Image, kind config.Kind, name st
 	}
 }
 
-// isThisBroker returns an error for the name of another broker: only that broker knows its own configuration.
+// isThisBroker returns an error if name identifies another broker, because each broker knows only its own
+// configuration.
 func (b *Broker) isThisBroker(name string) *metadata.Error {
 	if own := strconv.Itoa(int(b.opts.NodeID)); name != own {
 		return metadata.Errorf(codeInvalidRequest, "this is broker %s, not %q; send requests that describe or alter a broker's configuration "+

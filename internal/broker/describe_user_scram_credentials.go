@@ -41,7 +41,7 @@ func (b *Broker) describeUserScramCredentials(c *call, req *kmsg.DescribeUserSCR
 	}
 	for _, u := range users {
 		if times[u.Name] == 0 {
-			continue // it is in the response already
+			continue // already in the response
 		}
 		r := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 		r.User, r.CredentialInfos = u.Name, credentialInfos(img, u.Name)

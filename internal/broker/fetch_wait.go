@@ -263,7 +263,7 @@ func (set *fetchSet) respond(w *fetchWait) {
 	}
 }
 
-// idle makes a busy set idle. If its session was removed meanwhile, it unsubscribes the parts first.
+// idle marks a busy set as idle. If its session was removed meanwhile, it unsubscribes the parts first.
 func (set *fetchSet) idle() {
 	set.mu.Lock()
 	for set.removed && !set.ended {

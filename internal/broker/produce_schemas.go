@@ -40,8 +40,9 @@ func (s *session) checkAfterLookup(r *produceRequest, p *replica.Partition, b re
 	}
 }
 
-// reserveSequence makes the log wait for a batch that its producer will send again. If the log does not know the producer,
-// it would otherwise accept a later batch with a cached schema as the first, and then reject this one forever.
+// reserveSequence makes the log expect a batch that its producer will send again. Otherwise a log that does not
+// know the producer could accept a later batch, whose schema is cached, as the producer's first, and would then
+// reject this one forever.
 func reserveSequence(p *replica.Partition, b record.Batch) {
 	if b.ProducerID() >= 0 {
 		_, _ = p.Guard(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()) // after an error, it rejects later batches too

@@ -46,7 +46,7 @@ type session struct {
 
 	// These describe the request that is being served.
 	call        call  // a blocking handler gets a copy
-	hasWaited   bool  // it has already waited in afterOpening
+	hasWaited   bool  // it is being served by afterOpening's function, and may block
 	memoryTaken int64 // bytes reserved for it from the memory account
 	overdrawn   bool  // the reservation exceeded the account, so other large requests wait for this one
 

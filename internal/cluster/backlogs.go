@@ -6,7 +6,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// Backlogs asks a node, which may be this one, how far consumers lag on the partitions that it leads.
+// Backlogs requests the consumer lag on the partitions that a node leads. The node may be this one.
 func (c *Cluster) Backlogs(ctx context.Context, node int32, req *clusterv1.BacklogsRequest) (*clusterv1.BacklogsResponse, error) {
 	if node == c.opts.NodeID {
 		return service{cluster: c}.Backlogs(ctx, req)

@@ -60,7 +60,7 @@ type Cluster struct {
 
 	restoreCallers sync.Map // node id to its *clusterv1.RestoreOffer_Broker
 
-	location  atomic.Pointer[location] // nil before locate, and without a Raft port
+	location  atomic.Pointer[location] // nil before locate, and if the node has no Raft port
 	relocated chan struct{}            // signals that location must be saved
 
 	admission admission
@@ -118,7 +118,7 @@ func New(o Options) (*Cluster, error) {
 	if o.Identity.ClusterID == "" {
 		c.seeds.image.Store(o.Seed)
 	}
-	c.opts.Seed = nil // it can be large
+	c.opts.Seed = nil // do not retain it: it can be large
 	c.ctl = c.newLoop()
 	c.balancer = c.newBalancer()
 	c.lifecycle = newLifecycle(c)

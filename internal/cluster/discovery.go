@@ -69,7 +69,7 @@ func (c *Cluster) discover(ctx context.Context) (initialVoters []metadata.Founde
 		if obstacle == "" && listening == nil {
 			initialVoters, err := b.decision()
 			if initialVoters != nil && c.opts.Restore != nil {
-				c.metInitialVoters.Store(&b.met) // the others need it even if this node fails
+				c.metInitialVoters.Store(&b.met) // the other initial voters need it even if this node fails
 				err = c.seedFromBackup(ctx, b)
 				if err == nil && b.restoreWait != "" {
 					initialVoters, listening = nil, time.After(joinRetry)

@@ -203,8 +203,7 @@ func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterV
 	return result
 }
 
-// reload lets change modify the configuration of a running raft, and applies it if change
-// returns true.
+// reload lets change modify the configuration of a running Raft, and applies it if change returns true.
 func (i *instance) reload(change func(*raft.ReloadableConfig) bool) error {
 	i.reloadMu.Lock()
 	defer i.reloadMu.Unlock()

@@ -111,8 +111,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot{f.image.Load()}, nil
 }
 
-// Restore implements raft.FSM. The image may be older than the one that readers have seen:
-// raft may install a snapshot below the applied index and replay the entries after it.
+// Restore implements raft.FSM. The image may be older than the one that readers have seen, because Raft may
+// install a snapshot below the applied index and replay the later entries.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	img, err := metadata.ReadSnapshot(r)
 	if err != nil {
@@ -143,10 +143,10 @@ func reasonOf(err error) Reason {
 	return ReasonStorage
 }
 
-// snapshot is an image that raft writes to disk.
+// snapshot is an image that Raft writes to disk.
 type snapshot struct{ image *metadata.Image }
 
-// Persist implements raft.FSMSnapshot; raft closes or cancels the sink.
+// Persist implements raft.FSMSnapshot. Raft closes or cancels the sink.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	return metadata.WriteSnapshot(sink, s.image)
 }

@@ -154,7 +154,7 @@ func (c *Cluster) form(ctx context.Context) error {
 			"in a cluster, move the data directory away and start the node with --replace-disk", c.opts.Path)
 	case has && known:
 		return nil
-	case !known && last == 0 && (c.opts.joins() || has && len(snapshots) == 0 && c.opts.RaftListen != ""): // an interrupted join leaves a term
+	case !known && last == 0 && (c.opts.joins() || has && len(snapshots) == 0 && c.opts.RaftListen != ""): // an interrupted join leaves a stored term but no log
 		return c.join(ctx)
 	case has:
 		return c.resumeBootstrap()

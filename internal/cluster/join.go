@@ -167,7 +167,7 @@ func (c *Cluster) becomeMember(r *clusterv1.JoinResponse) error {
 	return nil
 }
 
-// serverID returns this node's name in the Raft configuration.
+// serverID returns this node's server id in the Raft configuration.
 func (c *Cluster) serverID() raft.ServerID {
 	if c.identity().Joined {
 		return raftrpc.JoinedID(c.opts.NodeID, c.opts.DirectoryID)
@@ -188,7 +188,7 @@ func (c *Cluster) findAddresses(members map[int32][16]byte) {
 			addresses[id] = address
 		}
 	}
-	img := c.member.current.Load().fsm.image.Load() // of the newest snapshot, or newer
+	img := c.member.current.Load().fsm.image.Load() // at least as new as the newest snapshot
 	for l := range backwards(c.member.stores.Log) {
 		if len(others) == 0 || l.Index <= img.Index() {
 			break

@@ -124,7 +124,7 @@ func storedAddresses(stores *raftstore.Stores) (clusterID string, all []rpc.Endp
 	return clusterID, all
 }
 
-// noteMemberAt ends the exclusion of the stored addresses if a member of this cluster is still at one of them.
+// noteMemberAt lifts the exclusion of the stored addresses if a member of this cluster is still at one of them.
 func (c *Cluster) noteMemberAt(e rpc.Endpoint) {
 	l := c.location.Load()
 	if l != nil && slices.Contains(l.Excluded, e) && c.location.CompareAndSwap(l, &location{ClusterID: l.ClusterID, RaftAddr: l.RaftAddr}) {

@@ -36,7 +36,7 @@ type member struct {
 	images    *images
 	// checkImage is called with each new image. An error is fatal.
 	checkImage func(*metadata.Image) error
-	// serverID returns this node's name in the Raft configuration.
+	// serverID returns this node's server id in the Raft configuration.
 	serverID func() raft.ServerID
 	fatal    func(error)
 	// setMembers is called with the Raft configuration of each new instance. An error is fatal.
@@ -76,9 +76,9 @@ type instance struct {
 	fsm  *fsm
 
 	node    int32         // this node's id
-	timeout time.Duration // how long raft may take to accept a request
+	timeout time.Duration // how long Raft may take to accept a request
 
-	notify      chan bool             // raft blocks on it, so it is buffered, and drained by watch
+	notify      chan bool             // leadership changes; buffered and drained by watch, because Raft blocks on it
 	observed    chan raft.Observation // a hint that the leader may have changed
 	snapshotDue chan struct{}         // signals that the entries since the last snapshot have reached SnapshotBytes
 
@@ -227,7 +227,7 @@ func (m *member) config(inst *instance) *raft.Config {
 	c.LeaderLeaseTimeout = t.Heartbeat // starts only when raftrpc stops covering for late followers
 	c.CommitTimeout = t.Commit
 	c.MaxAppendEntries = 64
-	c.BatchApplyCh = false // it breaks the timeout of Apply, and the controller batches anyway
+	c.BatchApplyCh = false // batching breaks Apply's timeout, and the controller batches anyway
 	c.ShutdownOnRemove = false
 	c.SnapshotThreshold = m.opts.Limits.SnapshotEntries
 	c.SnapshotInterval = t.SnapshotInterval
@@ -330,7 +330,7 @@ func (m *member) watch(inst *instance) {
 func (m *member) becameLeader(inst *instance) uint64 {
 	term := inst.raft.CurrentTerm()
 	if inst.raft.State() != raft.Leader || inst.raft.CurrentTerm() != term {
-		return 0 // the notification of the loss is next in the channel
+		return 0 // the notification of the loss is already queued
 	}
 	m.log.Info(fmt.Sprintf("became leader at term %d", term), "node", m.opts.NodeID, "term", term)
 	m.metrics.elected.Inc()
@@ -373,7 +373,7 @@ func (m *member) snapshots(inst *instance) {
 		if err := inst.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {
 			m.log.Error("cannot take metadata snapshot", "error", err)
 		}
-		m.setTrailing(inst, m.opts.Limits.TrailingEntries) // the next entries may be small ones
+		m.setTrailing(inst, m.opts.Limits.TrailingEntries) // restore the default, because later entries may be small
 	}
 }
 
@@ -393,8 +393,8 @@ func onlyVoter(c raft.Configuration, node int32) bool {
 	return len(voters) == 1 && voters[0] == node
 }
 
-// leaderView is the leader as raft on this node knows it. member.watch sets it; every
-// goroutine that sends something to the leader reads it.
+// leaderView is the leader as this node's Raft knows it. member.watch sets it, and every goroutine that calls
+// the leader reads it.
 type leaderView struct {
 	mu   sync.Mutex
 	node int32

@@ -6,8 +6,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// metrics are those of this node's part in the Raft group; the controller loop, the transport and the stores have
-// their own.
+// metrics covers this node's role in the Raft group. The controller loop, the transport and the stores have
+// separate metrics.
 type metrics struct {
 	elected       prometheus.Counter
 	restarts      prometheus.Counter
@@ -38,7 +38,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	return m
 }
 
-// watchRaft registers the gauges that read their values from the running raft instance.
+// watchRaft registers the gauges that read their values from the running Raft instance.
 func (c *Cluster) watchRaft(r prometheus.Registerer) {
 	gauge := func(name, help string, read func(*instance) float64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {

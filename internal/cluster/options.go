@@ -368,7 +368,7 @@ func (o *Options) joins() bool {
 	return len(o.Join) > 0
 }
 
-// mayReplaceDisk reports whether this node may take the place of a member whose disk is lost.
+// mayReplaceDisk reports whether this node may replace a member whose disk is lost.
 func (o *Options) mayReplaceDisk() bool { return o.ReplaceDisk || o.ReplaceDiskAuto }
 
 // initialVoters returns the sorted ids of this node and its peers.

@@ -74,8 +74,8 @@ func (i *instance) await(f raft.Future) error {
 	}
 }
 
-// outcome divides raft's errors into two kinds: after loop.ErrNotController nothing was
-// proposed; after errUnknownOutcome the next leader may still commit the entry.
+// outcome classifies a Raft error. After loop.ErrNotController nothing was proposed. After errUnknownOutcome
+// the next leader may still commit the entry.
 func outcome(err error) error {
 	switch {
 	case err == nil:

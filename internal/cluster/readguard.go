@@ -32,8 +32,8 @@ func (g readGuard) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// applying reports whether raft is about to apply entries further up the stack. Reading the
-// stack is slow, but happens only after an entry could not be read.
+// applying reports whether the caller is Raft, about to apply entries. Inspecting the stack is slow, but
+// happens only after a failed read.
 func applying() bool {
 	var pcs [32]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])

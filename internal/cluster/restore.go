@@ -108,8 +108,9 @@ func (c *Cluster) seedFromBackup(ctx context.Context, b *bootstrap) (err error) 
 	return c.seeds.store(seed)
 }
 
-// restoreBrokers returns the brokers that get replicas, sorted by id, and how many there must be. Brokers that join count
-// only if the initial voters are too few, so that the placement does not depend on which node starts first.
+// restoreBrokers returns the brokers that get replicas, sorted by id, and how many there must be. Joining
+// brokers are included only if the initial voters are too few, so that the placement does not depend on which
+// node starts first.
 func (c *Cluster) restoreBrokers(b *bootstrap) (brokers []*clusterv1.RestoreOffer_Broker, wanted int) {
 	known := map[int32]*clusterv1.RestoreOffer_Broker{}
 	offers := []*clusterv1.RestoreOffer{c.restoreOffer()}

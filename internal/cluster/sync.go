@@ -35,7 +35,7 @@ type quorumReads struct {
 // session to expire. It takes one round trip, writes nothing, and needs no controller.
 func (c *Cluster) Sync(ctx context.Context) error {
 	r := &c.reads
-	before := r.started.Load() // a read that is under way may have missed a change
+	before := r.started.Load() // a read that is already running may have missed a change
 	select {
 	case r.turn <- struct{}{}:
 		defer func() { <-r.turn }()
@@ -115,12 +115,12 @@ func (c *Cluster) catchUpWith(ctx context.Context, node int32, voters []int32) b
 	return c.images.awaitIndex(ctx, r.GetLastChange()) == nil
 }
 
-// Isolated reports whether this node is cut off, and the other voters may be continuing without it. That is not
-// so if too many of their processes have exited.
+// Isolated reports whether this node is cut off while the other voters may be continuing without it. It is
+// false if too many of their processes have exited.
 func (c *Cluster) Isolated() bool { return c.CutOff() && !c.QuorumExited() }
 
-// QuorumExited reports whether so many voters refuse connections that the rest are no majority. That is strong
-// evidence that nothing changes, but no proof: a firewall can refuse connections too.
+// QuorumExited reports whether so many voters refuse connections that the rest are not a majority. That is
+// strong evidence that the metadata cannot change, but not proof: a firewall can refuse connections too.
 func (c *Cluster) QuorumExited() bool {
 	voters, img, exited := otherVoters(c.configuration(), NoNode), c.Image(), 0
 	for _, id := range voters {

@@ -54,7 +54,7 @@ func (m *member) onContact(inst *instance) {
 // onCandidacy is called when this node requests votes.
 func (m *member) onCandidacy(inst *instance) {
 	inst.candidacies.Add(1)
-	if m.current.Load() == inst { // on a very busy machine, raft may campaign before start has returned
+	if m.current.Load() == inst { // on a very busy machine, Raft may campaign before start has returned
 		m.updateTimeouts(inst)
 	}
 }

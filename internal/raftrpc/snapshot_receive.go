@@ -96,7 +96,7 @@ func (r *snapshotReceiver) run(i *Instance) (outcome string, err error) {
 		return "failed", err
 	}
 	defer r.transport.spools.drop(sp)
-	// The transfer may have taken long. Check again: raft may have been restarted in place.
+	// The transfer may have taken a long time, and Raft may have been restarted in place, so check again.
 	if i, err = r.transport.current(); err != nil {
 		return "failed", err
 	}

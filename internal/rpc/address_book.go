@@ -184,8 +184,8 @@ func (b *Book) SetExcluded(endpoints []Endpoint) {
 	b.excluded = endpoints
 }
 
-// SetRegistered sets the registrations in the metadata image. A registered address or directory that has changed
-// replaces the address from an earlier handshake.
+// SetRegistered sets the registrations from the metadata image. If a node's registered address or directory has
+// changed, its address from an earlier handshake is discarded.
 func (b *Book) SetRegistered(entries map[int32]Registration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 const (
 	// refusalsInARow is the number of consecutive refused dials that prove an exit.
 	refusalsInARow = 2
-	// refusalPause is the pause between two of these dials.
+	// refusalPause is the pause between refused dials.
 	refusalPause = 2 * time.Millisecond
 	// acceptedPause caps the pause after a dial that was not refused. That pause doubles each time.
 	acceptedPause = 250 * time.Millisecond

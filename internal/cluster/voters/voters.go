@@ -37,7 +37,7 @@ type Node struct {
 	Healthy, Stable bool
 }
 
-// Policy says how many nodes vote.
+// Policy determines how many nodes vote.
 type Policy struct {
 	// Size is 3 or 5. With 0, every voter keeps its vote, and nodes are promoted only to reach three voters or an
 	// odd number.
@@ -64,7 +64,7 @@ type Step struct {
 	Node   int32
 }
 
-// Next returns the next change. No change takes the healthy majority away.
+// Next returns the next change. No change leaves the voters without a healthy majority.
 func Next(nodes []Node, p Policy) Step {
 	current := filter(nodes, func(n Node) bool { return n.Voter })
 	wanted := Wanted(nodes, p)
@@ -126,8 +126,8 @@ func Wanted(nodes []Node, p Policy) []Node {
 	return five
 }
 
-// RackAtRisk returns the rack whose loss would take the majority of the voters, if the nodes that may vote are
-// in enough racks to prevent that. Otherwise it returns "".
+// RackAtRisk returns a rack whose loss would cost the majority of the voters, if the eligible nodes span enough
+// racks to prevent that. Otherwise it returns "".
 func RackAtRisk(nodes []Node) string {
 	racks := map[string]bool{}
 	for _, n := range nodes {
