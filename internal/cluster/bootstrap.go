@@ -41,7 +41,7 @@ import (
 const maxVoters = 5
 
 // clusterID derives the id of a cluster from its initial voters.
-func clusterID(initialVoters []metadata.Founder) string {
+func clusterID(initialVoters []metadata.InitialVoter) string {
 	h := sha256.New()
 	for _, f := range initialVoters {
 		var node [4]byte
@@ -54,7 +54,7 @@ func clusterID(initialVoters []metadata.Founder) string {
 
 // configurationOf returns the Raft configuration of a new cluster. With three or more initial voters, an odd
 // number of them vote.
-func configurationOf(initialVoters []metadata.Founder) raft.Configuration {
+func configurationOf(initialVoters []metadata.InitialVoter) raft.Configuration {
 	voters := min(len(initialVoters), maxVoters)
 	if voters > 2 && voters%2 == 0 {
 		voters--
@@ -71,27 +71,27 @@ func configurationOf(initialVoters []metadata.Founder) raft.Configuration {
 }
 
 // initialVotersOf reads the initial voters from the configuration in the bootstrap entry.
-func initialVotersOf(c raft.Configuration) ([]metadata.Founder, error) {
-	var initialVoters []metadata.Founder
+func initialVotersOf(c raft.Configuration) ([]metadata.InitialVoter, error) {
+	var initialVoters []metadata.InitialVoter
 	for _, s := range c.Servers {
 		node, dir, err := raftrpc.ParseAddress(s.Address)
 		if err != nil {
 			return nil, err
 		}
-		initialVoters = append(initialVoters, metadata.Founder{Node: node, Directory: dir})
+		initialVoters = append(initialVoters, metadata.InitialVoter{Node: node, Directory: dir})
 	}
 	sortInitialVoters(initialVoters)
 	return initialVoters, nil
 }
 
-func sortInitialVoters(f []metadata.Founder) {
-	slices.SortFunc(f, func(a, b metadata.Founder) int { return int(a.Node) - int(b.Node) })
+func sortInitialVoters(f []metadata.InitialVoter) {
+	slices.SortFunc(f, func(a, b metadata.InitialVoter) int { return int(a.Node) - int(b.Node) })
 }
 
 // networkID returns the id by which nodes recognize the members of their cluster. Operators copy a preset
 // cluster id from one deployment to the next, so a preset id is extended with the id derived from the initial
 // voters.
-func networkID(id string, initialVoters []metadata.Founder) string {
+func networkID(id string, initialVoters []metadata.InitialVoter) string {
 	if derived := clusterID(initialVoters); id != derived {
 		return id + "#" + derived
 	}
@@ -113,7 +113,7 @@ type bootstrap struct {
 	initialVoters []int32                    // sorted node ids, including this node's
 	heard         map[int32]*clusterv1.Hello // the last Hello of each peer that responds
 	silent        map[int32]error            // the last error of each peer that does not
-	met           []metadata.Founder         // fixed when all initial voters have responded; nil until then
+	met           []metadata.InitialVoter    // fixed when all initial voters have responded; nil until then
 
 	restore     RestorePoint // nil until it is loaded
 	restoreWait string       // what a restore waits for, or ""
@@ -146,11 +146,11 @@ func (b *bootstrap) unlisted() bool {
 
 // decision returns the initial voters once all of them agree on the set, or a fatal error. It returns neither
 // while some are missing.
-func (b *bootstrap) decision() (initialVoters []metadata.Founder, err error) {
+func (b *bootstrap) decision() (initialVoters []metadata.InitialVoter, err error) {
 	if b.unlisted() {
 		return nil, nil
 	}
-	all := []metadata.Founder{{Node: b.opts.NodeID, Directory: b.opts.DirectoryID}}
+	all := []metadata.InitialVoter{{Node: b.opts.NodeID, Directory: b.opts.DirectoryID}}
 	for _, id := range b.initialVoters {
 		h := b.heard[id]
 		if id == b.opts.NodeID || h == nil {
@@ -173,7 +173,7 @@ func (b *bootstrap) decision() (initialVoters []metadata.Founder, err error) {
 			return nil, fatalf(ReasonInitialVoters, "node %d has cluster.id=%q, but node %d has %q; give all initial voters the same cluster.id",
 				b.opts.NodeID, b.opts.ClusterID, id, h.GetPresetClusterId())
 		}
-		f := metadata.Founder{Node: id}
+		f := metadata.InitialVoter{Node: id}
 		copy(f.Directory[:], h.GetDirectoryId())
 		for _, other := range all {
 			if other.Directory == f.Directory {
@@ -195,7 +195,7 @@ func (b *bootstrap) decision() (initialVoters []metadata.Founder, err error) {
 
 // agree is called once all initial voters have responded. It returns their set if each of them reports the same
 // set.
-func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
+func (b *bootstrap) agree(all []metadata.InitialVoter) ([]metadata.InitialVoter, error) {
 	if at := differ(b.met, all); at >= 0 {
 		return nil, errDuplicateNodeID(b.opts.NodeID, b.met[at], b.opts.NodeID, all[at])
 	}
@@ -215,7 +215,7 @@ func (b *bootstrap) agree(all []metadata.Founder) ([]metadata.Founder, error) {
 }
 
 // differ returns the first index at which two sets of equal length differ, or -1 if they are equal.
-func differ(a, b []metadata.Founder) int {
+func differ(a, b []metadata.InitialVoter) int {
 	for i := range a {
 		if a[i] != b[i] {
 			return i
@@ -225,7 +225,7 @@ func differ(a, b []metadata.Founder) int {
 }
 
 // errDuplicateNodeID returns the error for an initial voter that was seen with two different data directories.
-func errDuplicateNodeID(one int32, a metadata.Founder, other int32, b metadata.Founder) error {
+func errDuplicateNodeID(one int32, a metadata.InitialVoter, other int32, b metadata.InitialVoter) error {
 	return fatalf(ReasonInitialVoters, "node %d saw node %d with data directory %s, but node %d saw it with %s: "+
 		"two processes use --node-id %d; stop one or give it another id. If its directory was replaced, restart the initial voters",
 		one, a.Node, rpc.FormatUUID(a.Directory), other, rpc.FormatUUID(b.Directory), a.Node)
@@ -233,10 +233,10 @@ func errDuplicateNodeID(one int32, a metadata.Founder, other int32, b metadata.F
 
 // decodeInitialVoters decodes and sorts the initial voters that a node has sent: those of its cluster, or of the
 // cluster that it is about to bootstrap.
-func decodeInitialVoters(list []*clusterv1.Founder) []metadata.Founder {
-	var initialVoters []metadata.Founder
+func decodeInitialVoters(list []*clusterv1.Founder) []metadata.InitialVoter {
+	var initialVoters []metadata.InitialVoter
 	for _, f := range list {
-		x := metadata.Founder{Node: f.GetNodeId()}
+		x := metadata.InitialVoter{Node: f.GetNodeId()}
 		copy(x.Directory[:], f.GetDirectoryId())
 		initialVoters = append(initialVoters, x)
 	}
@@ -248,9 +248,9 @@ func decodeInitialVoters(list []*clusterv1.Founder) []metadata.Founder {
 // that cluster's initial voters, the others merely finished first, and this node bootstraps the same cluster.
 // That is safe because a node with an empty directory has never voted. Otherwise it returns nil, and this node
 // joins.
-func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.Founder, error) {
+func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.InitialVoter, error) {
 	initialVoters := decodeInitialVoters(h.GetFoundingSet())
-	at := slices.IndexFunc(initialVoters, func(f metadata.Founder) bool { return f.Node == b.opts.NodeID })
+	at := slices.IndexFunc(initialVoters, func(f metadata.InitialVoter) bool { return f.Node == b.opts.NodeID })
 	registered := slices.ContainsFunc(h.GetMembers(), func(m *clusterv1.PeerAddress) bool { return m.GetNodeId() == b.opts.NodeID })
 	switch err := checkPreset(b.opts.ClusterID, h); {
 	case err != nil, at < 0:
@@ -320,14 +320,14 @@ func idList(ids []int32) string {
 	return strings.Join(s, ", ")
 }
 
-func initialVoterIDs(f []metadata.Founder) (ids []int32) {
+func initialVoterIDs(f []metadata.InitialVoter) (ids []int32) {
 	for _, x := range f {
 		ids = append(ids, x.Node)
 	}
 	return ids
 }
 
-func encodeInitialVoters(f []metadata.Founder) (all []*clusterv1.Founder) {
+func encodeInitialVoters(f []metadata.InitialVoter) (all []*clusterv1.Founder) {
 	for _, x := range f {
 		all = append(all, &clusterv1.Founder{NodeId: x.Node, DirectoryId: bytes.Clone(x.Directory[:])})
 	}

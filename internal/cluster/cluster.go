@@ -68,7 +68,7 @@ type Cluster struct {
 
 	id atomic.Pointer[Identity] // nil until this node belongs to a cluster
 	// metInitialVoters is set during the bootstrap, when this node has reached all other initial voters.
-	metInitialVoters atomic.Pointer[[]metadata.Founder]
+	metInitialVoters atomic.Pointer[[]metadata.InitialVoter]
 	formed           chan struct{} // closed when id is set
 
 	ownDivergence chan ownDivergence // capacity 1

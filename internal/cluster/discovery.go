@@ -41,7 +41,7 @@ type sighting struct {
 
 // discover waits until this node can bootstrap a cluster, and returns the initial voters. If it finds a cluster
 // that this node must join, it returns the address of a member instead.
-func (c *Cluster) discover(ctx context.Context) (initialVoters []metadata.Founder, member string, err error) {
+func (c *Cluster) discover(ctx context.Context) (initialVoters []metadata.InitialVoter, member string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var seekers sync.WaitGroup
 	defer seekers.Wait()

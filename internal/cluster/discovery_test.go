@@ -72,7 +72,7 @@ func TestOneConfigurationForAllNodes(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		w.startPods([]int32{0}, peers, template)
 		w.checkOneCluster("ciWo7IWazngRchmPES6q5A==")
-		if got := initialVoterIDs(w.nodes[4].c.Image().Founders()); !slices.Equal(got, peers) {
+		if got := initialVoterIDs(w.nodes[4].c.Image().InitialVoters()); !slices.Equal(got, peers) {
 			t.Errorf("the initial voters are %v", got)
 		}
 		for _, id := range []int32{0, 3} {

@@ -44,8 +44,8 @@ func (w *world) checkFounded() {
 		if id := n.c.ClusterID(); id == "" || id != leader.c.ClusterID() || n.c.Image().ClusterID() != id {
 			w.t.Errorf("node %d: cluster id %q, the leader has %q, the image %q", n.id, id, leader.c.ClusterID(), n.c.Image().ClusterID())
 		}
-		if n.c.Image().Index() < 2 || len(n.c.Image().Founders()) != len(w.nodes) {
-			w.t.Errorf("node %d: image of index %d with founders %v", n.id, n.c.Image().Index(), n.c.Image().Founders())
+		if n.c.Image().Index() < 2 || len(n.c.Image().InitialVoters()) != len(w.nodes) {
+			w.t.Errorf("node %d: image of index %d with founders %v", n.id, n.c.Image().Index(), n.c.Image().InitialVoters())
 		}
 	}
 }
@@ -407,15 +407,15 @@ func TestBootstrapDecision(t *testing.T) {
 		}
 		return h
 	}
-	member := func(id int32, founders ...metadata.Founder) *clusterv1.Hello {
+	member := func(id int32, founders ...metadata.InitialVoter) *clusterv1.Hello {
 		return &clusterv1.Hello{
 			NodeId: id, State: clusterv1.NodeState_NODE_STATE_MEMBER,
 			ClusterId: clusterID(founders), FoundingSet: encodeInitialVoters(founders),
 		}
 	}
-	self := metadata.Founder{Node: 2, Directory: [16]byte{15: 2}}
-	one, three := metadata.Founder{Node: 1, Directory: [16]byte{15: 1}}, metadata.Founder{Node: 3, Directory: [16]byte{15: 3}}
-	wiped := member(1, one, metadata.Founder{Node: 2, Directory: [16]byte{15: 9}}, three)
+	self := metadata.InitialVoter{Node: 2, Directory: [16]byte{15: 2}}
+	one, three := metadata.InitialVoter{Node: 1, Directory: [16]byte{15: 1}}, metadata.InitialVoter{Node: 3, Directory: [16]byte{15: 3}}
+	wiped := member(1, one, metadata.InitialVoter{Node: 2, Directory: [16]byte{15: 9}}, three)
 	removed := proto.CloneOf(wiped)
 	wiped.Members = []*clusterv1.PeerAddress{{NodeId: 2}}
 	lying := member(1, one, self, three)
@@ -448,7 +448,7 @@ func TestBootstrapDecision(t *testing.T) {
 			for _, h := range tc.heard {
 				b.heard[h.NodeId] = h
 				if h.State == clusterv1.NodeState_NODE_STATE_MEMBER {
-					decide = func() ([]metadata.Founder, error) { return b.meetMember(h) }
+					decide = func() ([]metadata.InitialVoter, error) { return b.meetMember(h) }
 				}
 			}
 			founders, err := decide()

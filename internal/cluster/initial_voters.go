@@ -27,7 +27,7 @@ const (
 )
 
 // bootstrapCluster makes this node a member of a new cluster. It writes the bootstrap entry first and the identity second.
-func (c *Cluster) bootstrapCluster(initialVoters []metadata.Founder) error {
+func (c *Cluster) bootstrapCluster(initialVoters []metadata.InitialVoter) error {
 	entry := &raft.Log{Index: 1, Term: 0, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(initialVoters))}
 	if err := c.member.stores.Log.StoreLog(entry); err != nil {
 		return fatalf(ReasonStorage, "write the bootstrap entry: %w", err)
@@ -36,7 +36,7 @@ func (c *Cluster) bootstrapCluster(initialVoters []metadata.Founder) error {
 }
 
 // saveIdentity stores the cluster id and the initial voters in the data directory.
-func (c *Cluster) saveIdentity(initialVoters []metadata.Founder) error {
+func (c *Cluster) saveIdentity(initialVoters []metadata.InitialVoter) error {
 	id := Identity{ClusterID: cmp.Or(c.opts.ClusterID, clusterID(initialVoters)), InitialVoters: initialVoters, Generation: 1}
 	if err := c.opts.SaveIdentity(id); err != nil {
 		return fatalf(ReasonStorage, "store the cluster id: %w", err)
@@ -65,7 +65,7 @@ func (c *Cluster) resumeBootstrap() error {
 	if err != nil {
 		return fatalf(ReasonStorage, "invalid bootstrap entry in the metadata log: %w", err)
 	}
-	if !slices.Contains(initialVoters, metadata.Founder{Node: c.opts.NodeID, Directory: c.opts.DirectoryID}) {
+	if !slices.Contains(initialVoters, metadata.InitialVoter{Node: c.opts.NodeID, Directory: c.opts.DirectoryID}) {
 		return fatalf(ReasonNotMember, "the metadata log in this directory belongs to another node: its initial voters are %s, and node %d "+
 			"with directory %s is not one of them",
 			idList(initialVoterIDs(initialVoters)), c.opts.NodeID, rpc.FormatUUID(c.opts.DirectoryID))

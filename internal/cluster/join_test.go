@@ -413,7 +413,7 @@ func TestAFounderThatNeverServed(t *testing.T) {
 		if text := w.nodes[1].unregister(3); text != "" {
 			t.Error(text)
 		}
-		if v, founders := w.voters(), w.nodes[1].c.Image().Founders(); !slices.Equal(v, []int32{1, 2}) || len(founders) != 2 {
+		if v, founders := w.voters(), w.nodes[1].c.Image().InitialVoters(); !slices.Equal(v, []int32{1, 2}) || len(founders) != 2 {
 			t.Errorf("the nodes %v vote, and the founders are %v", v, founders)
 		}
 	})

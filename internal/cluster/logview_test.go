@@ -150,9 +150,9 @@ func TestLastChangeBehindAnInstalledSnapshot(t *testing.T) {
 func TestFollowerMeetsTheLeaderWhereItsSnapshotEnds(t *testing.T) {
 	skipShort(t)
 	bubble(t, []int32{1, 2, 3}, func(t *testing.T, w *world) {
-		var founders []metadata.Founder
+		var founders []metadata.InitialVoter
 		for _, id := range w.ids() {
-			founders = append(founders, metadata.Founder{Node: id, Directory: w.nodes[id].directory})
+			founders = append(founders, metadata.InitialVoter{Node: id, Directory: w.nodes[id].directory})
 		}
 		cluster := clusterID(founders)
 		conf := configurationOf(founders)

@@ -36,7 +36,7 @@ type LogEnd = controller.LogEnd
 type Identity struct {
 	ClusterID string
 	// InitialVoters are the nodes that bootstrapped the cluster, sorted by node id.
-	InitialVoters []metadata.Founder
+	InitialVoters []metadata.InitialVoter
 	// Generation increases with every quorum recovery.
 	Generation uint64
 	// Joined is set if this data directory joined an existing cluster instead of bootstrapping it.

@@ -180,7 +180,7 @@ func (s *Survivor) Recover() error {
 	begin, err := metadata.Encode(&metadatav1.Envelope{
 		Term: term, NowMs: max(s.opts.Clock.NowMillis(), s.Image.NowMillis()),
 		Records: []*metadatav1.Record{{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{
-			ClusterId: s.Image.ClusterID(), Founders: encodeInitialVoters(s.Image.Founders()), Generation: meta.Generation,
+			ClusterId: s.Image.ClusterID(), Founders: encodeInitialVoters(s.Image.InitialVoters()), Generation: meta.Generation,
 		}}}},
 	})
 	if err != nil {

@@ -54,9 +54,9 @@ var layouts = []layout{
 func newLeftDisk(t *testing.T, l layout) *leftDisk {
 	t.Helper()
 	d := &leftDisk{t: t, fs: vfs.NewMem(), raft: raftstore.NewMemory(), clock: atTheStart{}}
-	var founders []metadata.Founder
+	var founders []metadata.InitialVoter
 	for id := range int32(3) {
-		founders = append(founders, metadata.Founder{Node: id + 1, Directory: metadata.ID{15: byte(id + 1)}})
+		founders = append(founders, metadata.InitialVoter{Node: id + 1, Directory: metadata.ID{15: byte(id + 1)}})
 	}
 	command := func(index, term, decided uint64, records ...*metadatav1.Record) *raft.Log {
 		data, err := metadata.Encode(&metadatav1.Envelope{Term: decided, NowMs: 1000, Records: records})
@@ -147,7 +147,7 @@ func (d *leftDisk) check() {
 	if meta, err = datadir.LoadMeta(d.fs, "data"); err != nil || meta.Generation != generationOf(1000, 1) || s.Image.Generation() != meta.Generation {
 		d.t.Errorf("generation %d in the metadata, %+v in meta.properties: %v", s.Image.Generation(), meta, err)
 	}
-	if !s.Alone() || len(s.Others) != 0 || s.LastTerm < 6 || s.LastIndex != 6 || len(s.Image.Founders()) != 3 || s.Image.ClusterID() != meta.ClusterID {
+	if !s.Alone() || len(s.Others) != 0 || s.LastTerm < 6 || s.LastIndex != 6 || len(s.Image.InitialVoters()) != 3 || s.Image.ClusterID() != meta.ClusterID {
 		d.t.Errorf("after the recovery: %+v", s)
 	}
 	var topics []string

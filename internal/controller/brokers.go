@@ -313,7 +313,7 @@ func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.A
 	id := c.GetBrokerId()
 	b := d.img.Broker(id)
 	// An initial voter may have been lost before it ever registered.
-	isInitialVoter := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == id })
+	isInitialVoter := slices.ContainsFunc(d.img.InitialVoters(), func(f metadata.InitialVoter) bool { return f.Node == id })
 	switch {
 	case !d.img.Replicates():
 		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "removing nodes requires %s=%d, and the cluster is at %d; "+

@@ -45,7 +45,7 @@ func (d *decision) forkCluster(id string) *clusterv1.Answer {
 		d.emit(r)
 	}
 	formed := &metadatav1.ClusterFormed{ClusterId: id, Generation: d.img.Generation()}
-	for _, f := range d.img.Founders() {
+	for _, f := range d.img.InitialVoters() {
 		formed.Founders = append(formed.Founders, &clusterv1.Founder{NodeId: f.Node, DirectoryId: f.Directory[:]})
 	}
 	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: formed}})

@@ -62,7 +62,7 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 // createInitialUsers creates the initial users from the first registration of an initial voter, unless the
 // cluster has ever had users.
 func (d *decision) createInitialUsers(node int32, users []*clusterv1.AlterScramCredentials_Credential) {
-	isInitialVoter := slices.ContainsFunc(d.img.Founders(), func(f metadata.Founder) bool { return f.Node == node })
+	isInitialVoter := slices.ContainsFunc(d.img.InitialVoters(), func(f metadata.InitialVoter) bool { return f.Node == node })
 	if !isInitialVoter || len(d.img.LoginSecret()) > 0 || d.img.FeatureLevel(metadata.MetadataVersion) < metadata.LevelUsers {
 		return
 	}

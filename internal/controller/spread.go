@@ -30,7 +30,7 @@ func (d *decision) nodes() (up, down []node) {
 			down = append(down, node{id: b.ID, rack: b.Rack, down: true})
 		}
 	}
-	for _, f := range d.img.Founders() {
+	for _, f := range d.img.InitialVoters() {
 		if d.img.Broker(f.Node) == nil {
 			down = append(down, node{id: f.Node, down: true})
 		}

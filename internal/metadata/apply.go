@@ -165,9 +165,9 @@ func (d *Draft) formCluster(r *metadatav1.ClusterFormed) {
 		d.leap()
 	}
 	d.img.clusterID, d.img.generation = r.GetClusterId(), r.GetGeneration()
-	d.img.founders = nil
+	d.img.initialVoters = nil
 	for _, f := range r.GetFounders() {
-		d.img.founders = append(d.img.founders, Founder{Node: f.GetNodeId(), Directory: toID(f.GetDirectoryId())})
+		d.img.initialVoters = append(d.img.initialVoters, InitialVoter{Node: f.GetNodeId(), Directory: toID(f.GetDirectoryId())})
 	}
 	d.delta.Cluster = true
 }
@@ -212,7 +212,7 @@ func (d *Draft) changeBroker(r *metadatav1.BrokerChange) {
 }
 
 func (d *Draft) removeBroker(id int32) {
-	d.img.founders = slices.DeleteFunc(slices.Clone(d.img.founders), func(f Founder) bool { return f.Node == id })
+	d.img.initialVoters = slices.DeleteFunc(slices.Clone(d.img.initialVoters), func(f InitialVoter) bool { return f.Node == id })
 	at, found := d.img.findBroker(id)
 	if !found {
 		return

@@ -228,7 +228,7 @@ func TestSampleIsComplete(t *testing.T) {
 	for _, f := range img.Features() {
 		walk("Feature", reflect.ValueOf(f))
 	}
-	for _, f := range img.Founders() {
+	for _, f := range img.InitialVoters() {
 		walk("Founder", reflect.ValueOf(f))
 	}
 	for _, r := range img.Resources() {

@@ -183,9 +183,9 @@ func resultRecord(r *Result) *Record {
 	}}}
 }
 
-func founderMessages(founders []Founder) []*clusterv1.Founder {
+func encodeInitialVoters(initialVoters []InitialVoter) []*clusterv1.Founder {
 	var list []*clusterv1.Founder
-	for _, f := range founders {
+	for _, f := range initialVoters {
 		list = append(list, &clusterv1.Founder{NodeId: f.Node, DirectoryId: f.Directory[:]})
 	}
 	return list

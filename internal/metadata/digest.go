@@ -189,8 +189,8 @@ func (i *Image) clusterDigest() uint64 {
 	c.kind("cluster")
 	c.str(1, i.clusterID)
 	c.num(2, int64(i.generation))
-	c.list(3, len(i.founders))
-	for _, f := range i.founders {
+	c.list(3, len(i.initialVoters))
+	for _, f := range i.initialVoters {
 		c.num(1, int64(f.Node))
 		c.id(2, f.Directory)
 		c.end()

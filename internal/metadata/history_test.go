@@ -302,7 +302,7 @@ func facts(img *metadata.Image) map[string]string {
 	m := map[string]string{}
 	put := func(key, format string, args ...any) { m[key] = fmt.Sprintf(format, args...) }
 	node, term := img.Controller()
-	put("cluster", "%s %v %d %v %x %v %v", img.ClusterID(), img.Founders(), img.Generation(), img.Features(), img.LoginSecret(),
+	put("cluster", "%s %v %d %v %x %v %v", img.ClusterID(), img.InitialVoters(), img.Generation(), img.Features(), img.LoginSecret(),
 		img.RemovedNodes(), img.Balancer())
 	put("controller", "%d %d", node, term)
 	put("producer-ids", "%d %d", img.NextProducerID(), img.ProducerIDFloor())

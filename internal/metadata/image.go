@@ -18,10 +18,10 @@ type Image struct {
 	index uint64
 	now   int64
 
-	clusterID  string
-	founders   []Founder
-	generation uint64
-	features   []Feature // sorted by name
+	clusterID     string
+	initialVoters []InitialVoter
+	generation    uint64
+	features      []Feature // sorted by name
 
 	nodeStates map[int32]NodeState // of the nodes that are not active
 	balancer   Balancer
@@ -83,8 +83,8 @@ func (i *Image) NowMillis() int64 { return i.now }
 // ClusterID is empty until the cluster is formed.
 func (i *Image) ClusterID() string { return i.clusterID }
 
-// Founders are the nodes that the cluster began with, sorted by id, without those that were removed.
-func (i *Image) Founders() []Founder { return i.founders }
+// InitialVoters are the nodes that bootstrapped the cluster, sorted by id, without those that were removed.
+func (i *Image) InitialVoters() []InitialVoter { return i.initialVoters }
 
 // Generation rises when the cluster is recovered without a lost majority.
 func (i *Image) Generation() uint64 { return i.generation }

@@ -41,10 +41,10 @@ func (p *Partition) Target() []int32 {
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Removing, id) })
 }
 
-// Nodes returns how many nodes can have replicas: the registered brokers, and founders that are about to register.
+// Nodes returns how many nodes can have replicas: the registered brokers, and initial voters that are about to register.
 func (i *Image) Nodes() int {
 	n := len(i.DataBrokers())
-	for _, f := range i.Founders() {
+	for _, f := range i.InitialVoters() {
 		if i.Broker(f.Node) == nil {
 			n++
 		}

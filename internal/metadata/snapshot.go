@@ -60,7 +60,7 @@ func (i *Image) records(yield func(*Record) bool) bool {
 
 func (i *Image) clusterRecords(yield func(*Record) bool) bool {
 	if i.clusterID != "" {
-		f := &metadatav1.ClusterFormed{ClusterId: i.clusterID, Founders: founderMessages(i.founders), Generation: i.generation}
+		f := &metadatav1.ClusterFormed{ClusterId: i.clusterID, Founders: encodeInitialVoters(i.initialVoters), Generation: i.generation}
 		if !yield(&Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: f}}) {
 			return false
 		}

@@ -38,8 +38,8 @@ func ReservedID(id ID) bool {
 // it is. No broker has registered such a directory, so the replica can neither lead nor be in sync. Kafka has the same id for it (KIP-858).
 var LostDirectory = ID{15: 1}
 
-// Founder is a node that the cluster began with.
-type Founder struct {
+// InitialVoter is a node that bootstrapped the cluster.
+type InitialVoter struct {
 	Node      int32
 	Directory ID
 }

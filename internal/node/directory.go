@@ -144,7 +144,7 @@ func (d *dataDirectory) checkCluster(node int32, mode config.Mode) error {
 func (d *dataDirectory) identity() cluster.Identity {
 	id := cluster.Identity{ClusterID: d.meta.ClusterID, Joined: d.meta.Joined, Generation: d.meta.Generation, ForkedFrom: d.meta.ForkedFrom}
 	for _, f := range d.meta.InitialVoters {
-		id.InitialVoters = append(id.InitialVoters, metadata.Founder{Node: f.NodeID, Directory: f.DirectoryID})
+		id.InitialVoters = append(id.InitialVoters, metadata.InitialVoter{Node: f.NodeID, Directory: f.DirectoryID})
 	}
 	return id
 }

@@ -17,7 +17,7 @@ var errOtherImport = errors.New("the store holds the objects of a Chronik cluste
 
 // lineage returns the directory IDs of the remaining initial voters. Backups keep them, and every import draws new ones.
 func lineage(img *metadata.Image) (ids []string) {
-	for _, f := range img.Founders() {
+	for _, f := range img.InitialVoters() {
 		ids = append(ids, metadata.FormatID(f.Directory))
 	}
 	return ids
