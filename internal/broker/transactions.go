@@ -59,7 +59,8 @@ func (b *Broker) allocateProducerID(c *call) (int64, error) {
 	return id, nil
 }
 
-// addToTransaction adds partitions that are in the coordinator's image to a transaction.
+// addToTransaction adds partitions to a transaction. The caller must have checked that the coordinator's
+// metadata image has them.
 func (b *Broker) addToTransaction(c *call, t txn.Transaction, partitions []txn.Partition) error {
 	defer c.awaited(time.Now())
 	_, err := b.opts.TxnCoordinator.Handle(c.ctx, txn.Add{Transaction: t, Partitions: partitions})

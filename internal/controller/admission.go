@@ -110,7 +110,7 @@ func (d *decision) lastCopies(broker int32) (names []string) {
 	return names
 }
 
-// someOf lists the first names, and counts the rest.
+// someOf lists the first few names, followed by the number of remaining names.
 func someOf(names []string) string {
 	const few = 20
 	if len(names) <= few {

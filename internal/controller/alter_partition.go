@@ -151,7 +151,8 @@ func inOrder(replicas, list []int32) []int32 {
 	return without(replicas, func(b int32) bool { return !slices.Contains(list, b) })
 }
 
-// without returns list without the members for which out is true. It copies the list only if there are any.
+// without returns list without the members for which the function out returns true. It copies the list only if
+// there are any.
 func without(list []int32, out func(b int32) bool) []int32 {
 	if !slices.ContainsFunc(list, out) {
 		return list

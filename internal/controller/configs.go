@@ -103,8 +103,8 @@ func withReloads(rec *metadatav1.Record, kind config.Kind, r *clusterv1.AlterCon
 	return rec
 }
 
-// AlteredConfigs applies r to the settings of a resource, and returns the new settings. It does not modify
-// before.
+// AlteredConfigs applies r to the settings of a resource, and returns the new settings. It does not modify the
+// map before.
 func AlteredConfigs(before map[string]string, r *clusterv1.AlterConfigs_Resource) (map[string]string, *metadata.Error) {
 	kind := config.Kind(r.GetType())
 	after := maps.Clone(before)
@@ -169,7 +169,7 @@ func (d *decision) checkResource(kind config.Kind, name string) *metadata.Error 
 	return nil
 }
 
-// alterEntry changes one setting in after.
+// alterEntry changes one setting in the map after.
 func alterEntry(kind config.Kind, resource string, after map[string]string, c *clusterv1.AlterConfigs_Change) *metadata.Error {
 	name := c.GetName()
 	p := kind.Lookup(name)

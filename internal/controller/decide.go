@@ -59,12 +59,12 @@ type Inquiry struct {
 	Down    int
 }
 
-// Enough reports whether ends identify a replica with all committed records, whatever the other replicas report.
-// That requires q.Members.
+// Enough reports whether the reported log ends identify a replica with all committed records, whatever the
+// other replicas report. That requires q.Members.
 //
 // Every member of the ISR and ELR should have all records, but a disk may have been replaced by an older copy,
-// or may have lost writes. One response is enough if its log is known to be Kept. Otherwise two are needed, at
-// least one with a usable log: if only one of the two disks is faulty, the longer usable log is complete.
+// or may have lost writes. One response is enough if it has Kept set. Otherwise two are needed, at least one
+// with a usable log: if only one of the two disks is faulty, the longer usable log is complete.
 func (q *Inquiry) Enough(ends map[int32]LogEnd) bool {
 	responses, usable := 0, 0
 	for _, b := range q.Replicas {

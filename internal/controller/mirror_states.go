@@ -23,8 +23,8 @@ const (
 	failedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
 )
 
-// transition is the effect of an action on a topic. A topic in one of the from states changes to the state to. A
-// topic in one of the done states needs no change.
+// transition is the effect of an action on a topic. If the topic's state is listed in the field from, it
+// changes to the state in the field to. If it is listed in the field done, no change is needed.
 type transition struct {
 	to         clusterv1.MirrorState
 	from, done []clusterv1.MirrorState

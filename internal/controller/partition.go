@@ -163,9 +163,10 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 	return metadata.NoLeader, false
 }
 
-// uncleanCandidates returns the replicas of which one must be usable for an unclean election. A replica that is
-// being added may have only the start of the log. Unless an operator decides otherwise, it does not end the wait
-// for the original replicas, so that a reassignment causes no loss that would not have happened without it.
+// uncleanCandidates returns the candidates of an unclean election, at least one of which must be usable. A
+// replica that is being added may have only the start of the log. Unless an operator decides otherwise, it does
+// not end the wait for the original replicas, so that a reassignment causes no loss that would not have
+// happened without it.
 func (e election) uncleanCandidates(p *metadata.Partition) []int32 {
 	original := without(replicasBefore(p), func(b int32) bool { return e.lost(p, b) })
 	if e.requested || len(original) == 0 {
@@ -210,8 +211,8 @@ func (e election) electComplete(p *metadata.Partition, available []int32, down i
 	return leader, !q.Enough(ends)
 }
 
-// better reports whether a is a better leader than b, judging by their log ends. Kept logs all have every
-// record, so only the health of the disk decides between them.
+// better reports whether a is a better leader than b, judging by their log ends. If LogEnd.Kept is set for both
+// logs, both have every record, and only the health of the disks decides.
 func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 	x, responded := ends[a]
 	y, other := ends[b]
@@ -255,8 +256,8 @@ func (e election) electLongest(p *metadata.Partition, candidates []int32) (leade
 		if slices.ContainsFunc(e.uncleanCandidates(p), usable) {
 			return leader, true
 		}
-		// Only replicas that are being added are usable. Electing one takes an operator's request, which
-		// requires a leaderless partition, so do not fall back to a failed log.
+		// Only replicas that are being added are usable. Electing one requires an operator's request, which
+		// applies only to a leaderless partition, so do not fall back to a failed log.
 		if leader != metadata.NoLeader {
 			candidates = without(candidates, func(b int32) bool { return ends[b].Failed })
 		}

@@ -7,8 +7,8 @@ import (
 )
 
 // Misplaced lists the partitions whose preferred replica could lead but does not. It skips partitions that are
-// being reassigned, and brokers for which at most percent of the partitions that prefer them have another
-// leader.
+// being reassigned, and brokers whose leader imbalance is at most the given percentage. The imbalance is the
+// share of a broker's preferred partitions that have another leader.
 func Misplaced(img *metadata.Image, percent int) (list []*clusterv1.ElectLeaders_Topic) {
 	if !img.Replicates() {
 		return nil

@@ -48,7 +48,7 @@ func (d *decision) target(topic string, index int32) []int32 {
 	return nil
 }
 
-// addMissing adds to set the nodes that are in list but not in others.
+// addMissing adds a node to the set if it is in list but not in others.
 func addMissing(set map[int32]bool, list, others []int32) {
 	for _, id := range list {
 		if !slices.Contains(others, id) {

@@ -10,7 +10,7 @@ type Node struct {
 	ID   int32
 	Rack string
 	Down bool // it cannot lead now
-	// Closed nodes keep their replicas and get no more.
+	// Closed means that the node keeps its replicas but gets no new ones.
 	Closed bool
 }
 
@@ -19,7 +19,8 @@ type Node struct {
 type FactorPlan struct {
 	nodes []node
 	leads map[int32]int // by node, the number of partitions of which it is the preferred leader
-	// topicLeads is the same by topic. Even totals can hide one node that leads all of a busy topic.
+	// topicLeads has the same counts per topic and node. Balanced totals can hide a node that leads all
+	// partitions of a busy topic.
 	topicLeads map[topicOnNode]int
 }
 

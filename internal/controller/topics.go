@@ -85,8 +85,8 @@ func tooManyPartitions(asked, limit int) *metadata.Error {
 		"the request creates %d partitions, but the limit per request is %d; split it into smaller requests", asked, limit)
 }
 
-// createTopic creates a topic and fills in result. With alone, the topic is not applied to d.img, because the
-// rest of the decision does not need to see it.
+// createTopic creates a topic and fills in result. If alone is set, the topic is not applied to d.img, because
+// the rest of the decision does not need to see it.
 func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, alone bool, result *clusterv1.CreateTopicsAnswer_Topic) *metadata.Error {
 	if err := d.checkNewName(t.GetName()); err != nil {
 		return err

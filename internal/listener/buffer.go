@@ -257,7 +257,7 @@ func (c *Client) adaptSizeClass(used int) {
 	}
 }
 
-// waitForMemory waits for the buffer that room could not get.
+// waitForMemory waits for a read buffer after Client.room has failed to get one.
 func (c *Client) waitForMemory() error {
 	ctx, done := c.UntilStopped()
 	defer done()

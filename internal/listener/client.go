@@ -48,7 +48,7 @@ type Client struct {
 	// These belong to the reader.
 	readAt            time.Time    // when the last read returned
 	buf               []byte       // a pooled read buffer, or a small private one; nil while empty
-	readPos, writePos int          // buf[r:w] is read and not yet served
+	readPos, writePos int          // buf[readPos:writePos] is read and not yet served
 	pooled            bool         // buf belongs to the pool
 	memoryClass       memory.Class // the class under which buf is charged to the account
 	sizeClass         int          // of the next buffer: enough for the largest recent frame

@@ -33,7 +33,8 @@ type Copy struct {
 }
 
 // BeginCopy prepares the leader of a restoring partition for copied batches, and lets its followers fetch. A
-// log that has none yet is first reset to start.End, and inherits the producer state in start, if any.
+// log that has no copied batches yet is first reset to start.End, and inherits the producer state in start, if
+// any.
 func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Prefix) (*Copy, error) {
 	c := &Copy{partition: p, epoch: epoch}
 	var begun bool
@@ -132,7 +133,7 @@ func bridged(batches []record.Batch, next int64, epoch int32) []record.Batch {
 	return list
 }
 
-// AwaitReplicas waits until Replicated holds.
+// AwaitReplicas waits until Replicated returns true.
 func (c *Copy) AwaitReplicas(ctx context.Context) error { return c.poll(ctx, c.replicatedLocked) }
 
 // Replicated reports whether the ISR has its minimum size, and each member has flushed the whole log. The high watermark

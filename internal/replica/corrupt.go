@@ -10,7 +10,7 @@ import (
 // change the replica: an offline log can be opened again, or a log must be copied as a whole.
 
 // Recopy requests a new copy of a corrupt log that cannot be repaired. A usable log stays in service unless the
-// ISR can spare it, so the caller repeats the request while it applies.
+// ISR can spare it, so the caller repeats the request for as long as the log is corrupt.
 func (p *Partition) Recopy(cause error) {
 	p.mu.Lock()
 	p.corrupt = cause

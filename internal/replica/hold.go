@@ -8,11 +8,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// A backup needs the high watermarks of all partitions at one instant. Each broker therefore stops its watermarks, and
-// reports them once all brokers have done so. Appends and replication continue; only acknowledgements wait.
+// A backup needs the high watermarks of all partitions at one instant. Each broker therefore freezes its
+// watermarks, and reports them once all brokers have done so. Appends and replication continue; only
+// acknowledgements wait.
 //
-// A watermark may still rise just after Hold, if its update began earlier. That is harmless: whatever caused those
-// records was committed before the hold, and is reported too.
+// A watermark may still rise just after Hold, if its update began earlier. That is harmless: any record that
+// the newly committed records depend on was committed before the hold, so the backup includes it too.
 
 // MaxHold is how long a broker holds its high watermarks without a Release.
 const MaxHold = 100 * time.Millisecond
@@ -29,8 +30,9 @@ type hold struct{ cut atomic.Pointer[heldCut] }
 
 type heldCut struct {
 	id uint64
-	// before has the led partitions just before the hold. Log starts are not held, so those at the release may reflect
-	// a DeleteRecords that follows an offset commit on a broker that was released earlier.
+	// before has the state of the partitions that this broker led just before the hold. Log start offsets are
+	// not frozen. By the time of Release, they may reflect a DeleteRecords that followed an offset commit on a
+	// broker that was released earlier.
 	before map[*Partition]Committed
 }
 
@@ -82,7 +84,7 @@ func (m *Manager) Hold(cut uint64) {
 	}
 }
 
-// Release ends a hold, and returns the state in which it has kept the partitions that this broker leads. It omits those
+// Release ends a hold, and returns the frozen state of the partitions that this broker leads. It omits those
 // for which Partition.Committed fails, and those whose leader epoch has changed since Hold.
 func (m *Manager) Release(cut uint64) (held []Committed, err error) {
 	h := m.hold.cut.Load()

@@ -210,8 +210,8 @@ func (m *Manager) removeTopic(n *Notifications, id metadata.ID) {
 	}
 }
 
-// removePartition removes a partition from the table, fails its waiters with why, and leaves the deletion of
-// its log to Run. leader is the new leader, or metadata.NoLeader.
+// removePartition removes a partition from the table, fails its waiters with the error why, and leaves the
+// deletion of its log to Run. leader is the new leader, or metadata.NoLeader.
 func (m *Manager) removePartition(n *Notifications, p *Partition, why error, leader, epoch int32) {
 	m.table.Lock()
 	t := m.ids[p.TopicID]

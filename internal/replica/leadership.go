@@ -59,15 +59,15 @@ type follower struct {
 	start       int64 // durable log start offset
 
 	// caughtUp is the last time at which the follower had all of the leader's records. endAtFetch is the
-	// leader's log end offset at the time of an earlier fetch, fetched. A fetch that reaches endAtFetch proves
-	// that the follower was caught up as of that time.
+	// leader's log end offset at an earlier fetch, and fetched is the time of that fetch. A fetch that reaches
+	// endAtFetch proves that the follower was caught up as of that time.
 	caughtUp, fetched time.Time
 	endAtFetch        int64
 	keptUp            time.Time // when a fetch last showed the follower caught up, or only slightly behind
 	heard             time.Time // time of the last fetch
 
-	// copier is the broker epoch of the process that is copying the log from empty and has not flushed up to
-	// the purge offset yet; 0 if there is none. See purges.go.
+	// copier is the broker epoch of the process that is copying the whole log and has not flushed up to the
+	// purge offset yet; 0 if there is none. See purges.go.
 	copier int64
 
 	early *FollowerFetch // the last fetch from a process that the image does not list yet
@@ -277,8 +277,8 @@ func (l *leadership) watermark(m *moment) (offset int64, moves bool) {
 // enough reports whether the ISR is large enough for acks=all.
 func (l *leadership) enough() bool { return len(l.isr) >= l.minISR }
 
-// stillEnough is the check of enough after an append. Proposed members count too, because the high watermark
-// has waited for them.
+// stillEnough reports whether the ISR is still large enough for acks=all after an append. Proposed members
+// count too, because the high watermark has waited for them.
 func (l *leadership) stillEnough() bool {
 	n := len(l.isr)
 	for _, id := range l.proposed {
@@ -364,10 +364,11 @@ func (l *leadership) lowWatermark(start int64, img *metadata.Image) int64 {
 	return start
 }
 
-// handleResponse handles the controller's response to a proposal for partition epoch before. after is the resulting
-// partition epoch. It reports whether to send the same proposal again, because the controller was overloaded or
-// is no longer the controller. If a member was ineligible, a different ISR may be proposed. Any other proposal
-// that changes the ISR stays pending until an image shows its outcome.
+// handleResponse handles the controller's response to a proposal for a partition epoch. The arguments before
+// and after are the partition epochs of the proposal and of the response. handleResponse reports whether to
+// send the same proposal again, because the controller was overloaded or is no longer the controller. If a
+// member was ineligible, a different ISR may be proposed. Any other proposal that changes the ISR stays pending
+// until an image shows its outcome.
 func (l *leadership) handleResponse(before, after int32, code int16) (again bool) {
 	switch {
 	case code == metadata.CodeRequestTimedOut, code == metadata.CodeNotController:

@@ -18,16 +18,17 @@ const (
 
 // linger decides when a leader starts a round, which flushes its new records and sends them to the followers.
 //
-// Each append has a patience, which is zero if a client waits for it. It waits for that time, multiplied by the
-// chance that another append arrives within it. The first wait to end starts the round for all appends. Followers
-// never linger, so the nodes need no common clock.
+// Each append has a maximum delay, called its patience, which is zero if a client is waiting for the append.
+// The actual delay is the patience multiplied by the probability that another append arrives within that time.
+// The first wait to end starts the round for all appends. Followers never linger, so the nodes need no common
+// clock.
 type linger struct {
 	flush func()       // starts the local flush
-	limit atomic.Int64 // the greatest patience
+	limit atomic.Int64 // upper bound of any append's patience
 
 	mu        sync.Mutex
-	arrived   time.Time // arrival time of the last append with patience
-	chance    float64   // the share of recent appends that came within their patience of the previous one
+	arrived   time.Time // arrival time of the last append that could be delayed
+	chance    float64   // moving average of how often an append arrives within its patience after the previous append
 	due       time.Time // start of the next round; zero if no append is waiting
 	bytes     int64     // size of the waiting appends
 	followers []Reader  // to wake in the next round
@@ -48,7 +49,7 @@ func (m *Manager) WakeWithRound(follower Reader) bool {
 	return !g.due.IsZero()
 }
 
-// appends are what one goroutine adds to a round.
+// appends collects the appends that one goroutine adds to a round.
 type appends struct {
 	linger    *linger // nil if there are none
 	patience  time.Duration

@@ -89,8 +89,8 @@ func (l *lags) Collect(c chan<- prometheus.Metric) {
 	}
 }
 
-// lags raises each follower's entry in most to its lag in this partition. A follower that has not fetched from
-// this leader counts as lacking the whole log.
+// lags raises each follower's entry in the map most to its lag in this partition. A follower that has not
+// fetched from this leader counts as lacking the whole log.
 func (p *Partition) lags(most map[int32]int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -56,7 +56,8 @@ type Notifications struct {
 	appends   appends
 }
 
-// Linger lets the gathered appends wait up to patience for others that can share their round.
+// Linger lets the gathered appends wait up to the duration patience for other appends that can share their
+// round.
 func (n *Notifications) Linger(patience time.Duration) { n.appends.patience = patience }
 
 // appended is like moved, but for followers, which are not woken until the append's round starts.

@@ -42,7 +42,7 @@ type Partition struct {
 	alignment        *alignment   // nil unless this leader has needed the object store
 	copyBegun        bool         // BeginCopy has prepared the log for the current leader epoch
 	truncated        bool         // see Truncated
-	copyEpoch        int32        // the leader epoch in which the log is being copied from empty from a 0.2.0 leader
+	copyEpoch        int32        // the leader epoch in which the whole log is being copied from a leader of version 0.2.0
 	failed           error        // why the log cannot be used; see failed.go
 	failedIn         int32        // the leader epoch at the failure; the log was not used in a later one
 	corrupt          error        // why the log should be replaced, although it is still usable
@@ -72,7 +72,7 @@ type view struct {
 	moving  bool  // being reassigned: the next leader may have only the records below the high watermark
 	topic   *config.Topic
 
-	// Both change with the leader epoch.
+	// restoring and phase change only with the leader epoch.
 	restoring bool // only followers are served
 	phase     clusterv1.MirrorPhase
 }
@@ -364,9 +364,9 @@ func (p *Partition) Acknowledged(target int64, all bool) bool {
 	return v.err == nil && p.reached(v, target, all)
 }
 
-// Await reports whether all records below target are acknowledged, and registers w if they are not. With all,
-// they must be below the high watermark. Otherwise this replica must have flushed them, or with write.caching
-// only appended them.
+// Await reports whether all records below target are acknowledged, and registers w if they are not. If all is
+// set, they must be below the high watermark. Otherwise this replica must have flushed them, or with
+// write.caching only appended them.
 //
 // During a reassignment, nothing above the high watermark is acknowledged. The reassignment may end with
 // another leader, and a partition with one replica promises as much for acks=1 as for acks=all.

@@ -32,7 +32,7 @@ func recopy(l LeaderLog) LeaderLog {
 	return l
 }
 
-// recopies reports whether l is a response of recopy.
+// recopies reports whether l is the response that makes a follower discard its log; see recopy.
 func (l *LeaderLog) recopies() bool { return l.Diverges && l.Epoch < 0 }
 
 func (m *Manager) noteRecopy(f *Fetched) {
@@ -102,8 +102,8 @@ type purgeLease struct {
 	until time.Time
 }
 
-// KeepTombstones keeps the cleaner from purging at or above from for the duration d, because a backup is still
-// copying those records. It replaces earlier calls.
+// KeepTombstones keeps the cleaner from purging at or above the offset from, for the duration d, because a
+// backup is still copying those records. It replaces earlier calls.
 func (p *Partition) KeepTombstones(from int64, d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -203,7 +203,8 @@ func (m *Manager) reconcile(p *Partition) {
 		m.enqueueNew(p, &w)
 	} else {
 		log.SetOptions(m.logOptions(p.Topic, &w))
-		// The replica was removed and added while this broker was away, or a repair has overtaken the report of a failure.
+		// The replica was removed and added while this broker was down, or a repair finished before the report
+		// of the log's failure took effect.
 		if w.directory == (metadata.ID{}) || p.restored {
 			m.enqueueNew(p, &w)
 		}
@@ -293,9 +294,9 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	n.Send()
 }
 
-// open finds or creates the log of a partition. With renew, it recovers a failed log or replaces it with an
-// empty one. After an error, again reports that a retry may succeed: the log does not exist yet, so creating it
-// later loses nothing.
+// open finds or creates the log of a partition. If renew is set, it recovers a failed log or replaces it with
+// an empty one. After an error, again reports that a retry may succeed: the log does not exist yet, so creating
+// it later loses nothing.
 func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storage.Log, again bool, err error) {
 	id := storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID}
 	if renew && !restored && !m.reopen(p) {
@@ -347,7 +348,7 @@ func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storag
 	}
 	known := log.Flushed()
 	if len(w.state.Replicas) > 1 {
-		known = log.RetentionBound() // the checkpointed high watermark; raising it takes the other replicas
+		known = log.RetentionBound() // the checkpointed high watermark; raising it requires the other replicas
 	}
 	p.hw.Store(max(p.hw.Load(), known))
 	log.SetRetentionBound(p.hw.Load())

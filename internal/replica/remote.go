@@ -137,7 +137,7 @@ func (r *ReadResult) readRemote(p *Partition, log *storage.Log, q ReadRequest, b
 	return nil
 }
 
-// remoteOffsetForTime returns the first remote record with a timestamp or a later one, or else the local result.
+// remoteOffsetForTime returns the first remote record at or after a timestamp, or else the local result.
 func (p *Partition) remoteOffsetForTime(ctx context.Context, l RemoteLog, timestamp int64, local storage.TimestampOffset) (storage.TimestampOffset, error) {
 	if l.Start >= l.LocalStart || l.Pointer.Empty() || l.Pointer.MaxTimestamp < timestamp {
 		return local, nil

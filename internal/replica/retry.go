@@ -47,8 +47,8 @@ func (m *Manager) tryUnopened() {
 	}
 }
 
-// notOpened takes a partition offline because its log could not be opened or created. With again, Run retries
-// until it succeeds. Each distinct error is logged once, not on every attempt.
+// notOpened takes a partition offline because its log could not be opened or created. If again is set, Run
+// retries until it succeeds, and the error is logged unless the previous attempt had the same error.
 func (m *Manager) notOpened(p *Partition, again bool, err error) {
 	before := m.unopened[p]
 	delete(m.unopened, p)

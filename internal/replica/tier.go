@@ -44,8 +44,9 @@ func (p *Partition) LeaderLog(leaderEpoch int32) (log *storage.Log, lastStable i
 
 // followPointerLocked passes the tier pointer to the log.
 //
-// The pointer is the only authority on the log start of remote records. A replica's own idea of it may be too
-// high, for example after the loss of its recovery point, and would delete history if that replica became the leader.
+// The pointer is the only authority on the log start of remote records. A replica's own log start offset may be
+// too high, for example after the loss of its recovery point, and would delete history if that replica became
+// the leader.
 func (p *Partition) followPointerLocked() {
 	if p.log == nil {
 		return
@@ -85,7 +86,7 @@ func (p *Partition) restartOffset(log *storage.Log, q *FollowerFetch) (offset in
 		return offset, true
 	}
 	// The follower's log is empty. Without epochs it has no producer state either: it is new, has discarded its
-	// log, or has crashed while it restarted.
+	// log, or has crashed while resetting its log to a Prefix.
 	lacksState := offset > start && log.EpochAt(offset-1) >= 0
 	return offset, (q.End != offset || lacksState) && !p.electable(q.Broker)
 }

@@ -62,8 +62,9 @@ func (m Marker) Rules() producers.Rules {
 	return producers.Rules{Version2: m.Version2, Overrides: m.Overrides}
 }
 
-// Append returns the marker for Partition.Write. It counts once the high watermark has passed NextOffset, which
-// implies a flush by the whole ISR even with write.caching. A repeated marker may be reported as a duplicate.
+// Append returns the marker for Partition.Write. It takes effect once the high watermark has passed NextOffset,
+// which implies a flush by the whole ISR even with write.caching. A repeated marker may be reported as a
+// duplicate.
 func (m Marker) Append(nowMillis int64) storage.Append {
 	return storage.Append{
 		Batch: record.NewMarker(m.ProducerID, m.ProducerEpoch, record.Marker{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}, nowMillis),

@@ -435,8 +435,8 @@ func (f *fetcher) listNew(p *replica.Partition) {
 	}
 }
 
-// succeeded records that a partition has applied a response with bytes of records, or has missed it because its
-// log changed after the fetch. It ends the backoff and applies the throttle.
+// succeeded ends a partition's backoff after a response, and applies the throttle. bytes is the size of the
+// response's records. missed means that the response was not applied, because the log changed after the fetch.
 func (f *fetcher) succeeded(p *followed, bytes int, missed bool) {
 	wait := time.Duration(0)
 	if bytes > 0 && p.Config().FollowerThrottled(p.Index, f.opts.NodeID) {

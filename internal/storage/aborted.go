@@ -62,7 +62,7 @@ func (l *Log) ReadCommitted(from, below int64, maxBytes int, minOne bool) (Slice
 	}
 }
 
-// collectAborted returns the aborted transactions that overlap the offsets from from up to, but excluding, to.
+// collectAborted returns the aborted transactions that overlap the offset range [from, to).
 func (l *Log) collectAborted(segments []*logSegment, from, to int64) (aborted []record.AbortedTxn, err error) {
 	end, done := l.offsets.abortEnd.Load(), false
 	for i := findSegment(segments, from); i < len(segments) && segments[i].base < end && !done; i++ {
@@ -86,8 +86,8 @@ func (s *logSegment) abortedIndex() *txnindex.Index {
 
 func (s *logSegment) addAborted(a producers.Aborted) { s.abortedIndex().Add(txnindex.Entry(a)) }
 
-// saveAborted writes the entries below a flushed offset. It rewrites txnindex-checkpoint if that is due, or with
-// force. The caller holds maint.
+// saveAborted writes the entries below a flushed offset. It rewrites txnindex-checkpoint if that is due, or if
+// force is set. The caller holds maint.
 func (l *Log) saveAborted(flushed int64, force bool) error {
 	end, files := l.offsets.abortEnd.Load(), &l.maint.aborted
 	if end <= files.offset && !files.outdated {

@@ -21,7 +21,7 @@ func (l *Log) SetProducerBarrier(b ProducerBarrier) {
 	l.ownProducersLocked()
 }
 
-// ownProducersLocked returns the producer state without what precedes the barrier.
+// ownProducersLocked returns the producer state without the state derived from batches below the barrier.
 func (l *Log) ownProducersLocked() *producers.State {
 	if b := l.mu.barrier; b.Offset > 0 {
 		if _, end := l.EpochEnd(b.LeaderEpoch - 1); end >= 0 {

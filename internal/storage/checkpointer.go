@@ -108,7 +108,7 @@ func (c *checkpointer) checkpointLogs(ctx context.Context, logs []*Log) {
 }
 
 // save writes the file with the recovery points and start offsets of all logs. When it returns, the file is at
-// least as new as the call. With durable, it also survives a crash. Concurrent calls share a write.
+// least as new as the call. If durable is set, it also survives a crash. Concurrent calls share a write.
 func (c *checkpointer) save(durable bool) error {
 	gone := c.dir.deletedLogs() // first: the write that covers this call may still list a log that is deleted later
 	c.mu.Lock()

@@ -18,10 +18,10 @@ import (
 // errLogChanged means that the log was truncated, or lost segments to retention, while it was being cleaned.
 var errLogChanged = errors.New("storage: the log changed during compaction")
 
-// cleaning is one pass over a log: it reads the segments and writes what compaction.Pass leaves of them.
+// cleaning is one pass over a log: it reads the segments and writes the records that compaction.Pass retains.
 type cleaning struct {
 	*cleaner
-	ctx    context.Context //nolint:containedctx // of the pass, which has one life
+	ctx    context.Context //nolint:containedctx // a cleaning lasts for only one pass
 	log    *Log
 	plan   *cleaningPlan
 	pass   *compaction.Pass

@@ -49,8 +49,8 @@ func (c *corruptions) all() []Corruption {
 	return nil
 }
 
-// replace removes the ranges that overlap the offsets from from to to, and adds others. It reports whether it
-// removed any.
+// replace removes the ranges that overlap the offset range [from, to), and adds the given ranges. It reports
+// whether it removed any.
 func (c *corruptions) replace(from, to int64, with ...Corruption) (removed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

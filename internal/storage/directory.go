@@ -195,7 +195,7 @@ func (d *Directory) loadCheckpoint() error {
 //   - checkpointer: the recovery points, and what must be written before them (checkpointer.go).
 //   - retention: deletes old segments and forgets silent producers (retention.go).
 //   - remover: unlinks the files of deleted logs and segments (remove.go).
-//   - cleaner: compacts logs, one after the other; it alone replaces sealed segments (cleaner.go).
+//   - cleaner: compacts logs, one after the other, and replaces their sealed segments (cleaner.go).
 //   - watermarks: stores the high watermarks of replicated logs (watermarks.go).
 //   - readChecks: reads records again that a consumer could not read (unreadable.go).
 //   - scrub: rereads all records to find corruption (scrub.go).

@@ -160,7 +160,8 @@ type corruptEpochs struct {
 	start int64
 }
 
-// adjust takes each batch up to the first valid epoch, and returns it with the start of its epoch.
+// adjust is called for each batch up to the first one with a valid epoch. If an earlier batch had an impossible
+// epoch, adjust lowers the returned start offset to that batch's.
 func (c *corruptEpochs) adjust(batch Epoch) Epoch {
 	if batch.Epoch < record.NoLeaderEpoch && !c.found {
 		c.found, c.start = true, batch.Start

@@ -28,9 +28,9 @@ func (h *handle) release() {
 	}
 }
 
-// fileCache bounds the number of idle segment files that stay open. Above max, it closes the oldest file. It
-// skips files that were used since the last check, that are pinned, or that have unflushed bytes, because a
-// flush needs the same descriptor to see a write error.
+// fileCache bounds the number of idle segment files that stay open. If their number exceeds the limit, it
+// closes the oldest file. It skips files that were used since the last check, that are pinned, or that have
+// unflushed bytes, because a flush needs the same descriptor to see a write error.
 type fileCache struct {
 	max int
 

@@ -144,7 +144,7 @@ func (s *logSegment) preallocate(h *handle, size int64, o *LogOptions) {
 	_ = h.Preallocate(size, bytes) // a failed call may still have allocated a part
 }
 
-// reclaim is release for a segment that may be in use.
+// reclaim is like release, but for a segment that may be in use.
 func (s *logSegment) reclaim() error {
 	l := s.log
 	l.maint.Lock()

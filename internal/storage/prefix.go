@@ -31,7 +31,8 @@ func (l *Log) Prefix(end int64) (*Prefix, error) {
 	return &Prefix{End: end, Epochs: cutEpochs(trimEpochs(*l.epochs.Load(), l.Start()), end), Producers: state.Encode()}, nil
 }
 
-// inherit validates the prefix with which an emptied log continues.
+// inherit validates the prefix with which an emptied log continues, and stores its end offset, leader epochs
+// and producer state in cut.
 func (cut *truncation) inherit(p *Prefix) (err error) {
 	if cut.prefixEpochs, err = decodeEpochs(encodeEpochs(cutEpochs(p.Epochs, p.End))); err == nil {
 		cut.prefixProducers, err = producers.Decode(p.Producers)

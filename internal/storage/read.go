@@ -117,10 +117,10 @@ func (l *Log) readFailed(name string, err error) error {
 	return fmt.Errorf("%w: %s: read %s: %w", ErrStorage, l.id, name, err)
 }
 
-// Read returns whole batches, starting with the first one that ends at or above from. It stops at the offset
-// below, at maxBytes, or at the end of the segment. With minOne, the first batch is returned even if it exceeds
-// maxBytes. The slice is empty if from is at or above below, or at the log end. The error is an OutOfRangeError
-// for an offset outside the log, and a CorruptionError for corrupt data.
+// Read returns whole batches, starting with the first one that ends at or above the offset from. It stops at
+// the offset below, at maxBytes, or at the end of the segment. If minOne is set, the first batch is returned
+// even if it exceeds maxBytes. The slice is empty if from is at or above below, or at the log end. The error is
+// an OutOfRangeError for an offset outside the log, and a CorruptionError for corrupt data.
 func (l *Log) Read(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
 	l.countSlice(&s, below)
@@ -355,8 +355,8 @@ func (s *logSegment) locateRange(f io.ReaderAt, v indexView, end mark, from, bel
 	return first, last, err
 }
 
-// jump uses the index to move w to the last indexed batch that starts after position after and at or before
-// limit, and that ends below the offset below. It reports false if there is none, or if the index is wrong.
+// jump uses the index to move w to the last indexed batch that starts in the position range (after, limit] and
+// ends before the offset given as below. It reports false if there is none, or if the index is wrong.
 func (s *logSegment) jump(w *segment.Scanner, v indexView, after, limit, below int64) bool {
 	e, err := s.findEntry(v, func(e segment.OffsetEntry) bool { return int64(e.Pos) <= limit && s.base+int64(e.Rel) < below })
 	if err != nil || !e.Indexed || int64(e.Pos) <= after {

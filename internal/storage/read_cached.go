@@ -2,8 +2,9 @@ package storage
 
 import "github.com/chronik-stream/chronik/internal/record"
 
-// ReadCached is ReadRecords for a caller that must not wait for I/O. It reports false unless the result is empty
-// or in the tail cache. With committed, it also reports false if an aborted transaction may overlap the result.
+// ReadCached is ReadRecords for a caller that must not wait for I/O. It reports false unless the result is
+// empty or in the tail cache. If committed is set, it also reports false if an aborted transaction may overlap
+// the result.
 //
 // The cache can evict the bytes at any time, so the caller copies them with Slice.AppendCached.
 func (l *Log) ReadCached(from, below int64, maxBytes int, minOne, committed bool) (Slice, bool) {
@@ -31,7 +32,8 @@ func (l *Log) ReadCached(from, below int64, maxBytes int, minOne, committed bool
 	return s, true
 }
 
-// readTail is read without I/O. It reports false unless the file is open and the tail remembers the offset.
+// readTail is like the method read, but does no I/O. It reports false unless the file is open and the tail
+// remembers the offset.
 func (s *logSegment) readTail(from, below int64, maxBytes int, minOne bool) (Slice, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -86,7 +86,7 @@ func (l *Log) readCopy(from, to int64) (patch.Copy, error) {
 	if start := l.LocalStart(); from < start {
 		return patch.Copy{Missing: true, Next: min(start, to)}, nil
 	}
-	// The clean point rises after compaction has removed records, and the purge offset before.
+	// The clean point rises after compaction removes records. The purge offset rises before that.
 	c := patch.Copy{HighWatermark: l.RetentionBound(), Compaction: l.compaction()}
 	truncations := l.tail.truncations.Load()
 	s, err := l.readVerified(*l.segments.Load(), from, l.End(), copyBytes, true)
@@ -110,8 +110,8 @@ func (l *Log) readCopy(from, to int64) (patch.Copy, error) {
 	return c, err
 }
 
-// clip drops the batches from the offset to on. It also trims empty batches to the range, because those that
-// stand in for lost records need not match the batch boundaries of other replicas.
+// clip drops the batches at and above the given offset. It also trims empty batches to the range, because those
+// that stand in for lost records need not match the batch boundaries of other replicas.
 func clip(batches []byte, from, to int64) ([]byte, error) {
 	kept := batches[:0]
 	for len(batches) > 0 {

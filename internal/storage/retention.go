@@ -183,9 +183,9 @@ func (s *logSegment) expired(o *LogOptions, now int64) bool {
 }
 
 // newest returns the time of the segment's newest record: its greatest timestamp, or the time of the last write
-// if that timestamp is missing or implausibly far in the future. The caller deletes segments older than old. So
-// if the headers date the segment before old, but it was written later, newest checks the records' own
-// timestamps, and dates records without one by the last write.
+// if that timestamp is missing or implausibly far in the future. The caller deletes segments older than the
+// cutoff time old. So if the headers date the segment before the cutoff, but it was written later, newest
+// checks the records' own timestamps, and dates records without one by the last write.
 func (s *logSegment) newest(now, old int64) int64 {
 	greatest, err := s.greatestTimestamp()
 	trusted := err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= now+clockTolerance.Milliseconds()

@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
-// logSegment is one file of a log with its indexes. The last one of a log is active: appends go there, under the log's lock. The
-// others are sealed: only truncation and compaction change them.
+// logSegment is one file of a log with its indexes. The last one of a log is active: appends go there, under
+// the log's lock. The others are sealed: only truncation, compaction and repair change them.
 //
 // The file is opened when it is needed and kept open by the directory's fileCache.
 type logSegment struct {

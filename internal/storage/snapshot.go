@@ -14,8 +14,8 @@ import (
 // Snapshot is a committed range of a log at one moment, with the state that a copy of it needs.
 //
 // It keeps its segment files open until Release, so appends, retention, compaction and the deletion of the log
-// neither change it nor wait for it. Only a truncation, or the recovery of a failed log, changes files in place.
-// After a truncation or a failure, reads return an error.
+// neither change it nor wait for it. Only a truncation, the recovery of a failed log, or a repair that restores
+// the original bytes changes files in place. After a truncation or a failure, reads return an error.
 type Snapshot struct {
 	// Start and End bound the offsets. The first segment may have records below Start.
 	Start, End int64
@@ -49,8 +49,8 @@ type SnapshotSegment struct {
 }
 
 // Snapshot captures the whole batches from one offset up to, but excluding, another. It limits the range to the
-// local start and the high watermark, and returns an OutOfRangeError if from is then above below. The caller
-// releases the snapshot, which holds one file descriptor per segment.
+// local start and the high watermark, and returns an OutOfRangeError if the limited range starts after its end.
+// The caller releases the snapshot, which holds one file descriptor per segment.
 //
 // If below is less than the high watermark, compaction may have removed records in favor of later ones that the
 // snapshot lacks.
@@ -63,8 +63,9 @@ func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
 	})
 }
 
-// SnapshotRecords is Snapshot without the producer state and the aborted transactions, so its cost does not depend on
-// the size of the segments. It ends early, with a segment, when those after the first one have reached maxBytes.
+// SnapshotRecords is Snapshot without the producer state and the aborted transactions, so its cost does not
+// depend on the size of the segments. It ends early, at a segment boundary, once the segments after the first
+// have reached maxBytes.
 func (l *Log) SnapshotRecords(from, below, maxBytes int64) (*Snapshot, error) {
 	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below, _ int64) (err error) {
 		if err := snap.captureRecords(l, segments, from, below, maxBytes); err != nil {

@@ -236,7 +236,7 @@ func (s *logSegment) checkTime(f io.ReaderAt, v indexView, size int64, e segment
 			return 0, err
 		}
 	}
-	// Kafka 3 may name the record that has the timestamp.
+	// In an index that Kafka 3 wrote, the entry may have the offset of the record with the timestamp.
 	if b.Header.LastOffset() != at && !(s.imported() && b.Header.BaseOffset() <= at) || greatest != e.Timestamp {
 		return 0, fmt.Errorf("time index: no batch ending with offset %d has timestamp %d", at, e.Timestamp)
 	}
@@ -398,7 +398,7 @@ func (s *logSegment) lastTimeEntry(n int, v indexView, size int64) (segment.Time
 }
 
 // walkGreatest returns the greatest timestamp of the batches that end at or above start. If the headers are
-// suspect, it reads the records, within the budget left (greatestIn).
+// suspect, it reads the records. left is the remaining budget of decompressed bytes; see greatestIn.
 func (s *logSegment) walkGreatest(start, left int64) (segment.TimeEntry, error) {
 	greatest := segment.TimeEntry{Timestamp: record.NoTimestamp}
 	h, err := s.acquire()

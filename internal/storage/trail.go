@@ -17,9 +17,9 @@ const (
 	trailParts = 2048
 )
 
-// trail remembers batch boundaries of a segment, one per trailStep bytes that this process has written. A
-// consumer that is too far behind for the tail reads from mark to mark, without consulting the index or the
-// file.
+// trail is a sparse in-memory index of a segment. It has one batch boundary (a mark) per trailStep bytes that
+// this process has written. If a consumer is behind the most recent batches (see tail), its reads start and end
+// at these marks, so locating them requires neither the index file nor the segment file.
 //
 // The segment's lock guards it.
 type trail struct {
@@ -59,7 +59,8 @@ func (s *logSegment) markLocked(m mark) (old *trailMarks) {
 	return old
 }
 
-// from returns the position of the batch that begins with the offset rel, 0 if it has no mark.
+// from returns the position of the batch that starts at the relative offset rel, or 0 if that batch has no
+// mark.
 func (t *trail) from(rel int64) int64 {
 	if m := t.to(rel, math.MaxInt64); int64(m.rel) == rel {
 		return int64(m.pos)

@@ -76,7 +76,7 @@ func (t *trust) until(from int64) int64 {
 	return math.MaxInt64
 }
 
-// runAging ends the trust in old writes until ctx ends.
+// runAging periodically marks old writes as needing verification, until ctx ends.
 func (d *Directory) runAging(ctx context.Context) {
 	for sleep(ctx, trustPeriod) {
 		for _, l := range d.Logs() {
@@ -85,8 +85,8 @@ func (d *Directory) runAging(ctx context.Context) {
 	}
 }
 
-// readTrusted is read from a batch that needs no verification. It reports false for any other batch, or if the
-// result is suspicious.
+// readTrusted is like the method read, but only if the read starts at a batch that needs no verification. It
+// reports false for any other batch, or if the result is suspicious.
 func (l *Log) readTrusted(from, below int64, maxBytes int, minOne bool) (Slice, bool) {
 	if l.health.unreadable.Load() != nil || l.health.corrupt.all() != nil {
 		return Slice{}, false
@@ -115,7 +115,7 @@ func (l *Log) verifyRest(s *Slice, from int64) bool {
 	return true
 }
 
-// readVerified is read with verification. The slice ends before the next corrupt range.
+// readVerified is like the method read, but verifies the batches. The slice ends before the next corrupt range.
 func (l *Log) readVerified(segments []*logSegment, from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	start, end := l.LocalStart(), l.End()
 	if from < start || from > end {

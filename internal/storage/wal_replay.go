@@ -112,7 +112,7 @@ func (r *replay) sync(threads int) {
 	forEach(context.Background(), threads, logs, (*replayedLog).sync)
 }
 
-// finish is sync for callers that need every log to succeed.
+// finish is like sync, but for callers that need every log to succeed.
 func (r *replay) finish() (err error) {
 	r.sync(1)
 	for _, l := range r.logs {

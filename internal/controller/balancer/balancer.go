@@ -187,7 +187,7 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	}
 	quiet := img.Balancer().Rebalancing && len(now.moving)+len(now.pauses)+len(now.short) == 0
 	if p := b.plan.Load(); quiet && (!p.current(img) || len(p.moves) == 0) {
-		// Plans even out the preferred leaders, which helps only if those lead.
+		// A plan balances only the preferred leaders, which has no effect until they are elected.
 		if elected, err := b.electPreferred(ctx, img); elected || err != nil {
 			return elected, err
 		}

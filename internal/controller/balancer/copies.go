@@ -123,7 +123,7 @@ func overflowing(img *metadata.Image, now activity, u usage) (excess []replicaCo
 type progress struct {
 	since     time.Time
 	remaining map[copyKey]int64 // bytes left to copy at the time in since
-	// lagging has the nodes none of whose copies has advanced. A node's copies share its copy rate, so a single one
+	// lagging has the nodes on which no copy has advanced. A node's copies share its copy rate, so a single one
 	// may have to wait.
 	lagging map[int32]bool
 }

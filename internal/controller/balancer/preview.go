@@ -134,7 +134,7 @@ func shortages(img *metadata.Image, blocked []planner.Blocked) (lines []string) 
 	return lines
 }
 
-// few is how many names a message lists.
+// few is the maximum number of names that a message lists.
 const few = 10
 
 // some lists the first names in sorted order, and counts the rest. It reorders names.

@@ -255,7 +255,7 @@ func (l *logEnds) recordResponse(b *metadata.Broker, of []partitionKey, ends []*
 }
 
 // decideAgain requests the elections whose inquiries have completed. It also queues the held jobs again, unless
-// an impatient inquiry is still waiting. With all, it queues them in any case.
+// an impatient inquiry is still waiting. If all is set, it queues them in any case.
 func (l *logEnds) decideAgain(all bool) {
 	l.mu.Lock()
 	now, decide, waiting := time.Now(), false, false

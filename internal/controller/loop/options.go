@@ -41,8 +41,8 @@ type Host interface {
 	Image() *metadata.Image
 	// Digest returns the digest of this node's image at a recent index.
 	Digest(index uint64) (digest uint64, known bool)
-	// Diverged reports that this node's image differs from that of the majority, which includes other. It must
-	// not block.
+	// Diverged reports that this node's image differs from that of the majority, which includes the node other.
+	// It must not block.
 	Diverged(index uint64, other int32)
 }
 

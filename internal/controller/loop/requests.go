@@ -50,8 +50,8 @@ type change struct {
 	done chan error
 }
 
-// Exclusive calls do on the loop's goroutine, between two entries, and returns its error. It is for membership
-// changes, which must not overlap with a decision.
+// Exclusive calls the function do on the loop's goroutine, between two entries, and returns its error. It is
+// for membership changes, which must not overlap with a decision.
 func (l *Loop) Exclusive(ctx context.Context, do func() error) error {
 	_, err := l.request(ctx, func(done chan error) { l.changes = append(l.changes, change{do, done}) })
 	return err

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// watch checks the sessions at every longestTick, and as often as every sessionTick while one has expired or
-	// is about to.
+	// watch checks the sessions at intervals of longestTick, or at intervals as short as sessionTick while a
+	// session has expired or is about to expire.
 	sessionTick = 25 * time.Millisecond
 	longestTick = 100 * time.Millisecond
 	// lateTick is how late a tick may be. A longer delay means that this whole process was paused, and could not

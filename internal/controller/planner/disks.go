@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// A disk above highShare is relieved until it is at fillShare, and balancing fills no disk beyond fillShare. The
-// gap keeps a growing disk from triggering a move for every few bytes. In a cluster that is nearly full as a
-// whole, both shares follow the average, so that the fullest disks are still relieved.
+// If a disk's usage exceeds highShare, replicas move off it until the usage is down to fillShare, and balancing
+// fills no disk beyond fillShare. The gap keeps a growing disk from triggering a move for every few bytes. In a
+// cluster that is nearly full as a whole, both shares follow the average, so that the fullest disks are still
+// relieved.
 const (
 	fillShare, fillAboveAverage = 0.75, 0.025
 	highShare, highAboveAverage = 0.85, 0.05
@@ -45,7 +46,8 @@ func (s *state) setLimits() {
 	}
 }
 
-// fits reports whether the disk stays within a limit with size more bytes. A disk of unknown size always does.
+// fits reports whether the disk's usage stays within limit after size bytes are added. A disk of unknown
+// capacity always fits.
 func (n *node) fits(size, limit int64) bool { return n.Capacity == 0 || n.Used+size <= limit }
 
 // relieveDisks moves the largest replicas off each disk that is near its limit, to the emptiest disks.

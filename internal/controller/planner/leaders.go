@@ -36,7 +36,8 @@ func (s *state) evenTopicLeaders(topics []*topic) (changed bool) {
 	return changed
 }
 
-// evenLeaders evens out the total numbers of preferred leaders, as far as no topic becomes less even.
+// evenLeaders evens out the total numbers of preferred leaders, without making the leaders of any topic less
+// balanced.
 func (s *state) evenLeaders(topics []*topic) bool {
 	most, least := 0, math.MaxInt
 	for i := range s.nodes {

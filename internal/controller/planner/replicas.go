@@ -5,8 +5,8 @@ import "slices"
 const (
 	// sample is how many movable replicas a search compares. A bound keeps the planning time linear.
 	sample = 64
-	// rackTolerance is by how many percent two nodes in different racks may differ in their replicas. Without it, a
-	// new node in one rack would set off moves between the old nodes of all racks.
+	// rackTolerance is the percentage by which the replica counts of two nodes in different racks may differ.
+	// Without it, a new node in one rack would set off moves between the old nodes of all racks.
 	rackTolerance = 10
 )
 
@@ -79,8 +79,8 @@ func remove(nodes []int32, node int32) []int32 {
 }
 
 // pick returns the partition whose replica should move between two nodes, or nil if none can. It prefers the
-// topic in which the source's replica count exceeds the destination's the most. With onlyExcess, it skips topics
-// without such an excess.
+// topic in which the source's replica count exceeds the destination's the most. If onlyExcess is set, it skips
+// topics without such an excess.
 func (s *state) pick(from, to int32, onlyExcess bool) (best *partition) {
 	held, src := s.held(from), &s.nodes[from]
 	var bestScore int32

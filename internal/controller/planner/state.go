@@ -45,7 +45,7 @@ type partition struct {
 	on       []int32 // the planned replicas, as node indexes
 	reason   Reason  // the reason of its most urgent step; 0 if it has not changed
 	shortage Shortage
-	room     [3]int32 // backing array of on for the usual replication factors, which saves a cache miss
+	room     [3]int32 // backing array of the field on for the usual replication factors, which saves a cache miss
 }
 
 func newState(c Cluster) *state {
@@ -213,7 +213,7 @@ func (s *state) bestNode(rate func(node int32, n *node) (r rank, eligible bool))
 	return best
 }
 
-// penalty ranks a candidate for which a condition holds after the others.
+// penalty returns a rank component that sorts a candidate after the others if the condition is true.
 func penalty(condition bool) int64 {
 	if condition {
 		return 1

@@ -83,7 +83,8 @@ func (c *Client[Req, Resp]) Call(ctx context.Context, node int32, req Req) (resp
 	return resp, nil
 }
 
-// Retain closes the streams to the nodes that keep rejects. Their calls fail immediately instead of timing out.
+// Retain closes the streams to the nodes for which keep returns false. Their calls fail immediately instead of
+// timing out.
 func (c *Client[Req, Resp]) Retain(keep func(node int32) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -24,8 +24,8 @@ type mapSlot struct {
 // SlotSize is how many bytes of MapBytes a key takes, before LoadFactor is applied.
 const SlotSize = 24
 
-// newOffsetMap returns a map for up to keys keys that takes at most size bytes. load is the share of its slots
-// that may be used.
+// newOffsetMap returns a map for at most the given number of keys, which takes at most size bytes. load is the
+// share of its slots that may be used.
 func newOffsetMap(keys, size int64, load float64) *offsetMap {
 	slots := max(2, min(int64(float64(keys)/load)+1, size/SlotSize))
 	return &offsetMap{

@@ -149,8 +149,8 @@ func (p *Pass) isAborted(b record.Batch) bool {
 // makes a batch larger.
 func (p *Pass) PostponeHorizons(postpone bool) { p.postpone = postpone }
 
-// Append appends the surviving part of a batch to dst. With whole, the batch itself stays even if it loses all
-// its records.
+// Append appends the surviving part of a batch to dst. If whole is set, the batch itself stays even if it loses
+// all its records.
 func (p *Pass) Append(dst []byte, b record.Batch, whole bool) ([]byte, record.Left, error) {
 	fate := p.fate(b)
 	fate.Empty = p.opts.Needed(b) || whole

@@ -56,7 +56,8 @@ func (CoordinatorFencedError) Unwrap() error { return ErrCoordinatorFenced }
 // guard, asks the coordinator, and appends with the guard. A marker that arrives in between voids the guard,
 // because the batch would open a transaction that no coordinator will ever end. A guard needs no release.
 //
-// The marker of an earlier epoch's transaction voids nothing. In version 2 the verification normally waits for it.
+// The marker of an earlier epoch's transaction does not void the guard. In transaction version 2, the
+// verification normally waits for it.
 type Guard struct {
 	state *State
 	id    int64
@@ -185,8 +186,9 @@ func (s *State) checkTransaction(p *producer, b record.Batch, g *Guard) error {
 	return nil
 }
 
-// lacksSequence reports whether a transactional batch continues an epoch of which the log knows only markers. In
-// version 1, sequences span transactions, and the earlier batches may have been deleted or forgotten.
+// lacksSequence reports whether a transactional batch continues an epoch of which the log knows only markers.
+// In transaction version 1, sequences span transactions, and the earlier batches may have been deleted or
+// forgotten.
 func (p *producer) lacksSequence(b record.Batch) bool {
 	return p.n == 0 && p.epoch == b.ProducerEpoch() && b.IsTransactional() && b.BaseSequence() > 0
 }
@@ -210,12 +212,12 @@ func (p *producer) checkSequence(b record.Batch) error {
 	return fmt.Errorf("%w: producer %d, epoch %d: sequence %d, expected %d", ErrOutOfOrderSequence, id, epoch, first, expected)
 }
 
-// checkUnknown checks the sequence of a producer of which the log knows no batch.
+// checkUnknown checks the sequence of a producer for which the log knows no batch.
 //
-// It may start with any sequence, because the log may have forgotten it: it was idle for long, or its records
-// or the topic were deleted. That is accepted only at the second attempt: the previous batch may just have been
-// rejected because the leader was not ready, and will be retried first. In version 2 every transaction starts
-// with sequence 0.
+// The producer may start with any sequence, because the log may have forgotten it after a long idle time, or
+// after the deletion of its records or the topic. A sequence above 0 is normally accepted only at the second
+// attempt: the previous batch may just have been rejected because the leader was not ready, and will be retried
+// first. In transaction version 2 (KIP-890), every transaction starts with sequence 0.
 func (s *State) checkUnknown(b record.Batch, rules Rules) error {
 	id, first := b.ProducerID(), b.BaseSequence()
 	reason, expected := ErrFirstBatchMissing, int32(0)

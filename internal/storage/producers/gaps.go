@@ -22,8 +22,9 @@ func (s *State) Skips(b record.Batch, rules Rules, end int64) (from int64, ok bo
 	return from, int64(skipped) <= end-from
 }
 
-// CheckAfterGap decides on a batch that Skips, if the log does lack offsets in that range. Like the batch of an
-// unknown producer, it is accepted at the second attempt, because its predecessor would be retried first.
+// CheckAfterGap checks a batch for which Skips returned true, if the log lacks offsets in the returned range.
+// Like the batch of an unknown producer, it is accepted at the second attempt, because its predecessor would be
+// retried first.
 func (s *State) CheckAfterGap(b record.Batch) error {
 	if id, first := b.ProducerID(), b.BaseSequence(); s.tooEarly(id, first) {
 		return fmt.Errorf("%w: producer %d continues with sequence %d after compacted offsets", ErrFirstBatchMissing, id, first)

@@ -68,8 +68,8 @@ func (s *State) Encode() []byte {
 	return p
 }
 
-// appendMarkers appends the second appendix. Without its holds, a restart would expose transactions whose markers
-// are not committed.
+// appendMarkers appends the second appendix. Without the holds on the last stable offset that it stores, a
+// restart would expose transactions whose markers are not committed.
 func (s *State) appendMarkers(p []byte, ids []int64) []byte {
 	be := binary.BigEndian
 	p = be.AppendUint32(p, markersMagic)

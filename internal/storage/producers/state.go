@@ -232,9 +232,9 @@ func (s *State) forget(id int64) {
 	delete(s.byID, id)
 }
 
-// Limit evicts producers if there are more than most: the excess plus an eighth of most, longest idle first. It
-// orders them by offset, not by a clock, so that recovery evicts nearly the same ones. Producers with an open
-// transaction stay.
+// Limit evicts producers if their number exceeds the limit most. It evicts the excess plus an eighth of the
+// limit, longest idle first. It orders them by offset, not by a clock, so that recovery evicts nearly the same
+// ones. Producers with an open transaction stay.
 func (s *State) Limit(most int) {
 	if len(s.byID) <= most || len(s.byID)-s.txns.count() <= most/8 { // the scan must free enough to pay off
 		return

@@ -30,8 +30,9 @@ type openTxn struct {
 	ended bool
 }
 
-// hold keeps the last stable offset at first until the high watermark has passed the marker. Only the end of
-// the earliest open transaction needs one: an earlier open transaction covers all others.
+// hold keeps the last stable offset at the offset in the field first until the high watermark has passed the
+// marker. Only the end of the earliest open transaction needs one: an earlier open transaction covers all
+// others.
 type hold struct{ first, marker int64 }
 
 // maxReplayedHolds bounds the holds of a state that is rebuilt from a log whose high watermark is unknown.

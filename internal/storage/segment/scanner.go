@@ -201,8 +201,8 @@ func (s *Scanner) NextUnchecked() (record.Batch, error) {
 // over and over.
 const maxSkipped = 16 << 20
 
-// SkipCorrupt moves to the next intact batch after Next has returned err where the offset expected should be. It
-// reports false if err is a read error, or if no such batch starts at or below the offset to.
+// SkipCorrupt moves to the next intact batch after Next has returned err at the position of the expected
+// offset. It reports false if err is a read error, or if no such batch starts at or below the offset to.
 func (s *Scanner) SkipCorrupt(err error, expected, to int64) bool {
 	if !IsCorrupt(err) {
 		return false

@@ -61,7 +61,8 @@ func (c *Cache) Add(previous Ref, pos int64, bufs [][]byte) Ref {
 	return ref
 }
 
-// Read fills p from position pos of the file whose newest chunk is last. It reports whether all of p was cached.
+// Read fills p from position pos of a file. last identifies the file's newest chunk. It reports whether all of
+// p was cached.
 func (c *Cache) Read(last Ref, p []byte, pos int64) bool {
 	if last == 0 {
 		return false

@@ -62,8 +62,8 @@ func (x *Index) Add(e Entry) {
 	x.pending = append(x.pending, e)
 }
 
-// Collect appends the transactions that overlap the offsets from from up to, but excluding, to. done reports that
-// no later segment has any. After ErrInvalid the index is Invalid.
+// Collect appends the transactions that overlap the offset range [from, to). done reports that no later segment
+// has any. After ErrInvalid the index is Invalid.
 func (x *Index) Collect(dst []record.AbortedTxn, from, to int64) (_ []record.AbortedTxn, done bool, err error) {
 	x.mu.Lock()
 	blocks, pending, version, invalid := x.blocks, x.pending, x.version, x.invalid

@@ -23,7 +23,8 @@ const lostTail = math.MaxInt64
 // CorruptError describes a corrupt WAL. It is an ErrCorrupt.
 type CorruptError struct {
 	Reason string
-	// LostBelow is a position from which on no committed entry is missing. It is 0 if none is missing at all.
+	// LostBelow is a position at and above which no committed entry is missing. It is 0 if none is missing at
+	// all.
 	LostBelow int64
 }
 
