@@ -14,7 +14,7 @@ import (
 
 // The tests whose names begin with TestAnswers are tables of requests with the responses of Kafka 4.4.0. They ask a broker of this
 // package, or the one at the address in this variable: with it, TestKafkaGivesTheseAnswers of test/interop/clients asks a real Kafka.
-const answersOf = "CHRONIK_TEST_ANSWERS_OF"
+const answersOf = "TEST_ANSWERS_OF"
 
 // answer is one row: a request, and Kafka's response as fmt.Sprint writes it.
 type answer struct {

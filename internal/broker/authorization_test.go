@@ -21,7 +21,7 @@ import (
 // testdata/rights.txt has what Kafka 4.4.0 with its StandardAuthorizer answers to each API that we serve, in each version that both have, with and without
 // the rights that apis() names. This variable has the addresses of a Kafka, as TestKafkaGivesTheseRights of test/interop/clients sets it: of a listener where users
 // log in, and of one where they do not. With it TestRights asks that Kafka, and with -update it writes the file.
-const rightsOf = "CHRONIK_TEST_RIGHTS_OF"
+const rightsOf = "TEST_RIGHTS_OF"
 
 const rightsFile = "testdata/rights.txt"
 

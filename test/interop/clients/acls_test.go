@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,8 +40,8 @@ var aclSession = []typed{
 
 // TestKafkaACLTool types the same to a cluster and to a real Kafka, and compares what is printed. The tool keeps ACLs in sets without an order.
 func TestKafkaACLTool(t *testing.T) {
-	classPath(t, javaKafka)
-	ours, kafka := withAuthorizers(t, 3)
+	t.Parallel()
+	both := withAuthorizers(t, 3)
 	type outcome struct {
 		lines  []string
 		stderr string
@@ -59,11 +58,8 @@ func TestKafkaACLTool(t *testing.T) {
 			slices.Sort(lines)
 			return outcome{lines, stderr, err != nil}
 		}
-		var got, want outcome
-		var both sync.WaitGroup
-		both.Go(func() { got = ask(ours) })
-		both.Go(func() { want = ask(kafka) })
-		both.Wait()
+		both.awaitMetadata(t)
+		got, want := ask(both.ours.Bootstrap()), ask(both.theirs.bootstrap)
 		t.Logf("%s\n%s", s.line, strings.Join(want.lines, "\n"))
 		if !slices.Equal(got.lines, want.lines) || got.failed != want.failed {
 			t.Errorf("%s\ngot, fails: %v\n%s%s\nwant, fails: %v\n%s%s", s.line, got.failed, strings.Join(got.lines, "\n"), got.stderr,
@@ -72,23 +68,37 @@ func TestKafkaACLTool(t *testing.T) {
 	}
 }
 
+// pair is a cluster and a real Kafka that receive the same requests.
+type pair struct {
+	ours   *proctest.Cluster
+	theirs *realKafka
+}
+
+func (p pair) awaitMetadata(t *testing.T) {
+	t.Helper()
+	awaitMetadata(patient(t), t, p.ours.Nodes)
+	awaitKafkaMetadata(patient(t), t, p.theirs.cluster)
+}
+
 // withAuthorizers starts a cluster and a real Kafka that have ACLs, which everybody may change.
-func withAuthorizers(t *testing.T, nodes int) (ours, kafka []string) {
+func withAuthorizers(t *testing.T, nodes int) pair {
 	t.Helper()
 	const rights = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n"
-	k := formatKafka(patient(t), t, func([]int) string { return rights })
+	k := newKafka(t)
+	k.configure(t, rights)
 	k.start(t)
 	var flags []string
 	for property := range strings.Lines(rights) {
 		flags = append(flags, "-o", strings.TrimSpace(property))
 	}
-	return proctest.Run(t, proctest.Config{Nodes: nodes, Args: flags}).Bootstrap(), k.bootstrap
+	return pair{proctest.Run(t, proctest.Config{Nodes: nodes, Args: flags}), k}
 }
 
 // TestACLsThatCannotBe sends ACLs and filters that no tool would, and compares the error codes with those of a real Kafka.
 func TestACLsThatCannotBe(t *testing.T) {
-	classPath(t, javaKafka)
-	ours, kafka := withAuthorizers(t, 1)
+	t.Parallel()
+	both := withAuthorizers(t, 1)
+	ours, theirs := both.ours.Bootstrap(), both.theirs.bootstrap
 	ask := func(bootstrap []string, req kmsg.Request) string {
 		k, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.RequestRetries(0))
 		if err != nil {
@@ -131,7 +141,7 @@ func TestACLsThatCannotBe(t *testing.T) {
 		change(&c)
 		req := kmsg.NewPtrCreateACLsRequest()
 		req.Creations = append(req.Creations, c)
-		got, want := ask(ours, req), ask(kafka, req)
+		got, want := ask(ours, req), ask(theirs, req)
 		if want == "-1" { // it stumbles over what stands in filters alone
 			want = fmt.Sprint(kerr.InvalidRequest.Code)
 		}
@@ -151,7 +161,8 @@ func TestACLsThatCannotBe(t *testing.T) {
 		remove := kmsg.NewPtrDeleteACLsRequest()
 		remove.Filters = append(remove.Filters, f)
 		for _, req := range []kmsg.Request{describe, remove} {
-			if got, want := ask(ours, req), ask(kafka, req); got != want {
+			both.awaitMetadata(t)
+			if got, want := ask(ours, req), ask(theirs, req); got != want {
 				t.Errorf("%s, %s: %s, and Kafka says %s", kmsg.NameForKey(req.Key()), what, got, want)
 			}
 		}

@@ -13,25 +13,24 @@ import (
 
 // The commands look after a Kafka as they do after our nodes: users, ACLs, and what goes wrong with logins and rights.
 func TestCommandsWithKafka(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	bin, err := proctest.Binary()
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx := patient(t)
-	k := formatKafka(ctx, t, func(ports []int) string {
-		const module = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
-		return fmt.Sprintf(`listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d,CLOSED://127.0.0.1:%d
+	const module = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+	k := newKafka(t)
+	closed := k.SpareAddr
+	k.configure(t, fmt.Sprintf(`listeners=PLAINTEXT://%s,CONTROLLER://%s,CLOSED://%s
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLOSED:SASL_PLAINTEXT
 listener.name.closed.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
 listener.name.closed.scram-sha-256.sasl.jaas.config=%s
 listener.name.closed.scram-sha-512.sasl.jaas.config=%s
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
-`, ports[0], ports[1], ports[2], module, module)
-	})
+`, k.Addr, k.ControllerAddr, closed, module, module))
 	k.start(t)
-	closed := fmt.Sprintf("127.0.0.1:%d", k.ports[2])
 	for _, tt := range []struct {
 		line  string
 		input string
@@ -61,6 +60,7 @@ super.users=User:ANONYMOUS
 		{line: "acl delete --allow alice --yes", want: "deleted 3 ACLs"},
 		{line: "user delete alice --yes", want: "deleted alice"},
 	} {
+		awaitKafkaMetadata(ctx, t, k.cluster)
 		args := strings.Fields(tt.line)
 		if tt.as != "" {
 			args = append(args, "-b", closed, "-X", "sasl.username="+tt.as)

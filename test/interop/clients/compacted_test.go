@@ -32,6 +32,7 @@ const compactedTopic = "profiles"
 // TestCompactedTopic overwrites and deletes keys over several segments, has the cleaner run by
 // settings made at run time, and reads what is left.
 func TestCompactedTopic(t *testing.T) {
+	t.Parallel()
 	// A node that gets no processor for a moment keeps its partitions: some clients do not ask again for their leaders.
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: []string{"-o", "broker.session.timeout.ms=9000"}})
 	ctx := patient(t)

@@ -7,11 +7,9 @@
 // a real Kafka, and Kafka Streams runs an application. The programs of java/ check
 // what Java's admin, producer and consumer answer, call by call.
 //
-// The tests build chronik-server from this clone (or take TEST_BIN). They need
-// kcat, cgo with a C compiler for librdkafka, Node.js with npm for kafkajs, which
-// kafkajs/package.json names, Python with pip for the newer librdkafka of
-// python/requirements.txt, and a JDK with Maven for Kafka's server, tools and
-// client, which java/pom.xml names. What is named there is fetched once.
-// What is missing is skipped aloud, unless TEST_CLIENTS_REQUIRED=1 makes that a
-// failure, as CI does; TEST_CLIENTS_SKIP=java leaves Java out all the same.
+// The tests build chronik-server from this clone, unless TEST_BIN names it. They fail without kcat, a C compiler for
+// librdkafka, Node.js with npm, Python with pip, or a JDK with Maven. They download the packages of
+// kafkajs/package.json, python/requirements.txt and test/harness/kafka/pom.xml once.
+//
+// Most tests wait for timeouts and restarts, so -parallel may exceed the number of processors.
 package clients

@@ -53,7 +53,7 @@ var emptyGroupSession = []typed{
 
 // TestKafkaToolsOnConsumerGroups runs Kafka's tools on a group of type consumer.
 func TestKafkaToolsOnConsumerGroups(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	g := newGroupFixture(t, 1)
 	g.createTopic("events-a")
 	leaveConsumer, leaveClassic := startFranzMember(t, g.spec(groups.Consumer, "")), startFranzMember(t, g.spec(groups.Classic, ""))
@@ -63,10 +63,10 @@ func TestKafkaToolsOnConsumerGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill := strings.NewReplacer("{b}", g.Bootstrap()[0], "{segment}", g.offsetsSegment(), "{records}", fmt.Sprint(ends["__consumer_offsets"][0].Offset))
-	runSession(t, mixedGroupSession, fill)
+	runSession(t, g.Nodes, mixedGroupSession, fill)
 	leaveClassic()
 	leaveConsumer()
-	runSession(t, emptyGroupSession, fill)
+	runSession(t, g.Nodes, emptyGroupSession, fill)
 }
 
 func (g *groupFixture) offsetsSegment() string {
@@ -92,6 +92,7 @@ func (g *groupFixture) expect(line string, succeeds bool, want ...string) {
 
 // TestCommandsOnConsumerGroups runs Chronik's commands on a group whose first member does not release its partitions.
 func TestCommandsOnConsumerGroups(t *testing.T) {
+	t.Parallel()
 	g := newGroupFixture(t, 1)
 	g.createTopic("events-a")
 	holding, release := context.WithCancel(t.Context())
@@ -136,6 +137,7 @@ func TestCommandsOnConsumerGroups(t *testing.T) {
 
 // TestCommandsOnStreamsGroups runs Chronik's commands and kafka-groups on a streams group with one member.
 func TestCommandsOnStreamsGroups(t *testing.T) {
+	t.Parallel()
 	g := newGroupFixture(t, 1)
 	g.createTopic("events-a")
 	g.expect("config set --group billing streams.initial.rebalance.delay.ms=0", true)
@@ -168,10 +170,8 @@ func TestCommandsOnStreamsGroups(t *testing.T) {
 
 	req.MemberEpoch = -1
 	heartbeat()
-	if !withoutJava() {
-		runTyped(patient(t), t, strings.NewReplacer("{b}", g.Bootstrap()[0]),
-			typed{line: "kafka-groups --bootstrap-server {b} --list --streams", want: []string{`^billing\s+Streams\s+streams`}})
-	}
+	runTyped(t, g.Nodes, strings.NewReplacer("{b}", g.Bootstrap()[0]),
+		typed{line: "kafka-groups --bootstrap-server {b} --list --streams", want: []string{`^billing\s+Streams\s+streams`}})
 	g.expect("group reset billing --to-latest --execute", true)
 	g.expect("group delete billing --yes", true)
 	g.expect("dump-log --offsets", true, `streams-group .* epoch=\d`, `streams-member .* process=process-1`, `streams-target-epoch .* epoch=\d`,

@@ -18,6 +18,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -86,7 +87,7 @@ func startPythonMember(t *testing.T, s memberSpec) func() {
 }
 
 func startJavaMember(t *testing.T, s memberSpec) func() {
-	return startMemberProcess(t, javaCommand(context.Background(), t, javaKafka, "GroupMember", s.args()...), s)
+	return startMemberProcess(t, javaCommand(context.Background(), t, kafka.Server, append([]string{"GroupMember"}, s.args()...)...), s)
 }
 
 func startMemberProcess(t *testing.T, cmd *exec.Cmd, s memberSpec) func() {
@@ -118,6 +119,7 @@ func startMemberProcess(t *testing.T, cmd *exec.Cmd, s memberSpec) func() {
 // TestConsumerProtocol runs a static and a dynamic member of each client with a pattern, while every node is killed in
 // turn. The group then migrates to the classic protocol and back.
 func TestConsumerProtocol(t *testing.T) {
+	t.Parallel()
 	for name, start := range map[string]startMember{"franz-go": startFranzMember, "librdkafka": startPythonMember, "java": startJavaMember} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -53,6 +53,7 @@ func (o *orderly) add(t *testing.T, key, value string) {
 // TestIdempotentProducersOutliveNodes kills every node in turn under an idempotent producer: each of its
 // records is there once, and those of a key in the order in which they were sent.
 func TestIdempotentProducersOutliveNodes(t *testing.T) {
+	t.Parallel()
 	cl := proctest.Run(t, proctest.Config{Nodes: 3})
 	for _, f := range families() {
 		if f.name != "librdkafka" && !strings.HasPrefix(f.name, "java-") {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,71 +22,28 @@ import (
 	"github.com/chronik-stream/chronik/test/harness/proctest/jvm"
 )
 
-// The sets of jars of java/pom.xml, each a profile of it.
-const (
-	javaKafka          = "kafka"         // server, tools and client of one release
-	javaStreams        = "streams"       // Kafka Streams of the same release
-	javaShare          = "clients"       // the client alone, of the same release
-	javaMirror         = "mirror"        // MirrorMaker 2
-	javaTiered         = "tiered"        // the LocalTieredStorage plugin
-	javaClientPrevious = "clients-4.3.1" // the client alone, of the previous release
-)
-
-var jvmFlags = jvm.Flags
-
-// classPaths are what Maven resolved, by profile, once a process.
-var classPaths struct {
-	sync.Mutex
-	m map[string]string
-}
-
-// withoutJava reports whether a test that has Java's client as one of several is to leave it out.
-func withoutJava() bool {
-	_, err := exec.LookPath("java")
-	return os.Getenv("TEST_CLIENTS_SKIP") == "java" || err != nil && os.Getenv("TEST_CLIENTS_REQUIRED") != "1"
-}
-
-// classPath returns the class path of a profile of java/pom.xml, what was compiled of java/ first, and of the folder there that has the
-// profile's name. Maven is asked offline, and from the network only when it lacks something.
+// classPath returns the jars of a profile, and the programs that use them. The programs in the directory java run
+// with the current and the previous client. A subdirectory has those of one profile.
 func classPath(t *testing.T, profile string) string {
 	t.Helper()
-	if os.Getenv("TEST_CLIENTS_SKIP") == "java" {
-		t.Skip("TEST_CLIENTS_SKIP=java: nothing of Java is tested")
-	}
-	for _, tool := range []string{"java", "javac", "mvn"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			requireOrSkip(t, tool)
-		}
-	}
-	classPaths.Lock()
-	defer classPaths.Unlock()
-	if cp := classPaths.m[profile]; cp != "" {
-		return cp
-	}
-	top, err := proctest.Top()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := filepath.Join(top, "bin", "java", profile)
 	jars, err := kafka.Jars(profile)
 	if err != nil {
-		t.Log(err)
-		requireOrSkip(t, "what java/pom.xml names")
+		t.Fatal(err)
 	}
-	cp, err := jvm.Compile(jars, out, []string{"-Xlint:-removal"}, "java/*.java", "java/"+profile+"/*.java")
+	sources := []string{"java/" + profile + "/*.java"}
+	if profile == kafka.Server || profile == kafka.PreviousClients {
+		sources = append(sources, "java/*.java")
+	}
+	path, err := jvm.Compile(jars, filepath.Join(binFolder(t), "java", profile), []string{"-Xlint:-removal", "-proc:none"}, sources...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if classPaths.m == nil {
-		classPaths.m = map[string]string{}
-	}
-	classPaths.m[profile] = cp
-	return cp
+	return path
 }
 
-// TestClassPaths resolves what java/pom.xml names: from the network at first, offline from then on.
+// TestClassPaths downloads and compiles what the other tests need of Java.
 func TestClassPaths(t *testing.T) {
-	for _, profile := range []string{javaKafka, javaStreams, javaShare, javaMirror, javaTiered, javaClientPrevious} {
+	for _, profile := range []string{kafka.Server, kafka.Streams, kafka.Clients, kafka.MirrorMaker, kafka.TieredPlugin, kafka.PreviousClients} {
 		t.Run(profile, func(t *testing.T) {
 			for _, jar := range strings.Split(classPath(t, profile), string(os.PathListSeparator)) {
 				if _, err := os.Stat(jar); err != nil {
@@ -96,38 +54,20 @@ func TestClassPaths(t *testing.T) {
 	}
 }
 
-// javaCommand is a Java program that ends with ctx at the latest.
-func javaCommand(ctx context.Context, t *testing.T, profile, class string, args ...string) *exec.Cmd {
+// javaCommand returns a Java program that ends with ctx at the latest. Its arguments may start with flags of the JVM.
+func javaCommand(ctx context.Context, t *testing.T, profile string, args ...string) *exec.Cmd {
 	t.Helper()
-	flags := append(append([]string(nil), jvmFlags...), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classPath(t, profile), class)
-	return exec.CommandContext(ctx, "java", append(flags, args...)...)
+	flags := []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classPath(t, profile)}
+	return exec.CommandContext(ctx, "java", slices.Concat(jvm.Flags, flags, args)...)
 }
 
-// program is a Java program that runs until it is killed, at the end of the test at the latest.
-type program struct {
-	cmd  *exec.Cmd
-	said bytes.Buffer
-}
+// onlyErrors is a flag for programs whose requests are meant to fail.
+const onlyErrors = "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"
 
-func startProgram(t *testing.T, profile, class string, args ...string) *program {
+// startProgram runs a Java program until it is stopped or the test ends.
+func startProgram(t *testing.T, profile, class string, args ...string) *proctest.Process {
 	t.Helper()
-	p := &program{cmd: javaCommand(context.Background(), t, profile, class, args...)}
-	p.cmd.Stdout, p.cmd.Stderr = &p.said, &p.said
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		p.kill()
-		if t.Failed() {
-			t.Logf("%s said:\n%s", class, p.said.String())
-		}
-	})
-	return p
-}
-
-func (p *program) kill() {
-	_ = p.cmd.Process.Kill()
-	_ = p.cmd.Wait()
+	return proctest.Start(t, class, javaCommand(context.Background(), t, profile, append([]string{class}, args...)...))
 }
 
 // javaClient is the Java client in a process of its own: see java/Client.java for what is said.
@@ -153,10 +93,13 @@ func newJava(profile string) func(t *testing.T, bootstrap []string) client {
 func startJava(t *testing.T, profile string, bootstrap []string, settings ...string) *javaClient {
 	t.Helper()
 	j := &javaClient{answers: make(chan string, 1), members: map[string]func(record){}}
-	args := append(append([]string(nil), jvmFlags...), "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-		"-cp", classPath(t, profile), "Client", strings.Join(bootstrap, ","))
-	args = append(args, settings...)
-	j.cmd = exec.Command("java", args...)
+	flags := []string{onlyErrors}
+	for _, setting := range settings {
+		if url, ok := strings.CutPrefix(setting, "sasl.oauthbearer.token.endpoint.url="); ok {
+			flags = append(flags, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+url)
+		}
+	}
+	j.cmd = javaCommand(context.Background(), t, profile, slices.Concat(flags, []string{"Client", strings.Join(bootstrap, ",")}, settings)...)
 	j.cmd.Stderr = &j.errs
 	out, err := j.cmd.StdoutPipe()
 	if err == nil {
@@ -294,9 +237,9 @@ func (m javaMember) leave() error {
 
 // TestJavaChecks runs java/AdminChecks.java and java/ClientChecks.java with the client of either release.
 func TestJavaChecks(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: []string{"-o", "group.initial.rebalance.delay.ms=0"}})
-	for _, profile := range []string{javaKafka, javaClientPrevious} {
+	for _, profile := range []string{kafka.Server, kafka.PreviousClients} {
 		for _, program := range []string{"AdminChecks", "ClientChecks"} {
 			t.Run(profile+"/"+program, func(t *testing.T) {
 				runChecks(t, profile, program, strings.Join(cl.Bootstrap(), ","), profile+"-"+program+"-")
@@ -307,11 +250,9 @@ func TestJavaChecks(t *testing.T) {
 
 // runChecks runs one program, each of whose lines is the outcome of a check.
 func runChecks(t *testing.T, profile, program string, args ...string) {
-	args = append(append(append([]string(nil), jvmFlags...), "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-		"-cp", classPath(t, profile), program), args...)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*proctest.Patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "java", args...)
+	cmd := javaCommand(ctx, t, profile, append([]string{onlyErrors, program}, args...)...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()

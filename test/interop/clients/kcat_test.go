@@ -22,7 +22,7 @@ type kcat struct {
 
 func newKcat(t *testing.T, bootstrap []string) client {
 	if _, err := exec.LookPath("kcat"); err != nil {
-		requireOrSkip(t, "kcat")
+		t.Fatal(err)
 	}
 	return &kcat{bootstrap: strings.Join(bootstrap, ",")}
 }

@@ -174,6 +174,7 @@ func (r *reader) goOn(ctx context.Context) error {
 // TestLogins: each client logs in with each mechanism, or uses TLS with and without a certificate of its own, produces, and reads in a group while
 // every node is killed once.
 func TestLogins(t *testing.T) {
+	t.Parallel()
 	ca := certstest.New(t, "ca")
 	provider := startIdentityProvider(t)
 	known, shown := newKeys(t, ca, ""), newKeys(t, ca, "alice")
@@ -199,16 +200,13 @@ func TestLogins(t *testing.T) {
 		}
 	}
 	createTopic(ctx, t, cl.Bootstrap(), "first", nil) // when every node has heard of it, each knows the users too
-	profile := func(f family) string {
-		return strings.Replace(strings.Replace(f.name, "java-4.4.0", javaKafka, 1), "java-", "clients-", 1)
-	}
-	open := func(f family, l login) client { // closed when the whole test ends
+	open := func(f family, l login) client {          // closed when the whole test ends
 		bootstrap := cl.BootstrapOf(l.protocol())
 		if l.keys == shown {
 			bootstrap = cl.BootstrapOf("MUTUAL") // a client that keeps its certificate to itself does not get in there
 		}
-		if strings.HasPrefix(f.name, "java") {
-			return startJava(t, profile(f), bootstrap, javaLogin(l)...)
+		if profile, ok := javaProfiles[f.name]; ok {
+			return startJava(t, profile, bootstrap, javaLogin(l)...)
 		}
 		c := f.new(t, bootstrap)
 		c.(secured).as(l)
@@ -230,9 +228,6 @@ func TestLogins(t *testing.T) {
 				}
 				t.Run(f.name+"-"+way, func(t *testing.T) {
 					t.Parallel()
-					if strings.HasPrefix(f.name, "java") {
-						classPath(t, profile(f)) // skips this test alone where there is no Java
-					}
 					r := &reader{name: f.name + "-" + way, c: open(f, l), seen: &seen{}}
 					if err := r.c.createTopic(ctx, r.name, 3); err != nil {
 						t.Fatal(err)

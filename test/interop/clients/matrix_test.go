@@ -3,16 +3,17 @@ package clients
 import (
 	"context"
 	"fmt"
-	"os"
 	"sort"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/test/harness/kafka"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // record is what goes in and must come out.
@@ -60,6 +61,9 @@ type family struct {
 	idem   bool
 }
 
+// javaProfiles has the class path of each Java family.
+var javaProfiles = map[string]string{"java-4.4.0": kafka.Server, "java-4.3.1": kafka.PreviousClients}
+
 func families() []family {
 	all := []string{"none", "gzip", "snappy", "lz4", "zstd"}
 	return []family{
@@ -68,12 +72,13 @@ func families() []family {
 		{"kafka-go", newKafkaGo, all, false}, // kafka-go has no idempotent producer
 		{"kcat", newKcat, all, true},
 		{"librdkafka", newRdkafka, all, true},
-		{"java-4.4.0", newJava(javaKafka), all, true},
-		{"java-4.3.1", newJava(javaClientPrevious), all, true},
+		{"java-4.4.0", newJava(kafka.Server), all, true},
+		{"java-4.3.1", newJava(kafka.PreviousClients), all, true},
 	}
 }
 
 func TestClients(t *testing.T) {
+	t.Parallel()
 	// A node that gets no processor for half a second would be fenced: records with acks=0 are lost then, and others written twice.
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: []string{"-o", "broker.session.timeout.ms=9000"}})
 	for _, f := range families() {
@@ -369,12 +374,4 @@ func patient(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*proctest.Patience)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func requireOrSkip(t *testing.T, what string) {
-	t.Helper()
-	if os.Getenv("TEST_CLIENTS_REQUIRED") == "1" {
-		t.Fatalf("%s is not installed, and TEST_CLIENTS_REQUIRED=1", what)
-	}
-	t.Skipf("%s is not installed: this client is NOT tested", what)
 }

@@ -11,37 +11,37 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/test/harness/kafka"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // TestMoveFromKafka does what docs/migration/mirrormaker.md says, with a real Kafka and three nodes: MirrorMaker copies topics and the place of a
 // group, whose consumer goes on here; then the producer does. Another topic goes the way back.
 func TestMoveFromKafka(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	settings, _ := steps(t, "migration/mirrormaker.md", "Migrate with MirrorMaker")
 	if len(settings) != 2 {
 		t.Fatalf("%d examples of settings, want mm2.properties and what it has for the way back", len(settings))
 	}
 	cl := proctest.Run(t, proctest.Config{Nodes: 3})
 	ctx := patient(t)
-	kafka := formatKafka(ctx, t, func([]int) string {
-		return "transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n"
-	})
-	kafka.start(t)
-	fill := strings.NewReplacer("kafka-1.example.com:9092", kafka.bootstrap[0], "node-1.example.com:9092", cl.Bootstrap()[0], " = 5\n", " = 1\n", " = 5000\n", " = 1000\n")
+	source := newKafka(t)
+	source.start(t)
+	fill := strings.NewReplacer("kafka-1.example.com:9092", source.bootstrap[0], "node-1.example.com:9092", cl.Bootstrap()[0], " = 5\n", " = 1\n", " = 5000\n", " = 1000\n")
 
 	orders := map[string]*string{"retention.ms": kadm.StringPtr("86400000"), "max.message.bytes": kadm.StringPtr("2000000")}
-	createTopic(ctx, t, kafka.bootstrap, "orders", orders)
-	writeVaried(ctx, t, kafka.bootstrap, "orders", 0, 500)
+	createTopic(ctx, t, source.bootstrap, "orders", orders)
+	writeVaried(ctx, t, source.bootstrap, "orders", 0, 500)
 	customers := map[string]*string{"cleanup.policy": kadm.StringPtr("compact")}
-	createTopic(ctx, t, kafka.bootstrap, "customers", customers)
-	writeVaried(ctx, t, kafka.bootstrap, "customers", 0, 100)
-	abort(ctx, t, kafka.bootstrap, "customers")
-	writeVaried(ctx, t, kafka.bootstrap, "customers", 100, 100)
+	createTopic(ctx, t, source.bootstrap, "customers", customers)
+	writeVaried(ctx, t, source.bootstrap, "customers", 0, 100)
+	abort(ctx, t, source.bootstrap, "customers")
+	writeVaried(ctx, t, source.bootstrap, "customers", 100, 100)
 	var s seen
-	reader, err := (&franz{bootstrap: kafka.bootstrap}).join(ctx, "billing", "orders", s.add)
+	reader, err := (&franz{bootstrap: source.bootstrap}).join(ctx, "billing", "orders", s.add)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,25 +50,25 @@ func TestMoveFromKafka(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	commit(ctx, t, kafka.bootstrap, "audit", "orders", 100) // a group that has more to read
+	commit(ctx, t, source.bootstrap, "audit", "orders", 100) // a group that has more to read
 
 	ctx = patient(t)
 	mirror := startMirror(t, fill.Replace(settings[0]))
-	awaitCopy(ctx, t, kafka.bootstrap, cl.Bootstrap(), "orders", orders)
-	awaitCopy(ctx, t, kafka.bootstrap, cl.Bootstrap(), "customers", customers)
+	awaitCopy(ctx, t, source.bootstrap, cl.Bootstrap(), "orders", orders)
+	awaitCopy(ctx, t, source.bootstrap, cl.Bootstrap(), "customers", customers)
 	checkCommitted(ctx, t, cl, "billing", "orders", 500)
 	awaitBehind(ctx, t, cl.Bootstrap(), "audit", "orders", 100)
 
 	// The consumers move, then the producers: every order is read once.
 	ctx = patient(t)
-	writeVaried(ctx, t, kafka.bootstrap, "orders", 500, 100)
+	writeVaried(ctx, t, source.bootstrap, "orders", 500, 100)
 	reader, err = (&franz{bootstrap: cl.Bootstrap()}).join(ctx, "billing", "orders", s.add)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.wait(ctx, t, 600)
-	awaitCopy(ctx, t, kafka.bootstrap, cl.Bootstrap(), "orders", orders)
-	mirror.kill()
+	awaitCopy(ctx, t, source.bootstrap, cl.Bootstrap(), "orders", orders)
+	mirror.Kill9()
 	writeVaried(ctx, t, cl.Bootstrap(), "orders", 600, 100)
 	s.wait(ctx, t, 700)
 	if err := reader.leave(); err != nil {
@@ -77,7 +77,7 @@ func TestMoveFromKafka(t *testing.T) {
 	if s.count() != 700 {
 		t.Errorf("the group was given %d records, want each of 700 once", s.count())
 	}
-	if topics := topicNames(ctx, t, kafka.bootstrap); !slices.Equal(topics, []string{"customers", "orders"}) {
+	if topics := topicNames(ctx, t, source.bootstrap); !slices.Equal(topics, []string{"customers", "orders"}) {
 		t.Errorf("Kafka has the topics %v, want its own alone", topics)
 	}
 
@@ -91,10 +91,10 @@ func TestMoveFromKafka(t *testing.T) {
 	}
 	startMirror(t, back)
 	delete(clicks, "write.caching")
-	awaitCopy(ctx, t, cl.Bootstrap(), kafka.bootstrap, "clicks", clicks)
+	awaitCopy(ctx, t, cl.Bootstrap(), source.bootstrap, "clicks", clicks)
 }
 
-func startMirror(t *testing.T, settings string) *program {
+func startMirror(t *testing.T, settings string) *proctest.Process {
 	t.Helper()
 	for _, cluster := range []string{"", "kafka.", "chronik."} {
 		settings += cluster + "plugin.discovery = service_load\n" // starts sooner: it does not look through all classes
@@ -103,7 +103,7 @@ func startMirror(t *testing.T, settings string) *program {
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return startProgram(t, javaMirror, "org.apache.kafka.connect.mirror.MirrorMaker", file)
+	return startProgram(t, kafka.MirrorMaker, "org.apache.kafka.connect.mirror.MirrorMaker", file)
 }
 
 // writeVaried writes records that differ in their keys, times and headers, and in whether they have a value, into two partitions.

@@ -10,16 +10,15 @@ import (
 // pythonCommand runs Python with the packages of python/requirements.txt, which it installs on first use.
 func pythonCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	const file = "python/requirements.txt"
-	cmd, err := python.Command(patient(t), file, args...)
+	cmd, err := python.Command(patient(t), "python/requirements.txt", args...)
 	if err != nil {
-		t.Log(err)
-		requireOrSkip(t, "Python with "+file)
+		t.Fatal(err)
 	}
 	return cmd
 }
 
 func TestPythonTypes(t *testing.T) {
+	t.Parallel()
 	if out, err := pythonCommand(t, "-m", "mypy", "--strict", "--cache-dir", t.TempDir(), "python", "../schemas/python").CombinedOutput(); err != nil {
 		t.Errorf("mypy: %v\n%s", err, out)
 	}

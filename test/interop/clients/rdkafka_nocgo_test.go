@@ -4,8 +4,8 @@ package clients
 
 import "testing"
 
-// newRdkafka stands in for librdkafka where no C compiler may be used.
+// newRdkafka lets the other tests compile without cgo.
 func newRdkafka(t *testing.T, _ []string) client {
-	requireOrSkip(t, "librdkafka (needs CGO_ENABLED=1 and a C compiler)")
+	t.Fatal("librdkafka needs CGO_ENABLED=1 and a C compiler")
 	return nil
 }

@@ -1,13 +1,10 @@
 package clients
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"sort"
@@ -15,15 +12,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/test/harness/kafka"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // TestRealKafkaServesOurLogs gives the segments that a node of ours wrote to Kafka's dump tool and
 // then to a real Kafka: at first without indexes, which it rebuilds, then with ours.
 func TestRealKafkaServesOurLogs(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	const topic = "events"
 	config := map[string]*string{"segment.bytes": kadm.StringPtr("1048576"), "index.interval.bytes": kadm.StringPtr("2048")}
 	ctx := patient(t)
@@ -37,10 +36,10 @@ func TestRealKafkaServesOurLogs(t *testing.T) {
 	}
 	t.Run("kafka-dump-log", func(t *testing.T) { dumpLogs(ctx, t, ours.DataDir) })
 
-	k := formatKafka(ctx, t)
+	k := newKafka(t)
 	k.start(t)
 	createTopic(ctx, t, k.bootstrap, topic, config)
-	k.stop(t)
+	k.stop()
 	for _, pass := range []struct {
 		name string
 		ours []string // which of our files it is given
@@ -51,11 +50,11 @@ func TestRealKafkaServesOurLogs(t *testing.T) {
 	} {
 		t.Run(pass.name, func(t *testing.T) {
 			k.replace(t, ours.DataDir, topic, pass.ours)
-			k.log.Reset()
+			logged := len(k.Log())
 			k.start(t)
 			awaitLeaders(ctx, t, k.bootstrap, topic)
 			var got []string
-			j := startJava(t, javaKafka, k.bootstrap)
+			j := startJava(t, kafka.Server, k.bootstrap)
 			if err := j.readAll(ctx, topic, func(r record) { got = append(got, r.key+"="+r.value) }); err != nil {
 				t.Fatal(err)
 			}
@@ -66,8 +65,8 @@ func TestRealKafkaServesOurLogs(t *testing.T) {
 			if at := offsetsAt(ctx, t, k.bootstrap, topic, want.middle); at != wantAt {
 				t.Errorf("offsets at timestamp %d: Kafka finds %s, we found %s", want.middle, at, wantAt)
 			}
-			k.stop(t)
-			if strings.Contains(k.log.String(), pass.says) {
+			k.stop()
+			if strings.Contains(k.Log()[logged:], pass.says) {
 				t.Errorf("its log says %q", pass.says)
 			}
 		})
@@ -200,105 +199,12 @@ func offsetsAt(ctx context.Context, t *testing.T, bootstrap []string, topic stri
 	return strings.Join(found, " ")
 }
 
-// realKafka is one node of Kafka, broker and controller in one, with a directory of its own.
-type realKafka struct {
-	dir       string // holds server.properties and data
-	bootstrap []string
-	ports     []int
-	cmd       *exec.Cmd
-	log       bytes.Buffer
-}
-
-// formatKafka lays out a Kafka with ports for clients, for its controller, and one more. change returns properties that count instead of, or beside, the usual.
-func formatKafka(ctx context.Context, t *testing.T, change ...func(ports []int) string) *realKafka {
-	t.Helper()
-	k := &realKafka{dir: t.TempDir()}
-	ports, err := proctest.FreePorts(3)
-	if err != nil {
-		t.Fatal(err)
-	}
-	k.ports, k.bootstrap = ports, []string{fmt.Sprintf("127.0.0.1:%d", ports[0])}
-	properties := fmt.Sprintf(`process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d
-controller.listener.names=CONTROLLER
-controller.quorum.bootstrap.servers=127.0.0.1:%d
-log.dirs=%s
-offsets.topic.replication.factor=1
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-share.coordinator.state.topic.replication.factor=1
-share.coordinator.state.topic.min.isr=1
-`, ports[0], ports[1], ports[1], filepath.Join(k.dir, "data"))
-	for _, c := range change {
-		properties += c(ports)
-	}
-	if err := os.WriteFile(k.properties(), []byte(properties), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	const id = "MkU3OEVBNTcwNTJENDM2Qg"
-	if out, errs, err := tool(ctx, t, "", "kafka-storage", "format", "--standalone", "-t", id, "-c", k.properties()); err != nil {
-		t.Fatalf("kafka-storage format: %v\n%s%s", err, out, errs)
-	}
-	t.Cleanup(func() {
-		if k.cmd != nil {
-			_ = k.cmd.Process.Kill()
-			_ = k.cmd.Wait()
-		}
-		if t.Failed() {
-			t.Logf("Kafka's log:\n%s", k.log.String())
-		}
-	})
-	return k
-}
-
-func (k *realKafka) properties() string { return filepath.Join(k.dir, "server.properties") }
-
-func (k *realKafka) start(t *testing.T) {
-	t.Helper()
-	k.launch(t)
-	k.await(t)
-}
-
-// launch starts the process.
-func (k *realKafka) launch(t *testing.T) {
-	t.Helper()
-	k.cmd = javaCommand(context.Background(), t, javaKafka, toolClasses["kafka-server-start"], k.properties())
-	k.cmd.Stdout, k.cmd.Stderr = &k.log, &k.log
-	if err := k.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// await waits until it takes connections of clients.
-func (k *realKafka) await(t *testing.T) {
-	t.Helper()
-	for deadline := time.Now().Add(proctest.Patience); ; time.Sleep(20 * time.Millisecond) {
-		c, err := net.Dial("tcp", k.bootstrap[0])
-		if err == nil {
-			c.Close()
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("Kafka does not start: %v", err)
-		}
-	}
-}
-
-// stop asks Kafka to stop and waits for it; killed by a signal that it handled, Java ends with 143.
-func (k *realKafka) stop(t *testing.T) {
-	t.Helper()
-	_ = k.cmd.Process.Signal(os.Interrupt)
-	_ = k.cmd.Wait()
-	k.cmd = nil
-}
-
 // replace removes every segment, index and snapshot of the topic and puts our files of the given kinds in their place.
 func (k *realKafka) replace(t *testing.T, ours, topic string, kinds []string) {
 	t.Helper()
 	for p := range 2 {
 		name := fmt.Sprintf("%s-%d", topic, p)
-		theirs := filepath.Join(k.dir, "data", name)
+		theirs := filepath.Join(k.DataDir(), name)
 		for _, kind := range []string{".log", ".index", ".timeindex", ".txnindex", ".snapshot"} {
 			old, _ := filepath.Glob(filepath.Join(theirs, "*"+kind))
 			for _, f := range old {
@@ -319,64 +225,5 @@ func (k *realKafka) replace(t *testing.T, ours, topic string, kinds []string) {
 				}
 			}
 		}
-	}
-}
-
-// TestKafkaGivesTheseAnswers has a real Kafka answer what the tables of internal/broker ask, which have the right answers.
-func TestKafkaGivesTheseAnswers(t *testing.T) {
-	top, err := proctest.Top()
-	if err != nil {
-		t.Fatal(err)
-	}
-	k := formatKafka(patient(t), t)
-	k.start(t)
-	cmd := exec.Command("go", "test", "-count=1", "-v", "-tags", "invariant,synctests", "-run", "^TestAnswers", "./internal/broker")
-	cmd.Dir, cmd.Env = top, append(os.Environ(), "CHRONIK_TEST_ANSWERS_OF="+k.bootstrap[0])
-	said, err := cmd.CombinedOutput()
-	t.Logf("%s", said)
-	if err != nil || !bytes.Contains(said, []byte("--- PASS: TestAnswers")) {
-		t.Errorf("go test: %v", err)
-	}
-}
-
-// TestKafkaGivesTheseRights has a real Kafka answer what the table of rights in internal/broker asks. With TEST_CLIENTS_UPDATE=1 its answers become the table.
-func TestKafkaGivesTheseRights(t *testing.T) {
-	top, err := proctest.Top()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var users strings.Builder
-	for i := range 16 {
-		fmt.Fprintf(&users, ` user_user%d="secret"`, i)
-	}
-	login := `org.apache.kafka.common.security.plain.PlainLoginModule required username="super" password="secret" user_super="secret"` + users.String() + ";"
-	k := formatKafka(patient(t), t, func(ports []int) string {
-		return fmt.Sprintf(`listeners=OPEN://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d,LOGIN://127.0.0.1:%d
-listener.security.protocol.map=OPEN:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,LOGIN:SASL_PLAINTEXT
-inter.broker.listener.name=LOGIN
-sasl.enabled.mechanisms=PLAIN
-sasl.mechanism.inter.broker.protocol=PLAIN
-sasl.mechanism.controller.protocol=PLAIN
-listener.name.login.plain.sasl.jaas.config=%s
-listener.name.controller.plain.sasl.jaas.config=%s
-authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users=User:super
-group.streams.topology.description.plugin.class=org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin
-offsets.topic.num.partitions=5
-transaction.state.log.num.partitions=5
-share.coordinator.state.topic.num.partitions=5
-`, ports[0], ports[1], ports[2], login, login)
-	})
-	k.start(t)
-	args := []string{"test", "-count=1", "-v", "-tags", "invariant,synctests", "-run", "^TestRights$", "./internal/broker"}
-	if os.Getenv("TEST_CLIENTS_UPDATE") != "" {
-		args = append(args, "-update")
-	}
-	cmd := exec.Command("go", args...)
-	cmd.Dir, cmd.Env = top, append(os.Environ(), "CHRONIK_TEST_RIGHTS_OF="+fmt.Sprintf("127.0.0.1:%d", k.ports[2])+" "+k.bootstrap[0])
-	said, err := cmd.CombinedOutput()
-	t.Logf("%s", said)
-	if err != nil || !bytes.Contains(said, []byte("--- PASS: TestRights")) {
-		t.Errorf("go test: %v", err)
 	}
 }

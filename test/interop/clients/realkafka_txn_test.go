@@ -19,7 +19,7 @@ import (
 // TestRealKafkaServesOurTransactions writes committed, aborted and open transactions to Chronik and gives the files to
 // Kafka. A read_committed consumer must get the same records from both, whether Kafka rebuilds the indexes or uses ours.
 func TestRealKafkaServesOurTransactions(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	const topic = "ledger"
 	config := map[string]*string{"segment.bytes": kadm.StringPtr("1048576")}
 	ctx := patient(t)
@@ -61,10 +61,10 @@ func TestRealKafkaServesOurTransactions(t *testing.T) {
 		}
 	})
 
-	k := formatKafka(ctx, t)
+	k := newKafka(t)
 	k.start(t)
 	createTopic(ctx, t, k.bootstrap, topic, config)
-	k.stop(t)
+	k.stop()
 	for _, pass := range []struct {
 		name  string
 		files []string
@@ -74,15 +74,15 @@ func TestRealKafkaServesOurTransactions(t *testing.T) {
 	} {
 		t.Run(pass.name, func(t *testing.T) {
 			k.replace(t, ours.DataDir, topic, pass.files)
-			k.log.Reset()
+			logged := len(k.Log())
 			k.start(t)
 			awaitLeaders(ctx, t, k.bootstrap, topic)
 			got, theirs := readStable(ctx, t, k.bootstrap, topic)
 			if d := difference(want, got); d != "" || theirs != stable {
 				t.Errorf("last stable offsets %v, ours were %v; %s", theirs, stable, d)
 			}
-			k.stop(t)
-			if len(pass.files) > 1 && strings.Contains(k.log.String(), "rebuilding") {
+			k.stop()
+			if len(pass.files) > 1 && strings.Contains(k.Log()[logged:], "rebuilding") {
 				t.Error("Kafka rebuilt our indexes")
 			}
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -35,12 +36,9 @@ func sum(ctx context.Context, t *testing.T, cl *proctest.Cluster, name, label st
 }
 
 // TestReauthentication: logins end every two seconds, and clients that log in again on the same connection have no error and lose none. They work for
-// a minute, but for the quick run without Java, and in any case until each has logged in ten times after it has begun to work.
+// a minute, and in any case until each has logged in ten times after it has begun to work.
 func TestReauthentication(t *testing.T) {
-	lasts := time.Minute
-	if withoutJava() {
-		lasts = 0
-	}
+	t.Parallel()
 	ctx := patient(t)
 	ca := certstest.New(t, "ca")
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Listeners: []string{"SASL_SSL"}, Args: append(
@@ -61,13 +59,13 @@ func TestReauthentication(t *testing.T) {
 	all := map[string]*application{} // by mechanisms, by which their logins are counted
 	for _, f := range families() {
 		mechanism := map[string]string{"franz-go": "SCRAM-SHA-256", "librdkafka": "SCRAM-SHA-512", "java-4.4.0": "PLAIN"}[f.name]
-		if mechanism == "" || mechanism == "PLAIN" && withoutJava() {
+		if mechanism == "" {
 			continue
 		}
 		l := login{mechanism: mechanism, user: user, password: password, keys: newKeys(t, ca, "")}
 		a := &application{name: f.name, open: func(bool) client {
 			if strings.HasPrefix(f.name, "java") {
-				return startJava(t, javaKafka, cl.BootstrapOf("SASL_SSL"), javaLogin(l)...)
+				return startJava(t, kafka.Server, cl.BootstrapOf("SASL_SSL"), javaLogin(l)...)
 			}
 			c := f.new(t, cl.BootstrapOf("SASL_SSL"))
 			c.(secured).as(l)
@@ -90,7 +88,7 @@ func TestReauthentication(t *testing.T) {
 		a.more(ctx, t, 1)
 		first[mechanism] = logins(mechanism)
 	}
-	time.Sleep(lasts)
+	time.Sleep(time.Minute)
 	for mechanism, a := range all {
 		for logins(mechanism) < first[mechanism]+10 {
 			if time.Sleep(50 * time.Millisecond); ctx.Err() != nil {

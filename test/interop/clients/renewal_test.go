@@ -19,7 +19,7 @@ import (
 // TestRenewal: the certificate of a running node is replaced, once by another file and twice by another target of a link, as Kubernetes does it. Each is
 // served within 15 s; meanwhile a client produces, and others connect, without an error.
 func TestRenewal(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel()
 	ca := certstest.New(t, "ca")
 	dir := t.TempDir()
 	generation := func(name string) string {

@@ -2,12 +2,14 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -100,31 +102,28 @@ var replicaSession = []typed{
 
 // TestKafkaToolsAndReplicas types replicaSession.
 func TestKafkaToolsAndReplicas(t *testing.T) {
-	classPath(t, javaKafka)
-	ctx := patient(t)
-	var bootstrap []string
-	var kill, start func(node int)
+	t.Parallel()
+	type node interface {
+		Start() error
+		Kill9()
+	}
+	var (
+		bootstrap []string
+		nodes     []node
+		waitReady func(context.Context) error
+		settle    func(*testing.T)
+	)
 	if os.Getenv("TEST_TOOLS_ON_KAFKA") == "1" {
-		nodes := threeKafkas(ctx, t)
-		bootstrap = nodes[0].bootstrap
-		kill = func(n int) {
-			_ = nodes[n-1].cmd.Process.Kill()
-			_ = nodes[n-1].cmd.Wait()
-			nodes[n-1].cmd = nil
+		cl := kafka.Prepare(t, kafka.Config{Nodes: 3})
+		if err := cl.Boot(patient(t)); err != nil {
+			t.Fatal(err)
 		}
-		start = func(n int) { nodes[n-1].start(t) }
+		bootstrap, nodes, waitReady = cl.Bootstrap(), []node{cl.Nodes[0], cl.Nodes[1], cl.Nodes[2]}, cl.WaitReady
+		settle = func(t *testing.T) { awaitKafkaMetadata(patient(t), t, cl) }
 	} else {
 		cl := proctest.Run(t, proctest.Config{Nodes: 3})
-		bootstrap = cl.Bootstrap()
-		kill = func(n int) { cl.Nodes[n-1].Kill9() }
-		start = func(n int) {
-			if err := cl.Nodes[n-1].Start(); err != nil {
-				t.Fatal(err)
-			}
-			if err := cl.Nodes[n-1].WaitReady(patient(t)); err != nil {
-				t.Fatal(err)
-			}
-		}
+		bootstrap, nodes, waitReady = cl.Bootstrap(), []node{cl.Nodes[0], cl.Nodes[1], cl.Nodes[2]}, cl.WaitReady
+		settle = func(t *testing.T) { awaitMetadata(patient(t), t, cl.Nodes) }
 	}
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -139,57 +138,19 @@ func TestKafkaToolsAndReplicas(t *testing.T) {
 	fill := strings.NewReplacer("{b}", strings.Join(bootstrap, ","), "{dir}", dir)
 	for i, s := range replicaSession {
 		t.Run(fmt.Sprintf("%02d %s", i, s.line), func(t *testing.T) {
-			var node int
-			if _, err := fmt.Sscanf(s.line, "kill %d", &node); err == nil {
-				kill(node)
+			var id int
+			if _, err := fmt.Sscanf(s.line, "kill %d", &id); err == nil {
+				nodes[id-1].Kill9()
 				return
 			}
-			if _, err := fmt.Sscanf(s.line, "start %d", &node); err == nil {
-				start(node)
+			if _, err := fmt.Sscanf(s.line, "start %d", &id); err == nil {
+				if err := errors.Join(nodes[id-1].Start(), waitReady(patient(t))); err != nil {
+					t.Fatal(err)
+				}
 				return
 			}
-			runTyped(patient(t), t, fill, s)
+			settle(t)
+			runTyped(t, nil, fill, s)
 		})
 	}
-}
-
-// threeKafkas starts a cluster of Kafka, each node a broker and a controller.
-func threeKafkas(ctx context.Context, t *testing.T) (nodes []*realKafka) {
-	t.Helper()
-	ports, err := proctest.FreePorts(6)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var bootstrap, voters []string
-	for i := range 3 {
-		bootstrap = append(bootstrap, fmt.Sprintf("127.0.0.1:%d", ports[i]))
-		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", i+1, ports[3+i]))
-	}
-	for i := range 3 {
-		k := &realKafka{dir: t.TempDir()}
-		k.bootstrap = append(append(k.bootstrap, bootstrap[i:]...), bootstrap[:i]...) // itself first
-		properties := fmt.Sprintf("process.roles=broker,controller\nnode.id=%d\nlisteners=PLAINTEXT://%s,CONTROLLER://127.0.0.1:%d\n"+
-			"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=%s\nlog.dirs=%s\n",
-			i+1, bootstrap[i], ports[3+i], strings.Join(voters, ","), filepath.Join(k.dir, "data"))
-		if err := os.WriteFile(k.properties(), []byte(properties), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if out, errs, err := tool(ctx, t, "", "kafka-storage", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", k.properties()); err != nil {
-			t.Fatalf("kafka-storage format: %v\n%s%s", err, out, errs)
-		}
-		t.Cleanup(func() {
-			if k.cmd != nil {
-				_ = k.cmd.Process.Kill()
-				_ = k.cmd.Wait()
-			}
-		})
-		nodes = append(nodes, k)
-	}
-	for _, k := range nodes {
-		k.launch(t)
-	}
-	for _, k := range nodes { // each waits for a majority
-		k.await(t)
-	}
-	return nodes
 }

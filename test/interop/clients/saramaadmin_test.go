@@ -11,6 +11,7 @@ import (
 
 // TestSaramaAdmin has sarama's admin client look after ACLs and users, for which its own tests have nothing.
 func TestSaramaAdmin(t *testing.T) {
+	t.Parallel()
 	cl := proctest.Run(t, proctest.Config{Nodes: 1, Args: []string{
 		"-o", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "-o", "super.users=User:ANONYMOUS",
 	}})

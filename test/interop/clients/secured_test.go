@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -96,7 +97,7 @@ func (a *application) more(ctx context.Context, t *testing.T, i int) {
 
 // TestAnOpenClusterIsSecured takes the steps of docs/operations/security.md with three open nodes, while idempotent producers and groups work. None of them has an error.
 func TestAnOpenClusterIsSecured(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel()
 	ctx := patient(t)
 	cl := proctest.Run(t, proctest.Config{Nodes: 3})
 	ca := certstest.New(t, "ca")
@@ -127,7 +128,7 @@ func TestAnOpenClusterIsSecured(t *testing.T) {
 	shop := login{mechanism: "SCRAM-SHA-256", user: "shop", password: "secret", keys: newKeys(t, ca, "")}
 	var all []*application
 	for _, f := range families() {
-		if f.name != "franz-go" && f.name != "librdkafka" && (f.name != "java-4.4.0" || withoutJava()) {
+		if f.name != "franz-go" && f.name != "librdkafka" && f.name != "java-4.4.0" {
 			continue
 		}
 		a := &application{name: f.name}
@@ -136,7 +137,7 @@ func TestAnOpenClusterIsSecured(t *testing.T) {
 			case !secure:
 				return f.new(t, cl.Bootstrap())
 			case strings.HasPrefix(f.name, "java"):
-				return startJava(t, javaKafka, addrs, javaLogin(shop)...)
+				return startJava(t, kafka.Server, addrs, javaLogin(shop)...)
 			}
 			c := f.new(t, addrs)
 			c.(secured).as(shop)

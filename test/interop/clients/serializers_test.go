@@ -29,6 +29,7 @@ type serialized struct {
 }
 
 func TestDecodingAgreesWithConfluentSerializers(t *testing.T) {
+	t.Parallel()
 	const count = 1000
 	for _, format := range []string{"avro", "protobuf"} {
 		t.Run(format, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -37,12 +38,12 @@ var shareGroups = []string{
 }
 
 // TestJavaShareConsumer runs a group in each mode of the Java share consumer. Each node is killed in turn while
-// records are in flight and a lock is being renewed. With -short, only one node is.
+// records are in flight and a lock is being renewed.
 func TestJavaShareConsumer(t *testing.T) {
-	classPath(t, javaShare)
+	t.Parallel()
 	q := newQueueFixture(t)
 	args := append([]string{strings.Join(q.Bootstrap(), ","), queueTopic}, shareGroups...)
-	stop := startMemberProcess(t, javaCommand(context.Background(), t, javaShare, "ShareWorker", args...),
+	stop := startMemberProcess(t, javaCommand(context.Background(), t, kafka.Clients, append([]string{"ShareWorker"}, args...)...),
 		memberSpec{got: func(r record) { q.add(r.value) }})
 	q.produceJobs()
 	q.await("lag 0", q.drained)
@@ -56,9 +57,6 @@ func TestJavaShareConsumer(t *testing.T) {
 		q.produceJobs()
 		q.awaitEvent(renewingGroup, "accept", slow)
 		q.await("lag 0", q.drained)
-		if testing.Short() {
-			break
-		}
 		if err := errors.Join(n.Start(), n.WaitReady(patient(t))); err != nil {
 			t.Fatal(err)
 		}

@@ -59,13 +59,13 @@ var shareSession = []typed{
 
 // TestKafkaToolsOnShareGroups runs Kafka's tools through the life of a share group.
 func TestKafkaToolsOnShareGroups(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: append([]string{
 		"-o", "offsets.topic.num.partitions=1", "-o", "share.coordinator.state.topic.num.partitions=1",
 	}, quickShareGroups...)})
 	segment := func(topic string) string {
 		return filepath.Join(cl.Nodes[0].DataDir, topic+"-0", "00000000000000000000.log")
 	}
-	runSession(t, shareSession, strings.NewReplacer("{b}", strings.Join(cl.Bootstrap(), ","),
+	runSession(t, cl.Nodes, shareSession, strings.NewReplacer("{b}", strings.Join(cl.Bootstrap(), ","),
 		"{state}", segment("__share_group_state"), "{offsets}", segment("__consumer_offsets")))
 }

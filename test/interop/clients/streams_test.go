@@ -6,18 +6,19 @@ import (
 	"maps"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/test/harness/kafka"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // TestStreams runs java/streams/WordIndex.java with processing.guarantee=at_least_once, twice, until one of the two is killed: every word has all its lines.
 func TestStreams(t *testing.T) {
-	classPath(t, javaStreams)
+	t.Parallel()
 	ctx := patient(t)
 	cl := proctest.Run(t, proctest.Config{Nodes: 3})
 	createTopic(ctx, t, cl.Bootstrap(), "lines", nil)
@@ -30,18 +31,17 @@ func TestStreams(t *testing.T) {
 	}
 	w := indexed{want: map[string]string{}}
 
-	first := startProgram(t, javaStreams, "WordIndex", settings()...)
+	first := startProgram(t, kafka.Streams, "WordIndex", settings()...)
 	w.write(ctx, t, cl.Bootstrap())
 	w.await(ctx, t, cl.Bootstrap())
-	second := startProgram(t, javaStreams, "WordIndex", settings()...)
+	second := startProgram(t, kafka.Streams, "WordIndex", settings()...)
 	awaitWorking(ctx, t, cl.Bootstrap(), "words", 2)
 	w.write(ctx, t, cl.Bootstrap())
-	first.kill()
+	first.Kill9()
 	w.write(ctx, t, cl.Bootstrap())
 	w.await(ctx, t, cl.Bootstrap()) // for which the other one reads the changelog
 
-	_ = second.cmd.Process.Signal(syscall.SIGTERM)
-	_ = second.cmd.Wait()
+	_ = second.Stop() // the JVM's exit code reports the signal
 	checkCommitted(ctx, t, cl, "words", "lines", w.lines)
 }
 

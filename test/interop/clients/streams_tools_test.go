@@ -3,9 +3,9 @@ package clients
 import (
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -37,13 +37,12 @@ var stoppedStreamsSession = []typed{
 
 // TestKafkaStreamsGroupsTool runs Kafka's tools on the group of an application with group.protocol=streams.
 func TestKafkaStreamsGroupsTool(t *testing.T) {
-	classPath(t, javaKafka)
-	classPath(t, javaStreams)
+	t.Parallel()
 	cl := proctest.Run(t, proctest.Config{Nodes: 1, Args: []string{"-o", "offsets.topic.num.partitions=1"}})
 	ctx, bootstrap := patient(t), strings.Join(cl.Bootstrap(), ",")
 	createTopic(ctx, t, cl.Bootstrap(), "lines", nil)
 	createTopic(ctx, t, cl.Bootstrap(), "index", nil)
-	app := startProgram(t, javaStreams, "WordIndex", "bootstrap.servers="+bootstrap, "application.id=words", "group.protocol=streams",
+	app := startProgram(t, kafka.Streams, "WordIndex", "bootstrap.servers="+bootstrap, "application.id=words", "group.protocol=streams",
 		"state.dir="+t.TempDir(), "commit.interval.ms=100", "application.server=localhost:40000", "enable.metrics.push=false")
 	w := indexed{want: map[string]string{}}
 	w.write(ctx, t, cl.Bootstrap())
@@ -51,8 +50,7 @@ func TestKafkaStreamsGroupsTool(t *testing.T) {
 
 	segments, _ := filepath.Glob(filepath.Join(cl.Nodes[0].DataDir, "__consumer_offsets-0", "*.log"))
 	fill := strings.NewReplacer("{b}", bootstrap, "{log}", strings.Join(segments, ","))
-	runSession(t, runningStreamsSession, fill)
-	_ = app.cmd.Process.Signal(syscall.SIGTERM)
-	_ = app.cmd.Wait()
-	runSession(t, stoppedStreamsSession, fill)
+	runSession(t, cl.Nodes, runningStreamsSession, fill)
+	_ = app.Stop() // the JVM's exit code reports the signal
+	runSession(t, cl.Nodes, stoppedStreamsSession, fill)
 }

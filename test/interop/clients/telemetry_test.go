@@ -15,6 +15,7 @@ import (
 	otlp "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -90,7 +91,8 @@ func (c *collector) subscribe() {
 // TestTelemetry checks that a producer's metrics reach the collector, and that the producer continues while the
 // collector hangs.
 func TestTelemetry(t *testing.T) {
-	for software, newClient := range map[string]func(*testing.T, []string) client{"apache-kafka-java": newJava(javaKafka), "confluent-kafka-go": newRdkafka} {
+	t.Parallel()
+	for software, newClient := range map[string]func(*testing.T, []string) client{"apache-kafka-java": newJava(kafka.Server), "confluent-kafka-go": newRdkafka} {
 		t.Run(software, func(t *testing.T) {
 			c := newCollector(t)
 			c.subscribe()
@@ -117,6 +119,7 @@ func TestTelemetry(t *testing.T) {
 }
 
 func TestTelemetryOfFranz(t *testing.T) {
+	t.Parallel()
 	c := newCollector(t)
 	c.subscribe()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.node.Addr()), kgo.AllowAutoTopicCreation())

@@ -3,6 +3,8 @@ package clients
 import (
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 var clientMetricsSession = []typed{
@@ -21,10 +23,10 @@ var clientMetricsSession = []typed{
 
 // TestKafkaToolsOnClientMetrics manages a subscription with Kafka's tool, and checks that it took effect.
 func TestKafkaToolsOnClientMetrics(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	c := newCollector(t)
 	for _, s := range clientMetricsSession {
-		runTyped(patient(t), t, strings.NewReplacer("{b}", c.node.Addr()), s)
+		runTyped(t, []*proctest.Node{c.node}, strings.NewReplacer("{b}", c.node.Addr()), s)
 	}
 	c.awaitMetricsOf("apache-kafka-java")
 }

@@ -22,6 +22,7 @@ type isolatedReader interface {
 
 // TestReadAcrossTheTierBoundary reads a log whose transactions, committed and aborted, span objects and the local start.
 func TestReadAcrossTheTierBoundary(t *testing.T) {
+	t.Parallel()
 	const topic = "tiered"
 	cl := proctest.Run(t, proctest.Config{Nodes: 1, Args: []string{
 		"-o", "remote.storage.url=file://" + t.TempDir(), "-o", "remote.log.manager.task.interval.ms=100",

@@ -12,13 +12,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/test/harness/proctest"
 	"github.com/segmentio/kafka-go"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 // These clients write wrong greatest timestamps into the headers of their batches: sarama before 1.45.1 none, kafka-go's Conn the last record's,
@@ -115,15 +117,21 @@ func binFolder(t *testing.T) string {
 	return filepath.Join(top, "bin")
 }
 
+// kafkaJS serializes the installation, which parallel tests share.
+var kafkaJS struct {
+	sync.Mutex
+	installed bool
+}
+
 // installKafkaJS installs what kafkajs/package.json names, unless it is there, and returns the folder.
 func installKafkaJS(ctx context.Context, t *testing.T) string {
 	t.Helper()
-	for _, tool := range []string{"node", "npm"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			requireOrSkip(t, tool)
-		}
-	}
+	kafkaJS.Lock()
+	defer kafkaJS.Unlock()
 	dir := filepath.Join(binFolder(t), "kafkajs")
+	if kafkaJS.installed {
+		return dir
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -136,15 +144,14 @@ func installKafkaJS(ctx context.Context, t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	if _, err := os.Stat(filepath.Join(dir, "node_modules", "typescript")); err == nil {
-		return dir
+	if _, err := os.Stat(filepath.Join(dir, "node_modules", "typescript")); err != nil {
+		install := exec.CommandContext(ctx, "npm", "ci", "--no-audit", "--no-fund")
+		install.Dir = dir
+		if out, err := install.CombinedOutput(); err != nil {
+			t.Fatalf("npm ci: %v\n%s", err, out)
+		}
 	}
-	install := exec.CommandContext(ctx, "npm", "ci", "--no-audit", "--no-fund")
-	install.Dir = dir
-	if said, err := install.CombinedOutput(); err != nil {
-		t.Logf("npm ci: %v\n%s", err, said)
-		requireOrSkip(t, "what kafkajs/package.json names")
-	}
+	kafkaJS.installed = true
 	return dir
 }
 
@@ -154,6 +161,7 @@ func timeTopics(client string) (kept []string, expired string) {
 }
 
 func TestTimesOfClients(t *testing.T) {
+	t.Parallel()
 	ctx := patient(t)
 	cl := proctest.Run(t, proctest.Config{Nodes: 1})
 	wrote := map[string]bool{}
@@ -189,6 +197,7 @@ func credible(client string, batches [][]int64) (left [][]int64) {
 
 // TestTimesOfEarlierData is the same for what was stored by a version that believed the headers.
 func TestTimesOfEarlierData(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node-1")
 	unpackFolder(t, earlierData, dir)
 	checkTimes(patient(t), t, dir, map[string]bool{"sarama-1.45.0": true, "kafkajs": true, "kafka-go": true})

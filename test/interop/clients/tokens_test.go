@@ -42,7 +42,6 @@ func startIdentityProvider(t *testing.T) *identityProvider {
 		}
 	}))
 	t.Cleanup(p.Close)
-	t.Setenv("JAVA_TOOL_OPTIONS", "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+p.URL+"/token")
 	return p
 }
 
@@ -94,7 +93,7 @@ func (p *identityProvider) librdkafka() map[string]string {
 	}
 }
 
-// java are the settings of Java's clients, which ask nobody whom the system's properties do not name.
+// java returns the settings of the Java client.
 func (p *identityProvider) java() []string {
 	return []string{
 		"sasl.mechanism=OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url=" + p.URL + "/token",

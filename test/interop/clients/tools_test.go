@@ -1,22 +1,24 @@
 package clients
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -47,20 +49,8 @@ var toolClasses = map[string]string{
 	"kafka-e2e-latency":         "org.apache.kafka.tools.EndToEndLatency",
 	"kafka-dump-log":            "org.apache.kafka.tools.DumpLogSegments",
 	"kafka-storage":             "kafka.tools.StorageTool",
-	"kafka-server-start":        "kafka.Kafka",
 
 	"kafka-console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
-}
-
-// tool runs one of Kafka's tools and returns what it printed. Its warnings and errors go to stderr.
-func tool(ctx context.Context, t *testing.T, stdin, name string, args ...string) (stdout, stderr string, err error) {
-	t.Helper()
-	cmd := javaCommand(ctx, t, javaKafka, toolClasses[name], args...)
-	cmd.Stdin = strings.NewReader(stdin)
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	err = cmd.Run()
-	return out.String(), errs.String(), err
 }
 
 // typed is a command line as a user types it, and what must come of it.
@@ -79,14 +69,14 @@ type typed struct {
 
 // TestKafkaTools types Kafka's own tools, in an order in which a person might.
 func TestKafkaTools(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	cl := proctest.Run(t, proctest.Config{Nodes: 3})
 	typeTools(t, cl, strings.Join(cl.Bootstrap(), ","))
 }
 
 // TestKafkaToolsLogIn types the same with --command-config: the tools log in, by TLS, and print what they print without.
 func TestKafkaToolsLogIn(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	ca := certstest.New(t, "ca")
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Listeners: []string{"SASL_SSL"}, Args: append(serverKeys(t, ca), "-o", "sasl.enabled.mechanisms=SCRAM-SHA-512")})
 	k, err := kgo.NewClient(kgo.SeedBrokers(cl.Bootstrap()...))
@@ -124,11 +114,11 @@ func typeTools(t *testing.T, cl *proctest.Cluster, bootstrap string) {
 		}
 	}
 	fill := strings.NewReplacer("{b}", bootstrap, "{dir}", dir, "{level}", fmt.Sprint(featuresInForce(t, cl.Bootstrap())["metadata.version"]))
-	runSession(t, toolSession, fill)
+	runSession(t, cl.Nodes, toolSession, fill)
 }
 
 // runSession runs each command line as a subtest.
-func runSession(t *testing.T, session []typed, fill *strings.Replacer) {
+func runSession(t *testing.T, nodes []*proctest.Node, session []typed, fill *strings.Replacer) {
 	outer, stopAside := t, func() {}
 	for i, s := range session {
 		t.Run(fmt.Sprintf("%02d %s", i, s.line), func(t *testing.T) {
@@ -140,7 +130,7 @@ func runSession(t *testing.T, session []typed, fill *strings.Replacer) {
 				outer.Cleanup(stopAside)
 				return
 			}
-			runTyped(patient(t), t, fill, s)
+			runTyped(t, nodes, fill, s)
 		})
 	}
 }
@@ -170,11 +160,15 @@ func featuresInForce(t *testing.T, bootstrap []string) map[string]int16 {
 }
 
 // runTyped runs one command line and holds its output against what must come of it.
-func runTyped(ctx context.Context, t *testing.T, fill *strings.Replacer, s typed) {
+func runTyped(t *testing.T, nodes []*proctest.Node, fill *strings.Replacer, s typed) {
 	t.Helper()
+	ctx := patient(t)
+	awaitMetadata(ctx, t, nodes)
 	words := strings.Fields(fill.Replace(s.line))
 	stdout, stderr, err := tool(ctx, t, s.stdin, words[0], words[1:]...)
-	for s.again && ctx.Err() == nil && !matchesAll(stdout, s.want) {
+	deadline := time.Now().Add(2 * proctest.Patience)
+	for s.again && time.Now().Before(deadline) && !matchesAll(stdout, s.want) {
+		time.Sleep(200 * time.Millisecond)
 		stdout, stderr, err = tool(ctx, t, s.stdin, words[0], words[1:]...)
 	}
 	if failed := err != nil; failed != s.fails {
@@ -202,6 +196,28 @@ func runTyped(ctx context.Context, t *testing.T, fill *strings.Replacer, s typed
 	}
 }
 
+// awaitMetadata waits until the running nodes have applied every change that one of them has. A tool may send its
+// request to any node, and it must see the effect of the previous command.
+func awaitMetadata(ctx context.Context, t *testing.T, nodes []*proctest.Node) {
+	t.Helper()
+	var newest uint64
+	for range 2 { // the first pass finds the newest index
+		for _, n := range nodes {
+			if !n.Running() {
+				continue
+			}
+			wait.For(t, "the metadata", func() error {
+				status, err := n.Status(ctx)
+				if err == nil && status.ImageIndex < newest {
+					return fmt.Errorf("node %d has index %d of %d", n.ID, status.ImageIndex, newest)
+				}
+				newest = max(newest, status.ImageIndex)
+				return err
+			})
+		}
+	}
+}
+
 func matchesAll(text string, patterns []string) bool {
 	for _, p := range patterns {
 		if !regexp.MustCompile(`(?m)` + p).MatchString(text) {
@@ -215,13 +231,12 @@ func matchesAll(text string, patterns []string) bool {
 func runAside(t *testing.T, fill *strings.Replacer, s typed) (stop func()) {
 	t.Helper()
 	words := strings.Fields(fill.Replace(s.line))
-	flags := append(append([]string(nil), jvmFlags...), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classPath(t, javaKafka), toolClasses[words[0]])
-	cmd := exec.Command("java", append(flags, words[1:]...)...)
+	cmd := javaCommand(context.Background(), t, kafka.Server, append([]string{toolClasses[words[0]]}, words[1:]...)...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	return sync.OnceFunc(func() {
-		_ = cmd.Process.Signal(os.Interrupt)
+		_ = cmd.Process.Signal(syscall.SIGTERM)
 		_ = cmd.Wait()
 	})
 }
@@ -271,7 +286,11 @@ var toolSession = []typed{
 
 	{
 		line:  "kafka-console-producer --bootstrap-server {b} --topic orders --reader-property parse.key=true --reader-property key.separator=:",
-		stdin: "a:one\nb:two\nc:three\nd:four\ne:five\nf:six\ng:seven\nh:eight\n",
+		stdin: "a:one\nb:two\nc:three\nd:four\nf:six\ng:seven\nh:eight\n",
+	},
+	{ // The records above may share a millisecond. This one gives partition 0 a later maximum timestamp.
+		line:  "kafka-console-producer --bootstrap-server {b} --topic orders --reader-property parse.key=true --reader-property key.separator=:",
+		stdin: "e:five\n",
 	},
 	{line: "kafka-console-producer --bootstrap-server {b} --topic orders --producer-property acks=1 --compression-codec zstd", stdin: "nine\nten\n"},
 	{
@@ -462,7 +481,7 @@ var toolSession = []typed{
 	{line: "kafka-features --bootstrap-server {b} describe", want: []string{`^Feature: metadata\.version\s+SupportedMinVersion: \S+\s+SupportedMaxVersion: (UNKNOWN )?\S+\s+FinalizedVersionLevel: (UNKNOWN )?\S+\s+Epoch: \d+`}},
 	{line: "kafka-features --bootstrap-server {b} upgrade --feature metadata.version={level}", want: []string{`^metadata\.version was upgraded to 3\d\.$`}},
 	{line: "kafka-features --bootstrap-server {b} upgrade --feature group.version=9", fails: true, want: []string{`^Could not upgrade group\.version to 9\.`}},
-	{line: "kafka-features --bootstrap-server {b} downgrade --feature metadata.version=29 --dry-run", fails: true, want: []string{`cannot be lowered`}},
+	{line: "kafka-features --bootstrap-server {b} downgrade --feature metadata.version=29 --dry-run", fails: true, want: []string{`levels are never lowered`}},
 
 	{line: "kafka-leader-election --bootstrap-server {b} --election-type preferred --topic orders --partition 0", want: []string{`^Valid replica already elected for partitions orders-0$`}},
 	{line: "kafka-leader-election --bootstrap-server {b} --election-type preferred --path-to-json-file {dir}/elect.json", want: []string{`^Valid replica already elected for partitions (orders-0, events-0|events-0, orders-0)$`}},

@@ -81,6 +81,7 @@ func (r *rdkafkaClient) read(ctx context.Context, topic, isolation string, n int
 // At most errors librdkafka looks for the transaction coordinator forever. While a cluster of an earlier
 // release lacks the feature, it must fail immediately and show the remedy.
 func TestRdkafkaBeforeTransactionsAreEnabled(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	unpackFolder(t, earlierData, filepath.Join(dir, "node-1"))
 	cl := proctest.Run(t, proctest.Config{Nodes: 1, Dir: dir})

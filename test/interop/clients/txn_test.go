@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -52,12 +53,13 @@ var txnClients = []struct {
 		return startTxnProgram(t, cmd)
 	}},
 	{"java", func(t *testing.T, b []string) txnClient {
-		return startTxnProgram(t, javaCommand(context.Background(), t, javaKafka, "Transactions", strings.Join(b, ",")))
+		return startTxnProgram(t, javaCommand(context.Background(), t, kafka.Server, "Transactions", strings.Join(b, ",")))
 	}},
 }
 
 // TestTransactions has each client commit, abort, time out and be fenced, on one node and on three.
 func TestTransactions(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			cl := proctest.Run(t, proctest.Config{Nodes: nodes, Args: []string{"-o", "group.initial.rebalance.delay.ms=0"}})
@@ -237,6 +239,7 @@ func openTransaction(ctx context.Context, t *testing.T, cl *proctest.Cluster, id
 
 // TestKafkaJSTypes checks the type annotations of kafkajs/transactions.js.
 func TestKafkaJSTypes(t *testing.T) {
+	t.Parallel()
 	cmd := exec.CommandContext(patient(t), "node_modules/.bin/tsc", "--noEmit", "--allowJs", "--checkJs", "--strict", "--noUnusedLocals",
 		"--skipLibCheck", "--module", "node16", "--lib", "es2022", "transactions.js")
 	cmd.Dir = installKafkaJS(patient(t), t)

@@ -51,7 +51,7 @@ var transactionsSession = []typed{
 
 // TestKafkaTransactionsTool runs all commands of kafka-transactions, which find and abort a hanging transaction.
 func TestKafkaTransactionsTool(t *testing.T) {
-	classPath(t, javaKafka)
+	t.Parallel()
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: []string{"-o", "transaction.partition.verification.enable=false"}})
 	ctx, k := patient(t), timeReader(t, cl)
 	adm := kadm.NewClient(k)
@@ -78,7 +78,7 @@ func TestKafkaTransactionsTool(t *testing.T) {
 			for _, p := range patterns {
 				s.want = append(s.want, fill.Replace(p))
 			}
-			runTyped(patient(t), t, fill, s)
+			runTyped(t, cl.Nodes, fill, s)
 		})
 	}
 

@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 )
 
@@ -48,8 +47,8 @@ func comparableLines(printed string) string {
 
 // TestKafkaUserTool types the same to a node and to a real Kafka, and compares what is printed.
 func TestKafkaUserTool(t *testing.T) {
-	classPath(t, javaKafka)
-	ours, kafka := withAuthorizers(t, 1)
+	t.Parallel()
+	both := withAuthorizers(t, 1)
 	type outcome struct {
 		printed string
 		failed  bool
@@ -60,11 +59,8 @@ func TestKafkaUserTool(t *testing.T) {
 			stdout, stderr, err := tool(patient(t), t, "", words[0], words[1:]...)
 			return outcome{comparableLines(strings.ReplaceAll(stdout+stderr, bootstrap[0], "{b}")), err != nil}
 		}
-		var got, want outcome
-		var both sync.WaitGroup
-		both.Go(func() { got = ask(ours) })
-		both.Go(func() { want = ask(kafka) })
-		both.Wait()
+		both.awaitMetadata(t)
+		got, want := ask(both.ours.Bootstrap()), ask(both.theirs.bootstrap)
 		t.Logf("%s\n%s", s.line, want.printed)
 		if got != want || got.failed != s.fails || !matchesAll(got.printed, s.want) {
 			t.Errorf("%s\ngot, fails: %v\n%s\nKafka, fails: %v\n%s\nwant, fails: %v, %q", s.line, got.failed, got.printed, want.failed, want.printed, s.fails, s.want)

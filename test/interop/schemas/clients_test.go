@@ -14,13 +14,13 @@ import (
 )
 
 func TestFlink(t *testing.T) {
-	url, python := startCluster(t, 1).urls[0], program{"python", startPython(t)}
-	w := writeAll(t, []program{python}, url)[0]
+	url, reference := startCluster(t, 1).urls[0], program{"python", startPython(t)}
+	w := writeAll(t, []program{reference}, url)[0]
 	jars := must(jvm.Resolve("java/pom.xml", "flink", installDir("java")))
-	classPath := must(jvm.Compile(jars, t.TempDir(), nil, "java/*.java"))
+	classPath := must(jvm.Compile(jars, installDir("java"), []string{"-proc:none"}, "java/*.java"))
 	args := slices.Concat(jvm.Flags, []string{"-cp", classPath, "FlinkChecks", url, base64.StdEncoding.EncodeToString(w.data)})
 	w.Topic, w.data = "flink", must(base64.StdEncoding.DecodeString(run(t, exec.CommandContext(t.Context(), "java", args...))))
-	w.expectReadable(t, python, url)
+	w.expectReadable(t, reference, url)
 }
 
 func TestFranzGo(t *testing.T) {

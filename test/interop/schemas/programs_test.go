@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/chronik-stream/chronik/test/harness/proctest/python"
 )
 
 // format is a trip schema, and the city schema that it references.
@@ -73,7 +75,10 @@ func converse(t *testing.T, cmd *exec.Cmd) func(request) (response, error) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
 	return func(r request) (got response, err error) {
 		if err = cmp.Or(requests.Encode(r), responses.Decode(&got)); got.Error != "" {
 			err = errors.New(got.Error)
@@ -96,13 +101,7 @@ func installOnce(t *testing.T, file string, install func(dir string)) string {
 }
 
 func startPython(t *testing.T) func(request) (response, error) {
-	const requirements = "python/requirements.txt"
-	dir := installOnce(t, requirements, func(dir string) {
-		run(t, exec.Command("python3", "-m", "pip", "install", "--disable-pip-version-check", "--no-compile", "--only-binary=:all:",
-			"--upgrade", "--target", dir, "-r", requirements))
-	})
-	cmd := exec.CommandContext(t.Context(), "python3", "python/serializer.py")
-	cmd.Env = append(os.Environ(), "PYTHONPATH="+dir)
+	cmd := must(python.Command(t.Context(), "python/requirements.txt", "python/serializer.py"))
 	return converse(t, cmd)
 }
 

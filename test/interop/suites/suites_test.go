@@ -23,7 +23,9 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
+	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest/jvm"
 )
 
 var (
@@ -165,6 +167,7 @@ func TestKafkaGo(t *testing.T) {
 }
 
 func TestSarama(t *testing.T) {
+	tools := kafkaTools(t) // Maven cannot download them inside the namespace
 	bin, dir := saramaFunctional.build(t)
 	inNamespace(t, func(t *testing.T) {
 		c := proctest.Config{Nodes: 5}
@@ -183,28 +186,23 @@ func TestSarama(t *testing.T) {
 		}
 		cl := proctest.Run(t, c)
 		serveProxies(t, "127.0.0.1:8474", upstream)
-		saramaFunctional.run(t, bin, dir, "KAFKA_VERSION=4.3.1", "TEST_CONTAINERS="+serveContainers(t, cl), "PATH="+kafkaTools(t)+":"+os.Getenv("PATH"))
+		saramaFunctional.run(t, bin, dir, "KAFKA_VERSION=4.3.1", "TEST_CONTAINERS="+serveContainers(t, cl), "PATH="+tools+":"+os.Getenv("PATH"))
 	})
 }
 
-// kafkaTools makes a directory with testdata/docker and the tools of Kafka that sarama's tests run through docker, as
-// test/harness/kafka/pom.xml has fetched them.
+// kafkaTools makes a directory with testdata/docker and the tools of Kafka that sarama's tests run through docker.
 func kafkaTools(t *testing.T) string {
 	t.Helper()
-	top, err := proctest.Top()
+	jars, err := kafka.Jars(kafka.Server)
 	if err != nil {
 		t.Fatal(err)
-	}
-	jars, err := os.ReadFile(filepath.Join(top, "bin", "java", "kafka", "classpath"))
-	if err != nil {
-		t.Fatalf("%v: make java fetches Kafka's tools", err)
 	}
 	dir := t.TempDir()
 	scripts := map[string]string{"docker": readFile(t, "testdata/docker")}
 	for tool, class := range map[string]string{
 		"kafka-console-producer": "ConsoleProducer", "kafka-console-consumer": "consumer.ConsoleConsumer", "kafka-verifiable-consumer": "VerifiableConsumer",
 	} {
-		scripts[tool+".sh"] = fmt.Sprintf("#!/bin/sh\nexec java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto -Xmx512m -cp '%s' org.apache.kafka.tools.%s \"$@\"\n", jars, class)
+		scripts[tool+".sh"] = fmt.Sprintf("#!/bin/sh\nexec java %s -cp '%s' org.apache.kafka.tools.%s \"$@\"\n", strings.Join(jvm.Flags, " "), jars, class)
 	}
 	for name, text := range scripts {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
@@ -462,10 +460,7 @@ func inNamespace(t *testing.T, body func(t *testing.T)) {
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
-		if os.Getenv("TEST_CLIENTS_REQUIRED") != "1" && os.Getuid() != 0 {
-			t.Skipf("SKIPPED, NOT TESTED: a network namespace needs root: %v", err)
-		}
-		t.Fatal(err)
+		t.Fatalf("the test in a new network namespace, which needs root: %v", err)
 	}
 }
 

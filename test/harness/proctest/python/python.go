@@ -8,9 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
+
+// installing serializes pip, whose result parallel tests share.
+var installing sync.Mutex
 
 // Command returns a Python command with the packages of a requirements file, which it installs on first use.
 func Command(ctx context.Context, requirements string, args ...string) (*exec.Cmd, error) {
@@ -23,6 +27,8 @@ func Command(ctx context.Context, requirements string, args ...string) (*exec.Cm
 		return nil, err
 	}
 	dir := filepath.Join(top, "bin", fmt.Sprintf("python-%.4x", sha256.Sum256(content)))
+	installing.Lock()
+	defer installing.Unlock()
 	if _, err := os.Stat(dir); err != nil {
 		install := exec.CommandContext(ctx, "python3", "-m", "pip", "install", "--disable-pip-version-check", "--no-compile",
 			"--only-binary=:all:", "--target", dir, "-r", requirements)
