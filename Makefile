@@ -128,7 +128,7 @@ fuzz: ## 10 min | - | run every fuzz target in FUZZDIRS for FUZZTIME (10s)
 clients: build ## 5 min | cc, JDK, kcat | test nine Kafka clients and Kafka's own tools (also needs Maven, npm and pip)
 	cd test/interop/clients && CGO_ENABLED=1 $(TEST) -timeout 40m $(TESTFLAGS) ./...
 
-java: ## 1 min | JDK, Maven | download the dependencies in test/interop/clients/java/pom.xml
+java: ## 1 min | JDK, Maven | download Apache Kafka and the other dependencies in test/harness/kafka/pom.xml
 	cd test/interop/clients && $(GO) test -count=1 -run TestClassPaths .
 
 schema-clients: build ## 2 min | cc, npm, JDK | test the schema registry with third-party serializers and clients (also needs pip and Maven)

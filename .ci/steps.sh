@@ -65,7 +65,7 @@ run_step() {
   mkdir "$STEP_DIR"
   echo "=== $1"
   # The step is a background job because "set -e" has no effect on the left of "||".
-  { time audited "$1" 2>&3; } 3>&2 2>"$STEP_DIR/time" &
+  { time (audited "$1") 2>&3; } 3>&2 2>"$STEP_DIR/time" &
   wait $! || verdict=FAILED
   read -r elapsed user system <"$STEP_DIR/time" || elapsed=0
   printf '%6d s %6d s  %-6s  %s\n' "$elapsed" $((user + system)) $verdict "$1" >>"$results/table"
