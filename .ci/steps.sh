@@ -65,9 +65,9 @@ run_step() {
   mkdir "$STEP_DIR"
   echo "=== $1"
   # The step is a background job because "set -e" has no effect on the left of "||".
-  { time (audited "$1") 2>&3; } 3>&2 2>"$STEP_DIR/time" &
-  wait $! || verdict=FAILED
-  read -r elapsed user system <"$STEP_DIR/time" || elapsed=0
+  audited "$1" &
+  { time wait $!; } 2>"$STEP_DIR/time" || verdict=FAILED
+  read -r elapsed user system < <(tail -n 1 "$STEP_DIR/time")
   printf '%6d s %6d s  %-6s  %s\n' "$elapsed" $((user + system)) $verdict "$1" >>"$results/table"
   if [[ $verdict == FAILED ]]; then
     echo "=== $1 FAILED"
