@@ -174,7 +174,7 @@ func (r *reader) goOn(ctx context.Context) error {
 // TestLogins: each client logs in with each mechanism, or uses TLS with and without a certificate of its own, produces, and reads in a group while
 // every node is killed once.
 func TestLogins(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its subtests share a deadline, and would wait for their turn behind all other parallel tests.
 	ca := certstest.New(t, "ca")
 	provider := startIdentityProvider(t)
 	known, shown := newKeys(t, ca, ""), newKeys(t, ca, "alice")

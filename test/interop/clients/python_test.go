@@ -10,7 +10,7 @@ import (
 // pythonCommand runs Python with the packages of python/requirements.txt, which it installs on first use.
 func pythonCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd, err := python.Command(patient(t), "python/requirements.txt", args...)
+	cmd, err := python.Command(t.Context(), "python/requirements.txt", args...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,7 +62,7 @@ var timeClients = []struct {
 		writeBatches(t, exec.CommandContext(ctx, bin, broker, topic, codec), batches)
 	}},
 	{"kafkajs", func(ctx context.Context, t *testing.T, broker, topic, codec string, batches [][]int64) {
-		dir := installKafkaJS(ctx, t)
+		dir := installKafkaJS(t)
 		cmd := exec.CommandContext(ctx, "node", "write.js", broker, topic, codec)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "KAFKAJS_NO_PARTITIONER_WARNING=1")
 		writeBatches(t, cmd, batches)
@@ -124,7 +124,7 @@ var kafkaJS struct {
 }
 
 // installKafkaJS installs what kafkajs/package.json names, unless it is there, and returns the folder.
-func installKafkaJS(ctx context.Context, t *testing.T) string {
+func installKafkaJS(t *testing.T) string {
 	t.Helper()
 	kafkaJS.Lock()
 	defer kafkaJS.Unlock()
@@ -145,7 +145,7 @@ func installKafkaJS(ctx context.Context, t *testing.T) string {
 		}
 	}
 	if _, err := os.Stat(filepath.Join(dir, "node_modules", "typescript")); err != nil {
-		install := exec.CommandContext(ctx, "npm", "ci", "--no-audit", "--no-fund")
+		install := exec.CommandContext(t.Context(), "npm", "ci", "--no-audit", "--no-fund")
 		install.Dir = dir
 		if out, err := install.CombinedOutput(); err != nil {
 			t.Fatalf("npm ci: %v\n%s", err, out)

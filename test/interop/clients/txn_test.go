@@ -49,7 +49,7 @@ var txnClients = []struct {
 	{"librdkafka", func(t *testing.T, b []string) txnClient { return newRdkafka(t, b).(txnClient) }},
 	{"kafkajs", func(t *testing.T, b []string) txnClient {
 		cmd := exec.Command("node", "transactions.js", strings.Join(b, ","))
-		cmd.Dir, cmd.Env = installKafkaJS(patient(t), t), append(os.Environ(), "KAFKAJS_NO_PARTITIONER_WARNING=1")
+		cmd.Dir, cmd.Env = installKafkaJS(t), append(os.Environ(), "KAFKAJS_NO_PARTITIONER_WARNING=1")
 		return startTxnProgram(t, cmd)
 	}},
 	{"java", func(t *testing.T, b []string) txnClient {
@@ -242,7 +242,7 @@ func TestKafkaJSTypes(t *testing.T) {
 	t.Parallel()
 	cmd := exec.CommandContext(patient(t), "node_modules/.bin/tsc", "--noEmit", "--allowJs", "--checkJs", "--strict", "--noUnusedLocals",
 		"--skipLibCheck", "--module", "node16", "--lib", "es2022", "transactions.js")
-	cmd.Dir = installKafkaJS(patient(t), t)
+	cmd.Dir = installKafkaJS(t)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("tsc: %v\n%s", err, out)
 	}

@@ -4,7 +4,9 @@ package python
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,13 +32,27 @@ func Command(ctx context.Context, requirements string, args ...string) (*exec.Cm
 	installing.Lock()
 	defer installing.Unlock()
 	if _, err := os.Stat(dir); err != nil {
-		install := exec.CommandContext(ctx, "python3", "-m", "pip", "install", "--disable-pip-version-check", "--no-compile",
-			"--only-binary=:all:", "--target", dir, "-r", requirements)
-		if out, err := install.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("pip: %w\n%s", err, out)
+		if err := install(ctx, requirements, dir); err != nil {
+			return nil, err
 		}
 	}
 	cmd := exec.Command("python3", args...)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+dir)
 	return cmd, nil
+}
+
+// install creates dir only when it is complete, so that no later test uses the remains of an interrupted pip.
+func install(ctx context.Context, requirements, dir string) error {
+	partial := fmt.Sprintf("%s.%d", dir, os.Getpid())
+	defer os.RemoveAll(partial)
+	pip := exec.CommandContext(ctx, "python3", "-m", "pip", "install", "--disable-pip-version-check", "--no-compile",
+		"--only-binary=:all:", "--target", partial, "-r", requirements)
+	if out, err := pip.CombinedOutput(); err != nil {
+		return fmt.Errorf("pip: %w\n%s", err, out)
+	}
+	err := os.Rename(partial, dir)
+	if errors.Is(err, fs.ErrExist) {
+		return nil // another process has installed the same packages
+	}
+	return err
 }
