@@ -26,7 +26,6 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.FencedInstanceIdException;
 import org.apache.kafka.common.errors.InvalidTimestampException;
 import org.apache.kafka.common.errors.RecordTooLargeException;
-import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.record.TimestampType;
 
 /** What users do with Java's producer and consumer beside the plain way, and what each call answers. */
@@ -58,7 +57,7 @@ final class ClientChecks extends Checks {
         check("assignors", c::assignors);
         check("static members", c::staticMembers);
         check("members that stay and members that leave", c::closeOptions);
-        check("what is not served", c::notServed);
+        check("the consumer group protocol", c::consumerProtocol);
     }
 
     private void create(String topic, int partitions, Map<String, String> configs) throws Exception {
@@ -409,15 +408,11 @@ final class ClientChecks extends Checks {
         }
     }
 
-    /** Clients that ask for what is not served are told so instead of hanging. */
-    private void notServed() throws Exception {
-        create(prefix + "new-protocol", 1, Map.of());
-        try (KafkaConsumer<String, String> c = consumer("group.id", prefix + "new-protocol", "group.protocol", "consumer")) {
-            c.subscribe(List.of(prefix + "new-protocol"));
-            fails(UnsupportedVersionException.class, () -> {
-                await("an answer", () -> c.poll(Duration.ofMillis(50)) == null);
-                return null;
-            });
+    private void consumerProtocol() throws Exception {
+        String topic = filled(prefix + "new-protocol", 3).topic();
+        try (KafkaConsumer<String, String> c = consumer("group.id", topic, "group.protocol", "consumer", "auto.offset.reset", "earliest")) {
+            c.subscribe(List.of(topic));
+            equal("value-2", read(c, 3).get(2).value());
         }
     }
 }
