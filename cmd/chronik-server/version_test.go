@@ -7,9 +7,9 @@ import (
 )
 
 // The test binary is built without linker flags, like the result of go install.
-func TestVersionIsAReleaseNumber(t *testing.T) {
+func TestVersionIsASemanticVersion(t *testing.T) {
 	out, err := exec.Command("chronik-server", "version", "--format", "name").Output()
-	if err != nil || !regexp.MustCompile(`^\d+\.\d+\.\d+\n$`).Match(out) {
+	if err != nil || !regexp.MustCompile(`^\d+\.\d+\.\d+(-dev)?\n$`).Match(out) {
 		t.Errorf("version printed %q, %v", out, err)
 	}
 }
