@@ -88,7 +88,7 @@ func (p *process) interrupt() {
 
 func TestDemoPasses(t *testing.T) {
 	p := run(t, "demo")
-	p.until(`three nodes of chronik-server \d+\.\d+\.\d+ in `)
+	p.until(`three nodes of chronik-server \d+\.\d+\.\d+(-dev)? in `)
 	dead := p.until(`killed the Raft leader: kill -9 of node ([123]), pid \d+$`)[1]
 	if next := p.until(`node ([123]) is the new Raft leader, term \d+, \d+ ms after the kill$`)[1]; next == dead {
 		t.Errorf("node %s is killed and the new leader", dead)
