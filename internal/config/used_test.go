@@ -14,6 +14,9 @@ import (
 // A property that the product reads nowhere does nothing, whatever its documentation promises: it
 // must say so (NoEffect), and one that says so must not be read.
 func TestWhatPropertiesPromiseIsRead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("searches all source files")
+	}
 	read := selectors(t)
 	var s Settings
 	var topic Topic

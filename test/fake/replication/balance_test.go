@@ -159,6 +159,7 @@ func (c *balancedCluster) gauge(name string) float64 {
 
 // Two drained nodes stay empty, also after a restart of the whole cluster.
 func TestDrainedNodesStayEmpty(t *testing.T) {
+	testcluster.SkipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 5}, func(c *balancedCluster) {
 		c.start(4, 5)
 		c.create("orders", 10, 3, 1)
@@ -199,6 +200,7 @@ func TestANewNodeTakesItsShare(t *testing.T) {
 }
 
 func TestTheBalancerKeepsAnOperatorsWork(t *testing.T) {
+	testcluster.SkipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 4, Properties: manualBalance}, func(c *balancedCluster) {
 		c.create("orders", 6, 1, 1)
 		c.start(4)
@@ -234,6 +236,7 @@ func TestTheBalancerKeepsAnOperatorsWork(t *testing.T) {
 }
 
 func TestRemoveALiveControllerAndADeadVoter(t *testing.T) {
+	testcluster.SkipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 5, Properties: manualBalance}, func(c *balancedCluster) {
 		c.start(4, 5)
 		c.create("orders", 10, 3, 1)
@@ -272,6 +275,7 @@ func TestRemoveALiveControllerAndADeadVoter(t *testing.T) {
 
 // The drain runs at the configured rate, reports its progress, and is undone by uncordon.
 func TestUncordonCancelsADrain(t *testing.T) {
+	testcluster.SkipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 4, Properties: map[string]string{"cluster.balance.auto": "false", "replica.copy.rate": "1048576"}}, func(c *balancedCluster) {
 		c.create("orders", 1, 3, 12<<10)
 		c.start(4)
@@ -331,6 +335,7 @@ func TestImpossibleDrainsAreRejected(t *testing.T) {
 }
 
 func TestAFullDiskIsRelieved(t *testing.T) {
+	testcluster.SkipShort(t)
 	withBalancer(t, testcluster.Options{Nodes: 3, Capacity: 32 << 20}, func(c *balancedCluster) {
 		c.set(metadata.NodeCordoned, 2, 3)
 		c.create("large", 3, 1, 9<<10)

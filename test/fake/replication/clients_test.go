@@ -128,6 +128,7 @@ func TestClientsAfterAnElection(t *testing.T) {
 
 // Below the min ISR a group goes on reading, and only its commits are refused. Clients see which replicas are eligible to lead.
 func TestGroupBelowTheMinISR(t *testing.T) {
+	testcluster.SkipShort(t)
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}}, func(t *testing.T, c *clientCluster) {
 		c.CreateTopic("t", 1, 3)
 		compact, three := "compact", "3"

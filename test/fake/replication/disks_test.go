@@ -101,6 +101,7 @@ func TestDiskErrorsAreFailovers(t *testing.T) {
 
 // The disk of a leader does not finish a flush. Others lead within a second and a half, without the node in their ISR, and it returns when its disk is well.
 func TestAHangingDisk(t *testing.T) {
+	testcluster.SkipShort(t)
 	threeNodes(t, nil, nil, func(t *testing.T, c *cluster) {
 		stop := c.writeOn()
 		time.Sleep(2 * time.Second)
@@ -158,6 +159,7 @@ func TestAllDisksAreSlow(t *testing.T) {
 // The disks of all nodes hang at the same time, as when they are the same. Afterwards that one flush is the slowest hundredth only on the nodes that
 // flush seldom. The busy one is not better off for that.
 func TestAllDisksHangOnce(t *testing.T) {
+	testcluster.SkipShort(t)
 	threeNodes(t, nil, nil, func(t *testing.T, c *cluster) {
 		_, err := c.Admin.CreateTopic(c.Ctx, 1, 1, nil, "busy")
 		c.Must(err)

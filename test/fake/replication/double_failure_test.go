@@ -9,11 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 // One replica's log fails, and the other node returns with a snapshot from before it had the partition. No
 // replica is known to be complete, so the partition must wait until the operator elects one.
 func TestLosingBothReplicasNeedsAnUncleanElection(t *testing.T) {
+	testcluster.SkipShort(t)
 	inShop(t, 1, map[string]*string{"min.insync.replicas": new("1")}, func(s *shop) {
 		first, second := s.Nodes[0], s.Nodes[1]
 		s.place(1, 3)

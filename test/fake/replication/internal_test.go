@@ -109,6 +109,7 @@ func TestOffsetsTopicOfANewCluster(t *testing.T) {
 
 // Who takes replicas of the offsets off a node, to stop it for good, does not find them there again.
 func TestOffsetsOfGroupsLeaveANode(t *testing.T) {
+	testcluster.SkipShort(t)
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
 		offsets := kadm.Offsets{}
 		offsets.AddOffset("t", 0, 1, -1)
@@ -145,6 +146,7 @@ func TestOffsetsOfGroupsLeaveANode(t *testing.T) {
 
 // The node that is to coordinate a group has a damaged log of it. It repairs the log from another node, and the group is served.
 func TestDamagedOffsetsOfGroups(t *testing.T) {
+	testcluster.SkipShort(t)
 	onThreeNodes(t, testcluster.Options{Properties: map[string]string{
 		"offsets.topic.num.partitions": "1", "offsets.topic.segment.bytes": "1048576",
 	}}, func(t *testing.T, c *clientCluster) {

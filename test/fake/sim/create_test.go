@@ -15,6 +15,7 @@ import (
 // An idempotent producer loses nothing when it writes to a topic that was created just before, although several of its requests are in
 // flight and the leader has only just learned of the topic.
 func TestWritingToANewTopicAtOnce(t *testing.T) {
+	testcluster.SkipShort(t)
 	scenario(t, 3, func(t *testing.T, c *testcluster.Cluster) {
 		ctx, cancel := withTimeout(5 * time.Minute)
 		defer cancel()

@@ -120,6 +120,7 @@ func TestLagCoversPartitionsWithoutACommit(t *testing.T) {
 }
 
 func TestLagFollowsTheCommittedOffsets(t *testing.T) {
+	testcluster.SkipShort(t)
 	withLag(t, "1000", func(c *lagging) {
 		c.commit(7, 9, 8)
 		c.want(lagPrefix, map[string]int{"records g orders": 6, "minutes g orders": 30, "unknown": 0})
@@ -133,6 +134,7 @@ func TestLagFollowsTheCommittedOffsets(t *testing.T) {
 }
 
 func TestLagInTimeIgnoresMarkersAndAbortedRecords(t *testing.T) {
+	testcluster.SkipShort(t)
 	withLag(t, "1000", func(c *lagging) {
 		writer := c.Client("writer", kgo.TransactionalID("writer"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		defer writer.Close()

@@ -218,6 +218,7 @@ func (f *fleet) settle(groupType string) {
 }
 
 func TestGroupMigratesMemberByMemberAndBack(t *testing.T) {
+	testcluster.SkipShort(t)
 	members := 20
 	if testing.Short() {
 		members = 4

@@ -16,7 +16,7 @@ import (
 // Each node in turn loses its links to the other nodes, while clients still reach it. When that node is the
 // coordinator, it holds a commit that its successor never receives.
 func TestOffsetsDoNotGoBackWhenTheCoordinatorIsCutOff(t *testing.T) {
-	testcluster.Run(t, func(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Options{
 			Nodes: 3, Latency: time.Millisecond, Rand: rand.New(rand.NewPCG(1, 1)),
 			Properties: map[string]string{"offsets.topic.num.partitions": "1"},
