@@ -39,7 +39,7 @@ check: ## 1 min | - | format, vet and run the short tests of cmd/ and internal/
 
 # The slowest packages start first, so that no core idles at the end. Tests and the linker allocate much and keep little.
 test: export GOGC ?= 400
-test: build ## 5 min | - | run the unit, integration and simulation tests
+test: build ## 7 min | - | run the unit, integration and simulation tests
 	$(TEST) -vet=off -p 4 -timeout 30m -tags $(TAGS) $(TESTFLAGS) ./test/process/... ./test/fake/... ./cmd/... ./...
 
 demo: build ## 10 s | - | kill the Raft leader of a local three-node cluster under load
@@ -81,7 +81,7 @@ test-tools: build ## 10 s | - | test the benchmark program and the tools of the 
 PACKAGES ?= ./...
 race: export CGO_ENABLED = 1
 race: export GORACE += atexit_sleep_ms=0
-race: ## 10 min | C compiler | run the short tests with the race detector; PACKAGES (all)
+race: ## 12 min | C compiler | run the short tests with the race detector; PACKAGES (all)
 	$(TEST) -vet=off -race -short -cpu 1 -timeout 30m -tags $(TAGS) $(TESTFLAGS) $(PACKAGES)
 	cd test/embedded && $(TEST) -vet=off -race -tags $(TAGS) $(TESTFLAGS) ./...
 
