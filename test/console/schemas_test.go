@@ -56,6 +56,7 @@ func TestSchemas(t *testing.T) {
 	c.run(t, "reader-secret\n", "user", "create", "reader", "--password-file", "-")
 	c.run(t, "", "acl", "create", "--allow", "reader", "--operation", "describe", "--topic", "cities")
 	u.click("Sign out")
+	u.sees("Use your Kafka credentials") // a second navigation would abort this one
 	u.signIn("reader", "reader-secret")
 	u.click("Schemas")
 	u.sees("cities-value")
