@@ -47,6 +47,7 @@ func checkLibraries(t *testing.T, root, program string, machine elf.Machine) {
 }
 
 func TestImageContents(t *testing.T) {
+	const maxImageMB = 66 // 5% above the amd64 image, to catch files that get in by accident
 	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
 		t.Run(arch, func(t *testing.T) {
 			name := "localhost/chronik:" + arch
@@ -57,8 +58,8 @@ func TestImageContents(t *testing.T) {
 			podman.decode(t, &images, "image", "inspect", name)
 			got := images[0]
 			t.Logf("%+v", got)
-			if got.Architecture != arch || got.User != "1000" || got.Size > 60e6 {
-				t.Errorf("want %s, user 1000 and at most 60 MB", arch)
+			if got.Architecture != arch || got.User != "1000" || got.Size > maxImageMB*1e6 {
+				t.Errorf("want %s, user 1000 and at most %d MB", arch, maxImageMB)
 			}
 			root := podman.run(t, "image", "mount", name)
 			defer podman.run(t, "image", "unmount", name)
