@@ -8,6 +8,10 @@ import (
 // BackupVersion is the feature for continuous backup. Level 1 adds the backup state and restores.
 const BackupVersion = "chronik.backup.version"
 
+// LevelKeptPoints is the level of BackupVersion that adds restore points that never expire, and the other objects and
+// fields that release 0.4.0 cannot read.
+const LevelKeptPoints int32 = 2
+
 // BackupPoint names a restore point. The keys of its objects follow from it. The zero value stands for no point.
 type BackupPoint struct {
 	// Cluster is the id of the cluster that wrote the point.

@@ -6,6 +6,10 @@ import "slices"
 // topic settings for schema validation.
 const RegistryVersion = "chronik.registry.version"
 
+// LevelUnparsedSchemas is the level of RegistryVersion that adds imported schemas that are kept as text, and the other
+// records and fields that release 0.4.0 cannot read.
+const LevelUnparsedSchemas int32 = 2
+
 // HasRegistry reports whether the cluster has reached level 1 of RegistryVersion.
 func (i *Image) HasRegistry() bool { return i.FeatureLevel(RegistryVersion) >= 1 }
 
