@@ -9,7 +9,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
@@ -95,9 +98,23 @@ func (u user) misses(text string) {
 	u.await(`!document.body.innerText.includes(%s)`, text)
 }
 
+// press types keys. As on a keyboard, the character is part of the keydown event, so that a shortcut can prevent it.
+// chromedp.KeyEvent sends the character separately, and so types it into the field that the shortcut has focused.
 func (u user) press(keys string) {
 	u.t.Helper()
-	u.do(chromedp.KeyEvent(keys))
+	u.do(chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
+		for _, key := range keys {
+			events := kb.Encode(key)
+			down, up := *events[0], *events[len(events)-1]
+			down.Text = kb.Keys[key].Text
+			for _, event := range []input.DispatchKeyEventParams{down, up} {
+				if _, err := cdp.Call(ctx, tab, input.DispatchKeyEvent, event); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}))
 }
 
 // click clicks the visible control with a label, in the open dialog if there is one.
