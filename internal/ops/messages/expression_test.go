@@ -70,6 +70,18 @@ func TestTimesCompareInBothForms(t *testing.T) {
 	}
 }
 
+func TestConditionsMayOmitTheBranchOfAUnion(t *testing.T) {
+	record := &serde.Decoded{Value: serde.Payload{Data: []byte(`{"n":{"long":5}}`), Unwrapped: &serde.Payload{Data: []byte(`{"n":5}`)}}}
+	for condition, want := range map[string]bool{"n=5": true, "n!=5": false, "n>5": false, "n.long=5": true, "n.int=5": false} {
+		if must(where(condition)).Match(record) != want {
+			t.Errorf("%s: want %t", condition, want)
+		}
+	}
+	if !must(Criteria{Text: `"n":5`}.Compile()).Match(record) {
+		t.Error("a search misses the value without its wrapper")
+	}
+}
+
 func TestShownTextIsFound(t *testing.T) {
 	const document = `{"city":"M\u00fcnchen \ud83d\ude00","url":"a\/b","raw":"\\u0041","list":"x,y","n":[1,2]}`
 	for text, want := range map[string]bool{

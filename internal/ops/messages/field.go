@@ -58,8 +58,11 @@ func gjsonPath(name string) string {
 }
 
 // inPayload compares an Avro date or time in the form of the operand: as a number, or as text.
+// The path may include or omit the name of a union's branch.
 func (f *field) inPayload(p *serde.Payload) bool {
-	switch {
+	switch exists := (field{path: f.path}); {
+	case p.Unwrapped != nil && exists.inJSON(p.Unwrapped.Shown()):
+		return f.inPayload(p.Unwrapped)
 	case p.Readable != nil && f.operator == "~":
 		return f.inJSON(p.Data) || f.inJSON(p.Readable)
 	case math.IsNaN(f.number):

@@ -104,7 +104,11 @@ func (s scope) anyPart(payload func(*serde.Payload) bool, header func(kgo.Record
 
 func (s scope) anyText(match func([]byte) bool) predicate {
 	return s.anyPart(
-		func(p *serde.Payload) bool { return match(p.Data) || p.Readable != nil && match(p.Readable) },
+		func(p *serde.Payload) bool { return inAnyForm(p, match) },
 		func(h kgo.RecordHeader) bool { return match(h.Value) || match([]byte(h.Key)) },
 	)
+}
+
+func inAnyForm(p *serde.Payload, match func([]byte) bool) bool {
+	return match(p.Data) || p.Readable != nil && match(p.Readable) || p.Unwrapped != nil && inAnyForm(p.Unwrapped, match)
 }

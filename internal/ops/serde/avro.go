@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,31 +28,48 @@ func (s *Schema) compileAvro(references []schema.Dependency) error {
 		if framed && root.Kind == avro.Bytes { // Confluent's serializers omit the length
 			payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 		}
-		plain := transcodeAvro(root, payload, false)
-		p := Payload{Data: plain.out, Warning: plain.warning}
-		if plain.err == nil && plain.hasReadable {
-			if readable := transcodeAvro(root, payload, true); readable.err == nil {
-				p.Readable = readable.out
-			}
+		p, hasWrapper, err := decodeAvro(root, payload, false)
+		if err != nil || !hasWrapper {
+			return p, err
 		}
-		return p, plain.err
+		unwrapped, _, err := decodeAvro(root, payload, true)
+		p.Unwrapped = &unwrapped
+		return p, err
 	}
 	return nil
 }
+
+// decodeAvro returns the plain and the readable form of a payload, and whether a union's value has a wrapper in either.
+func decodeAvro(root *avro.Type, payload []byte, unwrapped bool) (p Payload, hasWrapper bool, _ error) {
+	plain := transcodeAvro(root, payload, avroStyle{unwrapped: unwrapped})
+	p, hasWrapper = Payload{Data: plain.out, Warning: plain.warning}, plain.hasWrapper
+	if plain.err == nil && plain.hasReadable {
+		if readable := transcodeAvro(root, payload, avroStyle{readable: true, unwrapped: unwrapped}); readable.err == nil {
+			p.Readable, hasWrapper = readable.out, hasWrapper || readable.hasWrapper
+		}
+	}
+	return p, hasWrapper, plain.err
+}
+
+// avroStyle selects a form of a Payload. The zero value is Data.
+type avroStyle struct{ readable, unwrapped bool }
 
 // avroTranscoder converts Avro's binary encoding directly to JSON. Decoding to Go values first would lose the branch
 // of a union and the order of a map, and one bad field would fail the whole record.
 type avroTranscoder struct {
 	jsonWriter
+	avroStyle
 	in          []byte
 	limit       int   // of the output: empty values occupy no input, so an array can claim any number of them
+	steps       int   // that remain for finding out which values of unions are ambiguous
 	err         error // after which the position in the input is unknown
-	readable    bool  // whether to write Payload.Readable instead of Payload.Data
-	hasReadable bool  // whether the two differ
+	hasReadable bool  // whether the readable form differs from the plain form
+	hasWrapper  bool
 }
 
-func transcodeAvro(root *avro.Type, payload []byte, readable bool) *avroTranscoder {
-	t := &avroTranscoder{in: payload, readable: readable, limit: 1<<20 + 128*len(payload)}
+func transcodeAvro(root *avro.Type, payload []byte, style avroStyle) *avroTranscoder {
+	limit := 1<<20 + 128*len(payload)
+	t := &avroTranscoder{avroStyle: style, in: payload, limit: limit, steps: limit}
 	t.value(root, 0)
 	switch {
 	case t.err != nil || len(t.in) == 0:
@@ -138,34 +154,12 @@ func (t *avroTranscoder) value(of *avro.Type, depth int) {
 	case avro.Union:
 		t.union(of, depth)
 	default:
-		t.record(of, false, depth)
+		t.record(of, depth)
 	}
 }
 
-func (t *avroTranscoder) union(of *avro.Type, depth int) {
-	switch i := t.long(); {
-	case i < 0 || i >= int64(len(of.Branches)):
-		t.fail(fmt.Errorf("a union has no branch %d", i))
-	case of.Branches[i].Kind == avro.Record && hasSeveralRecords(of):
-		t.hasReadable = true
-		t.record(of.Branches[i], t.readable, depth)
-	default:
-		t.value(of.Branches[i], depth)
-	}
-}
-
-// hasSeveralRecords reports whether the JSON of a union's value may not reveal its branch.
-func hasSeveralRecords(union *avro.Type) bool {
-	isRecord := func(t *avro.Type) bool { return t.Kind == avro.Record }
-	return slices.ContainsFunc(union.Branches[slices.IndexFunc(union.Branches, isRecord)+1:], isRecord)
-}
-
-func (t *avroTranscoder) record(of *avro.Type, named bool, depth int) {
+func (t *avroTranscoder) record(of *avro.Type, depth int) {
 	t.raw("{")
-	if named {
-		t.key("@type")
-		t.string(of.Name)
-	}
 	for _, field := range of.Fields {
 		t.key(field.Name)
 		t.value(field.Type, depth+1)

@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 
 // avroEncoding reads the JSON that the decoder writes, and also the wrapped unions of Avro's JSON encoding.
 func avroEncoding(text string, used []schema.Dependency) (appendFunc, error) {
-	parsed, err := avro.Parse(text, used)
+	parsed, err := avro.ParseLax(text, used)
 	return func(to, document []byte) ([]byte, error) {
 		v, err := input.ParseJSON(document)
 		if err != nil {
@@ -38,35 +39,48 @@ func avroEncoding(text string, used []schema.Dependency) (appendFunc, error) {
 // avroEncoder converts JSON to Avro's binary encoding. It rejects what it cannot represent exactly, except that it rounds
 // floating-point numbers.
 type avroEncoder struct {
-	out       []byte
-	steps     int  // that remain: nested unions and defaults can demand exponential work
-	inDefault bool // defaults ignore logical types
+	out        []byte
+	steps      int  // that remain: nested unions and defaults can demand exponential work
+	inDefault  bool // defaults ignore logical types
+	selections map[unionValue]selection
 }
 
 var errTooComplex = errors.New("the value is too complex or too deeply nested")
 
 // pathError names the place of a mismatch.
 type pathError struct {
-	reversed []string
-	cause    error
+	segment string
+	cause   error // another *pathError for a deeper place
 }
 
 func (e *pathError) Error() string {
-	path := slices.Clone(e.reversed)
-	slices.Reverse(path)
-	return fmt.Sprintf("field %.200q: %v", strings.Join(path, "."), e.cause)
+	path, cause := []string{e.segment}, e.cause
+	for inner, ok := cause.(*pathError); ok; inner, ok = cause.(*pathError) {
+		path, cause = append(path, inner.segment), inner.cause
+	}
+	return fmt.Sprintf("field %.200q: %v", strings.Join(path, "."), cause)
 }
+
+func (e *pathError) Unwrap() error { return e.cause }
 
 func within(segment string, err error) error {
 	if err == nil || err == errTooComplex {
 		return err
 	}
-	located, ok := err.(*pathError)
-	if !ok {
-		located = &pathError{cause: err}
+	return &pathError{segment, err}
+}
+
+// encodeEach encodes the parts of a value. It continues after an ambiguous part, because an invalid part rules out the
+// enclosing branch of a union, and an ambiguous part does not.
+func encodeEach(count int, part func(int) error) (ambiguous error) {
+	for i := range count {
+		err := part(i)
+		if err != nil && !isAmbiguous(err) {
+			return err
+		}
+		ambiguous = cmp.Or(ambiguous, err)
 	}
-	located.reversed = append(located.reversed, segment)
-	return located
+	return ambiguous
 }
 
 func (e *avroEncoder) long(n int64) { e.out = binary.AppendVarint(e.out, n) }
@@ -141,18 +155,14 @@ func (e *avroEncoder) block(count int, element func(int) error) error {
 	if count > 0 {
 		e.long(int64(count))
 	}
-	for i := range count {
-		if err := element(i); err != nil {
-			return err
-		}
-	}
+	err := encodeEach(count, element)
 	e.long(0)
-	return nil
+	return err
 }
 
 func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
 	known := 0
-	if name := v.Get("@type"); name != nil {
+	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) {
 		if known++; name.Text() != of.Name {
 			return expected(of)
 		}
@@ -164,17 +174,15 @@ func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
 	}
 	if e.steps -= len(of.Fields); known < len(v.Members()) {
 		for _, m := range v.Members() {
-			if m.Name != "@type" && !slices.ContainsFunc(of.Fields, func(f avro.Field) bool { return f.Name == m.Name }) {
+			if m.Name != typeMember && !of.HasField(m.Name) {
 				return fmt.Errorf("%s has no field %.100q", of.Name, m.Name)
 			}
 		}
 	}
-	for _, field := range of.Fields {
-		if err := e.field(field, v.Get(field.Name), depth+1); err != nil {
-			return within(field.Name, err)
-		}
-	}
-	return nil
+	return encodeEach(len(of.Fields), func(i int) error {
+		field := of.Fields[i]
+		return within(field.Name, e.field(field, v.Get(field.Name), depth+1))
+	})
 }
 
 func (e *avroEncoder) field(field avro.Field, v *input.Value, depth int) error {
@@ -193,56 +201,17 @@ func (e *avroEncoder) field(field avro.Field, v *input.Value, depth int) error {
 	return err
 }
 
-// union selects the branch that a wrapper names, or else the first that accepts the value.
-func (e *avroEncoder) union(of *avro.Type, v *input.Value, depth int) error {
-	start, problem := len(e.out), expected(of)
-	fits := func(index int, v *input.Value) bool {
-		e.out = e.out[:start]
-		e.long(int64(index))
-		err := e.value(of.Branches[index], v, depth+1)
-		if _, otherKind := err.(mismatch); err == nil || err == errTooComplex || !otherKind && problem == expected(of) {
-			problem = err
-		}
-		return err == nil || err == errTooComplex
-	}
-	if members := v.Members(); len(members) == 1 && !e.inDefault {
-		named := slices.IndexFunc(of.Branches, func(branch *avro.Type) bool { return branch.FullName() == members[0].Name })
-		if named >= 0 && fits(named, members[0].Value) {
-			return problem
-		}
-	}
-	for _, lastResort := range []bool{false, true} {
-		for i, branch := range of.Branches {
-			if e.rounds(branch, v) == lastResort && fits(i, v) {
-				return problem
-			}
-		}
-	}
-	return problem
-}
-
-// rounds reports whether a branch may lose digits that a later branch keeps.
-func (e *avroEncoder) rounds(branch *avro.Type, v *input.Value) bool {
-	bits, isFloat := map[avro.Kind]int{avro.Float: 32, avro.Double: 64}[branch.Kind]
-	if !isFloat || e.inDefault {
-		return false
-	}
-	f, _ := strconv.ParseFloat(v.Literal(), bits)
-	return strconv.FormatFloat(f, 'g', -1, bits) != v.Literal() && strconv.FormatFloat(f, 'f', -1, bits) != v.Literal() &&
-		(bits == 32 || !strings.ContainsAny(v.Literal(), ".eE"))
-}
-
 func (e *avroEncoder) float(of *avro.Type, v *input.Value) error {
-	text, bits := v.Literal(), 64
+	text, bits := v.Literal(), floatBits(of)
 	if slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, v.Text()) {
 		text = v.Text()
 	} else if v.Kind() != input.Number {
 		return expected(of)
 	}
-	if of.Kind == avro.Float {
-		bits = 32
-	}
 	f, err := strconv.ParseFloat(text, bits)
+	if math.IsNaN(f) {
+		f = math.Float64frombits(javaNaN)
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("the number is too large for a %s", of.Kind)
@@ -252,6 +221,16 @@ func (e *avroEncoder) float(of *avro.Type, v *input.Value) error {
 		e.out = binary.LittleEndian.AppendUint64(e.out, math.Float64bits(f))
 	}
 	return nil
+}
+
+// javaNaN is the NaN that Avro specifies. Go's math.NaN has other bits.
+const javaNaN = 0x7ff8_0000_0000_0000
+
+func floatBits(of *avro.Type) int {
+	if of.Kind == avro.Float {
+		return 32
+	}
+	return 64
 }
 
 func (e *avroEncoder) integer(of *avro.Type, v *input.Value) error {

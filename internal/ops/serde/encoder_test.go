@@ -17,6 +17,8 @@ const (
 	treeAvro  = `{"type":"record","name":"Tree","fields":[{"name":"next","type":["null","Tree"],"default":null},
 		{"name":"size","type":["float","long",` + priceAvro + `],"default":1},{"name":"at","type":` + timeAvro + `,"default":0},
 		{"name":"tags","type":{"type":"map","values":{"type":"array","items":"string"}},"default":{}}]}`
+	nestedAmbiguity = `[{"type":"record","name":"R","fields":[{"name":"a","type":["int","long"]},{"name":"b","type":"int"}]},
+		{"type":"map","values":"long"}]`
 )
 
 // field returns an Avro record whose field f has the given type.
@@ -37,6 +39,17 @@ func TestAvroEncoding(t *testing.T) {
 		{schema: treeAvro, document: `{"tags":{"a":[1]}}`, problem: `field "tags.a.0": expected string`},
 		{schema: `"long"`, document: `9007199254740993`, want: "\x82\x80\x80\x80\x80\x80\x80\x20"},
 		{schema: `["float","long"]`, document: `16777217`, want: "\x02\x82\x80\x80\x10"},
+		{schema: twinEvents, document: `{"id":7}`, problem: `Created and Cancelled of a union; name its branch, for example with the member "@type"`},
+		{schema: twinEvents, document: `{"Cancelled":{"id":7}}`, want: "\x02\x0e"},
+		{schema: events, document: `{"id":"1"}`, want: "\x00\x021\x06NEW"},
+		{schema: field(`["string","bytes"]`), document: `{"f":"a"}`, problem: `field "f": the value is ambiguous`},
+		{schema: `["int","long"]`, document: `1`, problem: `as in {"int": VALUE}`},
+		{schema: `["int","long"]`, document: `2147483648`, want: "\x02\x80\x80\x80\x80\x10"},
+		{schema: `["double","long"]`, document: `1`, problem: "ambiguous"},
+		{schema: `["float","double"]`, document: `1.50`, problem: "ambiguous"},
+		{schema: nestedAmbiguity, document: `{"a":1,"b":1}`, problem: "branches R and map"},
+		{schema: nestedAmbiguity, document: `{"@type":"R","a":1,"b":1}`, problem: `field "a": the value is ambiguous`},
+		{schema: nestedAmbiguity, document: `{"a":1,"b":2147483648}`, want: "\x02\x04\x02a\x02\x02b\x80\x80\x80\x80\x10\x00"},
 		{schema: `"int"`, document: `2147483648`, problem: "range of int"},
 		{schema: `"int"`, document: `1.5`, problem: "whole number"},
 		{schema: `"float"`, document: `1e39`, problem: "too large"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -37,6 +38,17 @@ func (w *jsonWriter) key(name string) {
 	w.comma()
 	w.string(name)
 	w.raw(":")
+}
+
+// insertType adds typeMember to the object that starts at an offset of the output.
+func (w *jsonWriter) insertType(start int, name string) {
+	member := jsonWriter{out: []byte("{")}
+	member.key(typeMember)
+	member.string(name)
+	if w.out[start+1] != '}' {
+		member.raw(",")
+	}
+	w.out = slices.Replace(w.out, start, start+1, member.out...)
 }
 
 func (w *jsonWriter) string(s string) {
@@ -86,12 +98,13 @@ func (w *jsonWriter) decimal(unscaled []byte, scale int64) {
 		w.undecoded(fmt.Sprintf("a decimal of scale %d has too many digits", scale), unscaled)
 		return
 	}
-	n, power := signedInteger(unscaled), new(big.Int).Exp(big.NewInt(10), big.NewInt(max(scale, -scale)), nil)
-	if scale < 0 {
-		w.raw(n.Mul(n, power).String())
-	} else {
-		w.raw(new(big.Rat).SetFrac(n, power).FloatString(int(scale)))
+	n := signedInteger(unscaled)
+	if scale < 0 { // trailing zeros would lose the scale
+		w.out = fmt.Appendf(w.out, "%de%d", n, -scale)
+		return
 	}
+	power := new(big.Int).Exp(big.NewInt(10), big.NewInt(scale), nil)
+	w.raw(new(big.Rat).SetFrac(n, power).FloatString(int(scale)))
 }
 
 func signedInteger(bigEndian []byte) *big.Int {

@@ -28,7 +28,7 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 	if chosen == nil {
 		return fmt.Errorf("the schema has no message %s", cmp.Or(message, "type"))
 	}
-	d := protoDecoder{file, linker.ResolverFromFile(file)}
+	d := protoDecoder{protoReader{file, linker.ResolverFromFile(file)}, chosen}
 	s.Format = Protobuf
 	s.decode = func(payload []byte, framed bool) (Payload, error) {
 		if !framed {
@@ -60,8 +60,8 @@ func findMessage(file linker.File, name string) protoreflect.MessageDescriptor {
 
 // protoDecoder decodes the messages of one schema.
 type protoDecoder struct {
-	file  protoreflect.FileDescriptor
-	types linker.Resolver
+	protoReader
+	usual protoreflect.MessageDescriptor // the type that the encoder assumes
 }
 
 // decodeIndexed decodes the message that indexes select. If they have two readings, the data decides.
@@ -96,6 +96,11 @@ func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDesc
 	}
 	w := protoWriter{protoDecoder: d}
 	w.message(m)
+	if descriptor != d.usual && w.out[0] == '{' {
+		if _, err := d.read(w.out, d.usual); err == nil { // encoding the output would change its type
+			w.insertType(0, string(descriptor.FullName()))
+		}
+	}
 	return Payload{Data: w.out, Warning: w.warning}, nil
 }
 

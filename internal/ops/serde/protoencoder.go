@@ -3,20 +3,19 @@ package serde
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/bufbuild/protocompile/linker"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
-// protobufEncoding reads Protobuf's JSON mapping.
+// protobufEncoding reads the JSON that the decoder writes.
 func protobufEncoding(text string, used []schema.Dependency, message string) (appendFunc, error) {
 	file, err := protobuf.Compile("schema", text, protobuf.Imports(used))
 	if err != nil {
@@ -26,15 +25,17 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 	if descriptor == nil || descriptor.IsMapEntry() {
 		return nil, ops.Invalidf("the schema has no message %s", cmp.Or(message, "type"))
 	}
-	indexes := messageIndexes(descriptor)
-	reading := protojson.UnmarshalOptions{Resolver: linker.ResolverFromFile(file), RecursionLimit: maxProtoDepth}
+	reader := protoReader{file, linker.ResolverFromFile(file)}
 	return func(to, document []byte) ([]byte, error) {
-		m := dynamicpb.NewMessage(descriptor)
-		if err := reading.Unmarshal(document, m); err != nil {
+		m, err := reader.read(document, descriptor)
+		if err != nil {
 			return nil, err
 		}
+		if message != "" && m.Descriptor() != descriptor {
+			return nil, fmt.Errorf("its %s is %s, but %s is selected", typeMember, m.Descriptor().FullName(), descriptor.FullName())
+		}
 		// Equal keys must have equal bytes, or they would go to different partitions.
-		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(to, indexes...), m)
+		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(to, messageIndexes(m.Descriptor())...), m)
 	}, nil
 }
 

@@ -30,7 +30,7 @@ func (w *protoWriter) message(m protoreflect.Message) {
 	var problem error
 	switch name := descriptor.FullName(); {
 	case w.plain || len(m.GetUnknown()) > 0:
-	case name == "confluent.type.Decimal":
+	case name == confluentDecimal:
 		unscaled, hasValue := fieldOf[[]byte](m, "value")
 		if scale, hasScale := fieldOf[int32](m, "scale"); hasValue && hasScale {
 			w.decimal(unscaled, int64(scale))

@@ -69,12 +69,15 @@ type Schema struct {
 // Payload is a key or a value after decoding.
 type Payload struct {
 	Data []byte // the original bytes unless a schema or a choice has decoded them
-	// Readable is Data with Avro's dates and times as text, and with the names of records in unions. It is nil if it
-	// would equal Data.
+	// Readable is Data with Avro's dates and times as text, and with the names of all records among several in a
+	// union. It is nil if it would equal Data.
 	Readable []byte
-	Schema   *Schema // nil if none applies, or if it is unavailable
-	Err      error   // why Data holds the original bytes, although a decoder applies
-	Warning  error   // why the decoded Data is incomplete or uncertain
+	// Unwrapped has Data and Readable without the objects that name the branches of Avro unions, so that a condition on a
+	// field applies to all of its values. It is nil if there are no such objects.
+	Unwrapped *Payload
+	Schema    *Schema // nil if none applies, or if it is unavailable
+	Err       error   // why Data holds the original bytes, although a decoder applies
+	Warning   error   // why the decoded Data is incomplete or uncertain
 
 	chosen Format
 }

@@ -82,6 +82,12 @@ func (t *Type) FullName() string {
 	return t.Kind.String()
 }
 
+// HasField reports whether the type is a record with a field of that name.
+func (t *Type) HasField(name string) bool {
+	_, ok := t.index[name]
+	return ok && t.Kind == Record
+}
+
 // Schema is a parsed schema.
 type Schema struct {
 	root *Type

@@ -1,0 +1,120 @@
+package serde
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"math/big"
+
+	"github.com/bufbuild/protocompile/linker"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/chronik-stream/chronik/internal/schema/input"
+)
+
+// confluentDecimal is the message that appears in JSON as a number.
+const confluentDecimal = "confluent.type.Decimal"
+
+// protoReader reads what protoWriter writes: Protobuf's JSON mapping, with numbers for decimals and an optional typeMember.
+type protoReader struct {
+	file  linker.File
+	types linker.Resolver
+}
+
+// read returns the message that a document names, or else a message of the usual type.
+func (r protoReader) read(document []byte, usual protoreflect.MessageDescriptor) (*dynamicpb.Message, error) {
+	m, standardErr := r.readStandard(document, usual)
+	if standardErr == nil {
+		return m, nil
+	}
+	v, err := input.ParseJSON(document)
+	if err != nil {
+		return nil, standardErr
+	}
+	descriptor, rewriter := usual, protoRewriter{types: r.types}
+	if name := v.Get(typeMember).Text(); name != "" {
+		descriptor, rewriter.changed = findMessage(r.file, name), true
+		if descriptor == nil || descriptor.IsMapEntry() {
+			return nil, fmt.Errorf("the schema has no message %.200q", name)
+		}
+	}
+	rewriter.message(v, descriptor, true)
+	if !rewriter.changed { // the first error has the positions in the document
+		return nil, standardErr
+	}
+	return r.readStandard(rewriter.out, descriptor)
+}
+
+func (r protoReader) readStandard(document []byte, descriptor protoreflect.MessageDescriptor) (*dynamicpb.Message, error) {
+	m := dynamicpb.NewMessage(descriptor)
+	return m, protojson.UnmarshalOptions{Resolver: r.types, RecursionLimit: maxProtoDepth}.Unmarshal(document, m)
+}
+
+// protoRewriter converts a document to Protobuf's JSON mapping. It copies what it does not recognize, for protojson to
+// accept or reject.
+type protoRewriter struct {
+	jsonWriter
+	types   linker.Resolver
+	changed bool
+}
+
+func (w *protoRewriter) message(v *input.Value, of protoreflect.MessageDescriptor, isRoot bool) {
+	if of != nil && of.FullName() == confluentDecimal && v.Kind() == input.Number && w.decimalMessage(v.Literal()) {
+		return
+	}
+	if of != nil && of.FullName() == "google.protobuf.Any" {
+		if packed, err := w.types.FindMessageByURL(v.Get(typeMember).Text()); err == nil {
+			of = packed.Descriptor()
+		}
+	}
+	if of == nil || v.Kind() != input.Object {
+		w.out = v.Append(w.out, false)
+		return
+	}
+	w.raw("{")
+	for _, m := range v.Members() {
+		if !isRoot || m.Name != typeMember {
+			w.key(m.Name)
+			w.field(m.Value, cmp.Or(of.Fields().ByJSONName(m.Name), of.Fields().ByTextName(m.Name)))
+		}
+	}
+	w.raw("}")
+}
+
+func (w *protoRewriter) field(v *input.Value, field protoreflect.FieldDescriptor) {
+	switch {
+	case field == nil:
+		w.out = v.Append(w.out, false)
+	case field.IsMap() && v.Kind() == input.Object:
+		w.raw("{")
+		for _, m := range v.Members() {
+			w.key(m.Name)
+			w.message(m.Value, field.MapValue().Message(), false)
+		}
+		w.raw("}")
+	case field.IsList() && v.Kind() == input.Array:
+		w.raw("[")
+		for _, item := range v.Items() {
+			w.comma()
+			w.message(item, field.Message(), false)
+		}
+		w.raw("]")
+	default:
+		w.message(v, field.Message(), false)
+	}
+}
+
+// decimalMessage writes a number as Confluent's serializers do, with its digits as the precision. It reports false, and
+// writes nothing, if the number is too long.
+func (w *protoRewriter) decimalMessage(literal string) bool {
+	unscaled, scale, err := parseDecimal(literal)
+	if err != nil {
+		return false
+	}
+	value, precision := base64.StdEncoding.EncodeToString(twosComplement(unscaled)), len(new(big.Int).Abs(unscaled).String())
+	w.out = fmt.Appendf(w.out, `{"value":%q,"precision":%d,"scale":%d}`, value, precision, scale)
+	w.changed = true
+	return true
+}

@@ -1,0 +1,261 @@
+package serde
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/big"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/schema/avro"
+)
+
+// avroGenerator draws from few names and values, so that the branches of its unions often resemble each other.
+type avroGenerator struct {
+	*rand.Rand
+	types int // that have a name
+}
+
+func pick[T any](g *avroGenerator, choices ...T) T { return choices[g.IntN(len(choices))] }
+
+// someOf returns up to limit different choices in any order.
+func someOf(g *avroGenerator, limit int, choices ...string) []string {
+	g.Shuffle(len(choices), func(i, j int) { choices[i], choices[j] = choices[j], choices[i] })
+	return choices[:g.IntN(limit+1)]
+}
+
+func (g *avroGenerator) union(depth int) string {
+	branches := make([]string, 0, 5)
+	kinds := []string{
+		"null", "boolean", "int", "long", "float", "double", "string", "bytes", "fixed", "fixed", "enum", "enum",
+		"array", "map", "map", "record", "record", "record", "record",
+	}
+	for len(branches) == 0 {
+		chosen := someOf(g, 5, kinds...)
+		for i, kind := range chosen {
+			if kind != "map" || !slices.Contains(chosen[:i], kind) {
+				branches = append(branches, g.schema(kind, depth))
+			}
+		}
+	}
+	return "[" + strings.Join(branches, ",") + "]"
+}
+
+func (g *avroGenerator) child(depth int) string {
+	if depth > 0 && g.IntN(2) == 0 {
+		return g.union(depth - 1)
+	}
+	return pick(g, `"int"`, `"long"`, `"string"`, `"null"`)
+}
+
+func (g *avroGenerator) schema(kind string, depth int) string {
+	logical := func(names ...string) string { return `,"logicalType":"` + pick(g, names...) + `"` }
+	decimal := fmt.Sprintf(`,"logicalType":"decimal","precision":3,"scale":%d`, g.IntN(2))
+	name := func() string {
+		g.types++
+		return fmt.Sprintf(`,"name":"T%d"`, g.types)
+	}
+	var rest string
+	switch kind {
+	case "int":
+		rest = pick(g, "", logical("date", "time-millis"))
+	case "long":
+		rest = pick(g, "", logical("time-micros", "timestamp-millis", "timestamp-nanos", "local-timestamp-micros"))
+	case "string":
+		rest = pick(g, "", "", logical("uuid"))
+	case "bytes":
+		rest = pick(g, "", decimal, logical("big-decimal"))
+	case "fixed":
+		rest = name() + pick(g, `,"size":1`, `,"size":3`, `,"size":2`+decimal, `,"size":16`+logical("uuid"), `,"size":12`+logical("duration"))
+	case "enum":
+		rest = name() + pick(g, `,"symbols":["A","NaN"]`, `,"symbols":["B","A"]`)
+	case "array":
+		rest = `,"items":` + g.child(depth)
+	case "map":
+		rest = `,"values":` + g.child(depth)
+	case "record":
+		rest = name()
+		own := g.types
+		var fields []string
+		for _, field := range someOf(g, 2, "a", "b", "long", "map", "T1", "@type") {
+			fields = append(fields, fmt.Sprintf(`{"name":%q,"type":%s}`, field, g.child(depth)))
+		}
+		if g.IntN(3) == 0 {
+			fields = append(fields, fmt.Sprintf(`{"name":"next","type":["null","T%d"],"default":null}`, own))
+		}
+		rest += `,"fields":[` + strings.Join(fields, ",") + `]`
+	}
+	return fmt.Sprintf(`{"type":%q%s}`, kind, rest)
+}
+
+func appendCounted[T string | []byte](to []byte, data T) []byte {
+	return append(binary.AppendVarint(to, int64(len(data))), data...)
+}
+
+// value appends the binary encoding of a value, as Avro for Java writes it.
+func (g *avroGenerator) value(to []byte, of *avro.Type) []byte {
+	const uuid = "30313233-3435-3637-3839-616263646566"
+	floats := []float64{0, math.Copysign(0, -1), 1, 1.5, 0.1, 16777217, 1e30, math.Inf(-1), math.Float64frombits(0x7ff8 << 48)}
+	switch of.Kind {
+	case avro.Boolean:
+		return append(to, byte(g.IntN(2)))
+	case avro.Int:
+		return binary.AppendVarint(to, pick[int64](g, 0, 1, -1, 16777217, math.MinInt32))
+	case avro.Long:
+		return binary.AppendVarint(to, pick[int64](g, 0, 1, -1, 16777217, 1<<53+1, math.MaxInt64))
+	case avro.Float:
+		return binary.LittleEndian.AppendUint32(to, math.Float32bits(float32(pick(g, floats...))))
+	case avro.Double:
+		return binary.LittleEndian.AppendUint64(to, math.Float64bits(pick(g, floats...)))
+	case avro.String:
+		if of.Logical == "uuid" {
+			return appendCounted(to, uuid)
+		}
+		return appendCounted(to, pick(g, "", "A", "NaN", "ÿ", "€\n", "T1", "T2", uuid, "1970-01-02", "1970-01-01T00:00:00.001Z"))
+	case avro.Bytes:
+		return appendCounted(to, g.bytes(of))
+	case avro.Fixed:
+		return append(to, g.bytes(of)...)
+	case avro.Enum:
+		return binary.AppendVarint(to, int64(g.IntN(len(of.Symbols))))
+	case avro.Union:
+		index := g.IntN(len(of.Branches))
+		return g.value(binary.AppendVarint(to, int64(index)), of.Branches[index])
+	case avro.Record:
+		for _, field := range of.Fields {
+			to = g.value(to, field.Type)
+		}
+	case avro.Array, avro.Map:
+		keys := someOf(g, 2, "a", "b", "long", "map", "null", "T1", "@type")
+		if len(keys) > 0 {
+			to = binary.AppendVarint(to, int64(len(keys)))
+		}
+		for _, key := range keys {
+			if of.Kind == avro.Map {
+				to = appendCounted(to, key)
+			}
+			to = g.value(to, of.Element)
+		}
+		return append(to, 0)
+	}
+	return to
+}
+
+func (g *avroGenerator) bytes(of *avro.Type) []byte {
+	unscaled := pick[int64](g, 0, 1, 10, 15, -129)
+	switch {
+	case of.Logical == "decimal" && of.Kind == avro.Fixed:
+		return binary.BigEndian.AppendUint16(nil, uint16(unscaled))
+	case of.Logical == "decimal":
+		return twosComplement(big.NewInt(unscaled))
+	case of.Logical == "big-decimal":
+		return binary.AppendVarint(appendCounted(nil, twosComplement(big.NewInt(unscaled))), pick[int64](g, -2, 0, 1))
+	case of.Kind == avro.Fixed:
+		return bytes.Repeat([]byte(pick(g, "A", "NaN", "\xff", "\x00")), of.Size)[:of.Size]
+	}
+	return []byte(pick(g, "", "A", "NaN", "\xff"))
+}
+
+func TestGeneratedAvroValuesEncodeToTheSameBytes(t *testing.T) {
+	for seed := range uint64(1000) {
+		g := &avroGenerator{Rand: rand.New(rand.NewPCG(seed, 0))}
+		text := g.union(2)
+		if seed%2 == 0 {
+			text = field(text)
+		}
+		parsed, errParse := avro.ParseLax(text, nil)
+		encode, err := avroEncoding(text, nil)
+		if err != nil || errParse != nil {
+			t.Fatalf("seed %d: %s: %v, %v", seed, text, err, errParse)
+		}
+		s := compile(t, text)
+		for range 20 {
+			want := g.value(nil, parsed.Root())
+			p := s.apply(nil, want, true)
+			for _, printed := range [][]byte{p.Data, Unescape(p.Shown())} { // by consume, and by the console
+				if got, err := encode(nil, printed); err != nil || !bytes.Equal(got, want) {
+					t.Fatalf("seed %d: %s\n%x is printed as %s (%v), and becomes %x (%v)", seed, text, want, printed, p.Err, got, err)
+				}
+			}
+		}
+	}
+}
+
+const twinEvents = `[{"type":"record","name":"Created","fields":[{"name":"id","type":"long"}]},
+	{"type":"record","name":"Cancelled","fields":[{"name":"id","type":"long"}]}]`
+
+// TestOnlyAmbiguousValuesNameTheirType also encodes each output again.
+func TestOnlyAmbiguousValuesNameTheirType(t *testing.T) {
+	const twinMessages = `package p; message Created { int32 id = 1; } message Cancelled { int32 id = 1; }`
+	for _, c := range []struct{ schema, body, want string }{
+		{twinEvents, "\x02\x0e", `{"@type":"Cancelled","id":7}`},
+		{events, "\x02\x021\x02x", `{"id":"1","reason":"x"}`},
+		{`["null","string"]`, "\x00", `null`},
+		{`["string","null"]`, "\x00\x08null", `"null"`},
+		{`["string","bytes"]`, "\x02\x02a", `{"bytes":"a"}`},
+		{`["string","bytes"]`, "\x00\x06€", `"€"`},
+		{`["null","string","long","double"]`, "\x02\x02a", `"a"`},
+		{`["null","string","long","double"]`, "\x04\x02", `1`},
+		{`["null","string","long","double"]`, "\x06\x00\x00\x00\x00\x00\x00\xf0\x3f", `1.0`},
+		{`["int","long"]`, "\x02\x02", `{"long":1}`},
+		{`["null",{"type":"map","values":"null"}]`, "\x02\x02\x08null\x00", `{"map":{"null":null}}`},
+
+		{twinMessages, "\x00\x08\x07", `{"id":7}`},
+		{twinMessages, "\x02\x02\x08\x07", `{"@type":"p.Cancelled","id":7}`},
+		{`message M { int32 id = 1; message Empty {} }`, "\x04\x00\x00", `{"@type":"M.Empty"}`},
+		{
+			`import "confluent/type/decimal.proto"; message M { repeated confluent.type.Decimal a = 1; map<string, M> b = 2; }`,
+			"\x00\x12\x0f\x0a\x01k\x12\x0a\x0a\x08\x0a\x02\x31\x31\x10\x05\x18\x02", `{"a":[],"b":{"k":{"a":[125.93],"b":{}}}}`,
+		},
+	} {
+		s := compile(t, c.schema)
+		p := s.apply(nil, []byte(c.body), true)
+		encode, err := avroEncoding(s.Source, nil)
+		if s.Format == Protobuf {
+			encode, err = protobufEncoding(s.Source, nil, "")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := encode(nil, p.Data); string(p.Data) != c.want || string(got) != c.body {
+			t.Errorf("%s: %q is printed as %s (%v), want %s; it becomes %q (%v)", c.schema, c.body, p.Data, p.Err, c.want, got, err)
+		}
+	}
+}
+
+func TestANamedMessageMustMatchTheSelection(t *testing.T) {
+	encode, err := protobufEncoding(`syntax = "proto3"; message A {} message B {}`, nil, "A")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for document, want := range map[string]string{`{"@type":"B"}`: "but A is selected", `{"@type":"C"}`: "no message", `{"@type":1}`: "unknown field"} {
+		if _, err := encode(nil, []byte(document)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", document, err, want)
+		}
+	}
+}
+
+func TestWrappersAreOmittedForSearches(t *testing.T) {
+	p := compile(t, field(`["int","long"]`)).apply(nil, []byte("\x02\x02"), true)
+	if p.Unwrapped == nil || string(p.Unwrapped.Data) != `{"f":1}` {
+		t.Errorf("%s is unwrapped as %v", p.Data, p.Unwrapped)
+	}
+}
+
+// Only the last field tells the records apart, so each level tries both of them on the rest of the value.
+func TestNestedUnionsTakeLittleWork(t *testing.T) {
+	const depth = 60
+	encode, err := avroEncoding(`{"type":"record","name":"A","fields":[{"name":"next","type":["null","A",
+		{"type":"record","name":"B","fields":[{"name":"next","type":["null","A","B"]},{"name":"id","type":"string"}]}]},{"name":"id","type":"int"}]}`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := encode(nil, []byte(strings.Repeat(`{"next":`, depth)+"null"+strings.Repeat(`,"id":1}`, depth)))
+	if want := strings.Repeat("\x02", depth-1) + "\x00" + strings.Repeat("\x02", depth); string(got) != want {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
