@@ -17,7 +17,6 @@ const (
 	// missedIntervals is how many intervals may pass without a complete point before a partial one is written.
 	missedIntervals = 3
 
-	// Each attempt may hold the high watermarks, so even the shortest backoff is a multiple of a hold.
 	minBackoff = 500 * time.Millisecond
 	maxBackoff = 30 * time.Second
 	// warnInterval separates the log messages about failing attempts, and precedes the first.
@@ -42,6 +41,9 @@ type coordinator struct {
 	overdueSince time.Time // the first attempt after the last complete point
 	failingSince time.Time
 	warned       time.Time
+
+	holdFloor  time.Duration // what recent holds have shown to be necessary
+	quietUntil time.Time     // the earliest retry after the last hold
 
 	backlog    int64
 	incomplete error // why the last point was partial
@@ -121,7 +123,8 @@ func (c *coordinator) fail(err error) time.Duration {
 	} else {
 		c.o.Logger.Debug("cannot write a restore point; retrying", "error", err)
 	}
-	return clock.Backoff(time.Since(c.failingSince), minBackoff, min(maxBackoff, c.o.Settings().Interval))
+	backoff := clock.Backoff(time.Since(c.failingSince), minBackoff, min(maxBackoff, c.o.Settings().Interval))
+	return max(backoff, time.Until(c.quietUntil))
 }
 
 // writePoint makes one attempt. Its uploads count for the next attempt, even if it fails.

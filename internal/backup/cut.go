@@ -6,20 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
-
-// releaseTimeout exceeds a hold, because a broker that has released in time may respond late.
-const releaseTimeout = 5 * time.Second
 
 var errLeaderChanged = errors.New("its leader has changed, or is not ready")
 
@@ -34,43 +29,40 @@ type cut struct {
 
 // cut holds the high watermarks of all brokers that responded before, and takes the image meanwhile.
 func (c *coordinator) cut(ctx context.Context, before round, mayBePartial bool) (*cut, error) {
-	id, patience := rand.Uint64()|1, replica.MaxHold
-	if mayBePartial { // the others must still be holding after the wait for a slow broker
-		patience /= 2
+	h, err := c.planHold(ctx, before, mayBePartial)
+	if err != nil {
+		return nil, err
+	}
+	if !mayBePartial {
+		var doomed failures
+		for p := range partitions(c.o.Cluster.Image()) {
+			if err := h.failed[p.Leader]; err != nil {
+				doomed.add(p, err)
+			}
+		}
+		if doomed.first != nil {
+			return nil, doomed.first // the cut would fail too, after delaying the clients
+		}
 	}
 	result := &cut{time: c.o.Clock.NowMillis(), held: map[manifest.Partition]*backupv1.Held{}}
-	brokers := slices.DeleteFunc(leaders(c.o.Cluster.Image()), func(b int32) bool { return before.brokers[b] != nil })
-
-	holding, cancel := context.WithTimeout(ctx, replica.MaxHold)
-	defer cancel()
-	_, unheld := callAll(holding, patience, brokers, func(ctx context.Context, broker int32) (*backupv1.HoldResponse, error) {
-		return c.client(broker).Hold(ctx, &backupv1.HoldRequest{Cut: id})
-	})
-	syncErr := c.o.Cluster.Sync(holding)
-	result.img = c.o.Cluster.Image()
-	reports, unreleased := callAll(context.WithoutCancel(ctx), releaseTimeout, slices.DeleteFunc(brokers, func(b int32) bool { return unheld[b] != nil }),
-		func(ctx context.Context, broker int32) (*backupv1.ReleaseResponse, error) {
-			return c.client(broker).Release(ctx, &backupv1.ReleaseRequest{Cut: id})
-		})
-	if syncErr != nil && len(unheld) == 0 {
-		return nil, fmt.Errorf("the controller did not respond within the hold of %v: %w", replica.MaxHold, syncErr)
-	}
-	if syncErr != nil {
-		return nil, unheld[slices.Min(slices.Collect(maps.Keys(unheld)))]
+	var reports map[int32]*backupv1.ReleaseResponse
+	result.img, reports, err = c.runHold(ctx, h)
+	if err != nil {
+		return nil, err
 	}
 
 	reported := map[manifest.Partition]*backupv1.Held{}
 	for broker, report := range reports {
-		for _, h := range report.GetPartitions() {
-			id := partitionID(h.GetTopicId(), h.GetIndex())
-			if p := result.img.Partition(id.Topic, id.Index); p != nil && p.Leader == broker && p.LeaderEpoch == h.GetLeaderEpoch() {
-				reported[id] = h
+		for _, held := range report.GetPartitions() {
+			id := partitionID(held.GetTopicId(), held.GetIndex())
+			if p := result.img.Partition(id.Topic, id.Index); p != nil && p.Leader == broker && p.LeaderEpoch == held.GetLeaderEpoch() {
+				reported[id] = held
 			}
 		}
 	}
 	for p := range partitions(result.img) {
-		err := cmp.Or(p.unavailable(), before.partitions[p.id], before.brokers[p.Leader], unheld[p.Leader], unreleased[p.Leader])
-		if h := reported[p.id]; err == nil && (h == nil || p.Tier().End > h.GetEnd()) {
+		err := cmp.Or(p.unavailable(), before.partitions[p.id], h.failed[p.Leader])
+		if held := reported[p.id]; err == nil && (held == nil || p.Tier().End > held.GetEnd()) {
 			err = errLeaderChanged
 		}
 		if err != nil {

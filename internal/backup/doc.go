@@ -12,7 +12,7 @@
 //  1. The coordinator has the leaders upload large backlogs, which also shows whether a cut can succeed
 //     (backup/coordinator.go, backup/round.go).
 //  2. All brokers hold their high watermarks while the coordinator reads the metadata, and then report them
-//     (backup/cut.go, replica/hold.go, ADR 10).
+//     (backup/cut.go, backup/hold.go, replica/hold.go, ADR 10).
 //  3. Each leader checks that its logs continue their backups, and uploads the rest from snapshots. Small
 //     ranges share an object (backup/job.go, backup/upload.go).
 //  4. The coordinator writes the index, commits its name, and writes the root (backup/commit.go,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"google.golang.org/grpc"
 	grpcstatus "google.golang.org/grpc/status"
@@ -21,8 +22,12 @@ type server struct {
 }
 
 // Hold implements backupv1.BackupServer.
-func (s server) Hold(_ context.Context, req *backupv1.HoldRequest) (*backupv1.HoldResponse, error) {
-	s.m.o.Replicas.Hold(req.GetCut())
+func (s server) Hold(ctx context.Context, req *backupv1.HoldRequest) (*backupv1.HoldResponse, error) {
+	if err := ctx.Err(); err != nil { // the coordinator has stopped waiting, and its Release may have passed
+		return nil, err
+	}
+	timeout := min(req.GetTimeoutMs(), s.m.o.Settings().MaxHold.Milliseconds())
+	s.m.o.Replicas.Hold(req.GetCut(), max(time.Duration(timeout)*time.Millisecond, minHold))
 	return &backupv1.HoldResponse{}, nil
 }
 

@@ -275,7 +275,8 @@ func memoryProperties() []Property {
 				"quarter of memory.limit. Consumer group members and committed offsets may each use a further sixteenth of " +
 				"memory.limit (256 MiB without a limit, and at least half of the request memory). Beyond that, new ones are " +
 				"rejected with a retriable error. The same applies to share partitions, which may use a quarter of " +
-				"memory.limit on their leader and a sixteenth on their coordinator.",
+				"memory.limit on their leader and a sixteenth on their coordinator. The backup coordinator's catalog may use " +
+				"a sixteenth; near that limit, small uploads are merged more often.",
 			field: func(s *Settings) any { return &s.MemoryLimit },
 		},
 		{

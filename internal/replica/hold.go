@@ -15,9 +15,6 @@ import (
 // A watermark may still rise just after Hold, if its update began earlier. That is harmless: any record that
 // the newly committed records depend on was committed before the hold, so the backup includes it too.
 
-// MaxHold is how long a broker holds its high watermarks without a Release.
-const MaxHold = 100 * time.Millisecond
-
 var (
 	// ErrHoldEnded means that the high watermarks moved before they were reported.
 	ErrHoldEnded = errors.New("the hold of the high watermarks timed out")
@@ -70,9 +67,9 @@ func (p *Partition) Committed(leaderEpoch int32) (Committed, error) {
 	}, nil
 }
 
-// Hold stops the high watermarks until Release, or for MaxHold. Hold does nothing during another hold, so that a series
-// of calls cannot prolong it.
-func (m *Manager) Hold(cut uint64) {
+// Hold stops the high watermarks until Release, or until the timeout. Hold does nothing during another
+// hold, so that a series of calls cannot prolong it.
+func (m *Manager) Hold(cut uint64, timeout time.Duration) {
 	h := &heldCut{id: cut, before: map[*Partition]Committed{}}
 	for _, p := range m.all() {
 		if c, err := p.Committed(-1); err == nil {
@@ -80,7 +77,7 @@ func (m *Manager) Hold(cut uint64) {
 		}
 	}
 	if m.hold.cut.CompareAndSwap(nil, h) {
-		time.AfterFunc(MaxHold, func() { m.endHold(h) })
+		time.AfterFunc(timeout, func() { m.endHold(h) })
 	}
 }
 

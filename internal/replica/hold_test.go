@@ -5,6 +5,8 @@ import (
 	"time"
 )
 
+const holdTimeout = 300 * time.Millisecond
+
 func TestAHoldStopsTheHighWatermarkUntilItIsReleased(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
 		b.topic("a")
@@ -13,7 +15,7 @@ func TestAHoldStopsTheHighWatermarkUntilItIsReleased(t *testing.T) {
 		committed := b.append(p, "before")
 		b.settle()
 
-		b.m.Hold(1)
+		b.m.Hold(1, holdTimeout)
 		end := b.append(p, "during")
 		b.settle()
 		if p.Acknowledged(end, true) || !p.Acknowledged(end, false) {
@@ -33,11 +35,11 @@ func TestAHoldEndsByItself(t *testing.T) {
 		b.topic("a")
 		b.settle()
 		p := b.partition("a")
-		b.m.Hold(1)
+		b.m.Hold(1, holdTimeout)
 		end := b.append(p, "during")
-		time.Sleep(MaxHold / 2)
-		b.m.Hold(2)
-		time.Sleep(MaxHold / 2)
+		time.Sleep(holdTimeout / 2)
+		b.m.Hold(2, holdTimeout)
+		time.Sleep(holdTimeout / 2)
 		b.settle()
 		if !p.Acknowledged(end, true) {
 			t.Error("the high watermark is still held")
@@ -59,7 +61,7 @@ func TestAHoldReportsTheLogStartFromBeforeIt(t *testing.T) {
 		log, _, err := p.LeaderLog(-1)
 		b.must(err)
 
-		b.m.Hold(1)
+		b.m.Hold(1, holdTimeout)
 		b.must(log.TrimBefore(end))
 		held, err := b.m.Release(1)
 		if err != nil || len(held) != 1 || held[0].Start != 0 || log.Start() != end {

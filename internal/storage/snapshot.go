@@ -87,6 +87,9 @@ func (l *Log) SnapshotRecords(from, below, maxBytes int64) (*Snapshot, error) {
 // unless that happened before the log was opened. It rises before the records disappear.
 func (l *Log) CompactionReach() int64 { return l.cleaning.reach.Load() }
 
+// CleanPoint returns the offset below which compaction has left one record per key. It rises after the others disappear.
+func (l *Log) CleanPoint() int64 { return max(l.cleaning.point.Load(), 0) }
+
 func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments []*logSegment, from, below, committed int64) error) (*Snapshot, error) {
 	l.maint.Lock() // excludes truncation, retention and the cleaner's replacements
 	defer l.maint.Unlock()

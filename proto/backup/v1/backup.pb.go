@@ -27,7 +27,9 @@ const (
 type HoldRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A random identifier of the attempt.
-	Cut           uint64 `protobuf:"fixed64,1,opt,name=cut,proto3" json:"cut,omitempty"`
+	Cut uint64 `protobuf:"fixed64,1,opt,name=cut,proto3" json:"cut,omitempty"`
+	// The broker keeps it between 100 ms and backup.hold.max.ms. Version 0.4.0 always uses 100 ms.
+	TimeoutMs     int64 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -65,6 +67,13 @@ func (*HoldRequest) Descriptor() ([]byte, []int) {
 func (x *HoldRequest) GetCut() uint64 {
 	if x != nil {
 		return x.Cut
+	}
+	return 0
+}
+
+func (x *HoldRequest) GetTimeoutMs() int64 {
+	if x != nil {
+		return x.TimeoutMs
 	}
 	return 0
 }
@@ -342,8 +351,12 @@ type Task struct {
 	Floor int64 `protobuf:"varint,5,opt,name=floor,proto3" json:"floor,omitempty"`
 	// The chain must reach the state of this cut. Without a cut or a rewrite, the task only reduces a large backlog.
 	Cut *Held `protobuf:"bytes,6,opt,name=cut,proto3" json:"cut,omitempty"`
-	// The chain replaces another one, so its extents share no objects.
-	Rewrite       bool `protobuf:"varint,7,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
+	// The chain replaces another one.
+	Rewrite bool `protobuf:"varint,7,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
+	// A small rewrite may share an object. Version 0.4.0 ignores it.
+	Pack bool `protobuf:"varint,8,opt,name=pack,proto3" json:"pack,omitempty"`
+	// If not 0, the offset at which a rewrite ends. Version 0.4.0 ignores it.
+	Until         int64 `protobuf:"varint,9,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +440,20 @@ func (x *Task) GetRewrite() bool {
 	return false
 }
 
+func (x *Task) GetPack() bool {
+	if x != nil {
+		return x.Pack
+	}
+	return false
+}
+
+func (x *Task) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 type UploadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each task.
@@ -484,8 +511,10 @@ type Result struct {
 	Backlog int64 `protobuf:"varint,5,opt,name=backlog,proto3" json:"backlog,omitempty"`
 	// The size of a compacted log on disk, and 0 for other logs.
 	CompactedBytes int64 `protobuf:"varint,6,opt,name=compacted_bytes,json=compactedBytes,proto3" json:"compacted_bytes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The offset up to which the log is compacted.
+	CleanPoint    int64 `protobuf:"varint,7,opt,name=clean_point,json=cleanPoint,proto3" json:"clean_point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Result) Reset() {
@@ -556,6 +585,13 @@ func (x *Result) GetBacklog() int64 {
 func (x *Result) GetCompactedBytes() int64 {
 	if x != nil {
 		return x.CompactedBytes
+	}
+	return 0
+}
+
+func (x *Result) GetCleanPoint() int64 {
+	if x != nil {
+		return x.CleanPoint
 	}
 	return 0
 }
@@ -688,9 +724,11 @@ var File_chronik_backup_v1_backup_proto protoreflect.FileDescriptor
 
 const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/backup/v1/backup.proto\x12\x11chronik.backup.v1\x1a\x1dchronik/backup/v1/point.proto\x1a\x1fchronik/cluster/v1/backup.proto\"\x1f\n" +
+	"\x1echronik/backup/v1/backup.proto\x12\x11chronik.backup.v1\x1a\x1dchronik/backup/v1/point.proto\x1a\x1fchronik/cluster/v1/backup.proto\">\n" +
 	"\vHoldRequest\x12\x10\n" +
-	"\x03cut\x18\x01 \x01(\x06R\x03cut\"\x0e\n" +
+	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x02 \x01(\x03R\ttimeoutMs\"\x0e\n" +
 	"\fHoldResponse\"\"\n" +
 	"\x0eReleaseRequest\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\"J\n" +
@@ -707,7 +745,7 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\fcompacted_to\x18\x06 \x01(\x03R\vcompactedTo\"Z\n" +
 	"\rUploadRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12-\n" +
-	"\x05tasks\x18\x02 \x03(\v2\x17.chronik.backup.v1.TaskR\x05tasks\"\xee\x01\n" +
+	"\x05tasks\x18\x02 \x03(\v2\x17.chronik.backup.v1.TaskR\x05tasks\"\x98\x02\n" +
 	"\x04Task\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -715,16 +753,20 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\bposition\x18\x04 \x01(\v2\x1b.chronik.backup.v1.PositionR\bposition\x12\x14\n" +
 	"\x05floor\x18\x05 \x01(\x03R\x05floor\x12)\n" +
 	"\x03cut\x18\x06 \x01(\v2\x17.chronik.backup.v1.HeldR\x03cut\x12\x18\n" +
-	"\arewrite\x18\a \x01(\bR\arewrite\"E\n" +
+	"\arewrite\x18\a \x01(\bR\arewrite\x12\x12\n" +
+	"\x04pack\x18\b \x01(\bR\x04pack\x12\x14\n" +
+	"\x05until\x18\t \x01(\x03R\x05until\"E\n" +
 	"\x0eUploadResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.chronik.backup.v1.ResultR\aresults\"\xed\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.chronik.backup.v1.ResultR\aresults\"\x8e\x02\n" +
 	"\x06Result\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x1c\n" +
 	"\trestarted\x18\x02 \x01(\bR\trestarted\x127\n" +
 	"\bposition\x18\x03 \x01(\v2\x1b.chronik.backup.v1.PositionR\bposition\x123\n" +
 	"\aextents\x18\x04 \x03(\v2\x19.chronik.backup.v1.ExtentR\aextents\x12\x18\n" +
 	"\abacklog\x18\x05 \x01(\x03R\abacklog\x12'\n" +
-	"\x0fcompacted_bytes\x18\x06 \x01(\x03R\x0ecompactedBytes\"\x0f\n" +
+	"\x0fcompacted_bytes\x18\x06 \x01(\x03R\x0ecompactedBytes\x12\x1f\n" +
+	"\vclean_point\x18\a \x01(\x03R\n" +
+	"cleanPoint\"\x0f\n" +
 	"\rCreateRequest\"\x0f\n" +
 	"\rStatusRequest\"K\n" +
 	"\x0eStatusResponse\x12#\n" +

@@ -33,7 +33,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type BackupClient interface {
-	// Hold stops the high watermarks of all partitions that the broker leads, for at most 100 ms.
+	// Hold stops the high watermarks of all partitions that the broker leads, until Release or the timeout.
 	Hold(ctx context.Context, in *HoldRequest, opts ...grpc.CallOption) (*HoldResponse, error)
 	// Release ends a hold, and returns the held state. It fails if the hold has ended earlier.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseResponse, error)
@@ -106,7 +106,7 @@ func (c *backupClient) Status(ctx context.Context, in *StatusRequest, opts ...gr
 // All implementations must embed UnimplementedBackupServer
 // for forward compatibility.
 type BackupServer interface {
-	// Hold stops the high watermarks of all partitions that the broker leads, for at most 100 ms.
+	// Hold stops the high watermarks of all partitions that the broker leads, until Release or the timeout.
 	Hold(context.Context, *HoldRequest) (*HoldResponse, error)
 	// Release ends a hold, and returns the held state. It fails if the hold has ended earlier.
 	Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error)

@@ -366,6 +366,7 @@ type Position struct {
 	LastEpoch     int32                  `protobuf:"varint,3,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
 	Purged        int64                  `protobuf:"varint,4,opt,name=purged,proto3" json:"purged,omitempty"`
 	PurgedEpoch   int32                  `protobuf:"varint,5,opt,name=purged_epoch,json=purgedEpoch,proto3" json:"purged_epoch,omitempty"`
+	Cleaned       int64                  `protobuf:"varint,6,opt,name=cleaned,proto3" json:"cleaned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -435,6 +436,13 @@ func (x *Position) GetPurgedEpoch() int32 {
 	return 0
 }
 
+func (x *Position) GetCleaned() int64 {
+	if x != nil {
+		return x.Cleaned
+	}
+	return 0
+}
+
 // Chain is a copy of a log.
 type Chain struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -443,6 +451,8 @@ type Chain struct {
 	Skipped       uint32    `protobuf:"varint,2,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	Inherited     uint32    `protobuf:"varint,3,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	Extents       []*Extent `protobuf:"bytes,4,rep,name=extents,proto3" json:"extents,omitempty"`
+	CompactedAt   int64     `protobuf:"varint,5,opt,name=compacted_at,json=compactedAt,proto3" json:"compacted_at,omitempty"`
+	TrimmedAt     int64     `protobuf:"varint,6,opt,name=trimmed_at,json=trimmedAt,proto3" json:"trimmed_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -503,6 +513,20 @@ func (x *Chain) GetExtents() []*Extent {
 		return x.Extents
 	}
 	return nil
+}
+
+func (x *Chain) GetCompactedAt() int64 {
+	if x != nil {
+		return x.CompactedAt
+	}
+	return 0
+}
+
+func (x *Chain) GetTrimmedAt() int64 {
+	if x != nil {
+		return x.TrimmedAt
+	}
+	return 0
 }
 
 // Extent is a run of batches in a data object.
@@ -649,19 +673,23 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"\x05chain\x18\n" +
 	" \x01(\v2\x18.chronik.backup.v1.ChainR\x05chain\x12,\n" +
 	"\x04next\x18\v \x01(\v2\x18.chronik.backup.v1.ChainR\x04next\x12\x1a\n" +
-	"\boutdated\x18\f \x01(\bR\boutdated\"\x8c\x01\n" +
+	"\boutdated\x18\f \x01(\bR\boutdated\"\xa6\x01\n" +
 	"\bPosition\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x12\x1d\n" +
 	"\n" +
 	"last_epoch\x18\x03 \x01(\x05R\tlastEpoch\x12\x16\n" +
 	"\x06purged\x18\x04 \x01(\x03R\x06purged\x12!\n" +
-	"\fpurged_epoch\x18\x05 \x01(\x05R\vpurgedEpoch\"\xad\x01\n" +
+	"\fpurged_epoch\x18\x05 \x01(\x05R\vpurgedEpoch\x12\x18\n" +
+	"\acleaned\x18\x06 \x01(\x03R\acleaned\"\xef\x01\n" +
 	"\x05Chain\x127\n" +
 	"\bposition\x18\x01 \x01(\v2\x1b.chronik.backup.v1.PositionR\bposition\x12\x18\n" +
 	"\askipped\x18\x02 \x01(\rR\askipped\x12\x1c\n" +
 	"\tinherited\x18\x03 \x01(\rR\tinherited\x123\n" +
-	"\aextents\x18\x04 \x03(\v2\x19.chronik.backup.v1.ExtentR\aextents\"\xe5\x01\n" +
+	"\aextents\x18\x04 \x03(\v2\x19.chronik.backup.v1.ExtentR\aextents\x12!\n" +
+	"\fcompacted_at\x18\x05 \x01(\x03R\vcompactedAt\x12\x1d\n" +
+	"\n" +
+	"trimmed_at\x18\x06 \x01(\x03R\ttrimmedAt\"\xe5\x01\n" +
 	"\x06Extent\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12\x14\n" +
 	"\x05nonce\x18\x02 \x01(\x06R\x05nonce\x12\x10\n" +
