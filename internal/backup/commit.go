@@ -84,9 +84,13 @@ func (c *coordinator) commitPoint(ctx context.Context, cut *cut) (p metadata.Bac
 	cat, logs := c.catalog, entries{}
 	for p := range partitions(cut.img) {
 		e := *cat.logs[p.id]
-		if cut.held[p.id] != nil {
-			e.advance(cut.log(p, c.excluded(p.topic)))
-		} else {
+		switch excluded := c.excluded(p.topic); {
+		case cut.held[p.id] != nil:
+			e.advance(cut.log(p, excluded))
+		case excluded: // only its end offset is out of date, so the point can be complete
+			end := max(e.End, p.Tier().End)
+			e.advance(&point.Log{Topic: e.Topic, Index: e.Index, Start: end, End: end, LastEpoch: p.LeaderEpoch, Stale: true, Excluded: true})
+		default:
 			e.Stale = true
 		}
 		logs[p.id] = &e

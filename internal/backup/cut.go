@@ -22,7 +22,7 @@ var errLeaderChanged = errors.New("its leader has changed, or is not ready")
 type cut struct {
 	time int64
 	img  *metadata.Image
-	// held has the partitions whose state is known, and failures all others.
+	// held has the partitions whose state is known, and failures all others whose records belong in a point.
 	held map[manifest.Partition]*backupv1.Held
 	failures
 }
@@ -36,7 +36,7 @@ func (c *coordinator) cut(ctx context.Context, before round, mayBePartial bool) 
 	if !mayBePartial {
 		var doomed failures
 		for p := range partitions(c.o.Cluster.Image()) {
-			if err := h.failed[p.Leader]; err != nil {
+			if err := h.failed[p.Leader]; err != nil && !c.excluded(p.topic) {
 				doomed.add(p, err)
 			}
 		}
@@ -65,10 +65,11 @@ func (c *coordinator) cut(ctx context.Context, before round, mayBePartial bool) 
 		if held := reported[p.id]; err == nil && (held == nil || p.Tier().End > held.GetEnd()) {
 			err = errLeaderChanged
 		}
-		if err != nil {
-			result.add(p, err)
-		} else {
+		switch {
+		case err == nil:
 			result.held[p.id] = reported[p.id]
+		case !c.excluded(p.topic):
+			result.add(p, err)
 		}
 	}
 	if !mayBePartial && result.first != nil {

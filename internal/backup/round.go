@@ -49,17 +49,20 @@ func (c *coordinator) catchUp(ctx context.Context, img *metadata.Image, withRewr
 	var work []assignment
 	c.catalog.follow(img)
 	for p := range partitions(img) {
-		l := c.catalog.logs[p.id]
+		if c.excluded(p.topic) {
+			continue
+		}
 		if err := p.unavailable(); err != nil {
 			r.add(p, err)
-		} else if !c.excluded(p.topic) {
-			a := assign(p, l, l.current(), p.Tier().End)
-			if withRewrites && l.rewriting() {
-				a = assign(p, l, l.Next, p.Tier().End)
-				a.task.Rewrite = true
-			}
-			work = append(work, a)
+			continue
 		}
+		l := c.catalog.logs[p.id]
+		a := assign(p, l, l.current(), p.Tier().End)
+		if withRewrites && l.rewriting() {
+			a = assign(p, l, l.Next, p.Tier().End)
+			a.task.Rewrite = true
+		}
+		work = append(work, a)
 	}
 	c.run(ctx, work, &r)
 	c.backlog = r.backlog

@@ -198,6 +198,25 @@ func TestAnOfflinePartitionKeepsItsPreviousStateInPartialPoints(t *testing.T) {
 	})
 }
 
+func TestAnOfflineExcludedPartitionLeavesPointsComplete(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 3)
+		w.CreateTopic("orders", 1, 3)
+		w.CreateTopic("scratch", 1, 1, "backup.exclude=true")
+		w.Produce("scratch", 0, "a", "b")
+		w.nextPoint(false)
+		w.Node(w.Image().TopicByName("scratch").Partitions[0].Leader).Kill()
+		w.Produce("orders", 0, "later")
+		w.AwaitImage("an offline partition", func(img *metadata.Image) bool { return img.TopicByName("scratch").Partitions[0].Leader < 0 })
+
+		p := w.nextPoint(false)
+		w.wantOffsets(p, "orders", 0, 0)
+		if l := w.log(p, "scratch", 0); !l.Excluded || !l.Stale || l.Start != 2 || l.End != 2 {
+			t.Errorf("the excluded partition has %+v", l)
+		}
+	})
+}
+
 func TestAnUncleanElectionReplacesTheBackup(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		w := startWriter(t, 3)
