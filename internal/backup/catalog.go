@@ -12,22 +12,6 @@ import (
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
 
-const (
-	// A partition's packed extents are rewritten into an object of their own at this size or age, so that a restore
-	// needs few requests, and a shared object does not outlive most of its content for long.
-	rewriteBytes = objectBytes
-	rewriteAge   = 24 * time.Hour
-	// Evenly loaded partitions become due together. One in rewriteShare of them starts after each point, which spreads
-	// their uploads over several intervals.
-	rewriteShare = 4
-	// maxPacked bounds the packed extents of all partitions together, and with them the size of the catalog. Each
-	// partition may have minPacked nevertheless.
-	maxPacked = 1 << 20
-	minPacked = 64
-	// compactedSlack keeps a tiny compacted log from being uploaded again after every point.
-	compactedSlack = 1 << 20
-)
-
 // catalog is the coordinator's working copy of the index.
 type catalog struct {
 	state metadata.BackupState // the committed one
@@ -50,6 +34,11 @@ type entries map[manifest.Partition]*entry
 type entry struct {
 	point.Log
 	compactedBytes int64 // the size on the leader's disk, if the log is compacted
+	cleanPoint     int64 // of the leader's log
+
+	turnsLeft int  // until a due rewrite starts
+	trimming  bool // the current turn rewrites the first extent
+	packNext  bool // the rewrite in Next may share an object
 }
 
 func newCatalog(state metadata.BackupState, x *point.Index, base *point.Base) *catalog {
@@ -89,7 +78,8 @@ func (c *catalog) extend(e *entry, chain *point.Chain, r *backupv1.Result) {
 		e.Next = &point.Chain{}
 		chain = e.Next
 	}
-	chain.Position, e.compactedBytes = point.PositionOf(r.GetPosition()), r.GetCompactedBytes()
+	chain.Position = point.PositionOf(r.GetPosition())
+	e.compactedBytes, e.cleanPoint = r.GetCompactedBytes(), r.GetCleanPoint()
 	for _, extent := range r.GetExtents() {
 		chain.Extents, c.dirty = append(chain.Extents, point.ExtentOf(extent)), true
 	}
@@ -104,47 +94,6 @@ func (e *entry) advance(to *point.Log) {
 		to.Chain.Trim(to.Floor())
 	}
 	e.Log = *to
-}
-
-// startRewrites starts a share of the rewrites that are due, and reports whether any started ones are unfinished.
-func (c *catalog) startRewrites(now int64) (unfinished bool) {
-	limit := max(minPacked, maxPacked/max(len(c.logs), 1))
-	due := 0
-	for _, e := range c.logs { // in random order, so that no partition is always passed over
-		if next := e.dueRewrite(now, limit); next != nil {
-			if due%rewriteShare == 0 {
-				e.Next = next
-			}
-			due++
-		}
-		unfinished = unfinished || e.rewriting()
-	}
-	return unfinished
-}
-
-// dueRewrite returns the part of the chain that a rewrite keeps, or nil if none is due.
-func (e *entry) dueRewrite(now int64, packedLimit int) *point.Chain {
-	if e.Next != nil {
-		return nil
-	}
-	extents := e.Chain.Extents
-	if e.compactedBytes > 0 && point.Size(extents) >= 2*e.compactedBytes+compactedSlack {
-		return &point.Chain{}
-	}
-	first := slices.IndexFunc(extents, func(e point.Extent) bool { return e.PackedAt != 0 })
-	if first < 0 {
-		return nil
-	}
-	if run := extents[first:]; point.Size(run) < rewriteBytes && now-run[0].PackedAt < rewriteAge.Milliseconds() && len(run) <= packedLimit {
-		return nil
-	}
-	if first == 0 {
-		return &point.Chain{}
-	}
-	kept := &point.Chain{Position: e.Chain.Position, Extents: slices.Clone(extents[:first])}
-	kept.End, kept.LastEpoch = extents[first-1].End, extents[first-1].LastEpoch
-	kept.Start = min(kept.Start, kept.End)
-	return kept
 }
 
 // forget has the logs uploaded again whose chains need lost objects.

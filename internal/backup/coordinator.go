@@ -55,6 +55,10 @@ func (m *Manager) coordinate(ctx context.Context) {
 	defer m.requests.accept()()
 	defer m.status.set(0, nil)
 	c := &coordinator{Manager: m, lastWork: time.Now()}
+	defer func() {
+		c.catalog = nil
+		c.account()
+	}()
 	if latest := m.o.Cluster.Image().Backup().Latest; latest.ID > 0 {
 		c.lastPoint = time.Now().Add(-time.Duration(max(m.o.Clock.NowMillis()-latest.Time, 0)) * time.Millisecond)
 		c.upkeep = true // the previous coordinator may have left work, such as the root of that point
@@ -66,6 +70,9 @@ func (m *Manager) coordinate(ctx context.Context) {
 		}
 		if worked {
 			c.lastWork = time.Now()
+		}
+		if worked || c.catalog == nil {
+			c.account()
 		}
 		c.status.set(c.backlog, cmp.Or(err, c.incomplete))
 		if err != nil {
@@ -230,9 +237,14 @@ func (c *coordinator) currentImage(ctx context.Context) (*metadata.Image, error)
 
 // maintain uploads backlogs and rewrites between two points. A partition that fails waits for the next point.
 func (c *coordinator) maintain(ctx context.Context) error {
-	if c.catalog != nil && !c.catalog.startRewrites(c.o.Clock.NowMillis()) && c.backlog == 0 {
-		c.upkeep = false
-		return nil
+	if c.catalog != nil {
+		policy := rewritePolicy{
+			now: c.o.Clock.NowMillis(), erasureDelay: erasureDelay(c.o.Settings()), mergeAt: c.catalog.mergeAt(c.budget.Limit),
+		}
+		if !c.catalog.startRewrites(policy) && c.backlog == 0 {
+			c.upkeep = false
+			return nil
+		}
 	}
 	img, err := c.prepare(ctx)
 	if err != nil {

@@ -17,6 +17,8 @@
 //     ranges share an object (backup/job.go, backup/upload.go).
 //  4. The coordinator writes the index, commits its name, and writes the root (backup/commit.go,
 //     controller/backup.go).
-//  5. The sweeper deletes expired roots, and then the objects that no point needs (backup/sweep.go,
+//  5. Between points, leaders upload parts of their logs again, to merge small extents and to drop removed
+//     records (backup/rewrite.go).
+//  6. The sweeper deletes expired roots, and then the objects that no point needs (backup/sweep.go,
 //     tier/sweep.go).
 package backup

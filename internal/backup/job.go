@@ -35,6 +35,7 @@ type job struct {
 	partition leader
 	log       *storage.Log
 	epochs    []storage.Epoch
+	cleaned   int64             // the log's clean point before the snapshot
 	end       int64             // where the chain should end
 	snapshot  *storage.Snapshot // nil unless there are records to upload
 
@@ -70,12 +71,17 @@ func (j *job) plan() error {
 	if j.end, j.epochs = committed.End, j.log.Epochs(); j.task.GetCut() != nil {
 		floor, j.end = j.task.GetFloor(), j.task.GetCut().GetEnd()
 	}
-	floor = min(floor, j.end)
+	if until := j.task.GetUntil(); until != 0 {
+		j.end = min(j.end, until)
+	}
+	floor, j.cleaned = min(floor, j.end), j.log.CleanPoint()
 	p := point.PositionOf(j.task.GetPosition())
 	continues := p.Start <= floor && floor < p.End && p.End <= j.end && p.LastEpoch == j.epochAt(p.End-1) &&
 		(p.End == j.end || j.missesNoPurge(p, j.log.PurgeOffset()))
 	if j.position, j.restarted = p, !continues; j.restarted {
-		j.position = point.Position{Start: floor, End: floor, LastEpoch: j.epochAt(floor - 1), PurgedEpoch: epoch}
+		j.position = point.Position{Start: floor, End: floor, LastEpoch: j.epochAt(floor - 1), PurgedEpoch: epoch, Cleaned: j.cleaned}
+	} else if p.End < p.Cleaned { // this replica may have records that an earlier leader had removed
+		j.position.Cleaned = min(p.Cleaned, j.cleaned)
 	}
 	return j.partition.CheckLeader(epoch) // a former leader's log may have been truncated
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/replica"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -50,6 +52,8 @@ type Options struct {
 	Resolve func(overrides map[string]string) config.Topic
 	// DiskFull reports whether the node is short of disk space.
 	DiskFull func() bool
+	// CatalogBytes is the memory for the coordinator's catalog. 0 or less means no limit.
+	CatalogBytes int64
 
 	Clock      clock.Clock
 	Logger     *slog.Logger
@@ -65,11 +69,15 @@ type Manager struct {
 	status     status
 	requests   requests
 	references references
+
+	budget      memory.Budget // of the catalog
+	erasedUntil atomic.Int64  // see catalog.erasedUntil; 0 without a catalog
 }
 
 // New returns a Manager. It sends no request before Run.
 func New(o Options) *Manager {
 	m := &Manager{o: o, requests: requests{added: make(chan struct{}, 1)}}
+	m.budget.Limit = o.CatalogBytes
 	m.metrics = newMetrics(m)
 	if o.Store != nil {
 		m.store = countedStore{objectstore.WithTimeout(o.Store, o.RequestTimeout), m.metrics}

@@ -39,6 +39,20 @@ func newMetrics(m *Manager) *metrics {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "chronik_backup_interval_seconds", Help: "The value of backup.interval.ms, in seconds.",
 		}, func() float64 { return m.o.Settings().Interval.Seconds() }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "chronik_backup_catalog_bytes", Help: "Estimated memory of the backup catalog. 0 except on the backup coordinator.",
+		}, func() float64 { return float64(m.budget.Used()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "chronik_backup_erasure_lag_seconds",
+			Help: "How long ago the oldest removed record that new restore points may still refer to was removed. It should not " +
+				"exceed backup.erasure.delay.ms by much. 0 except on the backup coordinator.",
+		}, func() float64 {
+			until := m.erasedUntil.Load()
+			if until == 0 {
+				return 0
+			}
+			return float64(max(m.o.Clock.NowMillis()-until, 0)) / 1000
+		}),
 	)
 	return s
 }

@@ -57,10 +57,9 @@ func (c *coordinator) catchUp(ctx context.Context, img *metadata.Image, withRewr
 			continue
 		}
 		l := c.catalog.logs[p.id]
-		a := assign(p, l, l.current(), p.Tier().End)
-		if withRewrites && l.rewriting() {
-			a = assign(p, l, l.Next, p.Tier().End)
-			a.task.Rewrite = true
+		a, rewrites := l.assignRewrite(p)
+		if !withRewrites || !rewrites {
+			a = assign(p, l, l.current(), p.Tier().End)
 		}
 		work = append(work, a)
 	}
@@ -114,7 +113,11 @@ func (c *coordinator) run(ctx context.Context, work []assignment, r *round) {
 				r.add(a.partition, errors.New(result.GetError()))
 				continue
 			}
-			c.catalog.extend(a.log, a.chain, result)
+			if a.task.GetUntil() != 0 {
+				c.catalog.replaceHead(a.log, result)
+			} else {
+				c.catalog.extend(a.log, a.chain, result)
+			}
 			r.unfinished = r.unfinished || result.GetBacklog() > 0
 			if result.GetBacklog() > 0 && !a.task.GetRewrite() {
 				r.backlog += result.GetBacklog()

@@ -141,7 +141,7 @@ func (m *Manager) Problems() []problem.Problem {
 		backlog, failure := m.status.get()
 		message += ": " + cmp.Or(failure, fmt.Sprintf("%d MiB remain to be uploaded", backlog>>20))
 	case coordinatorOf(img) == m.o.NodeID:
-		message = m.references.damage()
+		message = cmp.Or(m.references.damage(), m.overdraft())
 	}
 	if message == "" {
 		return nil

@@ -124,7 +124,7 @@ func (u *upload) outOfTime(j *job) bool {
 func (u *upload) copy(j *job) error {
 	r := newRangeReader(j, u.pacer)
 	defer r.close()
-	packed := !j.task.GetRewrite() && j.pending < packBelow
+	packed := (!j.task.GetRewrite() || j.task.GetPack()) && j.pending < packBelow
 	for !u.outOfTime(j) {
 		run, err := r.next(j.position.End)
 		if err != nil {
@@ -179,7 +179,7 @@ func (j *job) finish() *backupv1.Result {
 	if j.err != nil {
 		return &backupv1.Result{Error: strings.ToValidUTF8(j.err.Error(), "?")}
 	}
-	r := &backupv1.Result{Restarted: j.restarted, Position: j.position.Message(), Backlog: j.pending}
+	r := &backupv1.Result{Restarted: j.restarted, Position: j.position.Message(), Backlog: j.pending, CleanPoint: j.cleaned}
 	for _, e := range j.extents {
 		r.Extents = append(r.Extents, e.Message())
 	}

@@ -13,7 +13,10 @@ func (n *Node) buildBackup() {
 		Settings: func() config.Backup { return n.live.Config().Backup },
 		Resolve:  n.live.Topic,
 		DiskFull: func() bool { return n.disk.err() != nil },
-		Clock:    n.env.Clock, Logger: n.loggers.Logger("backup"), Registerer: n.env.Registry,
+
+		CatalogBytes: n.cfg.MemoryLimit / 16,
+
+		Clock: n.env.Clock, Logger: n.loggers.Logger("backup"), Registerer: n.env.Registry,
 	}
 	if n.tier == nil {
 		n.backup = backup.New(o)

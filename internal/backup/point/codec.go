@@ -101,7 +101,8 @@ type Base struct {
 func NewBase(name Name, x *Index) *Base {
 	b := &Base{Name: name}
 	for _, l := range x.Logs {
-		b.Index.Logs = append(b.Index.Logs, &Log{Topic: l.Topic, Index: l.Index, Chain: Chain{l.Chain.Position, slices.Clip(l.Chain.Extents)}})
+		chain := Chain{Position: l.Chain.Position, Extents: slices.Clip(l.Chain.Extents)}
+		b.Index.Logs = append(b.Index.Logs, &Log{Topic: l.Topic, Index: l.Index, Chain: chain})
 	}
 	return b
 }
@@ -140,7 +141,7 @@ func (x *Index) Encode(base *Base) (p []byte, listed int, err error) {
 }
 
 func (c *Chain) message(known []Extent) *backupv1.Chain {
-	m, rest := &backupv1.Chain{Position: c.Message()}, c.Extents
+	m, rest := &backupv1.Chain{Position: c.Message(), CompactedAt: c.CompactedAt, TrimmedAt: c.TrimmedAt}, c.Extents
 	if len(rest) > 0 {
 		common := above(known, rest[0].Start)
 		m.Skipped = uint32(len(known) - len(common))
@@ -221,7 +222,7 @@ func chainOf(m *backupv1.Chain, known []Extent) (Chain, error) {
 	if to > int64(len(known)) {
 		return Chain{}, errors.New("the base lacks its extents")
 	}
-	c := Chain{Position: PositionOf(m.GetPosition())}
+	c := Chain{Position: PositionOf(m.GetPosition()), CompactedAt: m.GetCompactedAt(), TrimmedAt: m.GetTrimmedAt()}
 	if to > from {
 		c.Extents = slices.Clip(known[from:to])
 	}
@@ -233,12 +234,17 @@ func chainOf(m *backupv1.Chain, known []Extent) (Chain, error) {
 
 // Message returns the position in the form of indexes and calls.
 func (p Position) Message() *backupv1.Position {
-	return &backupv1.Position{Start: p.Start, End: p.End, LastEpoch: p.LastEpoch, Purged: p.Purged, PurgedEpoch: p.PurgedEpoch}
+	return &backupv1.Position{
+		Start: p.Start, End: p.End, LastEpoch: p.LastEpoch, Purged: p.Purged, PurgedEpoch: p.PurgedEpoch, Cleaned: p.Cleaned,
+	}
 }
 
 // PositionOf is the inverse of Position.Message.
 func PositionOf(m *backupv1.Position) Position {
-	return Position{Start: m.GetStart(), End: m.GetEnd(), LastEpoch: m.GetLastEpoch(), Purged: m.GetPurged(), PurgedEpoch: m.GetPurgedEpoch()}
+	return Position{
+		Start: m.GetStart(), End: m.GetEnd(), LastEpoch: m.GetLastEpoch(),
+		Purged: m.GetPurged(), PurgedEpoch: m.GetPurgedEpoch(), Cleaned: m.GetCleaned(),
+	}
 }
 
 // Message returns the extent in the form of indexes and calls.

@@ -63,12 +63,17 @@ type Position struct {
 	// only tombstones and markers whose records the chain lacks too.
 	Purged      int64
 	PurgedEpoch int32
+	// Cleaned is the log's clean point when the chain started. The chain has no record that one below it supersedes.
+	Cleaned int64
 }
 
 // Chain is a copy of a log.
 type Chain struct {
 	Position
 	Extents []Extent
+	// CompactedAt is the time of the first point at which the log's clean point was above Cleaned, and TrimmedAt that of
+	// the first at which the first extent had records below the floor. Each is 0 until then.
+	CompactedAt, TrimmedAt int64
 }
 
 // Extent is a run of batches with a footer, in the format of a tiered data object.
@@ -122,7 +127,11 @@ func above(extents []Extent, offset int64) []Extent {
 
 // Trim drops the extents that end at or below an offset.
 func (c *Chain) Trim(start int64) {
-	c.Start, c.Extents = min(max(c.Start, start), c.End), above(c.Extents, start)
+	kept := above(c.Extents, start)
+	if len(kept) < len(c.Extents) {
+		c.TrimmedAt = 0
+	}
+	c.Start, c.Extents = min(max(c.Start, start), c.End), kept
 }
 
 // CompareLogs is the order of Index.Logs.

@@ -15,7 +15,7 @@ import (
 )
 
 func chain(from, to int64) Chain {
-	c := Chain{Position: Position{Start: from, End: to, LastEpoch: 2, Purged: 1, PurgedEpoch: 1}}
+	c := Chain{Position: Position{Start: from, End: to, LastEpoch: 2, Purged: 1, PurgedEpoch: 1, Cleaned: 3}, CompactedAt: 4, TrimmedAt: 5}
 	for i := from; i < to; i++ {
 		c.Extents = append(c.Extents, Extent{Object: Name{i + 1, 7}, Pos: 3, Size: 100, FooterSize: 40, Start: i, End: i + 1, LastEpoch: 2, PackedAt: 9})
 	}
