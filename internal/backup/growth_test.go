@@ -71,7 +71,7 @@ func newTrickle(t *testing.T, store objectstore.Store, partitions int32, catalog
 	c.must(err)
 	settings := config.Backup{Enabled: true, Interval: time.Minute, Retention: 7 * 24 * time.Hour, MaxHold: time.Second, ErasureDelay: -1}
 	c.manager = New(Options{
-		NodeID: 1, Store: c.store, Owner: c, RequestTimeout: time.Minute, Cluster: c, CatalogBytes: catalogBytes,
+		NodeID: 1, Store: c.store, Owner: c, Cluster: c, CatalogBytes: catalogBytes,
 		Settings: func() config.Backup { return settings },
 		Clock:    clock.Wall{}, Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
 	})

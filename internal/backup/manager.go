@@ -39,15 +39,14 @@ type Owner interface {
 	Admit(ctx context.Context, size int64) error
 }
 
-// Options configure a Manager. Store, Owner and RequestTimeout are zero on a node without an object store.
+// Options configure a Manager. Store and Owner are nil on a node without an object store.
 type Options struct {
-	NodeID         int32
-	Store          objectstore.Store
-	Owner          Owner
-	RequestTimeout time.Duration
-	Cluster        Cluster
-	Replicas       *replica.Manager
-	Settings       func() config.Backup // the current values
+	NodeID   int32
+	Store    objectstore.Store
+	Owner    Owner
+	Cluster  Cluster
+	Replicas *replica.Manager
+	Settings func() config.Backup // the current values
 	// Resolve returns a topic's settings.
 	Resolve func(overrides map[string]string) config.Topic
 	// DiskFull reports whether the node is short of disk space.
@@ -63,7 +62,7 @@ type Options struct {
 // Manager is the part of backups that runs on each broker.
 type Manager struct {
 	o       Options
-	store   objectstore.Store // with timeouts and metrics; nil without an object store
+	store   objectstore.Store // with metrics; nil without an object store
 	metrics *metrics
 
 	status     status
@@ -80,7 +79,7 @@ func New(o Options) *Manager {
 	m.budget.Limit = o.CatalogBytes
 	m.metrics = newMetrics(m)
 	if o.Store != nil {
-		m.store = countedStore{objectstore.WithTimeout(o.Store, o.RequestTimeout), m.metrics}
+		m.store = countedStore{o.Store, m.metrics}
 	}
 	return m
 }

@@ -6,30 +6,17 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
-	"github.com/chronik-stream/chronik/internal/platform/clock"
-)
-
-const (
-	// Stores reject single requests routinely, and one failed object would void a whole point.
-	putAttempts = 3
-	putBackoff  = 100 * time.Millisecond
 )
 
 var errNotOwned = errors.New("the cluster's ownership of the object store is unconfirmed; 'chronik-server cluster status' shows the cause")
 
 func (m *Manager) put(ctx context.Context, key string, content io.ReaderAt, size int64) error {
-	for attempt := 1; ; attempt++ {
-		if !m.o.Owner.Owned() {
-			return errNotOwned
-		}
-		err := m.store.Put(ctx, key, content, size)
-		if err == nil || attempt == putAttempts || errors.Is(err, context.DeadlineExceeded) || clock.Sleep(ctx, putBackoff) != nil {
-			return err
-		}
+	if !m.o.Owner.Owned() {
+		return errNotOwned
 	}
+	return m.store.Put(ctx, key, content, size)
 }
 
 func (m *Manager) putBytes(ctx context.Context, key string, content []byte) error {

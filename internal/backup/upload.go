@@ -113,7 +113,7 @@ func (u *upload) pace(due []*job) *pacer {
 	if u.diskFull { // the snapshots may keep deleted segments
 		period = 0
 	}
-	return newPacer(u.ctx, size, min(period, maxSpread, u.o.RequestTimeout/4))
+	return newPacer(u.ctx, size, min(period, maxSpread))
 }
 
 func (u *upload) outOfTime(j *job) bool {

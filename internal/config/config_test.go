@@ -89,7 +89,10 @@ func TestEveryFieldHasOneProperty(t *testing.T) {
 	}
 	maps.Copy(left, fields(&s.Restore))
 	maps.Copy(left, fields(&s.Restore.Source))
-	for _, unset := range []any{&s.Restore, &s.Restore.Source, &s.Restore.Source.CreateDir, &s.Restore.Source.Encryption, &s.Restore.Source.EncryptionKey} {
+	for _, unset := range []any{
+		&s.Restore, &s.Restore.Source, &s.Restore.Source.CreateDir, &s.Restore.Source.Encryption, &s.Restore.Source.EncryptionKey,
+		&s.Restore.Source.Timeout,
+	} {
 		delete(left, unset)
 	}
 	for _, p := range Properties() {

@@ -15,7 +15,7 @@ const (
 
 // Restore holds the settings of a cluster restore.
 type Restore struct {
-	// Source has the access settings of the node's own store, unless the restore has separate ones.
+	// Source has the access settings of the node's own store, except where the restore has separate ones.
 	Source       objectstore.Options
 	Cluster      string // restore.cluster.id
 	Point        string // restore.point
@@ -29,8 +29,8 @@ func (r Restore) String() string {
 		RestoreFrom, r.Source, r.Cluster, r.Point, r.AllowPartial, r.Brokers)
 }
 
-// checkRestore completes and checks the source of a restore. The source inherits all access settings or none, so that
-// the credentials of one store are never sent to the endpoint of another.
+// checkRestore completes and checks the source of a restore. Unless it names a separate service, the source is
+// at the same service as the node's store. So the credentials of one service are never sent to another.
 func (c *Config) checkRestore() *Error {
 	r, own := &c.Restore, c.Tiering.Options
 	if r.Source.URL == "" {
@@ -48,14 +48,21 @@ func (c *Config) checkRestore() *Error {
 	if u, err := objectstore.ParseURL(own.URL); err == nil {
 		inherits = u.Scheme == source.Scheme
 	}
+	separate, prefix := map[accessKind]bool{}, storePrefix
 	for _, a := range storeAccess {
-		inherits = inherits && !c.Given(restorePrefix+a.name)
+		if c.Given(restorePrefix + a.name) {
+			separate[a.kind], prefix = true, restorePrefix
+		}
 	}
-	if !inherits {
+	r.Source.Timeout = own.Timeout
+	if !inherits || separate[accessService] {
 		return c.checkStoreOptions(r.Source, RestoreFrom, restorePrefix)
 	}
 	for _, a := range storeAccess {
-		*a.field(&r.Source) = *a.field(&own)
+		replaced := c.Given(restorePrefix+a.name) || a.kind == accessCredential && separate[accessCredential]
+		if !replaced {
+			*a.field(&r.Source) = *a.field(&own)
+		}
 	}
-	return c.checkStoreOptions(r.Source, RestoreFrom, storePrefix)
+	return c.checkStoreOptions(r.Source, RestoreFrom, prefix)
 }

@@ -3,17 +3,27 @@ package config
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
 )
 
-func TestTheSourceInheritsAllAccessSettingsOrNone(t *testing.T) {
-	const own = "remote.storage.url=s3://new remote.storage.access.key.id=id remote.storage.secret.key=secret "
+func TestTheSourceInheritsTheAccessToTheSameService(t *testing.T) {
+	const (
+		private, other = "http://127.0.0.1:8", "http://127.0.0.1:9"
+		own            = "remote.storage.url=s3://new remote.storage.endpoint.url=" + private + " remote.storage.region=r " +
+			"remote.storage.access.key.id=id remote.storage.secret.key=secret remote.storage.token=t " +
+			"remote.storage.request.timeout.ms=5000 restore.from="
+	)
 	for given, want := range map[string]objectstore.Options{
-		"restore.from=s3://old": {URL: "s3://old", Addressing: "auto", AccessKeyID: "id", SecretKey: "secret"},
-		"restore.from=s3://old restore.endpoint.url=http://127.0.0.1:9": {URL: "s3://old", Addressing: "auto", Endpoint: "http://127.0.0.1:9"},
-		"restore.from=file:///old":                                      {URL: "file:///old", Addressing: "auto"},
+		"s3://old":                    {Endpoint: private, Region: "r", AccessKeyID: "id", SecretKey: "secret", Token: "t"},
+		"s3://old restore.region=far": {Endpoint: private, Region: "far", AccessKeyID: "id", SecretKey: "secret", Token: "t"},
+		"s3://old restore.access.key.id=reader restore.secret.key=key": {Endpoint: private, Region: "r", AccessKeyID: "reader", SecretKey: "key"},
+		"s3://old restore.endpoint.url=" + other:                       {Endpoint: other},
+		"gs://old restore.gcs.metadata.url=" + other:                   {MetadataURL: other},
+		"file:///old": {},
 	} {
+		want.URL, want.Addressing, want.Timeout = strings.Fields(given)[0], "auto", 5*time.Second
 		r := load(t, Sources{Flags: set(strings.Fields(own + given)...)}).Restore
 		if r.Source != want || strings.Contains(r.String(), "secret") {
 			t.Errorf("%s yields %#v, shown as %s", given, r.Source, r)

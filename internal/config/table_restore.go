@@ -42,7 +42,7 @@ func restoreAccessProperties() (rows []Property) {
 	for _, p := range storeProperties() {
 		for _, a := range storeAccess {
 			if p.Name == storePrefix+a.name {
-				p.Doc = "Like " + p.Name + ", for " + RestoreFrom + ". If none of these properties is set, those of " + StoreURL + " apply."
+				p.Doc = "Like " + p.Name + ", for " + RestoreFrom + ". " + inheritanceDoc[a.kind]
 				p.Name, p.field = restorePrefix+a.name, func(s *Settings) any { return a.field(&s.Restore.Source) }
 				rows = append(rows, p)
 			}
@@ -51,17 +51,34 @@ func restoreAccessProperties() (rows []Property) {
 	return rows
 }
 
+// An accessKind groups the access settings by when the source of a restore inherits them from the node's store.
+type accessKind int
+
+const (
+	accessService    accessKind = iota // selects the service that has the bucket
+	accessConnection                   // configures the connection to the service
+	accessCredential
+)
+
+var inheritanceDoc = map[accessKind]string{
+	accessService:    "If it is set, the source inherits no remote.storage.* property.",
+	accessConnection: "If unset, that property applies, unless the source has a separate endpoint or account.",
+	accessCredential: "The credentials of " + StoreURL + " apply, unless the source has separate credentials, or a separate endpoint or account.",
+}
+
 // storeAccess lists the settings that a reader of a store needs besides the URL.
 var storeAccess = []struct {
 	name  string
+	kind  accessKind
 	field func(*objectstore.Options) *string
 }{
-	{"endpoint.url", func(o *objectstore.Options) *string { return &o.Endpoint }},
-	{"region", func(o *objectstore.Options) *string { return &o.Region }},
-	{"addressing.style", func(o *objectstore.Options) *string { return &o.Addressing }},
-	{"truststore.location", func(o *objectstore.Options) *string { return &o.CAFile }},
-	{"azure.account", func(o *objectstore.Options) *string { return &o.Account }},
-	{"access.key.id", func(o *objectstore.Options) *string { return &o.AccessKeyID }},
-	{"secret.key", func(o *objectstore.Options) *string { return &o.SecretKey }},
-	{"token", func(o *objectstore.Options) *string { return &o.Token }},
+	{"endpoint.url", accessService, func(o *objectstore.Options) *string { return &o.Endpoint }},
+	{"region", accessConnection, func(o *objectstore.Options) *string { return &o.Region }},
+	{"addressing.style", accessConnection, func(o *objectstore.Options) *string { return &o.Addressing }},
+	{"truststore.location", accessConnection, func(o *objectstore.Options) *string { return &o.CAFile }},
+	{"azure.account", accessService, func(o *objectstore.Options) *string { return &o.Account }},
+	{"access.key.id", accessCredential, func(o *objectstore.Options) *string { return &o.AccessKeyID }},
+	{"secret.key", accessCredential, func(o *objectstore.Options) *string { return &o.SecretKey }},
+	{"token", accessCredential, func(o *objectstore.Options) *string { return &o.Token }},
+	{"gcs.metadata.url", accessCredential, func(o *objectstore.Options) *string { return &o.MetadataURL }},
 }

@@ -13,8 +13,8 @@ func storeProperties() []Property {
 		},
 		{
 			Name: "remote.storage.endpoint.url", Type: String, Unset: true, Own: true, Limit: checked("an http or https URL", checkStoreEndpoint),
-			Doc: "The address of the object store, such as https://minio.example.com:9000. If unset: the provider's public " +
-				"endpoint.",
+			Doc: "The address of the object store, such as https://minio.example.com:9000. If unset: for S3, " +
+				"AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL; otherwise the provider's public endpoint.",
 			field: func(s *Settings) any { return &s.Tiering.Options.Endpoint },
 		},
 		{
@@ -52,6 +52,12 @@ func storeProperties() []Property {
 			Name: "remote.storage.token", Type: Password, Unset: true, Own: true, Limit: checked("one line", checkHeaderValue),
 			Doc:   "The session token of a temporary S3 access key, or an Azure shared access signature.",
 			field: func(s *Settings) any { return &s.Tiering.Options.Token },
+		},
+		{
+			Name: "remote.storage.gcs.metadata.url", Type: String, Unset: true, Own: true, Limit: checked("an http or https URL", checkStoreEndpoint),
+			Doc: "The metadata server that issues access tokens for GCS, in place of an HMAC key. For a GKE workload identity or " +
+				"the service account of a VM, set it to " + googleMetadataURL + ".",
+			field: func(s *Settings) any { return &s.Tiering.Options.MetadataURL },
 		},
 		{
 			Name: "remote.storage.encryption.type", Type: String, Default: "default", Own: true, Limit: oneOf("default", "sse-s3", "sse-kms"),
@@ -124,8 +130,9 @@ func uploadProperties() []Property {
 		},
 		{
 			Name: "remote.storage.request.timeout.ms", Type: Long, Default: "120000", Own: true, Limit: atLeast(1),
-			Doc:   "The maximum duration of a request to the object store. It must allow an upload of 64 MiB.",
-			field: func(s *Settings) any { return &s.Tiering.RequestTimeout },
+			Doc: "The time without progress after which a request to the object store is abandoned and repeated. " +
+				"A slow transfer may take longer.",
+			field: func(s *Settings) any { return &s.Tiering.Options.Timeout },
 		},
 		{
 			Name: "remote.storage.sweep.interval.ms", Type: Long, Default: "3600000", Own: true, Limit: atLeast(1),

@@ -19,7 +19,8 @@ const (
 	StoragePlugin      = "remote.log.storage.manager.class.name"
 	LocalTieredStorage = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage"
 
-	storePrefix = "remote.storage."
+	storePrefix       = "remote.storage."
+	googleMetadataURL = "http://metadata.google.internal"
 )
 
 // Tiering holds the broker settings of tiered storage.
@@ -32,7 +33,6 @@ type Tiering struct {
 	RetryBackoffMax    time.Duration // remote.log.manager.task.retry.backoff.max.ms
 	Copiers            int32         // remote.log.manager.copier.thread.pool.size
 	CopyBytesPerSecond int64         // remote.log.manager.copy.max.bytes.per.second
-	RequestTimeout     time.Duration // remote.storage.request.timeout.ms
 	SweepInterval      time.Duration // remote.storage.sweep.interval.ms
 
 	CacheBytes             int64         // remote.storage.cache.bytes
@@ -91,6 +91,7 @@ var storeSchemes = []struct{ name, schemes string }{
 	{"access.key.id", "s3 gs"},
 	{"secret.key", "s3 gs azure"},
 	{"token", "s3 azure"},
+	{"gcs.metadata.url", "gs"},
 	{"encryption.type", "s3"},
 	{"encryption.key.id", "s3 azure"},
 }
@@ -117,8 +118,11 @@ func (c *Config) checkStoreOptions(o objectstore.Options, urlName, prefix string
 	switch {
 	case err == nil && endpoint.Path != "":
 		return storeError(prefix+"endpoint.url", "must not have a path", "put the bucket and prefix into "+urlName)
-	case o.AccessKeyID == "" && u.Scheme == objectstore.SchemeGCS:
-		return storeError(prefix+"access.key.id", "is required for gs:// stores", "create an HMAC key for a service account, and also set "+prefix+"secret.key")
+	case o.AccessKeyID != "" && o.MetadataURL != "":
+		return storeError(prefix+"gcs.metadata.url", "cannot be combined with an HMAC key", "remove it or the key")
+	case o.AccessKeyID == "" && o.MetadataURL == "" && u.Scheme == objectstore.SchemeGCS:
+		return storeError(prefix+"access.key.id", "is required for gs:// stores without a workload identity",
+			"set it and "+prefix+"secret.key to an HMAC key, or on Google Cloud set "+prefix+"gcs.metadata.url="+googleMetadataURL)
 	case o.AccessKeyID == "" && o.SecretKey+o.Token != "":
 		return storeError(prefix+"access.key.id", "is required with a secret key or token", "set it")
 	case o.AccessKeyID != "" && o.SecretKey == "":

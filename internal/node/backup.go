@@ -22,7 +22,7 @@ func (n *Node) buildBackup() {
 		n.backup = backup.New(o)
 		return
 	}
-	o.Store, o.Owner, o.RequestTimeout = n.store, n.tier, n.cfg.Tiering.RequestTimeout
+	o.Store, o.Owner = n.store, n.tier
 	n.backup = backup.New(o)
 	n.tier.SetBackups(n.backup)
 	backupv1.RegisterBackupServer(n.cluster, n.backup.Server())

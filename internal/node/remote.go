@@ -10,7 +10,7 @@ import (
 func (n *Node) buildRemoteReads() (err error) {
 	n.remote, err = remote.Open(remote.Options{
 		Store: n.store, FS: n.env.FS, CacheDir: filepath.Join(n.dir.path, remote.CacheDir),
-		CacheBytes: n.cfg.Tiering.CacheBytes, RequestTimeout: n.cfg.Tiering.RequestTimeout,
+		CacheBytes:     n.cfg.Tiering.CacheBytes,
 		Readers:        func() int { return int(n.live.Config().Tiering.Readers) },
 		BytesPerSecond: func() int64 { return n.live.Config().Tiering.FetchBytesPerSecond },
 		Memory:         n.memory, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,

@@ -33,7 +33,7 @@ func (n *Node) loadRestorePoint(ctx context.Context) (cluster.RestorePoint, erro
 	}
 	defer release()
 	return seed.Load(ctx, seed.Options{
-		Restore: n.cfg.Restore, Store: objectstore.WithTimeout(store, n.cfg.Tiering.RequestTimeout),
+		Restore: n.cfg.Restore, Store: store,
 		NewClusterID: n.cfg.ClusterID, Logger: n.loggers.Logger("cluster"),
 	})
 }

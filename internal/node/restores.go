@@ -5,7 +5,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/restore"
 	"github.com/chronik-stream/chronik/internal/broker"
-	"github.com/chronik-stream/chronik/internal/objectstore"
 )
 
 // buildRestores creates the part that restores partitions, unless the node is a dedicated controller.
@@ -14,7 +13,7 @@ func (n *Node) buildRestores() {
 		return
 	}
 	n.restores = restore.New(restore.Options{
-		NodeID: n.cfg.NodeID, Store: objectstore.WithTimeout(n.archive, n.cfg.Tiering.RequestTimeout),
+		NodeID: n.cfg.NodeID, Store: n.archive,
 		Cluster: n.cluster, Replicas: n.replicas, Tier: n.tier, Pause: n.restorePause,
 		Clock: n.env.Clock, Logger: n.loggers.Logger("backup"),
 	})

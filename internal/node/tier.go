@@ -41,7 +41,7 @@ func (n *Node) buildTier() error {
 // openStore opens a store, unless the environment has a replacement for it.
 func (n *Node) openStore(o objectstore.Options, replacement objectstore.Store) (_ objectstore.Store, release func(), _ error) {
 	if replacement != nil {
-		return replacement, func() {}, nil
+		return objectstore.WithRetries(replacement, o.Timeout), func() {}, nil
 	}
 	// A shared directory that hangs is not a failure of the node's disk.
 	store, err := objectstore.Open(o, n.env.unwatchedFS)

@@ -14,6 +14,7 @@ import (
 // keys, detects short reads, and turns errors into messages that name the object and contain no secret.
 type checked struct {
 	driver   Store
+	closer   io.Closer // may be nil
 	location string
 	prefix   string // empty, or ends with a slash
 	secrets  []string
@@ -77,8 +78,8 @@ func (c *checked) Delete(ctx context.Context, key string) error {
 
 // Close releases the driver's idle connections.
 func (c *checked) Close() error {
-	if closer, ok := c.driver.(io.Closer); ok {
-		return closer.Close()
+	if c.closer != nil {
+		return c.closer.Close()
 	}
 	return nil
 }

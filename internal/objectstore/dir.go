@@ -22,6 +22,7 @@ const (
 	abandonedAfter = 24 * time.Hour // the age at which List removes the upload of a crashed process
 	maxFileCalls   = 128            // bounds the threads that a hung mount can block
 	createAttempts = 10
+	syncBytes      = 4 << 20 // between the syncs of an upload
 )
 
 type buffer [256 << 10]byte
@@ -32,8 +33,9 @@ var buffers = sync.Pool{New: func() any { return new(buffer) }}
 // The store never creates root, because it would then write to the local disk while a share is not mounted.
 func NewDir(fsys vfs.FS, root string) Store { return newDir(fsys, root, false) }
 
-func newDir(fsys vfs.FS, root string, createRoot bool) Store {
+func newDir(fsys vfs.FS, root string, createRoot bool) *checked {
 	d := &dir{fs: fsys, createRoot: createRoot, root: filepath.Clean(root), calls: make(chan struct{}, maxFileCalls)}
+	d.mount = newMount(fsys, d.root)
 	return &checked{driver: d, location: "file://" + filepath.ToSlash(d.root)}
 }
 
@@ -41,6 +43,7 @@ type dir struct {
 	fs         vfs.FS
 	root       string
 	createRoot bool
+	mount      *mount
 	calls      chan struct{} // a semaphore
 }
 
@@ -84,6 +87,9 @@ func (d *dir) classify(err error) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
+	if err := d.mount.check(); err != nil {
+		return err
+	}
 	switch exists, err := vfs.Exists(d.fs, d.root); {
 	case err != nil:
 		return err
@@ -94,13 +100,13 @@ func (d *dir) classify(err error) error {
 }
 
 func (d *dir) Put(ctx context.Context, key string, src io.ReaderAt, size int64) error {
-	return d.do(ctx, func() error {
+	err := d.do(ctx, func() error {
 		upload := path.Join(path.Dir(key), uploadPrefix+rand.Text())
 		file, err := d.create(upload)
 		if err != nil {
 			return err
 		}
-		err = errors.Join(write(file, io.NewSectionReader(src, 0, size)), file.Close())
+		err = errors.Join(write(file, src, size), file.Close())
 		if err == nil {
 			err = d.fs.Rename(d.path(upload), d.path(key))
 		}
@@ -115,6 +121,10 @@ func (d *dir) Put(ctx context.Context, key string, src io.ReaderAt, size int64) 
 		}
 		return err
 	})
+	if err == ErrNotFound {
+		return Transient(errors.New("a concurrent deletion removed the object's directory"))
+	}
+	return err
 }
 
 // create creates a file and its parents below the root. It retries, because Delete removes empty directories.
@@ -123,6 +133,9 @@ func (d *dir) create(key string) (vfs.File, error) {
 		file, err := d.fs.Create(d.path(key))
 		if !errors.Is(err, fs.ErrNotExist) || attempt == createAttempts {
 			return file, err
+		}
+		if err := d.mount.check(); err != nil {
+			return nil, err
 		}
 		if d.createRoot {
 			if err := vfs.MkdirAllDurable(d.fs, d.root); err != nil {
@@ -140,13 +153,19 @@ func (d *dir) create(key string) (vfs.File, error) {
 	}
 }
 
-func write(file vfs.File, src io.Reader) error {
+// write syncs in steps. One sync of a whole object over a slow link would show no progress, and time out.
+func write(file vfs.File, src io.ReaderAt, size int64) error {
 	buf := buffers.Get().(*buffer)
 	defer buffers.Put(buf)
-	if _, err := io.CopyBuffer(io.NewOffsetWriter(file, 0), src, buf[:]); err != nil {
-		return err
+	for off := int64(0); ; off += syncBytes {
+		step := io.NewSectionReader(src, off, min(size-off, syncBytes))
+		if _, err := io.CopyBuffer(io.NewOffsetWriter(file, off), step, buf[:]); err != nil {
+			return err
+		}
+		if err := file.Datasync(); err != nil || off+syncBytes >= size {
+			return err
+		}
 	}
-	return file.Datasync()
 }
 
 func (d *dir) Get(ctx context.Context, key string, off, length int64) (io.ReadCloser, error) {
@@ -195,6 +214,9 @@ func (d *dir) walk(ctx context.Context, prefix string, yield func(Info, error) b
 	var entries []vfs.FileInfo
 	err := d.do(ctx, func() (err error) {
 		entries, err = d.fs.ReadDir(d.path(prefix))
+		if err == nil && len(entries) == 0 {
+			return d.mount.check()
+		}
 		return err
 	})
 	if err != nil {

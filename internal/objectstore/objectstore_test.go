@@ -81,6 +81,40 @@ func TestListRemovesOnlyAbandonedUploads(t *testing.T) {
 	})
 }
 
+func TestAnUnmountedDirectoryHasNoMissingObjects(t *testing.T) {
+	const local = "/dev/sda1 / ext4 rw 0 0\n"
+	disk := vfs.NewMem()
+	must(t, errors.Join(disk.MkdirAll("/proc/self"), disk.MkdirAll("/mnt/a share")))
+	must(t, vfs.ReplaceFile(disk, "/proc/self/mounts", []byte(local+`nas:/kafka /mnt/a\040share nfs rw 0 0`)))
+	s := NewDir(disk, "/mnt/a share")
+	must(t, PutBytes(t.Context(), s, "a/b", nil))
+	must(t, disk.RemoveAll("/mnt/a share/a"))
+	if _, err := s.Get(t.Context(), "a/b", 0, ToEnd); !errors.Is(err, ErrNotFound) {
+		t.Errorf("after a deletion: %v", err)
+	}
+
+	must(t, vfs.ReplaceFile(disk, "/proc/self/mounts", []byte(local)))
+	_, getErr := s.Get(t.Context(), "a/b", 0, ToEnd)
+	for i, err := range []error{getErr, listingError(t, s, "a/"), listingError(t, s, ""), PutBytes(t.Context(), s, "a/b", nil)} {
+		if !errors.Is(err, ErrNoBucket) || !strings.Contains(err.Error(), "/mnt/a share is no longer mounted") {
+			t.Errorf("request %d: %v", i, err)
+		}
+	}
+}
+
+func listingError(t *testing.T, s Store, prefix string) (err error) {
+	for _, err = range s.List(t.Context(), prefix) {
+	}
+	return err
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestErrorsAreShortLinesWithoutSecrets(t *testing.T) {
 	c := &checked{location: "s3://b", secrets: []string{"top/secret", ""}}
 	err := c.wrap("get", "k", fmt.Errorf("%w\ntop/secret top%%2Fsecret %s", ErrDenied, strings.Repeat("x", 1e5)))

@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"fmt"
+	"io"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -10,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// A Driver returns the store of a whole bucket, without contacting it. Open adds the prefix, and checks keys, ranges
-// and the length of reads. The driver reads certificates and tokens from fsys.
+// A Driver returns the store of a whole bucket, without contacting it. Open adds the prefix and retries, and checks
+// keys, ranges and the length of reads. The driver reads certificates and tokens from fsys.
 type Driver func(u URL, o Options, fsys vfs.FS) (Store, error)
 
 var drivers sync.Map // scheme to Driver
@@ -30,7 +31,9 @@ func Open(o Options, fsys vfs.FS) (Store, error) {
 		if filepath.VolumeName(root) == "" {
 			root = string(filepath.Separator) + root
 		}
-		return newDir(fsys, root, o.CreateDir), nil
+		c := newDir(fsys, root, o.CreateDir)
+		c.driver = WithRetries(c.driver, o.Timeout)
+		return c, nil
 	}
 	driver, ok := drivers.Load(u.Scheme)
 	if !ok {
@@ -40,9 +43,12 @@ func Open(o Options, fsys vfs.FS) (Store, error) {
 	if u.Path != "" {
 		c.prefix = u.Path + "/"
 	}
-	if c.driver, err = driver.(Driver)(u, o, fsys); err != nil {
+	bucket, err := driver.(Driver)(u, o, fsys)
+	if err != nil {
 		return nil, c.wrap("open", "", err)
 	}
+	c.driver = WithRetries(bucket, o.Timeout)
+	c.closer, _ = bucket.(io.Closer)
 	return c, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"time"
 )
 
 // The schemes of store URLs.
@@ -25,10 +26,13 @@ type Options struct {
 	Account    string // the Azure storage account
 	CreateDir  bool   // the first upload creates the directory of a file URL
 
+	Timeout time.Duration // without progress; see WithRetries
+
 	// Without these, the driver uses the identity that the environment provides.
 	AccessKeyID string
 	SecretKey   string // for Azure, the account key
 	Token       string // an S3 session token, or an Azure shared access signature
+	MetadataURL string // of the server that issues tokens for GCS
 
 	Encryption    string // "sse-s3", "sse-kms", or anything else for the bucket's default
 	EncryptionKey string // names a KMS key or an Azure encryption scope

@@ -13,17 +13,20 @@ import (
 // ToEnd, as the length of a range, selects the rest of an object.
 const ToEnd = -1
 
-// The causes that callers can distinguish with errors.Is.
+// The causes that callers can distinguish with errors.Is. ErrNotFound is the store's own statement about an object,
+// and never the result of a gateway without a route or of a directory that is not mounted.
 var (
 	ErrNotFound  = errors.New("the object does not exist")
 	ErrTruncated = errors.New("the object is truncated")
+	ErrArchived  = errors.New("the object is archived")
 	ErrDenied    = errors.New("the store denied access")
 	ErrNoBucket  = errors.New("the bucket, container or directory does not exist")
 )
 
 // Store is a set of objects. Its methods are safe for concurrent use, and return when their context is done.
 //
-// A Put or Delete that returns an error may have taken effect, or may take effect at any later time.
+// A Put or Delete that returns an error may have taken effect, or may take effect at any later time. So may an earlier
+// attempt of one that succeeds.
 type Store interface {
 	// Put creates or replaces an object atomically and durably. It may read src more than once, but not after it returns.
 	Put(ctx context.Context, key string, src io.ReaderAt, size int64) error

@@ -1,7 +1,6 @@
 package tier
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +13,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
-// request runs one store request with a deadline, and counts it.
+// request runs one store request, and counts it.
 func (m *Manager) request(ctx context.Context, operation string, do func(context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, m.o.Settings().RequestTimeout)
-	defer cancel()
-	return m.counted(ctx, operation, do(limited))
+	return m.counted(ctx, operation, do(ctx))
 }
 
 func (m *Manager) counted(ctx context.Context, operation string, err error) error {
@@ -51,7 +48,7 @@ func (m *Manager) Admit(ctx context.Context, size int64) error {
 	return nil
 }
 
-// putData writes a data object within the copy quota. The context of write has the request's deadline.
+// putData writes a data object within the copy quota.
 func (m *Manager) putData(ctx context.Context, size int64, write func(context.Context) error) error {
 	if err := m.Admit(ctx, size); err != nil {
 		return err
@@ -63,21 +60,12 @@ func (m *Manager) putData(ctx context.Context, size int64, write func(context.Co
 	return nil
 }
 
-// list returns the keys under a prefix. The request timeout applies to each key, because a listing has any number of pages.
+// list returns the keys under a prefix.
 func (m *Manager) list(ctx context.Context, prefix string) (keys []string, err error) {
-	limited, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	timeout := m.o.Settings().RequestTimeout
-	stalled := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("list %s: %w", prefix, context.DeadlineExceeded)) })
-	defer stalled.Stop()
-	for info, err := range m.o.Store.List(limited, prefix) {
+	for info, err := range m.o.Store.List(ctx, prefix) {
 		if err != nil {
-			if ctx.Err() == nil {
-				err = cmp.Or(context.Cause(limited), err)
-			}
 			return nil, m.counted(ctx, opList, err)
 		}
-		stalled.Reset(timeout)
 		keys = append(keys, info.Key)
 	}
 	return keys, m.counted(ctx, opList, nil)

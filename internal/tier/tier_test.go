@@ -46,7 +46,7 @@ func newLeader(store objectstore.Store) *leader {
 	})
 	m := New(Options{
 		NodeID: 1, Store: store, Cluster: &localCluster{img}, Registerer: prometheus.NewRegistry(),
-		Settings: func() config.Tiering { return config.Tiering{RequestTimeout: time.Hour} },
+		Settings: func() config.Tiering { return config.Tiering{} },
 	})
 	m.owned.Store(true)
 	return &leader{m: m, id: manifest.Partition{Topic: id}, epoch: 5}

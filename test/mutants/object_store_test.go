@@ -22,6 +22,26 @@ var objectStoreMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "store-trusts-gateway-errors",
+		Bug:   "the S3 store reports a gateway's 404 as a missing object",
+		Tests: tests{"internal/objectstore/s3": "TestAGatewayIsNotMistakenForTheStore"},
+		Edits: []edit{{
+			File: "internal/objectstore/s3/screen.go",
+			Old:  `xml.Unmarshal(content, &document) != nil || document.Code == ""`,
+			New:  `(xml.Unmarshal(content, &document) != nil || document.Code == "") && !MUTATED`,
+		}},
+	},
+	{
+		Name:  "store-accepts-other-content",
+		Bug:   "a rejected retry of an upload succeeds although the object has other content",
+		Tests: tests{"internal/objectstore": "TestARetryAcceptsOnlyItsOwnObjectInAWriteOnceBucket"},
+		Edits: []edit{{
+			File: "internal/objectstore/retry.go",
+			Old:  `!bytes.Equal(got[:n], want[:n])`,
+			New:  `!bytes.Equal(got[:n], want[:n]) && !MUTATED`,
+		}},
+	},
+	{
 		Name:  "default-policy-compacts-tiered-topic",
 		Bug:   "a change of log.cleanup.policy compacts tiered topics",
 		Tests: tests{"internal/config": "TestADefaultPolicyDoesNotCompactTieredTopics"},

@@ -74,7 +74,7 @@ type Archive struct {
 	base    atomic.Pointer[point.Base] // the last one loaded, which neighboring points share
 }
 
-// New returns the archive of a cluster. The store should limit the duration of requests; see objectstore.WithTimeout.
+// New returns the archive of a cluster.
 func New(store objectstore.Store, cluster string) *Archive {
 	return &Archive{store: store, cluster: cluster}
 }

@@ -57,7 +57,7 @@ func (c *client) withStore(cmd *cobra.Command, f storeFlags, do func(context.Con
 	defer store.(io.Closer).Close()
 	ctx, cancel := c.Limit(cmd.Context(), cmd)
 	defer cancel()
-	stored, err := findPoints(ctx, objectstore.WithTimeout(store, cfg.Tiering.RequestTimeout), options.Location(), f.cluster)
+	stored, err := findPoints(ctx, store, options.Location(), f.cluster)
 	if err == nil {
 		err = do(ctx, stored)
 	}

@@ -56,7 +56,7 @@ func TestStoragePlugins(t *testing.T) {
 			continue
 		}
 		got, err := loaded.Tiering.Store()
-		got.Addressing, got.Encryption = strings.TrimPrefix(got.Addressing, "auto"), ""
+		got.Addressing, got.Encryption, got.Timeout = strings.TrimPrefix(got.Addressing, "auto"), "", 0
 		if got != c.want || !strings.Contains(fmt.Sprint(err), c.reason) {
 			t.Errorf("%s:\ngot %#v, %v\nwant %#v, %s", c.file, got, err, c.want, c.reason)
 		}

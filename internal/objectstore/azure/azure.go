@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/streaming"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
@@ -59,22 +60,33 @@ func (s *store) Get(ctx context.Context, key string, off, length int64) (io.Read
 		length = blob.CountToEnd
 	}
 	options := &blob.DownloadStreamOptions{Range: blob.HTTPRange{Offset: off, Count: length}}
-	response, err := s.client.NewBlobClient(key).DownloadStream(ctx, options)
+	var raw *http.Response
+	response, err := s.client.NewBlobClient(key).DownloadStream(policy.WithCaptureResponse(ctx, &raw), options)
 	if err != nil {
 		return nil, s.explain(err)
 	}
-	if err := httpstore.CheckRange(value(response.ContentRange), off); err != nil {
-		return nil, errors.Join(err, response.Body.Close())
+	if response.BlobType == nil || !httpstore.DescribesObject(raw.Header) {
+		response.Body.Close()
+		return nil, httpstore.Foreign(raw.StatusCode, raw.Header)
 	}
-	return response.Body, nil
+	return httpstore.Body(response.Body, raw.Header, off)
 }
 
 func (s *store) List(ctx context.Context, prefix string) iter.Seq2[objectstore.Info, error] {
+	return s.ListFrom(ctx, prefix, new(string))
+}
+
+// ListFrom implements objectstore.Resumer. The position is the marker of the next page.
+func (s *store) ListFrom(ctx context.Context, prefix string, position *string) iter.Seq2[objectstore.Info, error] {
 	return func(yield func(objectstore.Info, error) bool) {
-		for pages := s.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{Prefix: &prefix}); pages.More(); {
+		options := &container.ListBlobsFlatOptions{Prefix: &prefix}
+		if *position != "" {
+			options.Marker = new(*position)
+		}
+		for pages := s.client.NewListBlobsFlatPager(options); pages.More(); {
 			page, err := pages.NextPage(ctx)
 			if err == nil && page.Segment == nil {
-				err = errors.New("the response is not a list of blobs; check remote.storage.endpoint.url")
+				err = httpstore.Foreign(http.StatusOK, nil)
 			}
 			if err != nil {
 				yield(objectstore.Info{}, s.explain(err))
@@ -85,6 +97,7 @@ func (s *store) List(ctx context.Context, prefix string) iter.Seq2[objectstore.I
 					return
 				}
 			}
+			*position = value(page.NextMarker)
 		}
 	}
 }
@@ -105,18 +118,27 @@ func (s *store) explain(err error) error {
 	if !ok {
 		return httpstore.Explain(err)
 	}
-	switch status, code := response.StatusCode, bloberror.Code(response.ErrorCode); {
+	status, code, header := response.StatusCode, bloberror.Code(response.ErrorCode), response.RawResponse.Header
+	failure := fmt.Errorf("the store responded with %d %s %s", status, http.StatusText(status), code)
+	switch {
 	case code == bloberror.BlobNotFound:
 		return objectstore.ErrNotFound
+	case code == bloberror.BlobArchived || code == bloberror.BlobBeingRehydrated:
+		return fmt.Errorf("%w; rehydrate it to an online tier, and remove the rule that archives blobs", objectstore.ErrArchived)
+	case code == bloberror.BlobImmutableDueToPolicy || code == "BlobImmutableDueToLegalHold":
+		return fmt.Errorf("%w (%s); the blob cannot change while it is locked", objectstore.ErrDenied, code)
 	case code == bloberror.ContainerNotFound:
 		return fmt.Errorf("%w; create the container %s, or correct remote.storage.url", objectstore.ErrNoBucket, s.container)
 	case status == http.StatusRequestedRangeNotSatisfiable:
 		return fmt.Errorf("%w: it ends before the requested range", objectstore.ErrTruncated)
+	case code == "":
+		return httpstore.Foreign(status, header)
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return fmt.Errorf("%w (%s); check the credentials from %s and their permissions", objectstore.ErrDenied, code, s.source)
-	default:
-		return fmt.Errorf("the store responded with %d %s %s", status, http.StatusText(status), code)
+	case httpstore.IsTransient(status):
+		return httpstore.Transient(failure, header)
 	}
+	return failure
 }
 
 // value returns an optional field of a response, or its zero value.

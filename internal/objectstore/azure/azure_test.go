@@ -2,13 +2,16 @@ package azure
 
 import (
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
@@ -42,6 +45,7 @@ func open(t *testing.T, o objectstore.Options, variables string, blobs http.Hand
 	t.Helper()
 	mux := http.NewServeMux()
 	mux.Handle("/account/container/", blobs)
+	mux.Handle("/account/container", blobs)
 	serveIdentities(mux)
 	server := httptest.NewTLSServer(mux)
 	t.Cleanup(server.Close)
@@ -116,5 +120,59 @@ func TestErrorsOmitTheSignature(t *testing.T) {
 		if err := s.Delete(t.Context(), key); err == nil || strings.Contains(err.Error(), secret) {
 			t.Errorf("%s: got %v", key, err)
 		}
+	}
+}
+
+func TestOnlyTheStoreReportsAMissingBlob(t *testing.T) {
+	for _, c := range []struct {
+		status    int
+		code      string
+		cause     error
+		transient bool
+	}{
+		{status: 404, code: "BlobNotFound", cause: objectstore.ErrNotFound},
+		{status: 409, code: "BlobArchived", cause: objectstore.ErrArchived},
+		{status: 503, code: "ServerBusy", transient: true},
+		{status: 404, transient: true},
+		{status: 200, transient: true},
+	} {
+		s := open(t, objectstore.Options{Token: "sig=x"}, "", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Ms-Error-Code", c.code)
+			w.Header().Set("Retry-After", "7")
+			w.Header().Set("ETag", `"1"`)
+			w.WriteHeader(c.status)
+			io.WriteString(w, "a page")
+		})
+		_, err := s.Get(t.Context(), "a", 0, 1)
+		retry, transient := errors.AsType[*objectstore.TransientError](err)
+		if transient != c.transient || transient && retry.RetryAfter != 7*time.Second || !transient && !errors.Is(err, c.cause) ||
+			errors.Is(err, objectstore.ErrNotFound) != (c.code == "BlobNotFound") {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestAListingContinuesAtTheFailedPage(t *testing.T) {
+	var failed atomic.Bool
+	s := open(t, objectstore.Options{Token: "sig=x"}, "", func(w http.ResponseWriter, r *http.Request) {
+		const page = "<EnumerationResults><Blobs><Blob><Name>%s</Name></Blob></Blobs><NextMarker>%s</NextMarker></EnumerationResults>"
+		switch {
+		case r.FormValue("marker") == "":
+			fmt.Fprintf(w, page, "a", "second")
+		case !failed.Swap(true):
+			io.WriteString(w, "<html>maintenance</html>")
+		default:
+			fmt.Fprintf(w, page, "b", "")
+		}
+	})
+	var keys string
+	for info, err := range objectstore.WithRetries(s, time.Minute).List(t.Context(), "") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys += info.Key
+	}
+	if keys != "ab" {
+		t.Errorf("listed %q", keys)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/md5"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -11,14 +12,17 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 const maxCAFile = 4 << 20
+
+// GoogleMetadataHeader marks the requests to Google's metadata server.
+const GoogleMetadataHeader = "Metadata-Flavor"
 
 // NewTransport returns a transport that trusts the system's CAs and those in caFile, which may be empty.
 // It uses HTTP/1.1, because stores limit the rate of each connection.
@@ -28,14 +32,13 @@ func NewTransport(fsys vfs.FS, caFile string) (*http.Transport, error) {
 		return nil, fmt.Errorf("remote.storage.truststore.location: %w", err)
 	}
 	return &http.Transport{
-		Proxy:                 proxy,
-		DialContext:           (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-		TLSClientConfig:       &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-		TLSHandshakeTimeout:   10 * time.Second,
-		ResponseHeaderTimeout: time.Minute,
-		IdleConnTimeout:       15 * time.Second, // short, because an upload fails if the server closes first
-		MaxIdleConnsPerHost:   64,
-		DisableCompression:    true,
+		Proxy:               proxy,
+		DialContext:         (&net.Dialer{Timeout: 10 * time.Second, Control: limitUnsent}).DialContext,
+		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		TLSHandshakeTimeout: 10 * time.Second,
+		IdleConnTimeout:     15 * time.Second, // short, because an upload fails if the server closes first
+		MaxIdleConnsPerHost: 64,
+		DisableCompression:  true,
 	}, nil
 }
 
@@ -60,7 +63,8 @@ func trustedCAs(fsys vfs.FS, name string) (*x509.CertPool, error) {
 // proxy honors HTTPS_PROXY and related variables, except for the link-local services that issue credentials: through
 // a proxy they would return the proxy's identity.
 func proxy(r *http.Request) (*url.URL, error) {
-	if addr, err := netip.ParseAddr(r.URL.Hostname()); err == nil && addr.IsLinkLocalUnicast() {
+	addr, err := netip.ParseAddr(r.URL.Hostname())
+	if err == nil && addr.IsLinkLocalUnicast() || r.Header.Get(GoogleMetadataHeader) != "" {
 		return nil, nil
 	}
 	return http.ProxyFromEnvironment(r)
@@ -73,22 +77,25 @@ func Checksum(src io.ReaderAt, size int64) ([]byte, error) {
 	return sum.Sum(nil), err
 }
 
-// CheckRange returns an error unless a response with the given Content-Range header starts at off.
-func CheckRange(contentRange string, off int64) error {
-	if contentRange == "" && off == 0 || strings.HasPrefix(contentRange, fmt.Sprintf("bytes %d-", off)) {
-		return nil
-	}
-	return errors.New("the server ignored the requested range; check that the store and any proxy support range requests")
-}
-
-// Explain returns the error of a request that got no response. It removes the URL, which may contain a signature, and
-// adds a remedy where one is known.
+// Explain returns the error of a request that got no complete response. It removes the URL, which may contain a
+// signature, adds a remedy where one is known, and marks failures of the network as transient.
 func Explain(err error) error {
-	if failed, ok := errors.AsType[*url.Error](err); ok {
+	failed, unanswered := errors.AsType[*url.Error](err)
+	if unanswered {
 		err = failed.Err
 	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+	switch {
+	case has[x509.UnknownAuthorityError](err):
 		return fmt.Errorf("%w; set remote.storage.truststore.location to the store's CA certificate", err)
+	case has[*tls.CertificateVerificationError](err), has[tls.RecordHeaderError](err), errors.Is(err, http.ErrSchemeMismatch):
+		return err
+	case unanswered, has[*net.OpError](err), has[*xml.SyntaxError](err), errors.Is(err, io.ErrUnexpectedEOF):
+		return objectstore.Transient(err)
 	}
 	return err
+}
+
+func has[E error](err error) bool {
+	_, found := errors.AsType[E](err)
+	return found
 }

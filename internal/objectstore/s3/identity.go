@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/sync/singleflight"
 
@@ -65,7 +67,8 @@ func (id *identity) refresh(ctx context.Context) error {
 
 func (id *identity) renew() error {
 	value, err := id.source.retrieve(&credentials.CredContext{Client: id.client})
-	if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
+	isBearerToken := value.SignerType.IsAnonymous() && value.SessionToken != ""
+	if err == nil && !isBearerToken && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
 		err = errors.New("the access key ID or its secret is missing")
 	}
 	now := time.Now()
@@ -78,6 +81,11 @@ func (id *identity) renew() error {
 		id.current.Store(&lease{previous.Value, now.Add(retryInterval)})
 	}
 	return err
+}
+
+// describe returns the code and message of an error response, without the credentials.
+func (id *identity) describe(response minio.ErrorResponse) string {
+	return id.redact(response.Code + ": " + strings.TrimSuffix(response.Error(), "."))
 }
 
 func (id *identity) redact(text string) string {

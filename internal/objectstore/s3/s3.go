@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -9,8 +8,6 @@ import (
 	"io"
 	"iter"
 	"net/http"
-	"net/url"
-	"os"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -48,8 +45,14 @@ func Open(u objectstore.URL, o objectstore.Options, fsys vfs.FS) (objectstore.St
 		return nil, err
 	}
 	s.identity = newIdentity(selectSource(o, region, fsys), s.transport)
+	var transport http.RoundTripper = screen{s.transport, s.identity}
+	if o.MetadataURL != "" {
+		transport = bearer{transport, s.identity}
+	} else if s3utils.IsAmazonEndpoint(*endpoint) {
+		transport = rerouted{transport, s.identity, region}
+	}
 	s.client, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(s.identity), Secure: endpoint.Scheme == "https", Transport: s.transport,
+		Creds: credentials.New(s.identity), Secure: endpoint.Scheme == "https", Transport: transport,
 		Region: region, BucketLookup: addressing[o.Addressing], MaxRetries: 1, // counts attempts
 	})
 	if err != nil {
@@ -57,20 +60,6 @@ func Open(u objectstore.URL, o objectstore.Options, fsys vfs.FS) (objectstore.St
 	}
 	s.client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack.")) // as in the AWS SDKs
 	return s, nil
-}
-
-// locate always returns a region, because the client would otherwise need permission to look it up.
-func locate(scheme string, o objectstore.Options) (endpoint *url.URL, region string, err error) {
-	if scheme == objectstore.SchemeGCS {
-		endpoint, err = objectstore.ParseEndpoint(cmp.Or(o.Endpoint, "https://storage.googleapis.com"))
-		return endpoint, cmp.Or(o.Region, "auto"), err
-	}
-	// The client replaces the global endpoint with the region's.
-	if endpoint, err = objectstore.ParseEndpoint(cmp.Or(o.Endpoint, "https://s3.amazonaws.com")); err != nil {
-		return nil, "", err
-	}
-	region = cmp.Or(o.Region, s3utils.GetRegionFromURL(*endpoint), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1")
-	return endpoint, region, nil
 }
 
 func encryption(o objectstore.Options) (encrypt.ServerSide, error) {
@@ -94,6 +83,10 @@ func (s *store) Put(ctx context.Context, key string, src io.ReaderAt, size int64
 	// The signature covers the checksum, so the payload needs no second hash.
 	options := minio.PutObjectOptions{ServerSideEncryption: s.encryption, DisableContentSha256: true}
 	_, err = s.client.PutObject(ctx, s.bucket, key, io.NewSectionReader(src, 0, size), size, base64.StdEncoding.EncodeToString(sum), "", options)
+	// MinIO also responds with AccessDenied if a concurrent deletion removes the directory of the new object.
+	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
+		return objectstore.Transient(s.explain(err))
+	}
 	return s.explain(err)
 }
 
@@ -111,29 +104,35 @@ func (s *store) Get(ctx context.Context, key string, off, length int64) (io.Read
 	if err != nil {
 		return nil, s.explain(err)
 	}
-	if err := httpstore.CheckRange(header.Get("Content-Range"), off); err != nil {
-		return nil, errors.Join(err, body.Close())
-	}
-	return body, nil
+	return httpstore.Body(body, header, off)
 }
 
 func (s *store) List(ctx context.Context, prefix string) iter.Seq2[objectstore.Info, error] {
+	return s.ListFrom(ctx, prefix, new(string))
+}
+
+// ListFrom implements objectstore.Resumer. The position is the last key.
+func (s *store) ListFrom(ctx context.Context, prefix string, position *string) iter.Seq2[objectstore.Info, error] {
 	return func(yield func(objectstore.Info, error) bool) {
-		if err := s.list(ctx, prefix, yield); err != nil {
+		if err := s.list(ctx, prefix, position, yield); err != nil {
 			yield(objectstore.Info{}, err)
 		}
 	}
 }
 
-func (s *store) list(ctx context.Context, prefix string, yield func(objectstore.Info, error) bool) error {
+func (s *store) list(ctx context.Context, prefix string, position *string, yield func(objectstore.Info, error) bool) error {
 	if err := s.identity.refresh(ctx); err != nil {
 		return err
 	}
-	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, FetchOwner: new(false)}
+	options := minio.ListObjectsOptions{Prefix: prefix, StartAfter: *position, Recursive: true, FetchOwner: new(false)}
 	for object := range s.client.ListObjectsIter(ctx, s.bucket, options) {
 		if object.Err != nil {
 			return s.explain(object.Err)
 		}
+		if options.StartAfter != "" && object.Key <= options.StartAfter {
+			return errors.New("the listing was interrupted, and the store does not support start-after to continue it")
+		}
+		*position = object.Key
 		if !yield(objectstore.Info{Key: object.Key, Size: object.Size}, nil) {
 			return nil
 		}
@@ -158,20 +157,25 @@ func (s *store) Close() error {
 
 // explain maps an error of the client to its cause and remedy.
 func (s *store) explain(err error) error {
+	if rejected, ok := errors.AsType[rejection](err); ok {
+		return rejected.cause
+	}
 	response, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
 		return httpstore.Explain(err)
 	}
-	detail := s.identity.redact(response.Code + ": " + strings.TrimSuffix(response.Error(), "."))
+	detail := s.identity.describe(response)
 	switch status, code := response.StatusCode, response.Code; {
 	case code == minio.NoSuchKey:
 		return objectstore.ErrNotFound
+	case code == "InvalidObjectState":
+		return fmt.Errorf("%w; restore it to a storage class that allows reads, and remove the rule that archives objects", objectstore.ErrArchived)
 	case code == minio.NoSuchBucket:
 		return fmt.Errorf("%w; create the bucket %s, or correct remote.storage.url", objectstore.ErrNoBucket, s.bucket)
 	case status == http.StatusRequestedRangeNotSatisfiable:
 		return fmt.Errorf("%w: it ends before the requested range", objectstore.ErrTruncated)
 	case status <= http.StatusBadRequest && response.Region != "" && response.Region != s.region:
-		return fmt.Errorf("%s; set remote.storage.region=%s", detail, response.Region)
+		return fmt.Errorf("%s; set remote.storage.region=%s, or restore.region for the source of a restore", detail, response.Region)
 	case code == "RequestTimeTooSkewed":
 		return fmt.Errorf("%s; correct this node's clock", detail)
 	case status == http.StatusUnauthorized || status == http.StatusForbidden || code == "ExpiredToken" || code == "InvalidToken":

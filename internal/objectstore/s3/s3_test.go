@@ -42,6 +42,14 @@ func serveIdentities(mux *http.ServeMux) {
 	mux.HandleFunc(roles+"{$}", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "role") })
 	mux.Handle(roles+"role", issue("INSTANCE", "X-Aws-Ec2-Metadata-Token", "v2"))
 	mux.Handle("/pod", issue("POD", "Authorization", "jwt"))
+	mux.HandleFunc(googleTokenPath, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Metadata-Flavor") != "Google" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		fmt.Fprintf(w, `{"access_token":%q,"expires_in":3599,"token_type":"Bearer"}`, secret)
+	})
+	mux.HandleFunc("POST /{$}", assumeRole)
 	mux.HandleFunc("POST /sts", func(w http.ResponseWriter, r *http.Request) {
 		const namespace = `xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`
 		if r.FormValue("WebIdentityToken") != "jwt" || r.FormValue("RoleArn") != "broker" {
@@ -56,29 +64,41 @@ func serveIdentities(mux *http.ServeMux) {
 	})
 }
 
-// open returns a store on a mock, in an environment whose only AWS variables are the given ones. In their values,
-// MOCK stands for the mock's URL.
+// assumeRole issues a key whose ID names the caller's key and the role.
+func assumeRole(w http.ResponseWriter, r *http.Request) {
+	const namespace = `xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`
+	_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+	caller, _, _ := strings.Cut(credential, "/")
+	if r.FormValue("RoleArn") == "admin" || r.FormValue("RoleSessionName") == "" {
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprintf(w, `<ErrorResponse %s><Error><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>`, namespace)
+		return
+	}
+	fmt.Fprintf(w, `<AssumeRoleResponse %s><AssumeRoleResult><Credentials><AccessKeyId>%s+%s</AccessKeyId>
+		<SecretAccessKey>%s</SecretAccessKey><SessionToken>session</SessionToken><Expiration>2100-01-01T00:00:00Z</Expiration>
+		</Credentials></AssumeRoleResult></AssumeRoleResponse>`, namespace, caller, r.FormValue("RoleArn")+r.FormValue("ExternalId"), secret)
+}
+
+// open returns the driver on a mock, in an environment whose only AWS variables are the given ones. In their values
+// and in the options, MOCK stands for the mock's URL. The bucket's responses have an ETag unless it removes that.
 func open(t *testing.T, o objectstore.Options, variables string, bucket http.HandlerFunc) objectstore.Store {
 	t.Helper()
 	mux := http.NewServeMux()
-	mux.Handle("/bucket/", bucket)
+	mux.HandleFunc("/bucket/", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"1"`)
+		bucket(w, r)
+	})
 	serveIdentities(mux)
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 
-	for _, entry := range os.Environ() {
-		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
-			t.Setenv(name, "")
-		}
-	}
-	t.Setenv("HOME", t.TempDir())
-	t.Setenv("USERPROFILE", t.TempDir())
-	for entry := range strings.FieldsSeq("EC2_METADATA_SERVICE_ENDPOINT=MOCK ENDPOINT_URL_STS=MOCK/sts " + variables) {
-		name, value, _ := strings.Cut(entry, "=")
-		t.Setenv("AWS_"+name, strings.ReplaceAll(value, "MOCK", server.URL))
+	isolate(t, strings.ReplaceAll("EC2_METADATA_SERVICE_ENDPOINT=MOCK ENDPOINT_URL_STS=MOCK/sts "+variables, "MOCK", server.URL))
+	u := objectstore.URL{Scheme: objectstore.SchemeS3, Bucket: "bucket"}
+	if o.MetadataURL != "" {
+		u.Scheme, o.MetadataURL = objectstore.SchemeGCS, strings.ReplaceAll(o.MetadataURL, "MOCK", server.URL)
 	}
 	o.Endpoint = server.URL
-	s, err := Open(objectstore.URL{Scheme: objectstore.SchemeS3, Bucket: "bucket"}, o, vfs.OS{})
+	s, err := Open(u, o, vfs.OS{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,13 +106,61 @@ func open(t *testing.T, o objectstore.Options, variables string, bucket http.Han
 	return s
 }
 
+// isolate replaces the AWS variables and files of the user with variables, whose names omit AWS_.
+func isolate(t *testing.T, variables string) {
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("USERPROFILE", t.TempDir())
+	for entry := range strings.FieldsSeq(variables) {
+		name, value, _ := strings.Cut(entry, "=")
+		t.Setenv("AWS_"+name, value)
+	}
+}
+
 // The mock's instance metadata always works, so a source that fell through to it would not fail.
 func TestCredentialSources(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	for name, content := range map[string]string{
-		"token":     "jwt",
-		"profile":   "\ufeff[default]\r\naws_access_key_id=PROFILE\r\naws_secret_access_key=" + secret + "\r\n[empty]\r\n",
+		"token":   "jwt",
+		"profile": "\ufeff[default]\r\naws_access_key_id=PROFILE\r\naws_secret_access_key=" + secret + "\r\n[empty]\r\n",
+		"roles": `[default]
+role_arn = broker
+source_profile = keys
+[profile keys]
+aws_access_key_id = KEYS
+aws_secret_access_key = ` + secret + `
+[profile chained]
+role_arn = reader
+external_id = -7
+source_profile = default
+[profile self]
+role_arn = broker
+source_profile = self
+aws_access_key_id = SELF
+aws_secret_access_key = ` + secret + `
+[profile instance]
+role_arn = broker
+credential_source = Ec2InstanceMetadata
+[profile container]
+role_arn = broker
+credential_source = EcsContainer
+[profile web]
+role_arn = broker
+web_identity_token_file = token
+[profile denied]
+role_arn = admin
+source_profile = keys
+[profile cycle]
+role_arn = broker
+source_profile = cycle
+[profile alone]
+role_arn = broker
+`,
 		"malformed": "[default]\naws_secret_access_key " + secret,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
@@ -108,6 +176,16 @@ func TestCredentialSources(t *testing.T) {
 		{"profile", "SHARED_CREDENTIALS_FILE=profile", "PROFILE", ""},
 		{"profile without keys", "SHARED_CREDENTIALS_FILE=profile PROFILE=empty", "", "profile empty"},
 		{"malformed profile", "SHARED_CREDENTIALS_FILE=malformed", "", "delimiter"},
+		{"role", "CONFIG_FILE=roles", "KEYS+broker", ""},
+		{"chained roles", "CONFIG_FILE=roles PROFILE=chained", "KEYS+broker+reader-7", ""},
+		{"role of the profile's keys", "CONFIG_FILE=roles PROFILE=self", "SELF+broker", ""},
+		{"role of the instance", "CONFIG_FILE=roles PROFILE=instance", "INSTANCE+broker", ""},
+		{"role of an absent container", "CONFIG_FILE=roles PROFILE=container", "", "no credential endpoint"},
+		{"role of a web identity", "CONFIG_FILE=roles PROFILE=web", "WEB", ""},
+		{"denied role of a profile", "CONFIG_FILE=roles PROFILE=denied", "", "assume the role admin: Not authorized"},
+		{"cycle of roles", "CONFIG_FILE=roles PROFILE=cycle", "", "forms a cycle"},
+		{"role without a source", "CONFIG_FILE=roles PROFILE=alone", "", "needs a source_profile"},
+		{"disabled file", "CONFIG_FILE=" + os.DevNull + " SHARED_CREDENTIALS_FILE=profile", "PROFILE", ""},
 		{"pod identity", "CONTAINER_CREDENTIALS_FULL_URI=MOCK/pod CONTAINER_AUTHORIZATION_TOKEN_FILE=token", "POD", ""},
 		{"denied pod", "CONTAINER_CREDENTIALS_FULL_URI=MOCK/pod", "", "401"},
 		{"instance", "", "INSTANCE", ""},
@@ -124,6 +202,20 @@ func TestCredentialSources(t *testing.T) {
 				t.Errorf("got %v, want %q and no secret", err, c.failure)
 			}
 		})
+	}
+}
+
+func TestGoogleIdentity(t *testing.T) {
+	for address, failure := range map[string]string{"MOCK": "", "MOCK/absent": "the Google metadata server: it responded with 404"} {
+		s := open(t, objectstore.Options{MetadataURL: address}, "ACCESS_KEY_ID=ENV", func(_ http.ResponseWriter, r *http.Request) {
+			if got := r.Header.Get("Authorization"); failure != "" || got != "Bearer "+secret {
+				t.Errorf("the store received a request with the authorization %q", got)
+			}
+		})
+		err := objectstore.PutBytes(t.Context(), s, "a", []byte("x"))
+		if (err == nil) != (failure == "") || !strings.Contains(fmt.Sprint(err), failure) {
+			t.Errorf("%s: got %v, want %q", address, err, failure)
+		}
 	}
 }
 
@@ -190,6 +282,8 @@ func TestErrorsNameTheRemedy(t *testing.T) {
 		{400, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-3</Region></Error>", "remote.storage.region=eu-west-3"},
 		{403, "<Error><Code>RequestTimeTooSkewed</Code></Error>", "clock"},
 		{400, "<Error><Code>InvalidToken</Code><Message>bad " + secret + "</Message></Error>", "bad ***"},
+		{403, "<Error><Code>InvalidObjectState</Code></Error>", "the object is archived; restore it"},
+		{400, "Client sent an HTTP request to an HTTPS server.", "HTTPS server"},
 		{200, "the whole object", "ignored the requested range"},
 	} {
 		s := open(t, staticKey, "", func(w http.ResponseWriter, _ *http.Request) {

@@ -40,6 +40,7 @@ var outside = []struct {
 	{"github.com/dlclark/", []string{"internal/schema/jsonschema"}},
 	{"github.com/santhosh-tekuri/", nil}, // its initialization delays every start, so only tests use it
 	{"github.com/minio/", []string{"internal/objectstore/s3"}},
+	{"gopkg.in/ini.v1", []string{"internal/objectstore/s3"}},
 	{"github.com/Azure/", []string{"internal/objectstore/azure"}},
 	{module + "internal/objectstore/s3", []string{"cmd/"}},
 	{module + "internal/objectstore/azure", []string{"cmd/"}},

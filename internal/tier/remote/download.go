@@ -23,17 +23,12 @@ var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
 // request runs one request for a range that describes or contains some offsets, and records its outcome.
 func (h *history) request(ctx context.Context, what cache.Range, offsets manifest.Extent, do func(context.Context) error) error {
 	r := h.r
-	timed, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
-	defer cancel()
 	r.metrics.requests.Inc()
-	err := do(timed)
+	err := do(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if err != nil {
-		if timed.Err() != nil {
-			err = fmt.Errorf("the store did not respond within %v (remote.storage.request.timeout.ms)", r.o.RequestTimeout)
-		}
 		if !strings.Contains(err.Error(), what.Key) {
 			err = fmt.Errorf("%s: %w", what.Key, err)
 		}

@@ -44,7 +44,8 @@ type failure struct {
 // permanent reports whether an error concerns one object rather than the store.
 func permanent(err error) bool {
 	for _, cause := range []error{
-		objectstore.ErrNotFound, objectstore.ErrTruncated, object.ErrCorrupt, object.ErrVersion, manifest.ErrCorrupt, manifest.ErrNewer,
+		objectstore.ErrNotFound, objectstore.ErrTruncated, objectstore.ErrArchived,
+		object.ErrCorrupt, object.ErrVersion, manifest.ErrCorrupt, manifest.ErrNewer,
 	} {
 		if errors.Is(err, cause) {
 			return true
@@ -86,10 +87,13 @@ func (r *Reader) Problems() (problems []problem.Problem) {
 	r.failures.mu.Unlock()
 	for _, x := range latest {
 		p := problem.Problem{Kind: problem.ObjectStore, Topic: x.topic, Partition: x.index, Detail: fmt.Sprintf("(%v)", x.err)}
-		if permanent(x.err) {
+		switch {
+		case errors.Is(x.err, objectstore.ErrArchived):
+			p.Message = "with an archived object in the object store; its records are intact, and consumers wait until you restore it"
+		case permanent(x.err):
 			p.Message = "with a missing or corrupt object in the object store; restore the object, or delete the records " +
 				"through its offsets with 'chronik-server topic truncate' (this report clears a minute after the last failed read)"
-		} else {
+		default:
 			p.Warning, p.Message = true, "with failing downloads from the object store; consumers of remote records wait until the cause is fixed"
 		}
 		problems = append(problems, p)

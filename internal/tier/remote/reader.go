@@ -43,8 +43,7 @@ type Options struct {
 	CacheDir   string
 	CacheBytes int64
 	// Readers returns for how many sequential readers the node downloads concurrently.
-	Readers        func() int
-	RequestTimeout time.Duration
+	Readers func() int
 	// BytesPerSecond returns the current quota for downloads of blocks.
 	BytesPerSecond func() int64
 	Memory         *memory.Account

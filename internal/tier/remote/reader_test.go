@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -198,6 +199,9 @@ func TestFailuresNameTheirCauseAndHeal(t *testing.T) {
 		"denied access": func(r *rig, key string, _ []byte) {
 			r.store.Inject(storetest.Rule{Ops: storetest.Get, Key: key, Mode: storetest.Fail, Err: objectstore.ErrDenied})
 		},
+		"is archived": func(r *rig, key string, _ []byte) {
+			r.store.Inject(storetest.Rule{Ops: storetest.Get, Key: key, Mode: storetest.Fail, Err: objectstore.ErrArchived})
+		},
 		"did not respond within 30s": func(r *rig, key string, _ []byte) {
 			r.store.Inject(storetest.Rule{Ops: storetest.Get, Key: key, Mode: storetest.Hang})
 		},
@@ -217,6 +221,10 @@ func TestFailuresNameTheirCauseAndHeal(t *testing.T) {
 				if p, n := r.Problems(), r.store.Count(storetest.Get); len(p) != 1 || p[0].Kind != problem.ObjectStore ||
 					!strings.Contains(p[0].Detail, cause) || n > 5 {
 					r.t.Errorf("after %d requests: %+v", n, p)
+				}
+				lost := cause == "truncated" || cause == "does not exist" || cause == "CRC-32C"
+				if p := r.Problems(); strings.Contains(fmt.Sprint(p), "topic truncate") != lost {
+					r.t.Errorf("wrong advice: %+v", p)
 				}
 				if _, _, err := r.read(l, at(1)); cause == "CRC-32C" && err != nil {
 					r.t.Errorf("an intact chunk in the same block: %v", err)

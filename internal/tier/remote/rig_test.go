@@ -36,7 +36,7 @@ func withReader(t *testing.T, change func(*Options), test func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, store: storetest.NewFaults(storetest.NewMem())}
 		o := Options{
-			Store: r.store, FS: vfs.NewMem(), CacheDir: "/cache", CacheBytes: 32 << 20, RequestTimeout: 30 * time.Second,
+			Store: objectstore.WithRetries(r.store, 30*time.Second), FS: vfs.NewMem(), CacheDir: "/cache", CacheBytes: 32 << 20,
 			Readers: func() int { return 10 }, BytesPerSecond: func() int64 { return math.MaxInt64 },
 			Memory: memory.New(64 << 20), Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
 		}

@@ -94,13 +94,14 @@ func (s *Server) handler(serve func(http.ResponseWriter, *http.Request) error) h
 	}
 }
 
-func (s *Server) put(_ http.ResponseWriter, r *http.Request) error {
+func (s *Server) put(w http.ResponseWriter, r *http.Request) error {
 	var body io.Reader = r.Body
 	if strings.HasPrefix(r.Header.Get("X-Amz-Content-Sha256"), "STREAMING-") {
 		body = httputil.NewChunkedReader(body)
 	}
 	size, err := s.bucket.Put(r.Context(), r.PathValue("key"), body)
 	s.Uploaded.Add(size)
+	w.Header().Set("ETag", fmt.Sprintf("%q", r.PathValue("key")))
 	return err
 }
 
