@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,14 +22,14 @@ const defaultRegistry = "http://localhost:8081"
 // RegistryAddress is a flag that names a schema registry.
 type RegistryAddress struct {
 	Flag  string
-	Value string // a URL or @FILE; "" selects schema.registry.url, or else the default
+	Value string // URLs or @FILE; "" selects schema.registry.url, or else the default
 }
 
 // Add adds --schema-registry to a command that cannot work without a registry.
 func (a *RegistryAddress) Add(cmd *cobra.Command) {
 	a.Flag = "--schema-registry"
 	TextVar(cmd.Flags(), &a.Value, "schema-registry", "", "url",
-		"schema registry; @FILE reads the URL from a file (schema.registry.url; default "+defaultRegistry+")")
+		"schema registry, or several of its nodes separated by commas; @FILE reads the URL from a file (schema.registry.url; default "+defaultRegistry+")")
 }
 
 // NewRegistryClient gives a command, and those below it, the flags of a client that contacts only schema registries.
@@ -83,21 +85,24 @@ func (c *Client) registry(address RegistryAddress, p *properties.Properties, cre
 	} else if location == "" {
 		location, from = cmp.Or(p.RegistryURL(), defaultRegistry), "schema.registry.url"
 	}
-	u, err := subjects.ParseURL(strings.TrimSpace(location))
+	urls, err := subjects.ParseURLs(location)
 	if err != nil {
 		return nil, Usagef("%s: %v", from, err)
 	}
-	var access subjects.Access
-	if u.User == nil {
-		access, err = credentials()
-	}
-	if access.Timeout = c.Timeout; err == nil && u.Scheme == "https" {
-		access.TLS, err = p.RegistryTLS(u.Hostname())
-	}
-	if err != nil {
-		return nil, WithCode(ExitUsage, err)
-	}
-	return subjects.New(u.String(), access)
+	credentials = sync.OnceValues(credentials) // they may prompt for a password
+	return subjects.NewFunc(urls, func(u *url.URL) (access subjects.Access, err error) {
+		if u.User == nil {
+			access, err = credentials()
+		}
+		access.Timeout = c.Timeout
+		if err == nil && u.Scheme == "https" {
+			access.TLS, err = p.RegistryTLS(u.Hostname())
+		}
+		if err != nil {
+			return access, WithCode(ExitUsage, err)
+		}
+		return access, nil
+	})
 }
 
 // ExplainRegistry adds a remedy and an exit code to an error of a registry client.

@@ -3,7 +3,6 @@ package properties
 import (
 	"context"
 	"crypto/tls"
-	"regexp"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/security/certs"
@@ -17,12 +16,8 @@ const (
 	registryToken  = "bearer.auth.token"
 )
 
-var furtherURLs = regexp.MustCompile(`\s*,\s*https?://.*`)
-
-// RegistryURL returns the first address in schema.registry.url, or "".
-func (p *Properties) RegistryURL() string {
-	return furtherURLs.ReplaceAllString(p.get(registryURL), "")
-}
+// RegistryURL returns the addresses in schema.registry.url, or "".
+func (p *Properties) RegistryURL() string { return p.get(registryURL) }
 
 // RegistryInheritsSASL reports whether the registry gets the credentials of the Kafka client. That needs the user's
 // consent, because a third party may run the registry.

@@ -8,9 +8,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -34,27 +37,44 @@ type Access struct {
 	Timeout        time.Duration                         // of each request; 0 leaves it to the context
 }
 
-// Client sends requests to one registry. It is safe for concurrent use.
+// Client sends requests to the nodes of one registry. It is safe for concurrent use.
 type Client struct {
+	nodes   []node
+	current atomic.Int32 // the index of the node that responded last
+}
+
+type node struct {
 	api  *sr.Client
 	host string
 }
 
-// ParseURL checks the address of a registry, which may contain a user and a password. Its error does not quote them.
-func ParseURL(address string) (*url.URL, error) {
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
-		return nil, errors.New("expected a URL such as http://localhost:8081, with special characters in a password percent-encoded")
-	}
-	return u, nil
-}
-
-// New returns a client without contacting the registry. Credentials in the URL replace those of access.
-func New(address string, access Access) (*Client, error) {
-	u, err := ParseURL(address)
+// New returns a client for a list of URLs without contacting the registry. Credentials in a URL replace those of access.
+func New(urls string, access Access) (*Client, error) {
+	parsed, err := ParseURLs(urls)
 	if err != nil {
 		return nil, err
 	}
+	return NewFunc(parsed, func(*url.URL) (Access, error) { return access, nil })
+}
+
+// NewFunc is New with separate settings for each URL, as the verification of host names requires.
+func NewFunc(urls []*url.URL, accessTo func(*url.URL) (Access, error)) (*Client, error) {
+	c := new(Client)
+	for _, u := range urls {
+		access, err := accessTo(u)
+		if err != nil {
+			return nil, err
+		}
+		n, err := newNode(*u, access)
+		if err != nil {
+			return nil, err
+		}
+		c.nodes = append(c.nodes, n)
+	}
+	return c, nil
+}
+
+func newNode(u url.URL, access Access) (node, error) {
 	if u.User != nil {
 		access.User, access.Token = u.User.Username(), nil
 		access.Password, _ = u.User.Password()
@@ -65,14 +85,18 @@ func New(address string, access Access) (*Client, error) {
 	api, err := sr.NewClient(
 		sr.URLs(strings.TrimRight(u.String(), "/")), sr.UserAgent("chronik-server"), sr.PreReq(access.authenticate),
 		sr.HTTPClient(&http.Client{Transport: boundedTransport{transport}, CheckRedirect: checkRedirect, Timeout: access.Timeout}))
-	return &Client{api, u.Host}, err
+	return node{api, u.Host}, err
 }
 
-// Host returns the host and port of the registry.
-func (c *Client) Host() string { return c.host }
+// Host returns the host and port of the node that responded last, or else of the first node.
+func (c *Client) Host() string { return c.nodes[c.current.Load()].host }
 
 // Close closes the idle connections. The client remains usable.
-func (c *Client) Close() { c.api.OptValue(sr.HTTPClient).(*http.Client).CloseIdleConnections() }
+func (c *Client) Close() {
+	for _, n := range c.nodes {
+		n.api.OptValue(sr.HTTPClient).(*http.Client).CloseIdleConnections()
+	}
+}
 
 func (a Access) authenticate(r *http.Request) error {
 	if a.Token != nil {
@@ -104,18 +128,20 @@ func (t boundedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// do sends a request. The query holds names and values in turns.
-func (c *Client) do(ctx context.Context, method, path string, body, result any, query ...string) error {
+func (n node) do(ctx context.Context, method, path string, body, result any, query []string) error {
 	values := url.Values{}
 	for i := 0; i < len(query); i += 2 {
 		values.Set(query[i], query[i+1])
 	}
-	err := c.api.Do(sr.WithParams(ctx, sr.RawParams(values)), method, path, body, result)
+	err := n.api.Do(sr.WithParams(ctx, sr.RawParams(values)), method, path, body, result)
 	if response, ok := errors.AsType[*sr.ResponseError](err); ok { // its own text may be a proxy's whole page
 		return &Error{response.StatusCode, response.ErrorCode, response.Message}
 	}
 	if failed, ok := errors.AsType[*url.Error](err); ok {
-		return &UnreachableError{c.host, ops.Cause(failed.Err)}
+		return &UnreachableError{Host: n.host, Cause: ops.Cause(failed.Err)}
+	}
+	if _, isNetwork := errors.AsType[net.Error](err); isNetwork || errors.Is(err, io.ErrUnexpectedEOF) { // within the response
+		return &UnreachableError{Host: n.host, Cause: ops.Cause(cmp.Or(errors.Unwrap(err), err))}
 	}
 	return err
 }
@@ -160,12 +186,17 @@ func IsNotFound(err error) bool {
 
 // UnreachableError reports a request without a response.
 type UnreachableError struct {
-	Host  string
-	Cause error
+	Host    string
+	Cause   error
+	Earlier []*UnreachableError // of the other nodes in the list
 }
 
 func (e *UnreachableError) Error() string {
-	return fmt.Sprintf("cannot reach the schema registry at %s: %v", e.Host, e.Cause)
+	var earlier strings.Builder
+	for _, other := range e.Earlier {
+		fmt.Fprintf(&earlier, "%s (%v) or ", other.Host, other.Cause)
+	}
+	return fmt.Sprintf("cannot reach the schema registry at %s%s: %v", &earlier, e.Host, e.Cause)
 }
 
 func (e *UnreachableError) Unwrap() error { return e.Cause }

@@ -1,0 +1,86 @@
+package subjects
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// nextURL matches the start of a further URL in a list. A comma alone may be part of a password.
+var nextURL = regexp.MustCompile(`(?i),\s*https?://`)
+
+// ParseURLs checks the addresses of a registry's nodes, which are separated by commas. Each may contain a user and a
+// password, which the error does not quote.
+func ParseURLs(list string) ([]*url.URL, error) {
+	var urls []*url.URL
+	list = strings.TrimRight(list, ", \t\r\n")
+	for {
+		address, rest := list, ""
+		if at := nextURL.FindStringIndex(list); at != nil {
+			address, rest = list[:at[0]], list[at[0]+1:]
+		}
+		u, err := url.Parse(strings.TrimSpace(address))
+		if err != nil || u.Host == "" || strings.Contains(u.Host, ",") || u.Scheme != "http" && u.Scheme != "https" ||
+			strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
+			return nil, errors.New("expected a URL such as http://localhost:8081, or several separated by commas, " +
+				"with special characters in a password percent-encoded")
+		}
+		urls, list = append(urls, u), rest
+		if list == "" {
+			return urls, nil
+		}
+	}
+}
+
+// do sends a request to the node that responded last, and to the other nodes if that node is unavailable. The query holds
+// names and values in turns.
+func (c *Client) do(ctx context.Context, method, path string, body, result any, query ...string) error {
+	first := int(c.current.Load())
+	// Other requests have the same effect if they are repeated, but a second deletion can delete another version.
+	isRepeatable := method != http.MethodDelete
+	var rejected error
+	var unreachable []*UnreachableError
+	for attempt := range c.nodes {
+		index := (first + attempt) % len(c.nodes)
+		var connected atomic.Bool
+		nodeCtx := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+		cancel := func() {}
+		if deadline, ok := ctx.Deadline(); ok && isRepeatable { // a node that hangs must leave time for the others
+			nodeCtx, cancel = context.WithTimeout(nodeCtx, time.Until(deadline)/time.Duration(len(c.nodes)-attempt))
+		}
+		err := c.nodes[index].do(nodeCtx, method, path, body, result, query)
+		cancel()
+		if failure, ok := errors.AsType[*UnreachableError](err); ok {
+			unreachable = append(unreachable, failure)
+		} else if isUnavailable(err) {
+			rejected = err
+		} else {
+			c.current.Store(int32(index))
+			return err
+		}
+		if ctx.Err() != nil || !isRepeatable && connected.Load() {
+			return err
+		}
+	}
+	if rejected != nil {
+		return rejected
+	}
+	last := unreachable[len(unreachable)-1]
+	last.Earlier = unreachable[:len(unreachable)-1]
+	return last
+}
+
+// isUnavailable reports the statuses after which Confluent's clients try the next node.
+func isUnavailable(err error) bool {
+	return slices.Contains([]int{
+		http.StatusRequestTimeout, http.StatusTooManyRequests,
+		http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+	}, Status(err))
+}

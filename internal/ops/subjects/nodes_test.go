@@ -1,0 +1,117 @@
+package subjects
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// testNode counts its requests. A nil handler makes it refuse connections.
+type testNode struct {
+	url      string
+	requests atomic.Int32
+}
+
+func startNode(t *testing.T, handler http.HandlerFunc) *testNode {
+	n := new(testNode)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		n.requests.Add(1)
+		handler(w, r)
+	}))
+	n.url = server.URL
+	t.Cleanup(server.Close)
+	if handler == nil {
+		server.Close()
+	}
+	return n
+}
+
+func status(code int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }
+}
+
+func newClient(t *testing.T, urls ...string) *Client {
+	c, err := New(strings.Join(urls, ", "), Access{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func TestFailover(t *testing.T) {
+	drop := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+	truncate := func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "10") }
+	for _, c := range []struct {
+		name, method string
+		first        http.HandlerFunc
+		failsOver    bool
+	}{
+		{"down", http.MethodGet, nil, true},
+		{"down", http.MethodDelete, nil, true},
+		{"unavailable", http.MethodPost, status(http.StatusServiceUnavailable), true},
+		{"unavailable", http.MethodDelete, status(http.StatusServiceUnavailable), false},
+		{"dropping", http.MethodPut, drop, true},
+		{"dropping", http.MethodDelete, drop, false},
+		{"truncating", http.MethodGet, truncate, true},
+		{"rejecting", http.MethodGet, status(http.StatusNotFound), false},
+	} {
+		second := startNode(t, status(http.StatusOK))
+		first := startNode(t, c.first)
+		client := newClient(t, first.url, second.url)
+		err := client.do(t.Context(), c.method, "/", nil, nil)
+		if (err == nil) != c.failsOver || (second.requests.Load() == 1) != c.failsOver {
+			t.Errorf("%s with a node %s: %v after %d requests to the second node", c.method, c.name, err, second.requests.Load())
+		}
+		before := first.requests.Load()
+		if c.failsOver && (client.do(t.Context(), c.method, "/", nil, nil) != nil || first.requests.Load() != before) {
+			t.Errorf("%s with a node %s: the client does not stay with the second node", c.method, c.name)
+		}
+	}
+}
+
+func TestANodeThatHangsLeavesTimeForTheOthers(t *testing.T) {
+	hanging := startNode(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	urls := []string{hanging.url}
+	for healthy := startNode(t, status(http.StatusOK)); len(urls) < 600; { // the first node gets 100 ms of the minute
+		urls = append(urls, healthy.url)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := newClient(t, urls...).do(ctx, http.MethodGet, "/", nil, nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestEachURLHasItsOwnCredentials(t *testing.T) {
+	var got string
+	second := startNode(t, func(_ http.ResponseWriter, r *http.Request) {
+		user, password, _ := r.BasicAuth()
+		got = user + ":" + password
+	})
+	first := startNode(t, nil)
+	withUser := func(n *testNode, user string) string { return strings.Replace(n.url, "//", "//"+user+"@", 1) }
+	err := newClient(t, withUser(first, "a:s3cret"), withUser(second, "b:x,y")).do(t.Context(), http.MethodGet, "/", nil, nil)
+	if err != nil || got != "b:x,y" {
+		t.Errorf("the second node got %q: %v", got, err)
+	}
+	err = newClient(t, withUser(first, "a:s3cret"), first.url).do(t.Context(), http.MethodGet, "/", nil, nil)
+	if text := fmt.Sprint(err); strings.Count(text, "refused") != 2 || strings.Contains(text, "s3cret") {
+		t.Errorf("with all nodes down: %v", err)
+	}
+}
+
+func TestParseURLs(t *testing.T) {
+	for list, want := range map[string]int{
+		"http://a": 1, " http://a:1/ ,\nhttps://u:p,q@b:2/x, ": 2, "": 0, "http://a:1,b:2": 0, "http://a,b": 0, "http://a,http://": 0, "a:1,http://b": 0,
+	} {
+		if urls, err := ParseURLs(list); len(urls) != want || (err != nil) != (want == 0) {
+			t.Errorf("%q: got %v, %v", list, urls, err)
+		}
+	}
+}
