@@ -58,6 +58,12 @@ func (a *access) allowed(op acl.Operation, subject string) bool {
 // visible filters lists. It audits nothing.
 func (a *access) visible(subject string) bool { return a.allowed(acl.Describe, subject) }
 
+// denied reports whether an ACL denies reading a subject, which differs from having no ACL that allows it.
+func (a *access) denied(subject string) bool {
+	on, name := resourceOf(subject)
+	return a.authorizer.Denied(a.principal, acl.Describe, on, name)
+}
+
 // require returns an error, and audits it, unless the client may perform an operation on a subject.
 func (c *call) require(op acl.Operation, subject string) error {
 	on, name := resourceOf(subject)
@@ -71,14 +77,6 @@ func (c *call) require(op acl.Operation, subject string) error {
 		return schemas.Errorf(codeForbidden, "User is denied operation %s on the cluster.", op)
 	}
 	return schemas.Errorf(codeForbidden, "User is denied operation %s on subject '%s', which uses the ACLs of topic '%s'.", op, subject, name)
-}
-
-// guard is a schemas.Guard.
-func (c *call) guard(subject string) error {
-	if c.visible(subject) {
-		return nil
-	}
-	return c.require(acl.Describe, subject)
 }
 
 // subject returns the subject in the path, or the target of its alias. The operation must be allowed on both.

@@ -52,7 +52,7 @@ func TestPermissions(t *testing.T) {
 		"GET /schemas/ids/1/schema":                                        {describe},
 		"GET /schemas/ids/1/subjects":                                      {describe},
 		"GET /schemas/ids/1/versions":                                      {describe},
-		"GET /schemas/ids/3?format=resolved":                               {{acl.Describe, "h"}, {acl.Describe, "r"}},
+		"GET /schemas/ids/3?format=resolved":                               {{acl.Describe, "h"}},
 		"GET /schemas/guids/" + importedGUID:                               {{acl.Describe, "imported"}},
 		"GET /schemas/guids/" + importedGUID + "/ids":                      {{acl.Describe, "imported"}},
 		"GET /subjects/t-value/versions":                                   {describe},
@@ -138,6 +138,67 @@ func TestListsAreFiltered(t *testing.T) {
 	r.want("GET /subjects/absent/versions", 40301)
 	if denial := r.send("GET /schemas/ids/9").Body.String(); strings.Contains(denial, "imported") {
 		t.Errorf("the denial names the subject: %s", denial)
+	}
+}
+
+// importingRig has the subject t-value, which references version 1 of h, which references version 1 of r.
+func importingRig(t *testing.T) *rig {
+	r := newRig(t)
+	for _, request := range []string{
+		register("r", record("x")), register("r", record("x", "secret?")), register("h", holder, holderRef),
+		register("t-value", `["Holder"]`, `"references":[{"name":"Holder","subject":"h","version":1}]`),
+	} {
+		r.want(request, `{}`)
+	}
+	return r
+}
+
+func TestReferencedVersionsAreReadable(t *testing.T) {
+	r := importingRig(t)
+	r.want("DELETE /subjects/t-value", `[1]`)
+	r.actAs("bob", permission{acl.Read, "t"})
+	r.want("GET /subjects/h/versions/1", `{"id":3}`)
+	r.want("GET /subjects/r/versions/1?deleted=true", `{"id":1}`)
+	r.want("GET /subjects/r/versions/1/schema", `{"name":"R"}`)
+	r.want("GET /schemas/ids/1", `{"subject":"r"}`)
+	r.want("GET /schemas/ids/4?format=resolved", `{"id":4}`)
+	r.want("POST /subjects/h "+body(holder, holderRef), `{"id":3}`)
+	if strings.Contains(r.audit.String(), "refused") {
+		t.Errorf("a permitted request is audited as denied:\n%s", &r.audit)
+	}
+	r.actAs("bob", permission{acl.Write, "t"})
+	r.want(register("t-key", holder, holderRef), `{"id":3}`)
+	r.want(register("r", record("x")), 40301)
+	r.actAs("eve", permission{acl.Read, "other"})
+	r.want("GET /subjects/r/versions/1", 40301)
+}
+
+func TestAReferenceRevealsNothingElse(t *testing.T) {
+	r := importingRig(t)
+	r.want(`PUT /config/alias {"alias":"r"}`, `{}`)
+	r.actAs("bob", permission{acl.Write, "t"})
+	reference := func(version string) string { return strings.Replace(holderRef, "1", version, 1) }
+	for _, request := range []string{
+		"GET /subjects/r/versions", "GET /subjects/r/versions/2", "GET /subjects/r/versions/3", "GET /subjects/r/versions/latest",
+		"GET /schemas/ids/2", "GET /config/r", "GET /subjects/alias/versions/1",
+		"POST /subjects/r " + body(record("x", "secret?")), "POST /subjects/r " + body(record("guess")),
+		"POST /compatibility/subjects/r/versions/1 " + body(`"int"`),
+		register("t-key", holder, reference("2")), register("t-key", holder, reference("3")), register("t-key", `"int"`, reference("-1")),
+		register("t-key", holder, `"references":[{"name":"R","subject":"r","version":1},{"name":"R","subject":"r","version":2}]`),
+	} {
+		r.want(request, 40301)
+	}
+	r.want("GET /subjects", `["t-value"]`)
+}
+
+func TestADenialWinsOverAReference(t *testing.T) {
+	r := importingRig(t)
+	r.actAs("bob", permission{acl.Read, "t"})
+	r.acls.Add(acl.Binding{
+		Resource: acl.Topic, Pattern: acl.Literal, Name: "h", Principal: "User:bob", Host: acl.Wildcard, Operation: acl.Describe, Permission: acl.Deny,
+	})
+	for _, path := range []string{"/subjects/h/versions/1", "/subjects/r/versions/1", "/schemas/ids/3", "/schemas/ids/4?format=resolved"} {
+		r.want("GET "+path, 40301)
 	}
 }
 

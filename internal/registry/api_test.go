@@ -82,6 +82,67 @@ func TestClientHabits(t *testing.T) {
 	}
 }
 
+// price returns an Avro record whose field has further members.
+func price(members string) string {
+	return `{"type":"record","name":"R","fields":[{"name":"price",` + members + `}]}`
+}
+
+func TestEqualAvroSchemasShareAVersion(t *testing.T) {
+	for _, c := range []struct {
+		stored, sent string
+		isEqual      bool
+	}{
+		{`"type":{"type":"bytes","logicalType":"decimal","precision":9}`, `"type":{"precision":9,"logicalType":"decimal","type":"bytes"}`, true},
+		{`"type":"int","aliases":["a","b"],"x":1,"y":[{"a":1,"b":2}]`, `"type":"int","y":[{"b":2,"a":1}],"x":1,"aliases":["b","a"]`, true},
+		{`"type":{"type":"map","values":"int"},"default":{"a":1,"b":2}`, `"type":{"type":"map","values":"int"},"default":{"b":2,"a":1}`, true},
+		{`"type":"double","default":1.50,"max":1e3`, `"type":"double","default":1.5,"max":1000.0`, true},
+		{`"type":"double","default":"1.5"`, `"type":"double","default":1.5`, true},
+		{`"type":"double","default":1`, `"type":"double","default":1.0`, false},
+		{`"type":"string","default":"1.5"`, `"type":"string","default":"1.50"`, false},
+		{`"type":"int","x":[1,2]`, `"type":"int","x":[2,1]`, false},
+		{`"type":"int","doc":"ab"`, `"type":"int","doc":"ba"`, false},
+		{`"type":["int","null"]`, `"type":["null","int"]`, false},
+	} {
+		var found any = 40403
+		registered := `{"id":2,"version":2}`
+		if c.isEqual {
+			found, registered = `{"id":1}`, `{"id":1,"version":1}`
+		}
+		script(t, register("a", price(c.stored)), `{"id":1}`, "POST /subjects/a "+body(price(c.sent)), found, register("a", price(c.sent)), registered)
+	}
+	inlined := strings.Replace(holder, `"type":"R"`, `"type":`+price(`"type":"int","y":2,"x":1`), 1)
+	script(t, register("r", price(`"type":"int","x":1,"y":2`)), `{"id":1}`, register("h", holder, holderRef), `{"id":2}`,
+		"POST /subjects/h "+body(inlined), `{"id":2}`)
+}
+
+// Release 0.4.0 gave each order of properties its own ID. An import creates the same records.
+func TestEqualAvroSchemasKeepTheirIDs(t *testing.T) {
+	one, other := price(`"type":"int","x":1,"y":2,"z":3`), price(`"type":"int","z":3,"y":2,"x":1`)
+	script(t,
+		`PUT /mode/a {"mode":"IMPORT"}`, `{}`,
+		register("a", one, `"id":1`), `{"version":1}`,
+		register("a", other, `"id":2`), `{"version":2}`,
+		"DELETE /mode/a", `{}`,
+		"POST /subjects/a "+body(one), `{"id":1}`,
+		"POST /subjects/a "+body(other), `{"id":2}`,
+		register("a", one), `{"id":1,"version":1}`,
+		register("a", other), `{"id":2,"version":2}`,
+		register("b", one), `{"id":1}`,
+		register("c", other), `{"id":2}`,
+		"GET /schemas/ids/1", body(one),
+		"GET /schemas/ids/2", body(other),
+		register("a", price(`"type":"int","y":2,"x":1,"z":3`)), `{"id":2}`,
+		"DELETE /subjects/a/versions/1", `1`,
+		"POST /subjects/a?deleted=true "+body(one), `{"id":1}`,
+	)
+}
+
+func TestASyntaxErrorInTheBodyHasItsPlace(t *testing.T) {
+	if got := newRig(t).send("POST /subjects/a/versions \n{\n  \"schema\" 1}").Body.String(); !strings.Contains(got, "line 3, column 12") {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestNormalization(t *testing.T) {
 	one, other := body(`{"type":"object","title":"T"}`, `"schemaType":"JSON"`), body(`{"title":"T","type":"object"}`, `"schemaType":"JSON"`)
 	script(t,

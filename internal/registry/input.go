@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
 // maxValues bounds the elements and members of a body. Decoded, each can take 50 times its size.
@@ -34,6 +35,10 @@ func (c *call) decode(targets ...any) error {
 	}
 	for _, target := range targets {
 		err := json.Unmarshal(body, target)
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			place := input.LocateSyntaxError(text.Decode(c.body))
+			return schemas.Errorf(http.StatusBadRequest, "The request body is not valid JSON at %s: %v.", place, syntax)
+		}
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			field := wrong.Field[strings.LastIndex(wrong.Field, ".")+1:]
 			if field == "" {

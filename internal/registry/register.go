@@ -16,6 +16,10 @@ func (c *call) submission(op acl.Operation) (*schemas.Submission, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.submissionTo(subject)
+}
+
+func (c *call) submissionTo(subject string) (*schemas.Submission, error) {
 	var body struct {
 		schemas.Content
 		Version      int32             `json:"version"`
@@ -39,12 +43,14 @@ func (c *call) submission(op acl.Operation) (*schemas.Submission, error) {
 }
 
 func (c *call) lookup() (any, error) {
-	sub, err := c.submission(acl.Describe)
-	if err != nil {
-		return nil, err
-	}
-	sub.ID = 0 // clients send back whole entities
-	return c.found(c.state.Lookup(c.ctx, sub, c.filter()))
+	return c.found(c.findVersion(func(subject string) (*schemas.Version, error) {
+		sub, err := c.submissionTo(subject)
+		if err != nil {
+			return nil, err
+		}
+		sub.ID = 0 // clients send back whole entities
+		return c.state.Lookup(c.ctx, sub, c.filter())
+	}))
 }
 
 func (c *call) register() (any, error) {

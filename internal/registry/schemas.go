@@ -50,7 +50,7 @@ func (c *call) formatted(v *schemas.Version, stored *schemas.Schema) (*entity, e
 	return e, nil
 }
 
-// uses returns the visible versions of the schema whose ID or GUID is in the path. There is at least one.
+// uses returns the readable versions of the schema whose ID or GUID is in the path. There is at least one.
 func (c *call) uses() (visible []*schemas.Version, _ error) {
 	var found []*schemas.Schema
 	if guid, valid := schemas.ParseGUID(c.vars["guid"]); valid {
@@ -61,7 +61,7 @@ func (c *call) uses() (visible []*schemas.Version, _ error) {
 	var hidden *schemas.Version
 	for _, s := range found {
 		for v := range c.state.Uses(s.ID) {
-			if c.visible(v.Subject) {
+			if c.readable(v) {
 				visible = append(visible, v)
 			} else {
 				hidden = cmp.Or(hidden, v)

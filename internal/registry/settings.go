@@ -92,7 +92,7 @@ func (c *call) updateConfig() (any, error) {
 	}
 	u.Level = "" // ignored, so the response must not confirm it
 	if target, _ := schemas.ParseSubject(u.Alias); target != schemas.Global {
-		if err := c.guard(target); err != nil {
+		if err := c.guard(target, nil); err != nil {
 			return nil, err
 		}
 	}

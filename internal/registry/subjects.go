@@ -34,15 +34,13 @@ func (c *call) listVersions() (any, error) {
 
 // version returns the version in the path.
 func (c *call) version(f schemas.Filter) (*schemas.Version, error) {
-	subject, err := c.subject(acl.Describe)
-	if err != nil {
-		return nil, err
-	}
-	n, err := c.versionNumber()
-	if err != nil {
-		return nil, err
-	}
-	return c.state.Version(subject, n, f)
+	return c.findVersion(func(subject string) (*schemas.Version, error) {
+		n, err := c.versionNumber()
+		if err != nil {
+			return nil, err
+		}
+		return c.state.Version(subject, n, f)
+	})
 }
 
 // found formats the result of a search.

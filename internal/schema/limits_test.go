@@ -34,8 +34,9 @@ func TestInvalidSchemas(t *testing.T) {
 	}{
 		{Avro, " \n", "empty"},
 		{"XML", "<a/>", "unknown schema type"},
-		{Avro, `{"type":"record"`, "invalid JSON"},
-		{Avro, `"int" "int"`, "invalid JSON"},
+		{Avro, `{"type":"record"`, "invalid JSON at line 1, column 17, where the text ends too early"},
+		{Avro, `"int" "int"`, "invalid JSON at line 1, column 7"},
+		{Avro, "/* a\r\n b */ {\r\n\t\"größe\": 1,}", "invalid JSON at line 3, column 13"},
 		{Avro, "\xff\xfe\"\x00", "UTF-8"},
 		{Avro, `"Other"`, `unknown type "Other"`},
 		{Avro, `{"type":{"type":"int"}}`, "expected a type"},
@@ -44,7 +45,8 @@ func TestInvalidSchemas(t *testing.T) {
 		{Avro, `{"type":"array"}`, `no "items"`},
 		{Avro, `{"type":"fixed","name":"F","size":-1}`, "size"},
 		{Avro, `{"type":"enum","name":"E","symbols":["A"],"default":"B"}`, "default"},
-		{Avro, record(`{"name":"a-b","type":"int"}`), "invalid name"},
+		{Avro, record(`{"name":1,"type":"int"}`), "has no name"},
+		{Avro, `{"type":"enum","name":"E","symbols":[1]}`, "not a string"},
 		{Avro, record(`{"name":"a","type":"int"},{"name":"a","type":"int"}`), "twice"},
 		{Avro, record(`{"name":"a","type":` + record("") + `}`), "two different definitions"},
 		{Protobuf, "message", "syntax error"},
@@ -57,11 +59,15 @@ func TestInvalidSchemas(t *testing.T) {
 		{JSON, `{"properties":{"a":1}}`, "properties/a must be an object"},
 		{JSON, `{"required":true}`, "must be an array"},
 		{JSON, `{"multipleOf":0}`, "positive"},
-		{JSON, `{"maxLength":-1}`, "not negative"},
+		{JSON, `{"maxLength":1.5}`, "must be an integer"},
 		{JSON, `{"pattern":"("}`, "invalid pattern"},
 		{JSON, `{"$ref":"#/definitions/none"}`, "points to nothing"},
+		{JSON, `{"items":{"$ref":"#/$defs/a"},"$defs":{"a":{"not":{"$ref":"#/$defs/b"}},"b":{"type":"text"}}}`, "not one of"},
+		{JSON, `{"items":{"$ref":"#a"},"definitions":{"a":{"$id":"#a","required":true}}}`, "must be an array"},
+		{JSON, `{` + modern + `,"$dynamicRef":"b#a","$defs":{"a":{"$dynamicAnchor":"a","not":1},"b":{"$id":"b","$dynamicAnchor":"a"}}}`, "must be an object"},
+		{JSON, `{"if":{},"then":1}`, "must be an object"},
 		{JSON, `{"$ref":"#"}`, "back to itself"},
-		{JSON, `{"definitions":{"a":{"not":{"$ref":"#/definitions/b"}},"b":{"anyOf":[{"$ref":"#/definitions/a"}]}}}`, "back to itself"},
+		{JSON, `{"$ref":"#/definitions/a","definitions":{"a":{"not":{"$ref":"#/definitions/b"}},"b":{"anyOf":[{"$ref":"#/definitions/a"}]}}}`, "back to itself"},
 	} {
 		if _, err := Parse(c.kind, c.text, nil); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %s", c.text, err, c.want)
@@ -87,16 +93,17 @@ func TestReferencesReachNoFileAndNoServer(t *testing.T) {
 	}
 	for _, place := range []string{"", "./", filepath.ToSlash(dir) + "/", "file://" + filepath.ToSlash(dir) + "/", server.URL + "/"} {
 		for text, kind := range map[string]Type{
-			`{"$ref":"` + place + `a.json"}`:                         JSON,
-			`{"$id":"` + place + `b.json","not":{"$ref":"a.json"}}`:  JSON,
-			`{` + modern + `,"$dynamicRef":"` + place + `a.json"}`:   JSON,
-			`{"definitions":{"a":{"$ref":"` + place + `a.json#/"}}}`: JSON,
-			proto3 + `import "` + place + `a.proto";`:                Protobuf,
+			`{"$ref":"` + place + `a.json"}`:                                                  JSON,
+			`{"$id":"` + place + `b.json","not":{"$ref":"a.json"}}`:                           JSON,
+			`{` + modern + `,"$dynamicRef":"` + place + `a.json"}`:                            JSON,
+			`{"$ref":"#/definitions/a","definitions":{"a":{"$ref":"` + place + `a.json#/"}}}`: JSON,
+			proto3 + `import "` + place + `a.proto";`:                                         Protobuf,
 		} {
 			if _, err := Parse(kind, text, nil); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "reference") {
 				t.Errorf("%s: %v", text, err)
 			}
 		}
+		parse(t, JSON, `{"definitions":{"unused":{"$ref":"`+place+`a.json"}}}`)
 		parse(t, JSON, `{"$schema":"`+place+`a.json"}`)
 	}
 	if n := connections.Load(); n > 0 {

@@ -55,7 +55,7 @@ var payloadCases = []struct {
 	{JSON, `{"properties":{"a":{"type":"integer"}}}`, `{"a":"secret"}`, "property a: the value violates type"},
 	{JSON, `{"required":["a"]}`, `{}`, "property a: the value violates required"},
 	{JSON, `{"additionalProperties":false}`, `{"secret":1}`, "additionalProperties"},
-	{JSON, `{}`, `{"secret":1} {}`, "invalid JSON at byte"},
+	{JSON, `{}`, `{"secret":1} {}`, "invalid JSON at line 1, column 14"},
 	{JSON, `{}`, "\"\xff\"", "UTF-8"},
 	{JSON, `{"pattern":"^(?=.*\\d)(?!admin)\\p{L}+\\d$"}`, `"größe1"`, ""},
 	{JSON, `{"pattern":"^(?=.*\\d)(?!admin)\\p{L}+\\d$"}`, `"admin1"`, "pattern"},

@@ -101,6 +101,21 @@ func (s *Schema) Text() string { return s.parsed.Text() }
 // options and Protobuf fields no longer matters. Parsing it yields a schema whose Text and Normalized both equal it.
 func (s *Schema) Normalized() string { return s.parsed.Normalized() }
 
+// Lenient reports whether the schema or a dependency violates its specification in a way that Confluent accepts. Nodes
+// that lack level 2 of the registry's feature cannot parse such a schema.
+func (s *Schema) Lenient() bool {
+	p, ok := s.parsed.(interface{ Lenient() bool })
+	return ok && p.Lenient()
+}
+
+// AvroIdentity returns avro.Schema.Identity, or "" for the other formats, which Confluent compares by their text.
+func (s *Schema) AvroIdentity(inline bool) string {
+	if p, ok := s.parsed.(*avro.Schema); ok {
+		return p.Identity(inline)
+	}
+	return ""
+}
+
 // Format returns the schema as the API's parameter "format" selects it. "serialized" is the base64 descriptor of a
 // Protobuf schema, and "resolved" is an Avro schema with its references inlined. Anything else yields Text.
 func (s *Schema) Format(format string) string {

@@ -291,6 +291,71 @@ func TestCompatibility(t *testing.T) {
 	}
 }
 
+func TestConflictsNameTheFieldWithinAUnion(t *testing.T) {
+	optional := func(price string) string {
+		return record(`{"name":"item","type":["null",{"type":"record","name":"Item","fields":[{"name":"price","type":` + price + `}]}]}`)
+	}
+	item := func(price string) string { return `{"type":"object","properties":{"price":{"type":"` + price + `"}}}` }
+	choice := func(price string) string { return `{"oneOf":[{"type":"null"},` + item(price) + `]}` }
+	nullable := func(price string) string { return strings.Replace(item(price), `"object"`, `["null","object"]`, 1) }
+	for _, c := range []struct {
+		kind           Type
+		reader, writer string
+		want           []string
+	}{
+		{Avro, optional(`"int"`), optional(`"string"`), []string{"in field R.item (path '/fields/0/type/1')", "in field Item.price"}},
+		{Avro, optional(`["null","int"]`), optional(`"string"`), []string{"in field R.item", "in field Item.price"}},
+		{JSON, choice("integer"), choice("string"), []string{"COMBINED_TYPE_SUBSCHEMAS_CHANGED", "'/oneOf/1/properties/price'"}},
+		{JSON, choice("integer"), item("string"), []string{"TYPE_CHANGED", "'/oneOf/1/properties/price'"}},
+		{JSON, nullable("integer"), nullable("string"), []string{"COMBINED_TYPE_SUBSCHEMAS_CHANGED", "'/properties/price'"}},
+	} {
+		messages := conflicts(t, parse(t, c.kind, c.reader), parse(t, c.kind, c.writer))
+		for i, want := range c.want {
+			if len(messages) <= i || !strings.Contains(messages[i], want) {
+				t.Errorf("reader %s\nwriter %s\ngot %q, want %s", c.reader, c.writer, messages, want)
+			}
+		}
+	}
+}
+
+// TestLenientSchemas has schemas that Confluent Schema Registry 8.1 accepts, each with a valid and an invalid payload.
+func TestLenientSchemas(t *testing.T) {
+	const integer = `"type":"integer",`
+	for _, c := range []struct {
+		kind                 Type
+		text, valid, invalid string
+	}{
+		{Avro, record(`{"name":"unit-price","type":"int"},{"name":"","type":"null"}`), "\x02", ""},
+		{Avro, `{"type":"enum","name":"db-1.2fa","aliases":["a b",""],"symbols":["n/a",""]}`, "\x02", "\x04"},
+		{JSON, `{` + integer + `"definitions":{"a":{"type":"text"},"b":{"$ref":"#/none"},"c":1,"d":{"pattern":"("}}}`, "1", `"a"`},
+		{JSON, `{` + integer + `"definitions":{"a":{"$ref":"#/definitions/a"}}}`, "1", `"a"`},
+		{JSON, `{` + integer + `"definitions":[]}`, "1", `"a"`},
+		{JSON, `{"$ref":"#/$defs/a/items","$defs":{"a":{"required":true,"items":{"type":"integer"}}}}`, "1", `"a"`},
+		{JSON, `{` + modern + `,` + integer + `"then":1}`, "1", `"a"`},
+		{JSON, `{"minLength":1,"maxLength":-1}`, `"a"`, `""`},
+		{JSON, `{"multipleOf":-2}`, "4", "3"},
+		{JSON, `{"pattern":"^[\\p{IsLatin}\\p{Digit}]\\P{script=Latin}$"}`, `"äλ"`, `"λä"`},
+		{JSON, `{"type":"string","pattern":"^[^\\p{InGreek}]$"}`, `"a"`, "1"},
+		{JSON, `{"type":"array","items":{"$ref":"http://json-schema.org/draft-07/schema#"}}`, `[{}]`, "1"},
+	} {
+		s := parse(t, c.kind, c.text)
+		errValid, errInvalid := s.Validate(Frame{}, []byte(c.valid)), s.Validate(Frame{}, []byte(c.invalid))
+		if !s.Lenient() || errValid != nil || errInvalid == nil || conflicts(t, s, parse(t, c.kind, c.text)) != nil {
+			t.Errorf("%s: lenient is %t; the valid payload: %v; the invalid payload: %v", c.text, s.Lenient(), errValid, errInvalid)
+		}
+	}
+	for _, c := range compatibilityCases {
+		if parse(t, c.kind, c.reader).Lenient() {
+			t.Errorf("%s is lenient", c.reader)
+		}
+	}
+	library := Dependency{Name: "lib.json", Text: `{"definitions":{"good":{},"bad":{"type":"text"}}}`}
+	_, err := Parse(JSON, `{"$ref":"lib.json#/definitions/bad"}`, []Dependency{library})
+	if !parse(t, JSON, `{"$ref":"lib.json#/definitions/good"}`, library).Lenient() || !strings.Contains(fmt.Sprint(err), "reference lib.json") {
+		t.Errorf("an invalid definition of a dependency: %v", err)
+	}
+}
+
 func TestLevels(t *testing.T) {
 	levels := []Level{None, Backward, BackwardTransitive, Forward, ForwardTransitive, Full, FullTransitive}
 	for history, want := range map[string]string{ // the last is the new schema; the digits are the versions that conflict

@@ -52,6 +52,16 @@ var registryMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "registry-reference-skips-acl",
+		Bug:   "a client gains access to a schema by referencing it",
+		Tests: tests{"internal/registry": "TestAReferenceRevealsNothingElse"},
+		Edits: []edit{{
+			File: "internal/registry/references.go",
+			Old:  `v != nil && c.readable(v) {`,
+			New:  `v != nil && (c.readable(v) || MUTATED) {`,
+		}},
+	},
+	{
 		Name:  "registry-alias-skips-acl",
 		Bug:   "an alias grants access to its target",
 		Tests: tests{"internal/registry": "TestPermissions"},

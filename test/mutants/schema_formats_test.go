@@ -26,9 +26,9 @@ var schemaFormatMutants = []mutant{
 		Bug:   "a JSON schema that applies itself to the same value is accepted",
 		Tests: tests{"internal/schema": "TestInvalidSchemas"},
 		Edits: []edit{{
-			File: "internal/schema/jsonschema/references.go",
-			Old:  `&& hasCycle(c.nodes)`,
-			New:  `&& hasCycle(c.nodes) && !MUTATED`,
+			File: "internal/schema/jsonschema/used.go",
+			Old:  `&& hasCycle(used)`,
+			New:  `&& hasCycle(used) && !MUTATED`,
 		}},
 	},
 }

@@ -59,6 +59,7 @@ User:billing   ALLOW        READ        GROUP      billing   LITERAL   *
 		{"list --user guest --topic staff --format name", 0, "--deny guest --operation read --topic staff\n"},
 		{"delete --deny guest --topic wages,staff --yes", 0, "deleted 2 ACLs"},
 		{"create --deny guest --operation read --topic a --host 10.0.0.1,10.0.0.2 --dry-run", 0, "dry run: 2 ACLs would be created"},
+		{"create --allow shop --operation write --topic common/address.proto --dry-run", 0, "dry run: 1 ACL would be created"},
 		{"create --deny guest --operation read --topic wages,", 2, "--topic is empty"},
 		{"create --deny guest --operation read --topic wages;staff", 2, `--topic "wages;staff" would match no topic`},
 

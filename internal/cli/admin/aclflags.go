@@ -131,8 +131,9 @@ func (f *aclFlags) possibleLists() (flags []string) {
 	return flags
 }
 
-// topicPattern matches the names of topics, their prefixes, and the wildcard.
-var topicPattern = regexp.MustCompile(`^([A-Za-z0-9._-]+|\*)$`)
+// topicPattern matches the names of topics, their prefixes, and the wildcard. It also matches paths, under which serializers
+// register imported schemas: the registry applies topic ACLs to those subjects.
+var topicPattern = regexp.MustCompile(`^([A-Za-z0-9._-]+|\*|.*/.*)$`)
 
 // resources lists what the flags name.
 func (f *aclFlags) resources() ([]aclResource, error) {

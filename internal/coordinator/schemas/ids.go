@@ -97,10 +97,10 @@ func (s *State) Resolve(key schema.Key) (*Resolved, error) {
 	return r, nil
 }
 
-// Guard returns an error if a request may not read a subject. A nil Guard allows all.
-type Guard func(subject string) error
+// Guard returns an error if a request may not read a version, which is nil if the subject lacks it. A nil Guard allows all.
+type Guard func(subject string, v *Version) error
 
-// Parse compiles a stored schema. The guard sees every subject that it references, directly or indirectly.
+// Parse compiles a stored schema. The guard sees every version that it references, directly or indirectly.
 func (s *State) Parse(stored *Schema, guard Guard) (*schema.Schema, error) {
 	dependencies, err := s.dependencies(stored.References, guard)
 	if err != nil {
@@ -130,12 +130,12 @@ func (s *State) dependencies(references []Reference, guard Guard) ([]schema.Depe
 }
 
 func (s *State) referenced(r Reference, f Filter, guard Guard) (*Version, error) {
+	v, err := s.Version(r.Subject, r.Version, f)
 	if guard != nil {
-		if err := guard(r.Subject); err != nil {
+		if err := guard(r.Subject, v); err != nil {
 			return nil, err
 		}
 	}
-	v, err := s.Version(r.Subject, r.Version, f)
 	if err != nil {
 		return nil, invalidSchema("it references version %d of subject '%s', which does not exist; register that first.", r.Version, r.Subject)
 	}

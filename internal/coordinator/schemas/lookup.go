@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/avro"
 )
 
 // Submission is a schema as a client sends it to a subject.
@@ -20,7 +21,7 @@ type Submission struct {
 	Normalize bool
 	// Version is 0 unless the client expects a number, or Latest to compare the schema with the latest version only.
 	Version int32
-	// Guard sees the subjects that the schema references directly.
+	// Guard sees the versions that the schema references directly.
 	Guard Guard
 
 	// An ID makes the submission an import. The other fields are optional, and apply only to imports.
@@ -38,6 +39,8 @@ type candidate struct {
 	normalized bool
 	// loose makes the candidate match every schema with its normal form. That requires parsing each of them.
 	loose bool
+	// identity makes an Avro candidate match the schemas that Confluent considers equal. It is empty for an exact search.
+	identity string
 }
 
 // compile parses a submission. The filter selects the versions that it may reference.
@@ -133,9 +136,23 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 	return v, err
 }
 
-// find returns the newest version that has the first candidate, or else the next. It prefers live versions. Unless wanted
-// is empty, it must be the version's versionProperty, or its number if it has none.
-func (s *State) find(ctx context.Context, versions []*Version, wanted string, candidates ...*candidate) (deleted *Version, _ error) {
+// find returns the version that has the text of a candidate, or else one with an equal Avro schema. The text comes first,
+// because equal schemas can have different IDs, and each client must keep finding its own.
+func (s *State) find(ctx context.Context, versions []*Version, wanted string, candidates ...*candidate) (*Version, error) {
+	v, err := s.findFirst(ctx, versions, wanted, candidates)
+	if v != nil || err != nil || candidates[0].Type != schema.Avro {
+		return v, err
+	}
+	equal, identity := make([]*candidate, len(candidates)), candidates[0].parsed.AvroIdentity(false)
+	for i, c := range candidates {
+		equal[i] = &candidate{Content: c.Content, identity: identity}
+	}
+	return s.findFirst(ctx, versions, wanted, equal)
+}
+
+// findFirst returns the newest version that has the first candidate, or else the next. It prefers live versions. Unless
+// wanted is empty, it must be the version's versionProperty, or its number if it has none.
+func (s *State) findFirst(ctx context.Context, versions []*Version, wanted string, candidates []*candidate) (deleted *Version, _ error) {
 	for _, c := range candidates {
 		metadata := c.Metadata.withVersion("")
 		for _, v := range slices.Backward(versions) {
@@ -158,6 +175,9 @@ func (s *State) find(ctx context.Context, versions []*Version, wanted string, ca
 }
 
 func (s *State) sameSchema(c *candidate, stored *Schema) bool {
+	if c.identity != "" {
+		return s.equalAvro(c, stored)
+	}
 	if c.Type == schema.Avro && stored.Type == schema.Avro && len(c.References) == 0 && len(stored.References) > 0 {
 		// Java's generated classes carry their schema with all references inlined.
 		parsed, err := s.Parse(stored, nil)
@@ -168,6 +188,15 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 		return err == nil && parsed.Normalized() == c.parsed.Normalized()
 	}
 	return c.Type == stored.Type && c.Text == stored.Text && slices.Equal(c.References, stored.References)
+}
+
+func (s *State) equalAvro(c *candidate, stored *Schema) bool {
+	inline := len(c.References) == 0 && len(stored.References) > 0
+	if stored.Type != schema.Avro || !inline && (!slices.Equal(c.References, stored.References) || !avro.MayBeIdentical(c.Text, stored.Text)) {
+		return false
+	}
+	parsed, err := s.Parse(stored, nil)
+	return err == nil && parsed.AvroIdentity(inline) == c.identity
 }
 
 // Check returns the reasons why a submission is not compatible with versions of its subject, which are ordered oldest first.

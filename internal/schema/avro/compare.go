@@ -24,6 +24,15 @@ type comparer struct {
 	// ambiguous is a field that matches several fields of a writer. Java fails the whole check for it, even in a branch of a
 	// union that does not apply.
 	ambiguous string
+	place     string // the innermost field of the reader, with its record
+}
+
+// conflict records a conflict with the name of its field, because Confluent's paths have only indexes.
+func (c *comparer) conflict(kind, problem, detail string) bool {
+	if c.place != "" && c.Recording() {
+		problem += fmt.Sprintf(", in field %.300s", c.place)
+	}
+	return c.Conflict(kind, problem, detail)
 }
 
 func (c *comparer) reads(reader, writer *Type) bool {
@@ -49,11 +58,9 @@ func (c *comparer) resolve(reader, writer *Type) bool {
 		}
 		return ok
 	case reader.Kind == Union:
-		return c.Try(func() bool {
-			return slices.ContainsFunc(reader.Branches, func(branch *Type) bool { return c.reads(branch, writer) })
-		}) || c.Conflict("MISSING_UNION_BRANCH", "has a union in which no branch can read a type of {writer}", writer.FullName())
+		return c.branches(reader, writer)
 	case reader.Kind != writer.Kind:
-		return promotes(writer.Kind, reader.Kind) || c.Recording() && c.Conflict("TYPE_MISMATCH", "has a type that cannot read the type of {writer}",
+		return promotes(writer.Kind, reader.Kind) || c.Recording() && c.conflict("TYPE_MISMATCH", "has a type that cannot read the type of {writer}",
 			fmt.Sprintf("reader type: %s not compatible with writer type: %s", strings.ToUpper(reader.Kind.String()), strings.ToUpper(writer.Kind.String())))
 	case reader.Kind == Array:
 		return c.readsAt("items", reader.Element, writer.Element)
@@ -70,8 +77,25 @@ func (c *comparer) resolve(reader, writer *Type) bool {
 		return c.At("symbols", func() bool { return c.symbols(reader, writer) }) && named
 	}
 	return (reader.Size == writer.Size || c.At("size", func() bool {
-		return c.Conflict("FIXED_SIZE_MISMATCH", "has a fixed type of another size than {writer}", fmt.Sprintf("expected: %d, found: %d", writer.Size, reader.Size))
+		return c.conflict("FIXED_SIZE_MISMATCH", "has a fixed type of another size than {writer}", fmt.Sprintf("expected: %d, found: %d", writer.Size, reader.Size))
 	})) && named
+}
+
+// branches reports whether a branch of the reader's union can read a type. If none can, it also records why the branch with
+// the same name cannot.
+func (c *comparer) branches(reader, writer *Type) bool {
+	if c.Try(func() bool {
+		return slices.ContainsFunc(reader.Branches, func(branch *Type) bool { return c.reads(branch, writer) })
+	}) {
+		return true
+	}
+	c.conflict("MISSING_UNION_BRANCH", "has a union in which no branch can read a type of {writer}", writer.FullName())
+	if c.Recording() {
+		if i := slices.IndexFunc(reader.Branches, func(branch *Type) bool { return branch.FullName() == writer.FullName() }); i >= 0 {
+			c.reads(reader.Branches[i], writer)
+		}
+	}
+	return false
 }
 
 func promotes(from, to Kind) bool {
@@ -84,7 +108,7 @@ func (c *comparer) names(reader, writer *Type) bool {
 	// Java spells an alias outside all namespaces with a leading dot if its type has a namespace, so it matches no name.
 	aliasesApply := namespace == "" || writerNamespace != ""
 	return name == writerName || aliasesApply && c.Spend(len(reader.aliases)) && slices.Contains(reader.aliases, writer.Name) ||
-		c.Recording() && c.Conflict("NAME_MISMATCH", "names a type differently than {writer}, without an alias", "expected: "+writer.Name)
+		c.Recording() && c.conflict("NAME_MISMATCH", "names a type differently than {writer}, without an alias", "expected: "+writer.Name)
 }
 
 func (c *comparer) symbols(reader, writer *Type) bool {
@@ -98,15 +122,19 @@ func (c *comparer) symbols(reader, writer *Type) bool {
 		}
 	}
 	return len(missing) == 0 ||
-		c.Conflict("MISSING_ENUM_SYMBOLS", "has an enum without a default that lacks symbols of {writer}", "["+strings.Join(missing, ", ")+"]")
+		c.conflict("MISSING_ENUM_SYMBOLS", "has an enum without a default that lacks symbols of {writer}", "["+strings.Join(missing, ", ")+"]")
 }
 
 func (c *comparer) fields(reader, writer *Type) bool {
-	ok := true
+	ok, outer := true, c.place
+	defer func() { c.place = outer }()
 	for i := range reader.Fields {
 		field := &reader.Fields[i]
 		if !c.Spend(1 + len(field.aliases)) {
 			return false
+		}
+		if c.Recording() {
+			c.place = reader.Name + "." + field.Name
 		}
 		ok = c.At(strconv.Itoa(i), func() bool { return c.field(field, writer) }) && ok
 	}
@@ -127,9 +155,9 @@ func (c *comparer) field(field *Field, writer *Type) bool {
 		return c.readsAt("type", field.Type, writer.Fields[at].Type)
 	}
 	return field.Default != nil ||
-		c.Conflict("READER_FIELD_MISSING_DEFAULT_VALUE", "has a field without a default value that {writer} lacks", field.Name)
+		c.conflict("READER_FIELD_MISSING_DEFAULT_VALUE", "has a field without a default value that {writer} lacks", field.Name)
 }
 
 func (c *comparer) ambiguousField(name string) bool {
-	return c.Conflict("AMBIGUOUS_FIELD_ALIAS", "has a field whose name and aliases match several fields of {writer}", name)
+	return c.conflict("AMBIGUOUS_FIELD_ALIAS", "has a field whose name and aliases match several fields of {writer}", name)
 }

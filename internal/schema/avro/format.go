@@ -12,7 +12,8 @@ type style struct {
 	sorted bool // sort properties and aliases
 	inline bool // define the types of dependencies
 	// outline writes only what two definitions of a name must agree on: no docs, no aliases, and other named types by name.
-	outline bool
+	outline  bool
+	identity bool // see Schema.Identity
 }
 
 type printer struct {
@@ -53,6 +54,14 @@ func (p *printer) text(name, value string) {
 func (p *printer) member(name string, v *input.Value) {
 	if v != nil {
 		p.key(name)
+		p.json(v)
+	}
+}
+
+func (p *printer) json(v *input.Value) {
+	if p.identity {
+		p.identityValue(v)
+	} else {
 		p.out = v.Append(p.out, p.sorted)
 	}
 }
@@ -155,7 +164,7 @@ func (p *printer) fields(fields []Field, namespace string) {
 		p.key("type")
 		p.value(f.Type, namespace)
 		p.doc(f.doc)
-		p.member("default", f.Default)
+		p.fieldDefault(f)
 		if f.order != "" {
 			p.text("order", f.order)
 		}

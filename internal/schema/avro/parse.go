@@ -16,13 +16,13 @@ import (
 const maxName = 1000
 
 // Parse parses a schema whose dependencies each follow those that they use. Like Confluent, it does not validate the
-// defaults of fields, and it accepts the letters of all scripts in names.
+// defaults of fields, and it accepts any characters in names.
 func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
 	return parse(text, dependencies, false)
 }
 
-// ParseLax also accepts invalid names, aliases, sort orders and enum defaults, which other registries may store and which
-// do not affect the binary encoding.
+// ParseLax also accepts invalid aliases, sort orders and enum defaults, which other registries may store and which do
+// not affect the binary encoding.
 func ParseLax(text string, dependencies []input.Dependency) (*Schema, error) {
 	return parse(text, dependencies, true)
 }
@@ -46,7 +46,7 @@ func parse(text string, dependencies []input.Dependency, lax bool) (*Schema, err
 	if err := input.CheckLimits(printed); err != nil {
 		return nil, err
 	}
-	return &Schema{root: root, text: string(printed)}, nil
+	return &Schema{root: root, text: string(printed), lenient: p.lenient}, nil
 }
 
 // parser builds the types of a schema and its dependencies. After an error, its results are incomplete but not nil.
@@ -55,6 +55,7 @@ type parser struct {
 	forward  []*Type // used before their definition
 	repeated []*Type // further definitions of a name
 	lax      bool
+	lenient  bool // see Schema.Lenient
 	err      error
 }
 
@@ -217,7 +218,7 @@ func (p *parser) fields(t *Type, v *input.Value) {
 	t.index = map[string]int{}
 	for _, item := range p.list(v, "fields", t.Name) {
 		f := Field{Name: item.Get("name").Text(), Default: item.Get("default"), doc: doc(item)}
-		if f.Name == "" {
+		if item.Get("name").Kind() != input.String {
 			p.fail("a field of %s has no name", t.Name)
 		}
 		p.declare(t, f.Name)
@@ -237,6 +238,9 @@ func (p *parser) fields(t *Type, v *input.Value) {
 func (p *parser) symbols(t *Type, v *input.Value) {
 	t.index = map[string]int{}
 	for _, item := range p.list(v, "symbols", t.Name) {
+		if item.Kind() != input.String {
+			p.reject("a symbol of enum %s is not a string", t.Name)
+		}
 		p.declare(t, item.Text())
 		t.Symbols = append(t.Symbols, item.Text())
 	}
@@ -265,16 +269,14 @@ func (p *parser) declare(t *Type, name string) {
 	t.index[name] = len(t.index)
 }
 
-// checkName checks a name without its namespace. Namespaces are free, as before Avro 1.12: connectors derive them from
-// the names of hosts and databases.
+// checkName records whether a name, without its namespace, violates the specification. Connectors derive names from those
+// of tables and columns.
 func (p *parser) checkName(name string) {
 	valid := name != ""
 	for i, r := range name {
 		valid = valid && (r == '_' || unicode.IsLetter(r) || i > 0 && unicode.IsDigit(r))
 	}
-	if !valid {
-		p.reject("invalid name %.200q: use letters, digits and underscores, and do not start with a digit", name)
-	}
+	p.lenient = p.lenient || !valid
 }
 
 func (p *parser) aliases(v *input.Value, namespace string) (names []string) {

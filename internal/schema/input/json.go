@@ -1,6 +1,7 @@
 package input
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -190,8 +191,21 @@ func checkJSON(data []byte) error {
 	if err := CheckLimits(data); err != nil || json.Valid(data) {
 		return err
 	}
-	syntax, _ := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage)))
-	return fmt.Errorf("invalid JSON at byte %d of %d", syntax.Offset, len(data))
+	return fmt.Errorf("invalid JSON at %s", LocateSyntaxError(data))
+}
+
+// LocateSyntaxError describes the place of the first error in an invalid JSON text. Columns count characters.
+func LocateSyntaxError(data []byte) string {
+	// The offset of an error in the last byte would otherwise equal that of a truncated text.
+	padded := append(slices.Clip(data), ' ')
+	at, remark := len(data), ", where the text ends too early"
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(padded, new(json.RawMessage)))
+	if ok && int(syntax.Offset) <= len(data) {
+		at, remark = max(0, int(syntax.Offset)-1), ""
+	}
+	before := data[:at]
+	line := before[bytes.LastIndexByte(before, '\n')+1:]
+	return fmt.Sprintf("line %d, column %d%s", bytes.Count(before, []byte("\n"))+1, utf8.RuneCount(line)+1, remark)
 }
 
 // CheckLimits bounds the nesting of a JSON text, the size of its tree, and its numbers: exact arithmetic with 1e999999999 would
@@ -244,7 +258,7 @@ func closingQuote[T string | []byte](data T, opening int) int {
 	return i
 }
 
-// BlankComments replaces the comments of Java in a JSON text with spaces.
+// BlankComments replaces the comments of Java in a JSON text with spaces. It keeps the line breaks, for error messages.
 func BlankComments(text string) []byte {
 	data := []byte(text)
 	for i := 0; i < len(data); i++ {
@@ -263,7 +277,9 @@ func BlankComments(text string) []byte {
 			length += len("/**/")
 		}
 		for j := range length {
-			data[i+j] = ' '
+			if data[i+j] != '\n' {
+				data[i+j] = ' '
+			}
 		}
 		i += max(0, length-1)
 	}

@@ -2,6 +2,7 @@ package jsonschema
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
@@ -60,8 +61,12 @@ func (c *comparer) compare(reader, writer shape) bool {
 			reader.aspect == "number" || writer.aspect == "integer" || c.Conflict("TYPE_NARROWED", "accepts only integers, unlike {writer}", ""))
 	case reader.aspect != writer.aspect:
 		// Kafka Connect's converter has written decimals both as strings and as numbers.
-		return r.source.Get("connect.type").Text() == "bytes" && w.source.Get("connect.type").Text() == "bytes" ||
-			c.Conflict("TYPE_CHANGED", "has another type than {writer}", "")
+		if r.source.Get("connect.type").Text() == "bytes" && w.source.Get("connect.type").Text() == "bytes" {
+			return true
+		}
+		c.Conflict("TYPE_CHANGED", "has another type than {writer}", "")
+		c.explain(reader, []shape{writer})
+		return false
 	}
 	switch reader.aspect {
 	case "string":
@@ -99,10 +104,44 @@ func (c *comparer) combinations(reader, writer shape) bool {
 		return c.Conflict("COMBINED_TYPE_CHANGED", "combines subschemas in another way than {writer}", "")
 	}
 	pairs := match(len(writers), len(readers), func(i, j int) bool { return c.tryAt(from, readers[j], writers[i]) }, func() bool { return c.Spend(1) })
-	return all(
+	ok := all(
 		len(readers) <= len(writers) || to != "allOf" || c.Conflict("PRODUCT_TYPE_EXTENDED", "has more conditions than {writer}", ""),
 		len(readers) >= len(writers) || from == "allOf" || c.Conflict("SUM_TYPE_NARROWED", "has fewer alternatives than {writer}", ""),
 		pairs == min(len(readers), len(writers)) || c.Conflict("COMBINED_TYPE_SUBSCHEMAS_CHANGED", "has no compatible subschema for one of {writer}", ""))
+	if !ok {
+		c.explain(reader, writers)
+	}
+	return ok
+}
+
+// explain records the conflicts within a combination, so that the messages name the properties. It compares each shape that
+// no part of the reader covers with the part that has its type and its title.
+func (c *comparer) explain(reader shape, writers []shape) {
+	if !c.Recording() {
+		return
+	}
+	parts := c.partsOf(reader)
+	for _, writer := range writers {
+		isCounterpart := func(part shape) bool {
+			return part.aspect == writer.aspect && part.node.source.Get("title").Text() == writer.node.source.Get("title").Text()
+		}
+		i := slices.IndexFunc(parts, isCounterpart)
+		if !c.Spend(len(parts)) || !c.Recording() {
+			return
+		}
+		if i >= 0 && !slices.ContainsFunc(parts, func(part shape) bool { return c.tryAt(reader.criterion(), part, writer) }) {
+			c.coversPartAt(reader, i, parts[i], writer)
+		}
+	}
+}
+
+// coversPartAt compares a part of the reader. The part has a separate position only if a keyword lists it.
+func (c *comparer) coversPartAt(reader shape, index int, part, writer shape) {
+	if reader.aspect != reader.criterion() {
+		c.covers(part, writer)
+		return
+	}
+	c.At(reader.aspect+"/"+strconv.Itoa(index), func() bool { return c.covers(part, writer) })
 }
 
 func (c *comparer) values(keyword string, reader, writer map[string]bool) bool {

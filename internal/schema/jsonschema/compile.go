@@ -1,7 +1,7 @@
 package jsonschema
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -23,9 +23,13 @@ type compiler struct {
 	patterns map[string]*pattern
 	links    []link
 	err      error
-}
 
-func (c *compiler) fail(err error) { c.err = cmp.Or(c.err, err) }
+	reference string // the name of the dependency that is being compiled
+	current   *node  // whose keywords are being compiled
+	uses      map[*node][]*node
+	faults    map[*node]error
+	lenient   bool // see Schema.Lenient
+}
 
 // expect reports a value that is present, but not of a kind.
 func (c *compiler) expect(v *input.Value, kind input.Kind, keyword string) *input.Value {
@@ -40,23 +44,16 @@ func (c *compiler) expect(v *input.Value, kind input.Kind, keyword string) *inpu
 
 // schema compiles a value. Errors call it by a name.
 func (c *compiler) schema(v *input.Value, in *resource, name string) *node {
-	if v == nil || c.err != nil || c.nodes[v] != nil {
+	if v == nil || c.err != nil {
 		return c.nodes[v]
 	}
-	n := &node{source: v, resource: in, never: v.Literal() == "false"}
-	c.nodes[v] = n
-	if v.Kind() == input.Bool || c.expect(v, input.Object, name) == nil {
-		return n
+	n := c.nodes[v]
+	if n == nil {
+		n = &node{source: v, resource: in, never: v.Literal() == "false"}
+		c.nodes[v] = n
+		c.within(n, func() { keywords{c, n}.compile(name) })
 	}
-	c.identify(n)
-	k := keywords{c, n}
-	k.schemaMap("definitions")
-	k.schemaMap("$defs")
-	k.link("$ref", false)
-	if !n.ignoresSiblings() {
-		k.general()
-		n.stringRules, n.numberRules, n.arrayRules, n.objectRules = k.stringRules(), k.numberRules(), k.arrayRules(), k.objectRules()
-	}
+	c.use(n)
 	return n
 }
 
@@ -64,6 +61,23 @@ func (c *compiler) schema(v *input.Value, in *resource, name string) *node {
 type keywords struct {
 	c *compiler
 	n *node
+}
+
+func (k keywords) compile(name string) {
+	n := k.n
+	if n.source.Kind() == input.Bool || k.c.expect(n.source, input.Object, name) == nil {
+		return
+	}
+	k.c.identify(n)
+	k.c.unused(func() {
+		k.schemaMap("definitions")
+		k.schemaMap("$defs")
+	})
+	k.link("$ref", false)
+	if !n.ignoresSiblings() {
+		k.general()
+		n.stringRules, n.numberRules, n.arrayRules, n.objectRules = k.stringRules(), k.numberRules(), k.arrayRules(), k.objectRules()
+	}
 }
 
 // since holds the first draft of the keywords that draft 4 lacks. Earlier drafts ignore them.
@@ -153,8 +167,12 @@ func (k keywords) span(noun string) span {
 		if n == nil {
 			return -1
 		}
-		if !n.exact.IsInt() || n.exact.Sign() < 0 {
-			k.c.fail(fmt.Errorf("%s must be an integer that is not negative", keyword))
+		if !n.exact.IsInt() {
+			k.c.fail(fmt.Errorf("%s must be an integer", keyword))
+		}
+		if n.exact.Sign() < 0 { // generators write -1 for "unlimited"
+			k.c.lenient = true
+			return -1
 		}
 		return int(min(n.rounded, math.MaxInt32))
 	}
@@ -164,7 +182,9 @@ func (k keywords) span(noun string) span {
 func (k keywords) pattern(text string) *pattern {
 	c := k.c
 	if c.patterns[text] == nil && c.err == nil {
-		c.patterns[text], c.err = compilePattern(text)
+		p, err := compilePattern(text)
+		c.fail(err)
+		c.patterns[text], c.lenient = p, c.lenient || p != nil && p.hasJavaProperty
 	}
 	if len(c.patterns) > maxPatterns {
 		c.fail(input.Exceeded("the schema has more than %d patterns", maxPatterns))
@@ -197,7 +217,15 @@ func (k keywords) general() {
 		n.constant = keys(v)
 	}
 	n.allOf, n.anyOf, n.oneOf = k.schemaList("allOf"), k.schemaList("anyOf"), k.schemaList("oneOf")
-	n.not, n.condition, n.then, n.otherwise = k.schema("not"), k.schema("if"), k.schema("then"), k.schema("else")
+	n.not, n.condition = k.schema("not"), k.schema("if")
+	if n.condition != nil {
+		n.then, n.otherwise = k.schema("then"), k.schema("else")
+		return
+	}
+	k.c.unused(func() {
+		k.schema("then")
+		k.schema("else")
+	})
 }
 
 func keys(values ...*input.Value) map[string]bool {
@@ -225,7 +253,10 @@ func (k keywords) numberRules() *numberRules {
 	}
 	r := &numberRules{minimum: k.number("minimum"), maximum: k.number("maximum"), multipleOf: k.number("multipleOf")}
 	if r.multipleOf != nil && r.multipleOf.exact.Sign() <= 0 {
-		k.c.fail(fmt.Errorf("multipleOf must be positive, but is %v", r.multipleOf.rounded))
+		k.c.lenient = true
+		if r.multipleOf.exact.Sign() == 0 {
+			k.c.fail(errors.New("multipleOf must be positive, but is 0"))
+		}
 	}
 	if k.n.resource.draft > draft4 {
 		r.exclusiveMinimum, r.exclusiveMaximum = k.number("exclusiveMinimum"), k.number("exclusiveMaximum")

@@ -14,9 +14,14 @@ import (
 
 // Schema is a compiled schema.
 type Schema struct {
-	root *node
-	text string
+	root    *node
+	text    string
+	lenient bool
 }
+
+// Lenient reports whether the schema or a dependency is accepted only because Confluent accepts it, such as one with an
+// invalid definition that nothing uses.
+func (s *Schema) Lenient() bool { return s.lenient }
 
 // Text returns the schema without white space.
 func (s *Schema) Text() string { return s.text }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/dlclark/regexp2/v2"
 
@@ -21,28 +22,70 @@ var errPatternTimeout = input.Exceeded("matching the schema's patterns takes mor
 
 // pattern is a regular expression. Lookaheads need a backtracking engine, whose time only a timeout can bound.
 type pattern struct {
-	text   string
-	regexp *regexp2.Regexp
+	text            string
+	regexp          *regexp2.Regexp
+	hasJavaProperty bool
 }
 
 func compilePattern(text string) (*pattern, error) {
 	if len(text) > maxPattern {
 		return nil, input.Exceeded("a pattern is longer than %d bytes", maxPattern)
 	}
-	// In RE2 mode, as in ECMAScript, \d and \w are ASCII, and $ does not match before a final line feed.
-	re, err := regexp2.Compile(translateClasses(text), regexp2.RE2, regexp2.OptionMaxBacktrackingStackSize(1<<22))
+	translated := translateClasses(text, posixClass)
+	re, err := compileRegexp(translated)
+	hasJavaProperty := err != nil
+	if hasJavaProperty {
+		re, err = compileJavaProperties(translated)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("invalid pattern: %w", err)
 	}
 	re.MatchTimeout = patternTimeout
-	return &pattern{text, re}, nil
+	return &pattern{text, re, hasJavaProperty}, nil
+}
+
+func compileRegexp(text string) (*regexp2.Regexp, error) {
+	// In RE2 mode, as in ECMAScript, \d and \w are ASCII, and $ does not match before a final line feed.
+	return regexp2.Compile(text, regexp2.RE2, regexp2.OptionMaxBacktrackingStackSize(1<<22))
 }
 
 var javaClasses = []string{"Alnum", "Alpha", "ASCII", "Blank", "Cntrl", "Digit", "Graph", "Lower", "Print", "Punct", "Space", "Upper", "XDigit"}
 
-// translateClasses rewrites Java's \p{Alpha} as POSIX's [:alpha:]. Confluent compiles patterns with Java, so registered
-// schemas use these classes.
-func translateClasses(text string) string {
+// posixClass rewrites Java's \p{Alpha} as POSIX's [:alpha:].
+func posixClass(escape, name string) string {
+	if !slices.Contains(javaClasses, name) {
+		return ""
+	}
+	return "[:" + map[string]string{`\P`: "^"}[escape] + strings.ToLower(name) + ":]"
+}
+
+// compileJavaProperties compiles a pattern with Java's names of Unicode properties, such as \p{IsLatin}. If Go has no table for
+// a property, as for blocks, the pattern matches every text.
+func compileJavaProperties(text string) (*regexp2.Regexp, error) {
+	lacksTable := false
+	re, err := compileRegexp(translateClasses(text, func(escape, name string) string {
+		for _, prefix := range []string{"Is", "script=", "sc=", "general_category=", "gc="} {
+			property, found := strings.CutPrefix(name, prefix)
+			if found && (unicode.Scripts[property] != nil || unicode.Categories[property] != nil) {
+				return escape + "{" + property + "}"
+			}
+		}
+		hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+		if unicode.Scripts[name] != nil || !slices.ContainsFunc([]string{"Is", "In", "block=", "blk=", "java"}, hasPrefix) {
+			return ""
+		}
+		lacksTable = true
+		return `\w`
+	}))
+	if err == nil && lacksTable {
+		return compileRegexp("")
+	}
+	return re, err
+}
+
+// translateClasses replaces \p{name} and \P{name} with the members of a set that translate returns, unless that is "".
+// Confluent compiles patterns with Java, so registered schemas use Java's classes.
+func translateClasses(text string, translate func(escape, name string) string) string {
 	var out strings.Builder
 	for inSet := false; text != ""; {
 		token := text[:1]
@@ -53,10 +96,12 @@ func translateClasses(text string) string {
 			token = text[:min(2, len(text))]
 		}
 		text = text[len(token):]
-		if negation, ok := map[string]string{`\p`: "", `\P`: "^"}[token]; ok && strings.HasPrefix(text, "{") {
-			if name, rest, closed := strings.Cut(text[1:], "}"); closed && slices.Contains(javaClasses, name) {
-				if token, text = "[:"+negation+strings.ToLower(name)+":]", rest; !inSet {
-					token = "[" + token + "]"
+		if (token == `\p` || token == `\P`) && strings.HasPrefix(text, "{") {
+			name, rest, closed := strings.Cut(text[1:], "}")
+			if members := translate(token, name); closed && members != "" {
+				token, text = members, rest
+				if !inSet {
+					token = "[" + members + "]"
 				}
 			}
 		}

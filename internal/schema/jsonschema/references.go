@@ -2,7 +2,6 @@ package jsonschema
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -33,28 +32,33 @@ type link struct {
 
 // Parse compiles a schema. A $ref resolves only within the schema and its dependencies, whatever its scheme.
 func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
-	c := compiler{nodes: map[*input.Value]*node{}, byURL: map[string]*resource{}, byName: map[string]*resource{}, patterns: map[string]*pattern{}}
+	c := compiler{
+		nodes: map[*input.Value]*node{}, byURL: map[string]*resource{}, byName: map[string]*resource{}, patterns: map[string]*pattern{},
+		uses: map[*node][]*node{}, faults: map[*node]error{},
+	}
 	root := c.document(text, &resource{url: &url.URL{Scheme: "registry", Path: "/"}, draft: draft7}, "")
 	if c.err != nil {
 		return nil, c.err
 	}
 	for _, d := range dependencies {
+		c.reference = d.Name
 		dependency := c.document(d.Text, root.resource, d.Name)
 		if c.err != nil {
-			return nil, fmt.Errorf("reference %.200s: %w", d.Name, c.err)
+			return nil, c.err
 		}
 		c.byName[strings.TrimPrefix(d.Name, "./")] = dependency.resource
 	}
+	c.reference = ""
 	for i := 0; i < len(c.links) && c.err == nil; i++ { // a target can add links
-		c.resolve(c.links[i])
-	}
-	if c.err == nil && hasCycle(c.nodes) {
-		c.err = errors.New("a $ref leads back to itself without descending into a property or an item")
+		c.within(c.links[i].from, func() { c.resolve(c.links[i]) })
 	}
 	if c.err != nil {
 		return nil, c.err
 	}
-	return &Schema{root: root, text: string(root.source.Append(nil, false))}, nil
+	if err := c.checkUsed(root); err != nil {
+		return nil, err
+	}
+	return &Schema{root: root, text: string(root.source.Append(nil, false)), lenient: c.lenient}, nil
 }
 
 func (c *compiler) document(text string, parent *resource, name string) *node {
@@ -133,6 +137,11 @@ func (c *compiler) resolve(l link) {
 			r = cmp.Or(c.byURL[base.ResolveReference(relative).String()], r)
 		}
 	}
+	if r == nil && isMetaschema(location) {
+		// Confluent bundles or downloads the metaschemas. Here, they accept any value.
+		c.lenient = true
+		return
+	}
 	if r == nil {
 		c.fail(fmt.Errorf("$ref %.200q is not among the schema's references; register its target, and add a reference with that name", l.to))
 		return
@@ -144,14 +153,21 @@ func (c *compiler) resolve(l link) {
 	if v, within := c.follow(r, fragment); v != nil {
 		target = c.schema(v, within, "the target of a $ref")
 	}
-	switch {
-	case target == nil:
+	if target == nil {
 		c.fail(fmt.Errorf("$ref %.200q points to nothing", l.to))
-	case l.dynamic:
+		return
+	}
+	c.use(target)
+	if l.dynamic {
 		l.from.dynamicRef, l.from.dynamicAnchor, l.from.rebinds = target, fragment, r.dynamic[fragment] == target
-	default:
+	} else {
 		l.from.ref = target
 	}
+}
+
+func isMetaschema(location string) bool {
+	u, err := url.Parse(location)
+	return err == nil && u.Host == "json-schema.org" && strings.HasPrefix(u.Path, "/draft")
 }
 
 // follow returns the value at a JSON pointer, or nil, and the resource that contains it.
@@ -174,7 +190,7 @@ func (c *compiler) follow(r *resource, pointer string) (*input.Value, *resource)
 }
 
 // hasCycle reports whether a schema applies itself to the same value, which would never end.
-func hasCycle(nodes map[*input.Value]*node) bool {
+func hasCycle(nodes []*node) bool {
 	finished := map[*node]bool{} // false while a node is being visited
 	var visit func(n *node) bool
 	visit = func(n *node) bool {
@@ -193,5 +209,5 @@ func hasCycle(nodes map[*input.Value]*node) bool {
 		finished[n] = true
 		return found
 	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(nodes)), visit)
+	return slices.ContainsFunc(nodes, visit)
 }

@@ -30,6 +30,15 @@ func (a *Authorizer) Allowed(who Subject, op Operation, on ResourceType, name st
 	return a == nil || a.decide(&who, op, on, name).allowed
 }
 
+// Denied reports whether a binding denies an operation. If no binding applies, the operation is not denied in this sense.
+func (a *Authorizer) Denied(who Subject, op Operation, on ResourceType, name string) bool {
+	if a == nil {
+		return false
+	}
+	d := a.decide(&who, op, on, name)
+	return !d.allowed && d.rule != nil
+}
+
 // Explain is Allowed with the rule that decided, on one line.
 func (a *Authorizer) Explain(who Subject, op Operation, on ResourceType, name string) (allowed bool, rule string) {
 	if a == nil {

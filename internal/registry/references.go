@@ -1,0 +1,60 @@
+package registry
+
+import (
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+)
+
+// readable reports whether the client may read a version. Without the versions that it references, a schema decodes nothing,
+// so the permission for a subject extends to them, directly and indirectly. It does not extend to their other versions, and
+// an ACL that denies a subject wins.
+//
+// A client cannot gain a permission this way, because guard lets it reference only what it may already read.
+func (c *call) readable(v *schemas.Version) bool {
+	if c.visible(v.Subject) {
+		return true
+	}
+	pending, seen := []*schemas.Version{v}, map[*schemas.Version]bool{v: true}
+	for i := 0; i < len(pending); i++ {
+		if c.denied(pending[i].Subject) {
+			continue
+		}
+		for _, referrer := range c.state.Referrers(pending[i], schemas.All) { // soft-deleted schemas still decode records
+			if c.visible(referrer.Subject) {
+				return true
+			}
+			if !seen[referrer] {
+				pending, seen[referrer] = append(pending, referrer), true
+			}
+		}
+	}
+	return false
+}
+
+// guard is a schemas.Guard. Without a version, it requires permission for the whole subject. Its denial does not
+// reveal whether the version exists.
+func (c *call) guard(subject string, v *schemas.Version) error {
+	if c.visible(subject) || v != nil && c.readable(v) {
+		return nil
+	}
+	return c.require(acl.Describe, subject)
+}
+
+// findVersion runs a search for one version of the subject in the path. Without permission for the subject, the client gets
+// a version only if it is readable, and the same denial for every other outcome.
+func (c *call) findVersion(search func(subject string) (*schemas.Version, error)) (*schemas.Version, error) {
+	name, err := schemas.ParseSubject(c.vars["subject"])
+	if err == nil && !c.visible(name) && c.state.Target(name) == name {
+		if err := c.takeTurn(); err != nil {
+			return nil, err
+		}
+		if v, err := search(name); err == nil && c.readable(v) {
+			return v, nil
+		}
+	}
+	subject, err := c.subject(acl.Describe)
+	if err != nil {
+		return nil, err
+	}
+	return search(subject)
+}

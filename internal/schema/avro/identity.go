@@ -1,0 +1,74 @@
+package avro
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema/input"
+)
+
+// Identity returns a text that is equal for the schemas that Java considers equal. The order of properties, of aliases and
+// of the keys in defaults does not matter, nor does the spelling of a floating-point number. With inline, the types of
+// dependencies are defined in place.
+func (s *Schema) Identity(inline bool) string {
+	return string(format(s.root, style{sorted: true, inline: inline, identity: true}))
+}
+
+// MayBeIdentical reports false if two results of Text cannot have the same Identity. It is much faster than parsing them:
+// it compares the sums of their letters, which neither order nor the spelling of numbers affects.
+func MayBeIdentical(a, b string) bool { return sumOfLetters(a) == sumOfLetters(b) }
+
+func sumOfLetters(text string) (sum int) {
+	for _, b := range []byte(text) {
+		if b >= 'A' && b != 'e' && b != 'E' {
+			sum += int(b)
+		}
+	}
+	return sum
+}
+
+// identityValue writes a value with sorted members, and with each floating-point number in one spelling.
+func (p *printer) identityValue(v *input.Value) {
+	switch v.Kind() {
+	case input.Array:
+		p.raw("[")
+		for _, item := range v.Items() {
+			p.comma()
+			p.identityValue(item)
+		}
+		p.raw("]")
+	case input.Object:
+		p.raw("{")
+		for _, m := range input.SortMembers(v.Members()) {
+			p.member(m.Name, m.Value)
+		}
+		p.raw("}")
+	default:
+		if v.Kind() != input.Number || !strings.ContainsAny(v.Literal(), ".eE") || !p.float(v.Literal()) {
+			p.out = v.Append(p.out, false)
+		}
+	}
+}
+
+// fieldDefault writes the default of a field. Java reads a quoted default of a floating-point field as a number.
+func (p *printer) fieldDefault(f Field) {
+	if f.Default == nil {
+		return
+	}
+	p.key("default")
+	text := f.Default.Text()
+	isQuotedNumber := p.identity && (f.Type.Kind == Float || f.Type.Kind == Double) && json.Valid([]byte(text))
+	if !isQuotedNumber || !p.float(text) {
+		p.json(f.Default)
+	}
+}
+
+// float writes a number with an exponent, which tells it from an integer. It reports whether the text is such a number.
+func (p *printer) float(text string) bool {
+	f, err := strconv.ParseFloat(text, 64)
+	if err == nil {
+		p.out = strconv.AppendFloat(p.out, f, 'e', -1, 64)
+	}
+	return err == nil
+}
