@@ -101,9 +101,9 @@ func (s *Schema) Text() string { return s.parsed.Text() }
 // options and Protobuf fields no longer matters. Parsing it yields a schema whose Text and Normalized both equal it.
 func (s *Schema) Normalized() string { return s.parsed.Normalized() }
 
-// Lenient reports whether the schema or a dependency violates its specification in a way that Confluent accepts. Nodes
+// Irregular reports whether the schema or a dependency violates its specification in a way that Confluent accepts. Nodes
 // that lack level 2 of the registry's feature cannot parse such a schema.
-func (s *Schema) Lenient() bool {
+func (s *Schema) Irregular() bool {
 	p, ok := s.parsed.(interface{ Lenient() bool })
 	return ok && p.Lenient()
 }

@@ -318,8 +318,8 @@ func TestConflictsNameTheFieldWithinAUnion(t *testing.T) {
 	}
 }
 
-// TestLenientSchemas has schemas that Confluent Schema Registry 8.1 accepts, each with a valid and an invalid payload.
-func TestLenientSchemas(t *testing.T) {
+// TestIrregularSchemas has schemas that Confluent Schema Registry 8.1 accepts, each with a valid and an invalid payload.
+func TestIrregularSchemas(t *testing.T) {
 	const integer = `"type":"integer",`
 	for _, c := range []struct {
 		kind                 Type
@@ -340,18 +340,18 @@ func TestLenientSchemas(t *testing.T) {
 	} {
 		s := parse(t, c.kind, c.text)
 		errValid, errInvalid := s.Validate(Frame{}, []byte(c.valid)), s.Validate(Frame{}, []byte(c.invalid))
-		if !s.Lenient() || errValid != nil || errInvalid == nil || conflicts(t, s, parse(t, c.kind, c.text)) != nil {
-			t.Errorf("%s: lenient is %t; the valid payload: %v; the invalid payload: %v", c.text, s.Lenient(), errValid, errInvalid)
+		if !s.Irregular() || errValid != nil || errInvalid == nil || conflicts(t, s, parse(t, c.kind, c.text)) != nil {
+			t.Errorf("%s: irregular is %t; the valid payload: %v; the invalid payload: %v", c.text, s.Irregular(), errValid, errInvalid)
 		}
 	}
 	for _, c := range compatibilityCases {
-		if parse(t, c.kind, c.reader).Lenient() {
-			t.Errorf("%s is lenient", c.reader)
+		if parse(t, c.kind, c.reader).Irregular() {
+			t.Errorf("%s is irregular", c.reader)
 		}
 	}
 	library := Dependency{Name: "lib.json", Text: `{"definitions":{"good":{},"bad":{"type":"text"}}}`}
 	_, err := Parse(JSON, `{"$ref":"lib.json#/definitions/bad"}`, []Dependency{library})
-	if !parse(t, JSON, `{"$ref":"lib.json#/definitions/good"}`, library).Lenient() || !strings.Contains(fmt.Sprint(err), "reference lib.json") {
+	if !parse(t, JSON, `{"$ref":"lib.json#/definitions/good"}`, library).Irregular() || !strings.Contains(fmt.Sprint(err), "reference lib.json") {
 		t.Errorf("an invalid definition of a dependency: %v", err)
 	}
 }
