@@ -21,16 +21,26 @@ type node struct {
 	*client
 }
 
-func startNode(t *testing.T, o objectstore.Options) node {
-	env := []string{"CHRONIK_REMOTE_LOG_MANAGER_TASK_INTERVAL_MS=100", "CHRONIK_LOG_RETENTION_CHECK_INTERVAL_MS=100", "CHRONIK_LOG_LEVEL=debug"}
+// storeEnv returns the variables with which a node or command uses a store.
+func storeEnv(o objectstore.Options) (env []string) {
 	for name, value := range map[string]string{
 		"URL": o.URL, "ENDPOINT_URL": o.Endpoint, "REGION": o.Region, "TRUSTSTORE_LOCATION": o.CAFile, "AZURE_ACCOUNT": o.Account,
 		"ACCESS_KEY_ID": o.AccessKeyID, "SECRET_KEY": o.SecretKey, "ENCRYPTION_KEY_ID": o.EncryptionKey,
 	} {
 		env = append(env, "CHRONIK_REMOTE_STORAGE_"+name+"="+value)
 	}
+	return env
+}
+
+func runNode(t *testing.T, env []string) node {
 	process := proctest.Run(t, proctest.Config{Nodes: 1, Env: env}).Nodes[0]
-	n := node{process, newClient(t, process.Addr())}
+	return node{process, newClient(t, process.Addr())}
+}
+
+// startNode returns a node with a tiered topic.
+func startNode(t *testing.T, o objectstore.Options) node {
+	n := runNode(t, append(storeEnv(o),
+		"CHRONIK_REMOTE_LOG_MANAGER_TASK_INTERVAL_MS=100", "CHRONIK_LOG_RETENTION_CHECK_INTERVAL_MS=100", "CHRONIK_LOG_LEVEL=debug"))
 	must(t, n.create("orders", tiered))
 	n.produce("orders", 0, 4)
 	return n

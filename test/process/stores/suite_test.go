@@ -206,7 +206,7 @@ func (s suite) failedUpload(t *testing.T) {
 	}
 }
 
-// In a directory, deletions remove the folders that concurrent uploads need.
+// In a directory and in MinIO, deletions remove the folders that concurrent uploads need.
 func (s suite) concurrentRequests(t *testing.T) {
 	var clients errgroup.Group
 	for client := range 4 {
