@@ -149,6 +149,7 @@ func TestJSONSchemaTestSuite(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	metaschemaRef := regexp.MustCompile(`"\$ref":\s*"https?://json-schema.org/`) // validation ignores it
 	ran, skipped := 0, 0
 	for draft, metaschema := range drafts {
 		files, _ := filepath.Glob(filepath.Join(checkout, "tests", draft, "*.json"))
@@ -166,12 +167,15 @@ func TestJSONSchemaTestSuite(t *testing.T) {
 			}
 			for _, g := range groups {
 				s, err := parseWithRemotes(string(g.Schema), metaschema, remotes)
-				if filepath.Base(file) == "vocabulary.json" || strings.Contains(fmt.Sprint(err), "://json-schema.org/") {
+				if filepath.Base(file) == "vocabulary.json" || err == nil && metaschemaRef.Match(g.Schema) {
 					skipped += len(g.Tests)
 					continue
 				} else if err != nil {
 					t.Errorf("%s: %s: %v", file, g.Description, err)
 					continue
+				}
+				if s.Irregular() {
+					t.Errorf("%s: %s: the schema is irregular", file, g.Description)
 				}
 				for _, test := range g.Tests {
 					if err := s.Validate(Frame{}, test.Data); (err == nil) != test.Valid {

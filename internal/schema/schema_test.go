@@ -310,8 +310,8 @@ func TestConflictsNameTheFieldWithinAUnion(t *testing.T) {
 		{JSON, nullable("integer"), nullable("string"), []string{"COMBINED_TYPE_SUBSCHEMAS_CHANGED", "'/properties/price'"}},
 	} {
 		messages := conflicts(t, parse(t, c.kind, c.reader), parse(t, c.kind, c.writer))
-		for i, want := range c.want {
-			if len(messages) <= i || !strings.Contains(messages[i], want) {
+		for _, want := range c.want {
+			if len(messages) == 0 || !strings.Contains(messages[0], want) {
 				t.Errorf("reader %s\nwriter %s\ngot %q, want %s", c.reader, c.writer, messages, want)
 			}
 		}

@@ -90,11 +90,11 @@ func (c *comparer) branches(reader, writer *Type) bool {
 		return true
 	}
 	c.conflict("MISSING_UNION_BRANCH", "has a union in which no branch can read a type of {writer}", writer.FullName())
-	if c.Recording() {
+	c.Explain(func() {
 		if i := slices.IndexFunc(reader.Branches, func(branch *Type) bool { return branch.FullName() == writer.FullName() }); i >= 0 {
 			c.reads(reader.Branches[i], writer)
 		}
-	}
+	})
 	return false
 }
 

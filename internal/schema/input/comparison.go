@@ -96,6 +96,26 @@ func (c *Comparison) Conflict(kind, problem, detail string) bool {
 	return false
 }
 
+// Explain repeats a check that has failed in a trial, and adds its first innermost conflict to the latest message. Confluent
+// reports only that no alternative fits, and the list keeps Confluent's entries.
+func (c *Comparison) Explain(check func()) {
+	const separator = ", cause:"
+	count := len(c.messages)
+	if count == 0 || !c.Recording() {
+		return
+	}
+	check()
+	if len(c.messages) == count {
+		return
+	}
+	cause := c.messages[count]
+	if _, inner, ok := strings.Cut(cause, separator); ok {
+		cause = strings.TrimSuffix(inner, "}")
+	}
+	c.messages = c.messages[:count]
+	c.messages[count-1] = strings.TrimSuffix(c.messages[count-1], "}") + separator + cause + "}"
+}
+
 // position joins the path, and stops after a length.
 func (c *Comparison) position(length int) string {
 	n := 0

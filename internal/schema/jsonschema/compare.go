@@ -65,7 +65,7 @@ func (c *comparer) compare(reader, writer shape) bool {
 			return true
 		}
 		c.Conflict("TYPE_CHANGED", "has another type than {writer}", "")
-		c.explain(reader, []shape{writer})
+		c.Explain(func() { c.findCause(reader, []shape{writer}) })
 		return false
 	}
 	switch reader.aspect {
@@ -109,28 +109,26 @@ func (c *comparer) combinations(reader, writer shape) bool {
 		len(readers) >= len(writers) || from == "allOf" || c.Conflict("SUM_TYPE_NARROWED", "has fewer alternatives than {writer}", ""),
 		pairs == min(len(readers), len(writers)) || c.Conflict("COMBINED_TYPE_SUBSCHEMAS_CHANGED", "has no compatible subschema for one of {writer}", ""))
 	if !ok {
-		c.explain(reader, writers)
+		c.Explain(func() { c.findCause(reader, writers) })
 	}
 	return ok
 }
 
-// explain records the conflicts within a combination, so that the messages name the properties. It compares each shape that
+// findCause records a conflict within a combination, so that the message names the property. It compares the first shape that
 // no part of the reader covers with the part that has its type and its title.
-func (c *comparer) explain(reader shape, writers []shape) {
-	if !c.Recording() {
-		return
-	}
+func (c *comparer) findCause(reader shape, writers []shape) {
 	parts := c.partsOf(reader)
 	for _, writer := range writers {
 		isCounterpart := func(part shape) bool {
 			return part.aspect == writer.aspect && part.node.source.Get("title").Text() == writer.node.source.Get("title").Text()
 		}
 		i := slices.IndexFunc(parts, isCounterpart)
-		if !c.Spend(len(parts)) || !c.Recording() {
+		if !c.Spend(len(parts)) {
 			return
 		}
 		if i >= 0 && !slices.ContainsFunc(parts, func(part shape) bool { return c.tryAt(reader.criterion(), part, writer) }) {
 			c.coversPartAt(reader, i, parts[i], writer)
+			return
 		}
 	}
 }
