@@ -174,6 +174,18 @@ func (m *Manager) submit(ctx context.Context, old, next metadata.BackupState, ow
 	return cmp.Or(err, metadata.AnswerError(answer))
 }
 
+// putMarker creates a cluster's marker, unless it exists. A bucket with a retention lock denies overwrites, or keeps a
+// version for each.
+func (m *Manager) putMarker(ctx context.Context, cluster string) error {
+	key := point.ClusterKey(cluster)
+	for info, err := range m.store.List(ctx, point.ClustersPrefix) {
+		if err != nil || info.Key == key {
+			return err
+		}
+	}
+	return m.putBytes(ctx, key, nil)
+}
+
 // publishPending writes the root of the newest point, if the store lacks it. That must precede the next commit: the
 // sweeper knows earlier points only by their roots.
 func (c *coordinator) publishPending(ctx context.Context) error {
@@ -182,7 +194,7 @@ func (c *coordinator) publishPending(ctx context.Context) error {
 		return nil
 	}
 	if !cat.marked {
-		if err := c.putBytes(ctx, point.ClusterKey(cat.state.Cluster), nil); err != nil {
+		if err := c.putMarker(ctx, cat.state.Cluster); err != nil {
 			return err
 		}
 		cat.marked = true

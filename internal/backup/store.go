@@ -16,7 +16,21 @@ func (m *Manager) put(ctx context.Context, key string, content io.ReaderAt, size
 	if !m.o.Owner.Owned() {
 		return errNotOwned
 	}
-	return m.store.Put(ctx, key, content, size)
+	err := m.store.Put(ctx, key, content, size)
+	// If a response was lost, a write-once bucket denies the retry. No key is used for two contents.
+	if errors.Is(err, objectstore.ErrDenied) && m.find(ctx, key) == nil {
+		return nil
+	}
+	return err
+}
+
+// find returns nil if an object exists.
+func (m *Manager) find(ctx context.Context, key string) error {
+	body, err := m.store.Get(ctx, key, 0, objectstore.ToEnd)
+	if err == nil {
+		_ = body.Close() // the content does not matter
+	}
+	return err
 }
 
 func (m *Manager) putBytes(ctx context.Context, key string, content []byte) error {

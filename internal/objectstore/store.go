@@ -21,6 +21,8 @@ var (
 	ErrArchived  = errors.New("the object is archived")
 	ErrDenied    = errors.New("the store denied access")
 	ErrNoBucket  = errors.New("the bucket, container or directory does not exist")
+	// ErrLocked is the ErrDenied of a retention lock or a legal hold.
+	ErrLocked = fmt.Errorf("%w, because the object is locked", ErrDenied)
 )
 
 // Store is a set of objects. Its methods are safe for concurrent use, and return when their context is done.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -70,7 +71,11 @@ func (m *Manager) putAddresses(ctx context.Context, key string, img *metadata.Im
 	if err != nil {
 		return err
 	}
-	return m.put(ctx, key, content)
+	err = m.put(ctx, key, content)
+	if errors.Is(err, objectstore.ErrLocked) { // a concurrent check was first, and the bucket denies overwrites
+		return nil
+	}
+	return err
 }
 
 // ownerSequence returns the sequence number in the key of an owner object, and 0 for other keys.

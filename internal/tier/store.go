@@ -20,7 +20,8 @@ func (m *Manager) request(ctx context.Context, operation string, do func(context
 
 func (m *Manager) counted(ctx context.Context, operation string, err error) error {
 	m.metrics.requests.WithLabelValues(operation).Inc()
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+	expected := operation == opDelete && errors.Is(err, objectstore.ErrLocked)
+	if err != nil && !expected && !errors.Is(ctx.Err(), context.Canceled) {
 		m.metrics.failures.WithLabelValues(operation).Inc()
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -3,12 +3,14 @@ package tier
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
@@ -70,13 +72,14 @@ func (s *sweeper) sweep(ctx context.Context) error {
 		}
 	}
 	s.garbage = garbage
-	if err := m.deleteAll(ctx, img, confirmed); err != nil {
-		return err
-	}
-	for _, key := range confirmed {
+	deleted, err := m.deleteAll(ctx, img, confirmed)
+	for _, key := range deleted {
 		delete(garbage, key)
 	}
-	return unreadable
+	if locked := len(confirmed) - len(deleted); err == nil && locked > 0 {
+		m.o.Logger.Info("keeping unreferenced objects until their locks end", "store", m.o.Location, "objects", locked)
+	}
+	return cmp.Or(err, unreadable)
 }
 
 // findGarbage returns the keys that img does not refer to, and that no later image can refer to. It ignores keys
@@ -137,17 +140,34 @@ func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metad
 }
 
 // deleteAll deletes objects for as long as the store has the owner that it had in img. An object that cannot be
-// deleted, for example because of a legal hold, does not protect the others.
-func (m *Manager) deleteAll(ctx context.Context, img *metadata.Image, keys []string) error {
+// deleted does not protect the others. A locked object is no error, and is left to a later sweep.
+func (m *Manager) deleteAll(ctx context.Context, img *metadata.Image, keys []string) (deleted []string, err error) {
+	var mu sync.Mutex
+	var locks lockedRuns
 	var workers errgroup.Group
 	workers.SetLimit(sweepWorkers)
-	for _, key := range keys {
+	for _, key := range slices.Sorted(slices.Values(keys)) {
+		if locks.skip(key) {
+			continue
+		}
 		workers.Go(func() error {
 			if ctx.Err() != nil || !m.mayDelete() || m.o.Cluster.Image().StoreOwner().Adoption != img.StoreOwner().Adoption {
 				return errOwnerChanged
 			}
-			return m.delete(ctx, key)
+			err := m.delete(ctx, key)
+			locked := errors.Is(err, objectstore.ErrLocked)
+			locks.record(key, locked)
+			if locked {
+				return nil
+			}
+			if err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				deleted = append(deleted, key)
+			}
+			return err
 		})
 	}
-	return workers.Wait()
+	err = workers.Wait()
+	return deleted, err
 }

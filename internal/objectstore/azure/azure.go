@@ -126,7 +126,7 @@ func (s *store) explain(err error) error {
 	case code == bloberror.BlobArchived || code == bloberror.BlobBeingRehydrated:
 		return fmt.Errorf("%w; rehydrate it to an online tier, and remove the rule that archives blobs", objectstore.ErrArchived)
 	case code == bloberror.BlobImmutableDueToPolicy || code == "BlobImmutableDueToLegalHold":
-		return fmt.Errorf("%w (%s); the blob cannot change while it is locked", objectstore.ErrDenied, code)
+		return fmt.Errorf("%w (%s); it cannot change until the lock ends", objectstore.ErrLocked, code)
 	case code == bloberror.ContainerNotFound:
 		return fmt.Errorf("%w; create the container %s, or correct remote.storage.url", objectstore.ErrNoBucket, s.container)
 	case status == http.StatusRequestedRangeNotSatisfiable:

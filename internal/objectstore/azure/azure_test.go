@@ -131,6 +131,7 @@ func TestOnlyTheStoreReportsAMissingBlob(t *testing.T) {
 		transient bool
 	}{
 		{status: 404, code: "BlobNotFound", cause: objectstore.ErrNotFound},
+		{status: 409, code: "BlobImmutableDueToPolicy", cause: objectstore.ErrLocked},
 		{status: 409, code: "BlobArchived", cause: objectstore.ErrArchived},
 		{status: 503, code: "ServerBusy", transient: true},
 		{status: 404, transient: true},

@@ -170,6 +170,9 @@ func (s *store) explain(err error) error {
 		return objectstore.ErrNotFound
 	case code == "InvalidObjectState":
 		return fmt.Errorf("%w; restore it to a storage class that allows reads, and remove the rule that archives objects", objectstore.ErrArchived)
+	case code == "RetentionPolicyNotMet" || code == "ObjectUnderActiveHold" || code == "ObjectLockedByBucketPolicy":
+		// These are the codes of Google Cloud Storage and Cloudflare R2. S3's Object Lock adds a version or a delete marker.
+		return fmt.Errorf("%w (%s); it cannot change until the lock ends", objectstore.ErrLocked, code)
 	case code == minio.NoSuchBucket:
 		return fmt.Errorf("%w; create the bucket %s, or correct remote.storage.url", objectstore.ErrNoBucket, s.bucket)
 	case status == http.StatusRequestedRangeNotSatisfiable:

@@ -283,6 +283,8 @@ func TestErrorsNameTheRemedy(t *testing.T) {
 		{403, "<Error><Code>RequestTimeTooSkewed</Code></Error>", "clock"},
 		{400, "<Error><Code>InvalidToken</Code><Message>bad " + secret + "</Message></Error>", "bad ***"},
 		{403, "<Error><Code>InvalidObjectState</Code></Error>", "the object is archived; restore it"},
+		{403, "<Error><Code>RetentionPolicyNotMet</Code></Error>", "the object is locked"},
+		{409, "<Error><Code>ObjectLockedByBucketPolicy</Code></Error>", "the object is locked"},
 		{400, "Client sent an HTTP request to an HTTPS server.", "HTTPS server"},
 		{200, "the whole object", "ignored the requested range"},
 	} {

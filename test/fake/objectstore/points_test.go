@@ -31,12 +31,15 @@ type writer struct {
 
 // startWriter starts a cluster that writes a point every two seconds. Each setting has the form NAME=VALUE.
 func startWriter(t *testing.T, nodes int, settings ...string) *writer {
+	return startWriterOn(t, newStore("backups"), nodes, settings...)
+}
+
+func startWriterOn(t *testing.T, s *store, nodes int, settings ...string) *writer {
 	properties := map[string]string{"backup.enable": "true", "backup.interval.ms": "2000", "log.cleaner.backoff.ms": "500"}
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
 		properties[name] = value
 	}
-	s := newStore("backups")
 	c := start(t, setup{
 		Options: testcluster.Options{
 			Nodes: nodes, Properties: properties, ClientOptions: []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())},
