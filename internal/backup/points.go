@@ -38,6 +38,11 @@ func (m *Manager) Create(ctx context.Context) (*adminv1.RestorePoint, error) {
 	}
 }
 
+// Points implements tier.Backups.
+func (m *Manager) Points(ctx context.Context) ([]metadata.BackupPoint, error) {
+	return archive.New(m.store, m.o.Cluster.Image().ClusterID()).Points(ctx)
+}
+
 // List returns the points of a cluster in this cluster's store.
 func (m *Manager) List(ctx context.Context, req *adminv1.ListBackupsRequest) (*adminv1.ListBackupsResponse, error) {
 	img := m.o.Cluster.Image()
@@ -72,7 +77,7 @@ func (m *Manager) Delete(ctx context.Context, id int64) error {
 	if err := m.available(m.o.Cluster.Image()); err != nil {
 		return err
 	}
-	points, err := archive.New(m.store, m.o.Cluster.Image().ClusterID()).Points(ctx)
+	points, err := m.Points(ctx)
 	if err != nil {
 		return storeError(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -36,7 +37,10 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 		return false, nil
 	}
 	if (foreign || m.disputed.Load()) && !deleteUnknown {
-		if err := m.checkUnknown(ctx); err != nil {
+		if err := m.checkUnknownPoints(ctx); err != nil {
+			return false, err
+		}
+		if err := m.checkUnknownPartitions(ctx); err != nil {
 			return false, err
 		}
 	}
@@ -82,8 +86,21 @@ func (m *Manager) unusedSequence(ctx context.Context) (int64, error) {
 	return sequence + 1, err
 }
 
-// checkUnknown returns an error if the store has partitions that this cluster would sweep entirely.
-func (m *Manager) checkUnknown(ctx context.Context) error {
+// checkUnknownPoints returns an error if this cluster would expire restore points that have a later state than its own.
+func (m *Manager) checkUnknownPoints(ctx context.Context) error {
+	points, img, err := m.unknownPoints(ctx)
+	if err != nil || len(points) == 0 {
+		return err
+	}
+	newest := points[len(points)-1]
+	return metadata.Errorf(metadata.CodeInvalidRequest, "the object store was not adopted, because it has restore points that this "+
+		"cluster has not written, up to point %d (%s), and they would expire; to recover their records, restore the cluster instead: %s; "+
+		"to lose them, and the tiered partitions that this cluster lacks, add --delete-unknown",
+		newest.ID, time.UnixMilli(newest.Time).UTC().Format(time.RFC3339), m.restoreAdvice(img))
+}
+
+// checkUnknownPartitions returns an error if the store has partitions that this cluster would sweep entirely.
+func (m *Manager) checkUnknownPartitions(ctx context.Context) error {
 	keys, err := m.list(ctx, manifest.ClusterPrefix(m.o.Cluster.Image().ClusterID()))
 	if err != nil {
 		return err
@@ -105,5 +122,6 @@ func (m *Manager) checkUnknown(ctx context.Context) error {
 		list += fmt.Sprintf(" and %d more", len(prefixes)-examples)
 	}
 	return metadata.Errorf(metadata.CodeInvalidRequest, "the object store was not adopted, because it has partitions that are "+
-		"deleted, unknown or not tiered in this cluster: %s; copy their objects elsewhere if you need them, and add --delete-unknown", list)
+		"deleted, unknown or not tiered in this cluster: %s; if you need their records, restore a backup that has these topics; "+
+		"to delete them, add --delete-unknown", list)
 }

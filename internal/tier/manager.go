@@ -34,6 +34,8 @@ type Cluster interface {
 type Backups interface {
 	// Enabled reports whether the cluster writes restore points.
 	Enabled() bool
+	// Points returns the restore points under the cluster's prefix, the oldest first.
+	Points(ctx context.Context) ([]metadata.BackupPoint, error)
 	// Garbage returns those of the unreferenced keys that no restore point needs either, and the keys that backups no
 	// longer need. img is newer than keys. The result is valid even if there is an error.
 	Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string) ([]string, error)

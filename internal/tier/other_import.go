@@ -34,6 +34,7 @@ func (m *Manager) checkSameImport(ctx context.Context, img *metadata.Image, keys
 	if err != nil || len(stored.Lineage) == 0 || slices.ContainsFunc(own, func(id string) bool { return slices.Contains(stored.Lineage, id) }) {
 		return err
 	}
-	return fmt.Errorf("%w; if that cluster was undone or exported, delete all objects under %s; otherwise use another remote.storage.url",
+	return fmt.Errorf("%w; if that cluster was undone or exported, delete all objects under %s; if it has lost its disks, "+
+		"keep them, and restore its backup with restore.from; otherwise use another remote.storage.url",
 		errOtherImport, manifest.ClusterPrefix(img.ClusterID()))
 }

@@ -219,6 +219,11 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 			return false, fmt.Errorf("%w: its owner object lists the addresses %s", errForeign, strings.Join(stored.Addresses, ", "))
 		}
 	}
+	if !m.Owned() {
+		if err := m.checkOtherWriter(ctx); err != nil {
+			return false, err
+		}
+	}
 	switch {
 	case unwritten:
 		return false, m.putAddresses(ctx, ownerKey(img), img)

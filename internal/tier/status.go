@@ -63,10 +63,8 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 	switch err := m.ownerFailure.problem(); {
 	case errors.Is(err, errForeign):
 		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf(
-			"uploads and deletions in the object store %s are stopped because %v; if this cluster was restored or moved and the "+
-				"other no longer runs, run 'chronik-server cluster adopt-store'; if this is the original, stop the copy and add "+
-				"'--prefer local'; to run both, use 'chronik-server fork-cluster'",
-			m.o.Location, err)}}
+			"uploads and deletions in the object store %s are stopped because %v; %s",
+			m.o.Location, err, m.foreignAdvice(m.o.Cluster.Image()))}}
 	case err != nil && !hasTieredTopic(m.o.Cluster.Image()) && m.backups != nil && m.backups.Enabled():
 		return []problem.Problem{{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(
 			"node %d cannot use the object store %s, so no restore points are written: %v", m.o.NodeID, m.o.Location, err)}}
@@ -96,7 +94,8 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 		} else if v.pointer.Adopting {
 			p.Message = "not yet compared with the adopted object store"
 		} else if v.borrows() {
-			p.Message, p.Warning = "still being copied from the objects of the original cluster; keep those until this warning clears", true
+			p.Message, p.Warning = "still being copied from the objects of the original cluster; keep those until this warning clears, "+
+				"and 'chronik-server backup list' shows no point that needs them", true
 		} else {
 			continue
 		}

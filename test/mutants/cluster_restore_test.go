@@ -32,6 +32,16 @@ var clusterRestoreMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "adoption-expires-unknown-points",
+		Bug:   "an empty cluster adopts the store, and expires the only backup of the cluster that had its ID",
+		Tests: tests{"test/fake/objectstore": "TestAnEmptyClusterKeepsTheObjectsUnderItsID"},
+		Edits: []edit{{
+			File: "internal/tier/adopt.go",
+			Old:  `err != nil || len(points) == 0`,
+			New:  `err != nil || len(points) == 0 || MUTATED`,
+		}},
+	},
+	{
 		Name:  "restore-trusts-wrong-source",
 		Bug:   "a node with the wrong restore.from finds no tiered objects, and drops the history",
 		Tests: tests{"test/fake/objectstore": "TestANodeWithoutTheSourceReportsIt"},

@@ -16,8 +16,10 @@ func (c *client) clusterAdoptStore() *cobra.Command {
 		Use:   "adopt-store",
 		Short: "Resume tiered storage after the cluster was restored or moved",
 		Long: "A cluster stops uploads and deletions if its object store belongs to another copy of it. That happens after a\n" +
-			"restore from a backup, or when all addresses change. This command makes the cluster the owner. Run it before\n" +
-			"producers resume, and only if the other copy is stopped permanently. To run both, use 'fork-cluster' instead.\n\n" +
+			"restore from an offline backup, or when all addresses change. This command makes the cluster the owner. Run it\n" +
+			"before producers resume, and only if the other copy is stopped permanently. To run both, use 'fork-cluster'.\n\n" +
+			"The command recovers no topic from a restore point. If the store has points that this cluster has not written,\n" +
+			"it changes nothing, because they would expire. To recover them, start empty nodes with restore.from.\n\n" +
 			"Each partition resumes from its newest manifest. If that would discard records, the partition keeps both\n" +
 			"histories, and 'cluster status' reports the conflict. Then run the command again with --prefer.\n\n" +
 			"If an unforked copy was started by mistake, stop it, and run the command on the original with --prefer local.",
@@ -25,7 +27,7 @@ func (c *client) clusterAdoptStore() *cobra.Command {
 		Args:    command.NoArgs,
 	}
 	cmd.Flags().StringVar(&adoption.Prefer, "prefer", "", "the `history` to keep: store (discards conflicting local records) or local (discards what other copies uploaded)")
-	cmd.Flags().BoolVar(&adoption.DeleteUnknown, "delete-unknown", false, "delete the objects of partitions that are not tiered in this cluster")
+	cmd.Flags().BoolVar(&adoption.DeleteUnknown, "delete-unknown", false, "delete partitions that are not tiered in this cluster, and let restore points that it has not written expire")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		loss, known := map[string]string{
@@ -35,6 +37,9 @@ func (c *client) clusterAdoptStore() *cobra.Command {
 		}[adoption.Prefer]
 		if !known {
 			return command.Usagef("invalid --prefer %q; use store or local", adoption.Prefer)
+		}
+		if adoption.DeleteUnknown {
+			loss += "; their restore points expire, and partitions that this cluster lacks are deleted"
 		}
 		if !yes {
 			question := "adopt the object store? Other copies of this cluster lose their tiered records" + loss

@@ -13,7 +13,7 @@ import (
 // Adoption states which records AdoptStore may discard. The zero value permits no loss.
 type Adoption struct {
 	Prefer        string // the history that survives a conflict: "store" or "local"
-	DeleteUnknown bool   // the stored partitions that are not tiered in this cluster
+	DeleteUnknown bool   // the stored partitions that are not tiered in this cluster, and other copies' points
 }
 
 // AdoptStore makes the cluster the owner of its object store. It returns false if nothing has changed.

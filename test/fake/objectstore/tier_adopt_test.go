@@ -160,3 +160,76 @@ func TestAdoptionDeletesUnknownPartitionsOnlyOnRequest(t *testing.T) {
 		s.verify(0)
 	})
 }
+
+// wantRejectedAdoption checks that an adoption fails with an error that contains a text, and that the store keeps its objects.
+func (s *site) wantRejectedAdoption(want string) {
+	s.T.Helper()
+	before := s.keys(".")
+	if _, err := health.AdoptStore(s.Ctx, s.Kafka, health.Adoption{}); !strings.Contains(fmt.Sprint(err), want) {
+		s.T.Fatalf("error %v, want %q", err, want)
+	}
+	s.keepsObjects(before)
+}
+
+func (s *site) deleteKeys(containing string) {
+	for _, key := range s.keys(containing) {
+		s.Must(s.raw.Delete(s.Ctx, key))
+	}
+}
+
+func TestAnEmptyClusterKeepsTheObjectsUnderItsID(t *testing.T) {
+	for name, test := range map[string]struct {
+		point, ownerLost bool
+		want             string
+	}{
+		"a point":                      {true, false, "restore.from=file:///store"},
+		"a point without an owner":     {true, true, "restore.from=file:///store"},
+		"tiered data without an owner": {false, true, "deleted, unknown or not tiered"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 1, func(s *site) {
+				id := s.Image().ClusterID()
+				if test.point {
+					(&cluster{s.Fixture}).backUp()
+				} else {
+					s.offload(1)
+					s.awaitObjects(1, 1)
+				}
+				s.stop()
+				if test.ownerLost {
+					s.deleteKeys("/owner/")
+				}
+				s.Nodes[0].LoseDisk()
+				s.Nodes[0].Properties = map[string]string{"cluster.id": id, "backup.enable": "true", "backup.retention.ms": "1"}
+				s.start()
+				s.awaitStatus("restore.cluster.id="+id, true)
+				s.wantRejectedAdoption(test.want)
+			})
+		})
+	}
+}
+
+// Without its owner objects, the store reveals the later history only through the points.
+func TestARevertedClusterKeepsLaterPoints(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		(&cluster{s.Fixture}).backUp()
+		s.stop()
+		revert := s.backup()
+		s.start()
+		for range 2 { // an adoption skips one ID
+			(&cluster{s.Fixture}).backUp()
+		}
+		s.stop()
+		s.deleteKeys("/owner/")
+		revert()
+		s.start()
+		s.awaitStatus("restore points that this cluster has not written", true)
+		s.wantRejectedAdoption("restore the cluster instead")
+
+		_, err := health.AdoptStore(s.Ctx, s.Kafka, health.Adoption{DeleteUnknown: true})
+		s.Must(err)
+		s.stop() // the adoption lasts, although the points are still ahead
+		s.start()
+		(&cluster{s.Fixture}).backUp()
+	})
+}
