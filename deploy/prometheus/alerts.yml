@@ -86,9 +86,10 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations: {summary: "{{ $labels.instance }} cannot read from the object store, so consumers of old records wait"}
+      # A node without backup.enable, such as a dedicated controller, reports 0.
       - alert: ChronikBackupOverdue
         expr: |
-          min by (job, namespace, cluster) (chronik_backup_newest_point_age_seconds)
+          min by (job, namespace, cluster) (chronik_backup_newest_point_age_seconds > 0)
             > 3 * max by (job, namespace, cluster) (chronik_backup_interval_seconds) + 600
         for: 5m
         labels: {severity: page}

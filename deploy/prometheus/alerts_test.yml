@@ -134,6 +134,7 @@ tests:
     input_series:
       - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="a", instance="a1"}', values: 0+60x30}
       - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="a", instance="a2"}', values: 0+60x30}
+      - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="a", instance="controller"}', values: 0x30}
       - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="b", instance="b1"}', values: 0+60x30}
       - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="b", instance="b2"}', values: 30x30}
       - {series: 'chronik_backup_newest_point_age_seconds{job="chronik", cluster="hourly", instance="c1"}', values: 0+60x30}

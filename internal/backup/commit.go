@@ -199,6 +199,9 @@ func (c *coordinator) publishPending(ctx context.Context) error {
 		}
 		cat.marked = true
 	}
+	if cat.unpublished.Writer == nil { // a retry must have the same content
+		cat.unpublished.Writer = &point.Writer{Origin: point.OriginOf(c.o.Cluster.Image()), Scheduled: c.Enabled()}
+	}
 	content, err := cat.unpublished.Encode()
 	if err == nil {
 		err = c.putBytes(ctx, point.RootKey(cat.unpublished.BackupPoint), content)

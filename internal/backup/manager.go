@@ -71,6 +71,9 @@ type Manager struct {
 
 	budget      memory.Budget // of the catalog
 	erasedUntil atomic.Int64  // see catalog.erasedUntil; 0 without a catalog
+
+	// independent is set once no point refers to the source of the cluster's restore. No later point does.
+	independent atomic.Bool
 }
 
 // New returns a Manager. It sends no request before Run.

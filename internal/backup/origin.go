@@ -2,33 +2,53 @@ package backup
 
 import (
 	"context"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-// sourceNeeded reports whether deleting the source of a cluster restore could lose records. Even after the cluster has
-// copied the tiered history, its newest complete point may still refer to the source's objects.
-func (m *Manager) sourceNeeded(ctx context.Context, img *metadata.Image) bool {
-	if img.NeedsRestoreSource() {
-		return true
+// describeOrigin returns nil unless the cluster was restored from a backup. complete is its newest complete point.
+//
+// The operator deletes the source on this report, so whatever cannot be checked counts as a dependency.
+func (m *Manager) describeOrigin(ctx context.Context, img *metadata.Image, complete metadata.BackupPoint) *adminv1.ClusterRestore {
+	origin := img.RestoreOrigin()
+	if origin == nil {
+		return nil
 	}
-	complete := img.Backup().Complete
-	if complete.ID == 0 || m.store == nil || !mayHaveBorrowed(img) {
-		return false
+	r := &adminv1.ClusterRestore{
+		Store: origin.GetStore(), ClusterId: origin.GetClusterId(), LoweredTopics: origin.GetLoweredTopics(),
+		Point: &adminv1.RestorePoint{Id: origin.GetPointId(), Time: origin.GetPointTimeMs(), Partial: origin.GetPartial()},
 	}
-	root, err := archive.New(m.store, complete.Cluster).Root(ctx, complete)
-	return err != nil || root.Borrows
+	for _, l := range origin.GetLowered() {
+		r.Lowered = append(r.Lowered, &adminv1.ClusterRestore_Lowered{Topic: l.GetTopic(), SourceFactor: l.GetSourceFactor(), Factor: l.GetFactor()})
+	}
+	if origin.GetReleased() {
+		return r
+	}
+	fromSource := func(p metadata.BackupPoint) bool { return p.Cluster == origin.GetClusterId() }
+	r.OnlyBackup = complete.ID == 0
+	r.SourceNeeded = img.NeedsRestoreSource() || slices.ContainsFunc(img.RestoreSources(), fromSource) || r.GetOnlyBackup() && m.Enabled()
+	if r.GetSourceNeeded() || r.GetOnlyBackup() || m.independent.Load() {
+		return r
+	}
+	if m.store == nil {
+		r.SourceNeeded = true
+		return r
+	}
+	a := archive.New(m.store, img.ClusterID())
+	if r.SourceNeeded = mayBorrow(ctx, a, complete); r.GetSourceNeeded() {
+		return r
+	}
+	// The points that refer to the source precede all others.
+	points, err := a.Points(ctx)
+	r.OlderPointsNeedSource = err != nil || len(points) == 0 || mayBorrow(ctx, a, points[0])
+	m.independent.Store(!r.GetOlderPointsNeedSource())
+	return r
 }
 
-func mayHaveBorrowed(img *metadata.Image) bool {
-	if origin := img.RestoreOrigin(); origin == nil || origin.GetReleased() {
-		return false
-	}
-	for t := range img.Topics() {
-		if t.Restore != nil && t.Restore.WholeCluster && t.Tiered() {
-			return true
-		}
-	}
-	return false
+func mayBorrow(ctx context.Context, a *archive.Archive, p metadata.BackupPoint) bool {
+	root, err := a.Root(ctx, p)
+	return err != nil || root.Borrows
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/tier"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
@@ -28,7 +29,9 @@ func (m *Manager) Create(ctx context.Context) (*adminv1.RestorePoint, error) {
 		}
 		if coordinator := coordinatorOf(img); coordinator >= 0 {
 			if p, err := m.client(coordinator).Create(ctx, &backupv1.CreateRequest{}); err == nil {
-				return describe(metadata.BackupPointOf(p)), nil
+				created := describe(metadata.BackupPointOf(p))
+				created.Borrows = tier.Borrows(img) // img precedes the cut, and a cluster never borrows again
+				return created, nil
 			}
 		}
 		if clock.Sleep(ctx, createBackoff) != nil {
@@ -43,7 +46,7 @@ func (m *Manager) Points(ctx context.Context) ([]metadata.BackupPoint, error) {
 	return archive.New(m.store, m.o.Cluster.Image().ClusterID()).Points(ctx)
 }
 
-// List returns the points of a cluster in this cluster's store.
+// List returns the points of a cluster in this cluster's store, or the clusters that have points there.
 func (m *Manager) List(ctx context.Context, req *adminv1.ListBackupsRequest) (*adminv1.ListBackupsResponse, error) {
 	img := m.o.Cluster.Image()
 	if err := m.available(img); err != nil {
@@ -51,19 +54,28 @@ func (m *Manager) List(ctx context.Context, req *adminv1.ListBackupsRequest) (*a
 	}
 	a := archive.New(m.store, cmp.Or(req.GetClusterId(), img.ClusterID()))
 	points, err := a.Points(ctx)
-	list := &adminv1.ListBackupsResponse{Total: int32(len(points))}
-	if err == nil && len(points) == 0 {
-		list.ClusterIds, err = archive.Clusters(ctx, m.store)
-	}
 	if err != nil {
 		return nil, storeError(err)
 	}
+	list := &adminv1.ListBackupsResponse{}
+	if len(points) == 0 || req.GetClusters() {
+		if err := m.listClusters(ctx, list); err != nil {
+			return nil, storeError(err)
+		}
+		return list, nil
+	}
+	kept, err := a.Kept(ctx)
+	if err != nil {
+		return nil, storeError(err)
+	}
+	list.Total = int32(len(points))
 	if limit := int(req.GetLimit()); limit > 0 {
 		points = points[max(len(points)-limit, 0):]
 	}
 	for _, s := range a.Summaries(ctx, points) {
 		p := describe(s.BackupPoint)
 		p.Topics, p.Partitions, p.StalePartitions, p.Bytes, p.Borrows = s.Topics, s.Partitions, s.Stale, s.Bytes, s.Borrows
+		p.Kept = kept.Has(s.BackupPoint)
 		if s.Err != nil {
 			p.Error = strings.ToValidUTF8(s.Err.Error(), "?")
 		}
@@ -74,32 +86,27 @@ func (m *Manager) List(ctx context.Context, req *adminv1.ListBackupsRequest) (*a
 
 // Delete deletes a point. Sweeps then delete the objects that only it needs.
 func (m *Manager) Delete(ctx context.Context, id int64) error {
-	if err := m.available(m.o.Cluster.Image()); err != nil {
-		return err
-	}
-	points, err := m.Points(ctx)
+	found, err := m.findPoint(ctx, "delete", id)
 	if err != nil {
-		return storeError(err)
+		return err
 	}
 	if err := m.o.Cluster.Sync(ctx); err != nil {
 		return err
 	}
-	i := slices.IndexFunc(points, func(p metadata.BackupPoint) bool { return p.ID == id })
-	if i < 0 {
-		return metadata.Errorf(metadata.CodeResourceNotFound, "restore point %d does not exist; 'chronik-server backup list' shows the points", id)
-	}
-	img, p := m.o.Cluster.Image(), points[i]
+	img, p := m.o.Cluster.Image(), found.BackupPoint
 	state := img.Backup()
 	switch newest := p == state.Latest || p == state.Complete; {
-	case !m.o.Owner.Owned():
-		return metadata.Errorf(metadata.CodeInvalidRequest, "cannot delete restore point %d: %v", id, errNotOwned)
+	case found.kept.Has(p):
+		return metadata.Errorf(metadata.CodeInvalidRequest, "cannot delete restore point %d, because it is kept; "+
+			"run 'chronik-server backup release %d' first", id, id)
 	case slices.Contains(img.RestoreSources(), p):
 		return metadata.Errorf(metadata.CodeInvalidRequest, "a restore is reading point %d; wait for it, or delete the topic that it restores", id)
 	case newest && m.Enabled():
 		return metadata.Errorf(metadata.CodeInvalidRequest, "cannot delete restore point %d, because it is the newest, or the newest complete "+
 			"one; wait for the next point, or set backup.enable=false", id)
 	case newest:
-		if err := m.submit(ctx, state, stateWith(state, slices.Delete(points, i, i+1)), nil); err != nil {
+		others := slices.DeleteFunc(found.all, func(other metadata.BackupPoint) bool { return other == p })
+		if err := m.submit(ctx, state, stateWith(state, others), nil); err != nil {
 			return err
 		}
 	}

@@ -12,11 +12,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/problem"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
-	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 const (
 	statusTimeout = 2 * time.Second
+	// confirmTimeout is the part of statusTimeout in which the store must confirm the points.
+	confirmTimeout = time.Second
 	// overdueGrace keeps an ordinary failover from being a problem when the interval is short.
 	overdueGrace = 30 * time.Second
 )
@@ -72,11 +73,8 @@ func (m *Manager) Status(ctx context.Context) *adminv1.BackupStatusResponse {
 	s := &adminv1.BackupStatusResponse{
 		Enabled: settings.Enabled, IntervalMs: settings.Interval.Milliseconds(), RetentionMs: settings.Retention.Milliseconds(),
 		ClusterId: img.ClusterID(), Now: m.o.Clock.NowMillis(), Coordinator: coordinatorOf(img),
-		Newest: describe(img.Backup().Latest), NewestComplete: describe(img.Backup().Complete),
 	}
-	if origin := img.RestoreOrigin(); origin != nil {
-		s.RestoredFrom = describeOrigin(origin, m.sourceNeeded(ctx, img))
-	}
+	unconfirmed := m.addPoints(ctx, img, s)
 	if b := img.Broker(m.o.NodeID); b != nil {
 		s.Store = b.Store
 	}
@@ -93,7 +91,23 @@ func (m *Manager) Status(ctx context.Context) *adminv1.BackupStatusResponse {
 	} else {
 		s.BacklogBytes, s.Error = new(resp.GetBacklogBytes()), resp.GetError()
 	}
+	if s.GetError() == "" && unconfirmed != nil {
+		s.Error = strings.ToValidUTF8("cannot confirm that the store has the newest restore point: "+unconfirmed.Error(), "?")
+	}
 	return s
+}
+
+// addPoints adds the parts of a status that depend on the store. With an error, the points are those of the metadata.
+func (m *Manager) addPoints(ctx context.Context, img *metadata.Image, s *adminv1.BackupStatusResponse) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	state := img.Backup()
+	if m.store != nil {
+		state, err = m.storedState(ctx, state)
+	}
+	s.Newest, s.NewestComplete = describe(state.Latest), describe(state.Complete)
+	s.RestoredFrom = m.describeOrigin(ctx, img, state.Complete)
+	return err
 }
 
 func describe(p metadata.BackupPoint) *adminv1.RestorePoint {
@@ -101,17 +115,6 @@ func describe(p metadata.BackupPoint) *adminv1.RestorePoint {
 		return nil
 	}
 	return &adminv1.RestorePoint{Id: p.ID, Time: p.Time, Partial: p.Partial}
-}
-
-func describeOrigin(origin *metadatav1.RestoreOrigin, sourceNeeded bool) *adminv1.ClusterRestore {
-	r := &adminv1.ClusterRestore{
-		Store: origin.GetStore(), ClusterId: origin.GetClusterId(), SourceNeeded: sourceNeeded, LoweredTopics: origin.GetLoweredTopics(),
-		Point: &adminv1.RestorePoint{Id: origin.GetPointId(), Time: origin.GetPointTimeMs(), Partial: origin.GetPartial()},
-	}
-	for _, l := range origin.GetLowered() {
-		r.Lowered = append(r.Lowered, &adminv1.ClusterRestore_Lowered{Topic: l.GetTopic(), SourceFactor: l.GetSourceFactor(), Factor: l.GetFactor()})
-	}
-	return r
 }
 
 // available returns an error if the cluster cannot have backups.

@@ -69,8 +69,9 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	slices.SortFunc(points, point.Compare)
 	pinned := append(img.RestoreSources(), state.Latest, state.Complete)
 	if m.o.Replicas.Directory().ClockReliable() {
+		kept := point.KeptAmong(cluster, keys)
 		for _, p := range point.Expired(points, m.o.Clock.NowMillis(), m.o.Settings().Retention) {
-			if !slices.Contains(pinned, p) {
+			if !slices.Contains(pinned, p) && !kept.Has(p) {
 				garbage = append(garbage, point.RootKey(p))
 			}
 		}

@@ -32,6 +32,10 @@ var envelopeOperations = map[string]envelopeOperation{
 	"list_backups":      {acl.Describe, (*Broker).listBackups},
 	"create_backup":     {acl.Alter, (*Broker).createBackup},
 	"delete_backup":     {acl.Alter, (*Broker).deleteBackup},
+	"keep_backup":       {acl.Alter, (*Broker).keepBackup},
+	"release_backup":    {acl.Alter, (*Broker).releaseBackup},
+
+	"delete_cluster_backups": {acl.Alter, (*Broker).deleteClusterBackups},
 
 	"create_mirror":     {acl.Alter, (*Broker).createMirror},
 	"alter_mirror":      {acl.Alter, (*Broker).alterMirror},

@@ -117,6 +117,13 @@ func TestBackupCommands(t *testing.T) {
 	b.expect(0, "^c\n", "consume orders -g billing")
 	b.expect(0, `old +\S+ +`+first+" +restored; retention is paused until", "backup status")
 
+	b.expect(0, "^kept restore point "+first+"\n$", "backup keep "+first)
+	b.expect(0, first+" .* kept\n"+second+" .* -\n", "backup list")
+	b.withoutCluster().expect(0, first+" .* kept\n"+second+" .* -\n", "backup list --store", b.url())
+	b.expect(1, "because it is kept", "backup delete --yes "+first)
+	b.expect(2, "confirm with --yes", "backup release "+first)
+	b.expect(0, "^released restore point "+first+"\n$", "backup release --yes "+first)
+
 	b.expect(2, "confirm with --yes", "backup delete "+first)
 	b.expect(3, "point 999999 does not exist, so nothing was deleted", "backup delete --yes 999999 "+first)
 	b.expect(0, "^deleted restore point "+first+"\n$", "backup delete --yes "+first, first)
@@ -132,6 +139,8 @@ func TestBackupUsageErrors(t *testing.T) {
 		"backup list --store /mnt/backup":        "must be s3://BUCKET/PREFIX",
 		"backup list --limit -1":                 "must not be negative",
 		"backup delete newest":                   "not the ID of a restore point",
+		"backup list --clusters --from east":     "cannot be combined",
+		"backup delete-cluster":                  "needs the ID of a cluster",
 		"backup restore":                         "needs a topic",
 		"backup restore orders --as=":            "--as is empty",
 		"backup restore orders --point=":         "--point is empty",
@@ -209,9 +218,22 @@ func TestBackupsOfSeveralClusters(t *testing.T) {
 	west.expect(0, "^a\n$", "consume orders")
 	west.create()
 	offline := west.withoutCluster()
-	offline.expect(2, "choose one with --from: east, west", "backup verify --store", west.url())
-	offline.expect(3, "--from selects another cluster: east, west", "backup verify --from north --store", west.url())
+	const both = `east \(newest point at \S+Z\), west \(newest point at \S+Z\)`
+	offline.expect(2, "choose one with --from: "+both, "backup verify --store", west.url())
+	offline.expect(3, "--from selects another cluster: "+both, "backup verify --from north --store", west.url())
 	offline.expect(0, "of cluster east .* is intact", "backup verify --from east --store", west.url())
+
+	east.expect(0, "it is kept until", "backup create --keep")
+	listed := west.expect(0, `east +2 +\S+Z +\S+Z +-\nwest +1 `, "backup list --clusters")
+	offline.expect(0, "^"+regexp.QuoteMeta(listed)+"$", "backup list --clusters --store", west.url())
+	west.expect(3, "may still be running(?s:.*)--delete-kept", "backup delete-cluster east --yes")
+	west.expect(1, `no objects of cluster "north"`, "backup delete-cluster north --yes")
+	const forced = "backup delete-cluster east --inactive-for 0 --delete-kept"
+	west.expect(0, "has 2 restore points .* 1 of them kept(?s:.*)nothing was deleted", forced+" --dry-run")
+	west.expect(2, "confirm with --yes", forced)
+	west.expect(0, "^east\nwest\n$", "backup list --clusters --format name")
+	west.expect(0, "deleted cluster east: 2 restore points", forced+" --yes")
+	west.expect(0, "^west\n$", "backup list --clusters --format name")
 }
 
 func TestBackupStatusOfARestoredCluster(t *testing.T) {
@@ -222,12 +244,16 @@ func TestBackupStatusOfARestoredCluster(t *testing.T) {
 	point := source.create()
 	restored := startBackedUp(t, t.TempDir(), "PLAINTEXT", "restore.from", source.url())
 	wait.For(t, "the end of the restore", func() error {
-		if out := restored.expect(0, "restored from: complete point "+point+" of cluster east", "backup status"); !strings.Contains(out, "no longer needed") {
+		if out := restored.expect(0, "restored from: complete point "+point+" of cluster east", "backup status"); !strings.Contains(out, "only backup") {
 			return errors.New(out)
 		}
 		return nil
 	})
 	restored.expect(0, "^a\n$", "consume orders")
+	restored.expect(0, "backup: no complete restore point; backup.enable is false", "cluster status")
+	restored.create()
+	restored.expect(0, "the source is no longer needed", "backup status")
+	restored.expect(0, "restored from point "+point+" of east at ", "backup list --clusters")
 }
 
 // Each operation is denied while one of its permissions is missing, changes nothing then, and succeeds with all of them.
@@ -250,8 +276,9 @@ func TestBackupPermissions(t *testing.T) {
 	admin.expect(0, "", "consume orders -g billing")
 	oldest := admin.create()
 	admin.create()
+	startBackedUp(t, node.store, "PLAINTEXT", "cluster.id", "drill").create()
 	state := func() string {
-		return admin.expect(0, "", "backup list --format name") + admin.expect(0, "", "topic list --format name")
+		return admin.expect(0, "", "backup list") + admin.expect(0, "", "backup list --clusters") + admin.expect(0, "", "topic list --format name")
 	}
 	const describe, alter = "--operation describe --cluster", "--operation alter --cluster"
 	for _, tt := range []struct {
@@ -261,6 +288,9 @@ func TestBackupPermissions(t *testing.T) {
 		{"backup status", []string{describe}, nil},
 		{"backup list", []string{describe}, nil},
 		{"backup create", []string{alter}, []string{describe}},
+		{"backup keep " + oldest, []string{alter}, []string{describe}},
+		{"backup release --yes " + oldest, []string{alter}, []string{describe}},
+		{"backup delete-cluster drill --inactive-for 0 --yes", []string{alter}, []string{describe}},
 		{"backup delete --yes " + oldest, []string{alter}, []string{describe}},
 		{
 			"backup restore orders --as copy",
@@ -293,7 +323,9 @@ func TestBackupPermissions(t *testing.T) {
 	alice.expect(0, "restored the offsets of 1 group: billing", "backup restore orders --as granted --offsets")
 
 	log, err := os.ReadFile(filepath.Join(node.dir, "log"))
-	for _, action := range []string{"create restore point", "delete restore point", "restore topic"} {
+	for _, action := range []string{
+		"create restore point", "keep restore point", "release restore point", "delete restore point", "delete cluster backups", "restore topic",
+	} {
 		if !regexp.MustCompile(`msg=accepted logger=audit action="` + action + `".* user=alice`).Match(log) {
 			t.Errorf("the audit log has no %q (%v):\n%s", action, err, log)
 		}

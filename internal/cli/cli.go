@@ -47,7 +47,8 @@ type Program struct {
 	// Serve runs a node until ctx ends and returns when all of it has stopped: node.Run.
 	Serve Serve
 
-	log atomic.Pointer[slog.Logger] // of a node that runs and logs JSON; else nil
+	log     atomic.Pointer[slog.Logger] // of a node that runs and logs JSON; else nil
+	serving atomic.Bool                 // the command runs a node
 }
 
 // Serve runs a node until ctx ends.

@@ -85,6 +85,8 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	}
 	// The program that reads the log may end first, as tee does at Ctrl-C. The node must not die of its next line, but stop in order.
 	signal.Ignore(syscall.SIGPIPE)
+	g.program.serving.Store(true)
+	defer g.program.serving.Store(false)
 	logger, out := newLogger(g.program.Err, cfg.LogLevel, cfg.LogFormat)
 	defer out.Flush(flushTimeout)
 	if cfg.LogFormat == "json" {

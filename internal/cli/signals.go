@@ -46,21 +46,32 @@ func (p *Program) untilSignal(parent context.Context) (ctx context.Context, stop
 }
 
 // awaitSecondSignal cancels at the first signal and returns true at one that comes more than signalDebounce later, false
-// when done is closed before.
+// when done is closed before. Only a node shuts down. Another command reports the signal only if it is slow to exit,
+// because the signal is the usual end of a watch.
 func (p *Program) awaitSecondSignal(signals <-chan os.Signal, done <-chan struct{}, cancel func()) bool {
 	var first time.Time
+	var firstSignal os.Signal
+	var slow <-chan time.Time
 	for {
 		select {
 		case s := <-signals:
 			switch {
 			case first.IsZero():
-				first = time.Now()
-				briefly(func() { p.say(slog.LevelInfo, "shutting down; signal again to exit immediately", s) })
+				first, firstSignal = time.Now(), s
+				if p.serving.Load() {
+					briefly(func() { p.say(slog.LevelInfo, "shutting down; signal again to exit immediately", s) })
+				} else {
+					slow = time.After(signalDebounce)
+				}
 				cancel()
 			case time.Since(first) > signalDebounce:
 				briefly(func() { p.say(slog.LevelWarn, "exiting without a clean shutdown after a second signal", s) })
 				return true
 			}
+		case <-slow:
+			briefly(func() {
+				p.say(slog.LevelInfo, "the command is finishing; signal again to exit immediately", firstSignal)
+			})
 		case <-done:
 			return false
 		}

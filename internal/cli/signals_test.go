@@ -18,6 +18,7 @@ func TestSignals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		p := &Program{Env: command.Env{Err: &out}}
+		p.serving.Store(true)
 		ctx, cancel := context.WithCancel(t.Context())
 		signals, done, ended := make(chan os.Signal, 2), make(chan struct{}), make(chan bool, 1)
 		go func() { ended <- p.awaitSecondSignal(signals, done, cancel) }()
@@ -50,6 +51,25 @@ func TestSignals(t *testing.T) {
 	})
 }
 
+// Ctrl-C is the usual end of a watch, and does not shut down the cluster.
+func TestACommandReportsASignalOnlyIfItIsSlowToExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for exit, want := range map[time.Duration]string{
+			signalDebounce / 2: "",
+			2 * signalDebounce: "chronik-server: interrupt: the command is finishing; signal again to exit immediately\n",
+		} {
+			var out bytes.Buffer
+			p := &Program{Env: command.Env{Err: &out}}
+			signals, done := make(chan os.Signal, 1), make(chan struct{})
+			signals <- os.Interrupt
+			p.awaitSecondSignal(signals, done, func() { time.AfterFunc(exit, func() { close(done) }) })
+			if out.String() != want {
+				t.Errorf("a command that exits after %v prints %q, want %q", exit, &out, want)
+			}
+		}
+	})
+}
+
 // stuck is an output that nobody reads.
 type stuck struct{ until chan struct{} }
 
@@ -63,6 +83,7 @@ func TestSignalsWorkWithoutAReaderOfTheLog(t *testing.T) {
 		out := stuck{make(chan struct{})}
 		defer close(out.until)
 		p := &Program{Env: command.Env{Err: out}}
+		p.serving.Store(true)
 		ctx, cancel := context.WithCancel(t.Context())
 		signals, ended := make(chan os.Signal, 2), make(chan bool, 1)
 		go func() { ended <- p.awaitSecondSignal(signals, make(chan struct{}), cancel) }()

@@ -13,6 +13,13 @@ const (
 	restorePrefix = "restore."
 )
 
+const (
+	// RestoreIgnoreClusters lists the clusters whose newer points do not prevent a restore.
+	RestoreIgnoreClusters = "restore.ignore.clusters"
+	// AllClusters in that list stands for every cluster.
+	AllClusters = "*"
+)
+
 // Restore holds the settings of a cluster restore.
 type Restore struct {
 	// Source has the access settings of the node's own store, except where the restore has separate ones.
@@ -21,6 +28,8 @@ type Restore struct {
 	Point        string // restore.point
 	AllowPartial bool   // restore.allow.partial
 	Brokers      int32  // restore.brokers
+
+	IgnoredClusters []string // restore.ignore.clusters
 }
 
 // String returns the settings that select the point and the brokers. It contains no secret.
@@ -65,4 +74,11 @@ func (c *Config) checkRestore() *Error {
 		}
 	}
 	return c.checkStoreOptions(r.Source, RestoreFrom, prefix)
+}
+
+func checkIgnoredCluster(id string) error {
+	if id == AllClusters {
+		return nil
+	}
+	return checkClusterID(id)
 }

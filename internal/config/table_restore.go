@@ -9,7 +9,7 @@ func restoreProperties() []Property {
 			Name: RestoreFrom, Type: String, Unset: true, Own: true, Limit: checked("an s3, gs, azure or file URL", checkStoreURL),
 			Doc: "The object store from which empty nodes restore a cluster: the remote.storage.url of the cluster that was backed up. " +
 				"It is only read. All nodes need the same value until 'backup status' reports that the source is no longer needed. " +
-				"A cluster that already exists is never overwritten, so it can stay set.",
+				"Then remove it. A cluster that already exists is never overwritten.",
 			field: func(s *Settings) any { return &s.Restore.Source.URL },
 		},
 		{
@@ -27,6 +27,12 @@ func restoreProperties() []Property {
 			Name: "restore.allow.partial", Type: Boolean, Default: "false", Own: true,
 			Doc:   "Allows a partial restore point, which has an earlier state of the partitions that were offline.",
 			field: func(s *Settings) any { return &s.Restore.AllowPartial },
+		},
+		{
+			Name: RestoreIgnoreClusters, Type: List, Unset: true, Own: true, Limit: checked("cluster IDs, or *", checkIgnoredCluster),
+			Doc: "A restore is rejected if a cluster that was restored from the same source has a newer point, in restore.from or in " +
+				"remote.storage.url. The clusters in this list do not count. * stands for all; use it only for repeated drills.",
+			field: func(s *Settings) any { return &s.Restore.IgnoredClusters },
 		},
 		{
 			Name: "restore.brokers", Type: Int, Default: "0", Own: true, Limit: atLeast(0),

@@ -21,6 +21,7 @@ func TestOverviewShowsTheAgeOfTheBackup(t *testing.T) {
 		"Last backup None overdue":       {Enabled: true, Overdue: true},
 		"Last backup 42 s ago":           {Enabled: true, Point: new(int64(7)), AgeSeconds: new(int64(42))},
 		"Last backup 20 min ago overdue": {Enabled: true, Overdue: true, Point: new(int64(7)), AgeSeconds: new(int64(1200))},
+		"Last backup 42 s ago degraded":  {Enabled: true, Degraded: true, Point: new(int64(7)), AgeSeconds: new(int64(42))},
 		"Last backup 20 h ago disabled":  {Point: new(int64(7)), AgeSeconds: new(int64(72000))},
 	} {
 		status := &health.Status{Healthy: true, Backup: backup}

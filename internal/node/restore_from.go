@@ -32,10 +32,20 @@ func (n *Node) loadRestorePoint(ctx context.Context) (cluster.RestorePoint, erro
 		return nil, err
 	}
 	defer release()
-	return seed.Load(ctx, seed.Options{
+	o := seed.Options{
 		Restore: n.cfg.Restore, Store: store,
-		NewClusterID: n.cfg.ClusterID, Logger: n.loggers.Logger("cluster"),
-	})
+		NewClusterID: n.cfg.ClusterID, BackupsConfigured: n.cfg.Given("backup.enable"), Logger: n.loggers.Logger("cluster"),
+	}
+	options, unavailable := n.cfg.Tiering.Store()
+	if unavailable == nil && options.Location() != n.cfg.Restore.Source.Location() {
+		own, release, err := n.openStore(options, n.env.ObjectStore)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+		o.Own, o.OwnLocation = own, options.Location()
+	}
+	return seed.Load(ctx, o)
 }
 
 // buildArchive combines the node's own store, which may be nil, with the source of a restore.

@@ -57,7 +57,8 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 	}
 	defer signal(m.checkNow)
 	if err := m.delete(ctx, disputeKey(img)); err != nil { // a copy that still runs writes it again
-		return true, err
+		return true, fmt.Errorf("the object store was adopted, but deletions remain stopped: %w; run the command again, "+
+			"after the bucket's retention lock has expired if it has one", err)
 	}
 	m.o.Logger.Info("adopted the object store", "store", m.o.Location, "prefer", prefer)
 	if err := m.claim(ctx, 0); !errors.Is(err, errInterrupted) { // another broker may be completing the claim

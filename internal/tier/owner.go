@@ -46,6 +46,7 @@ var (
 type ownerObject struct {
 	Addresses []string `json:"addresses"`
 	Lineage   []string `json:"lineage,omitempty"`
+	Activity
 }
 
 func decodeOwner(content []byte) (o ownerObject, err error) {
@@ -55,9 +56,9 @@ func decodeOwner(content []byte) (o ownerObject, err error) {
 	return o, nil
 }
 
-func ownerPrefix(img *metadata.Image) string {
-	return manifest.ClusterPrefix(img.ClusterID()) + "owner/"
-}
+func ownerPrefix(img *metadata.Image) string { return ownerPrefixOf(img.ClusterID()) }
+
+func ownerPrefixOf(cluster string) string { return manifest.ClusterPrefix(cluster) + "owner/" }
 
 func ownerKey(img *metadata.Image) string {
 	o := img.StoreOwner()
@@ -67,7 +68,8 @@ func ownerKey(img *metadata.Image) string {
 func disputeKey(img *metadata.Image) string { return ownerPrefix(img) + "dispute" }
 
 func (m *Manager) putAddresses(ctx context.Context, key string, img *metadata.Image) error {
-	content, err := json.Marshal(ownerObject{addresses(img), lineage(img)})
+	activity := Activity{Time: m.o.Clock.NowMillis(), Borrows: ReadsOtherCluster(img)}
+	content, err := json.Marshal(ownerObject{addresses(img), lineage(img), activity})
 	if err != nil {
 		return err
 	}
@@ -80,7 +82,11 @@ func (m *Manager) putAddresses(ctx context.Context, key string, img *metadata.Im
 
 // ownerSequence returns the sequence number in the key of an owner object, and 0 for other keys.
 func ownerSequence(img *metadata.Image, key string) int64 {
-	name, isOwner := strings.CutPrefix(key, ownerPrefix(img))
+	return ownerSequenceOf(img.ClusterID(), key)
+}
+
+func ownerSequenceOf(cluster, key string) int64 {
+	name, isOwner := strings.CutPrefix(key, ownerPrefixOf(cluster))
 	digits, token, _ := strings.Cut(name, "-")
 	sequence, err := strconv.ParseUint(digits, 10, 62)
 	if !isOwner || err != nil || len(token) != 16 {

@@ -42,6 +42,36 @@ var clusterRestoreMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "restore-ignores-descendants",
+		Bug:   "after a second loss, a cluster returns to the point of its first restore",
+		Tests: tests{"test/fake/objectstore": "TestASecondLossDoesNotReturnToTheFirstPoint"},
+		Edits: []edit{{
+			File: "internal/backup/seed/descendants.go",
+			Old:  `c.Newest.Time > selected.Time`,
+			New:  `c.Newest.Time > selected.Time && !MUTATED`,
+		}},
+	},
+	{
+		Name:  "delete-cluster-ignores-borrowers",
+		Bug:   "deleting a dead cluster removes tiered objects that a restored cluster's point needs",
+		Tests: tests{"test/fake/objectstore": "TestDeletingTheSourceOfARestore"},
+		Edits: []edit{{
+			File: "internal/backup/purge/obstacles.go",
+			Old:  `err != nil || !root.Borrows`,
+			New:  `err != nil || !root.Borrows || MUTATED`,
+		}},
+	},
+	{
+		Name:  "backup-expires-kept-point",
+		Bug:   "a kept point expires",
+		Tests: tests{"test/fake/objectstore": "TestAKeptPointOutlastsTheRetention"},
+		Edits: []edit{{
+			File: "internal/backup/sweep.go",
+			Old:  `!kept.Has(p)`,
+			New:  `(!kept.Has(p) || MUTATED)`,
+		}},
+	},
+	{
 		Name:  "restore-trusts-wrong-source",
 		Bug:   "a node with the wrong restore.from finds no tiered objects, and drops the history",
 		Tests: tests{"test/fake/objectstore": "TestANodeWithoutTheSourceReportsIt"},

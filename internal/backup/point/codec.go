@@ -75,6 +75,7 @@ func unseal(magic string, p []byte, m proto.Message) error {
 func (r Root) Encode() ([]byte, error) {
 	return seal(RootMagic, &backupv1.Root{
 		Point: r.Message(), Topics: r.Topics, Partitions: r.Partitions, Stale: r.Stale, Bytes: r.Bytes, Borrows: r.Borrows,
+		Writer: r.Writer.message(),
 	})
 }
 
@@ -86,7 +87,7 @@ func DecodeRoot(p []byte) (Root, error) {
 	}
 	return Root{
 		BackupPoint: metadata.BackupPointOf(m.GetPoint()), Topics: m.GetTopics(), Partitions: m.GetPartitions(),
-		Stale: m.GetStale(), Bytes: m.GetBytes(), Borrows: m.GetBorrows(),
+		Stale: m.GetStale(), Bytes: m.GetBytes(), Borrows: m.GetBorrows(), Writer: writerOf(m.GetWriter()),
 	}, nil
 }
 

@@ -19,6 +19,8 @@ type Root struct {
 	Bytes int64
 	// Borrows means that the point needs tiered objects of the cluster that its own was restored or forked from.
 	Borrows bool
+	// Writer is nil in the points of release 0.4.0.
+	Writer *Writer
 }
 
 // Index is the content of a point. Between points, it also records the progress of uploads.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/lineage"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -22,7 +22,12 @@ type Options struct {
 	Store objectstore.Store
 	// NewClusterID is cluster.id. If it is empty, the restored cluster gets a generated id.
 	NewClusterID string
-	Logger       *slog.Logger
+	// Own is the store at OwnLocation, to which the restored cluster writes. It is nil if that is Store, or if there is none.
+	Own         objectstore.Store
+	OwnLocation string
+	// BackupsConfigured reports whether the node's static configuration has backup.enable.
+	BackupsConfigured bool
+	Logger            *slog.Logger
 }
 
 // Point is a restore point whose partitions have yet to be placed.
@@ -32,6 +37,8 @@ type Point struct {
 	index *point.Index
 	image *metadata.Image
 	log   *slog.Logger
+	// enableBackups is set if the source wrote points on a schedule, and the new nodes do not say otherwise.
+	enableBackups bool
 }
 
 // Load selects a point and reads its index.
@@ -55,6 +62,9 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if err := checkDescendants(ctx, o, candidates[0]); err != nil {
+		return nil, err
+	}
 	p := &Point{name: candidates[0], store: o.Source.Location(), log: o.Logger}
 	// An unreadable point is not skipped: only the operator can accept the loss that an earlier one means.
 	if err := p.read(ctx, a); errors.Is(err, point.ErrNewer) {
@@ -62,6 +72,7 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("point %d: %w; 'chronik-server backup verify' checks the points, and restore.point selects another one", p.name.ID, err)
 	}
+	p.enableBackups = p.enableBackups && !o.BackupsConfigured
 	p.log.Info("selected restore point", "store", p.store, "source_cluster_id", cluster, "point", p.name.ID, "time", point.FormatTime(p.name), "partial", p.name.Partial)
 	if newest := points[len(points)-1]; o.Point == "" && newest != p.name {
 		p.log.Warn("skipped newer partial restore points", "newest_point", newest.ID, "time", point.FormatTime(newest),
@@ -78,7 +89,6 @@ func selectCluster(ctx context.Context, o Options) (string, error) {
 			clusters = append(clusters, o.Cluster)
 		}
 	}
-	list := strings.Join(clusters, ", ")
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("list the backups in %s: %w", o.Source, err)
@@ -90,18 +100,26 @@ func selectCluster(ctx context.Context, o Options) (string, error) {
 			"remove or change cluster.id", o.NewClusterID, o.Source)
 	case slices.Contains(clusters, o.Cluster):
 		return o.Cluster, nil
-	case o.Cluster != "":
-		return "", fmt.Errorf("%s has no restore points of cluster %s; set restore.cluster.id to one of %s", o.Source, o.Cluster, list)
-	case len(clusters) > 1:
-		return "", fmt.Errorf("%s has backups of several clusters; set restore.cluster.id to one of %s", o.Source, list)
+	case o.Cluster == "" && len(clusters) == 1:
+		return clusters[0], nil
 	}
-	return clusters[0], nil
+	described, err := lineage.Describe(ctx, o.Store, clusters...)
+	if err != nil {
+		return "", fmt.Errorf("list the backups in %s: %w", o.Source, err)
+	}
+	reason := "backups of several clusters"
+	if o.Cluster != "" {
+		reason = "no restore points of cluster " + o.Cluster
+	}
+	return "", fmt.Errorf("%s has %s; set restore.cluster.id to one of %s", o.Source, reason, lineage.Join(described))
 }
 
 func (p *Point) read(ctx context.Context, a *archive.Archive) (err error) {
-	if _, err = a.Root(ctx, p.name); err != nil { // it may have a newer format than the index
+	root, err := a.Root(ctx, p.name) // it may have a newer format than the index
+	if err != nil {
 		return err
 	}
+	p.enableBackups = root.Writer != nil && root.Writer.Scheduled
 	if p.index, err = a.Load(ctx, p.name); err != nil {
 		return err
 	}

@@ -82,14 +82,17 @@ func (t *translator) cluster() {
 			t.emit(r.Record())
 		case r.Name != "":
 			t.log.Info("not restoring the settings of a source node", "source_node", r.Name)
-		default:
-			t.brokerDefaults(portable(r.Configs))
 		}
 	}
+	t.brokerDefaults(portable(t.image.Config(metadata.ResourceBroker, "")))
 }
 
 func (t *translator) brokerDefaults(settings map[string]string) {
 	const backup = "backup.enable"
+	if _, set := settings[backup]; !set && t.enableBackups {
+		t.log.Info("enabling backups, as in the source's static configuration")
+		settings[backup] = "true"
+	}
 	if _, set := settings[backup]; set && t.requireStore() != nil {
 		t.log.Warn("restored cluster writes no backups", "reason", t.requireStore(), "advice", "then set "+backup+"=true")
 		delete(settings, backup)
@@ -101,11 +104,12 @@ func (t *translator) brokerDefaults(settings map[string]string) {
 
 // portable returns a copy of settings without those that name nodes.
 func portable(settings map[string]string) map[string]string {
-	settings = maps.Clone(settings)
+	kept := map[string]string{}
+	maps.Copy(kept, settings)
 	for _, name := range nodeSettings {
-		delete(settings, name)
+		delete(kept, name)
 	}
-	return settings
+	return kept
 }
 
 // requireStore returns an error unless all brokers have the same object store.

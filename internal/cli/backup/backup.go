@@ -22,7 +22,7 @@ func Command(g *command.Globals) *cobra.Command {
 			"the property restore.from.",
 	}
 	c := &client{command.NewClient(g, cmd)}
-	return command.WithSubcommands(cmd, c.create(), c.list(), c.status(), c.verify(), c.delete(), c.restore())
+	return command.WithSubcommands(cmd, c.create(), c.list(), c.status(), c.verify(), c.keep(), c.release(), c.delete(), c.deleteCluster(), c.restore())
 }
 
 // formatTime returns a time in a form that --point accepts.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
@@ -20,7 +21,7 @@ func (c *client) delete() *cobra.Command {
 		Short: "Delete restore points",
 		Long: "Deletes restore points of this cluster, by ID. Later sweeps delete the objects that only these points need.\n" +
 			"If one of the points does not exist, none is deleted. The newest point and the newest complete point can be\n" +
-			"deleted only while backup.enable is false.",
+			"deleted only while backup.enable is false, and a kept point only after 'backup release'.",
 		Example: "  chronik-server backup delete 41 42",
 		Args:    command.RangeArgs(1, 0, "the IDs of restore points"),
 	}
@@ -36,7 +37,7 @@ func (c *client) delete() *cobra.Command {
 			}
 		}
 		c.Alters = true
-		return c.Run(cmd, true, func(ctx context.Context) error { return c.deletePoints(ctx, ids) })
+		return c.Run(cmd, true, func(ctx context.Context) error { return c.changePoints(ctx, ids, "deleted", backups.Delete) })
 	}
 	return cmd
 }
@@ -54,9 +55,10 @@ func parseIDs(args []string) (ids []int64, err error) {
 	return slices.Compact(ids), nil
 }
 
-// deletePoints applies --timeout to each request, because there may be many points.
-func (c *client) deletePoints(ctx context.Context, ids []int64) error {
-	if err := c.checkPoints(ctx, ids); err != nil {
+// changePoints calls change for each point, and describes the result with the participle done. It applies --timeout to
+// each request, because there may be many points.
+func (c *client) changePoints(ctx context.Context, ids []int64, done string, change func(context.Context, kmsg.Requestor, int64) error) error {
+	if err := c.checkPoints(ctx, ids, done); err != nil {
 		return err
 	}
 	progress := c.NewProgress()
@@ -64,20 +66,20 @@ func (c *client) deletePoints(ctx context.Context, ids []int64) error {
 	var failure error
 	for _, id := range ids {
 		limited, cancel := context.WithTimeout(ctx, c.Timeout)
-		failure = backups.Delete(limited, c.Kafka, id)
+		failure = change(limited, c.Kafka, id)
 		if cancel(); failure != nil {
 			break
 		}
 		names = append(names, fmt.Sprint(id))
-		progress.Update("deleted %d of %d points", len(names), len(ids))
+		progress.Update("%s %d of %d points", done, len(names), len(ids))
 	}
 	progress.Erase()
 	if len(names) == 0 {
 		return failure
 	}
-	err := c.Print(command.Result{Value: map[string][]int64{"deleted": ids[:len(names)]}, Names: names, Table: func(t *command.Table) {
+	err := c.Print(command.Result{Value: map[string][]int64{done: ids[:len(names)]}, Names: names, Table: func(t *command.Table) {
 		for _, name := range names {
-			t.Line("deleted restore point %s", name)
+			t.Line("%s restore point %s", done, name)
 		}
 	}})
 	if failure != nil {
@@ -86,7 +88,7 @@ func (c *client) deletePoints(ctx context.Context, ids []int64) error {
 	return err
 }
 
-func (c *client) checkPoints(ctx context.Context, ids []int64) error {
+func (c *client) checkPoints(ctx context.Context, ids []int64, done string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	listing, err := backups.List(ctx, c.Kafka, "", 0)
@@ -99,7 +101,7 @@ func (c *client) checkPoints(ctx context.Context, ids []int64) error {
 	}
 	for _, id := range ids {
 		if !exists[id] {
-			return command.NotFoundf("restore point %d does not exist, so nothing was deleted; 'chronik-server backup list' shows the points", id)
+			return command.NotFoundf("restore point %d does not exist, so nothing was %s; 'chronik-server backup list' shows the points", id, done)
 		}
 	}
 	return nil

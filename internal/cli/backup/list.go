@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,17 +17,20 @@ import (
 func (c *client) list() *cobra.Command {
 	var store storeFlags
 	var limit int32
+	var clusters bool
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List restore points",
-		Long: "Lists restore points, the oldest first. SIZE is that of the records, most of which the points share.\n\n" +
+		Long: "Lists restore points, the oldest first. SIZE is that of the records, most of which the points share.\n" +
+			"With --clusters, it lists the clusters that have points in the store, and what each was restored from.\n\n" +
 			"With --store, or with --config and no --bootstrap-server, the command needs no cluster.\n" + storeHelp,
 		Example: "  chronik-server backup list --limit 10\n  chronik-server backup list --store s3://example-history/kafka -o remote.storage.region=eu-west-1",
 		Args:    command.NoArgs,
 	}
 	store.add(cmd)
 	cmd.Flags().Int32Var(&limit, "limit", 0, "list only the newest `n` points")
+	cmd.Flags().BoolVar(&clusters, "clusters", false, "list the clusters that have points in the store")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := command.Filled(cmd, "store", "from"); err != nil {
 			return err
@@ -34,7 +38,14 @@ func (c *client) list() *cobra.Command {
 		if limit < 0 {
 			return command.Usagef("--limit %d: must not be negative", limit)
 		}
-		if store.url != "" || c.File != "" && !cmd.Flags().Changed("bootstrap-server") {
+		if clusters && (limit > 0 || store.cluster != "") {
+			return command.Usagef("--clusters cannot be combined with --from or --limit")
+		}
+		offline := store.url != "" || c.File != "" && !cmd.Flags().Changed("bootstrap-server")
+		if clusters {
+			return c.listClusters(cmd, store.url, offline)
+		}
+		if offline {
 			return c.withStore(cmd, store, func(ctx context.Context, s storedPoints) error { return c.listStored(ctx, s, int(limit)) })
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
@@ -43,9 +54,9 @@ func (c *client) list() *cobra.Command {
 			case err != nil:
 				return err
 			case listing.Total == 0 && store.cluster != "":
-				return command.NotFoundf("cluster %q has no restore points in the store%s", store.cluster, otherClusters(listing.Clusters))
+				return command.NotFoundf("cluster %q has no restore points in the store%s", store.cluster, otherClusters(clustersOf(listing.Clusters)))
 			case listing.Total == 0:
-				c.Notef("this cluster has no restore points%s", otherClusters(listing.Clusters))
+				c.Notef("this cluster has no restore points%s", otherClusters(clustersOf(listing.Clusters)))
 			}
 			return c.printListing(listing)
 		})
@@ -62,10 +73,14 @@ func (c *client) listStored(ctx context.Context, s storedPoints, limit int) erro
 	if limit > 0 {
 		points = points[max(0, len(points)-limit):]
 	}
+	kept, err := s.Kept(ctx)
+	if err != nil {
+		return err
+	}
 	for _, root := range s.Summaries(ctx, points) {
 		entry := backups.Entry{
 			Point: pointOf(root.BackupPoint), Topics: root.Topics, Partitions: root.Partitions, StalePartitions: root.Stale,
-			Bytes: root.Bytes, NeedsSource: root.Borrows,
+			Bytes: root.Bytes, NeedsSource: root.Borrows, Kept: kept.Has(root.BackupPoint),
 		}
 		if root.Err != nil {
 			entry.Error = root.Err.Error()
@@ -99,14 +114,15 @@ func (c *client) printListing(l backups.Listing) error {
 }
 
 func note(p backups.Entry) string {
-	const needsSource = "needs tiered objects of the source cluster"
-	switch stale := ops.Plural(p.StalePartitions, "stale partition"); {
-	case p.Partial && p.NeedsSource:
-		return stale + "; " + needsSource
-	case p.Partial:
-		return stale
-	case p.NeedsSource:
-		return needsSource
+	var notes []string
+	if p.Kept {
+		notes = append(notes, "kept")
 	}
-	return "-"
+	if p.Partial {
+		notes = append(notes, ops.Plural(p.StalePartitions, "stale partition"))
+	}
+	if p.NeedsSource {
+		notes = append(notes, "needs tiered objects of the source cluster")
+	}
+	return command.OrDash(strings.Join(notes, "; "))
 }

@@ -15,6 +15,9 @@ type origin struct {
 	SourceNeeded  bool          `json:"sourceNeeded"`
 	LoweredTopics int32         `json:"loweredTopics"` // they got fewer replicas than in the source
 	Lowered       []lowered     `json:"lowered"`       // the first of them
+
+	OnlyBackup            bool `json:"onlyBackup"`            // the cluster has no complete point of its own
+	OlderPointsNeedSource bool `json:"olderPointsNeedSource"` // but the cluster and its newest complete point do not
 }
 
 type lowered struct {
@@ -28,20 +31,39 @@ func newOrigin(r *adminv1.ClusterRestore) *origin {
 	if r.GetPoint() == nil {
 		return nil
 	}
-	o := &origin{r.GetStore(), r.GetClusterId(), *backups.PointOf(r.GetPoint()), r.GetSourceNeeded(), r.GetLoweredTopics(), []lowered{}}
+	o := &origin{
+		Store: r.GetStore(), ClusterID: r.GetClusterId(), Point: *backups.PointOf(r.GetPoint()), SourceNeeded: r.GetSourceNeeded(),
+		LoweredTopics: r.GetLoweredTopics(), Lowered: []lowered{},
+		OnlyBackup: r.GetOnlyBackup(), OlderPointsNeedSource: r.GetOlderPointsNeedSource(),
+	}
 	for _, l := range r.GetLowered() {
 		o.Lowered = append(o.Lowered, lowered{l.GetTopic(), l.GetFactor(), l.GetSourceFactor()})
 	}
 	return o
 }
 
-func (o *origin) table(t *command.Table) {
-	t.Line("restored from: %s point %d of cluster %s (%s) in %s", state(o.Point), o.Point.ID, o.ClusterID, formatTime(o.Point.Time), o.Store)
-	if o.SourceNeeded {
-		t.Line("  the source is still needed; keep its objects and the restore.* properties")
-	} else {
-		t.Line("  the source is no longer needed")
+// advice states what the operator may do with the source of the cluster that s describes.
+func (o *origin) advice(s *status) string {
+	const unread = "the cluster has finished reading the source; remove the restore.* properties, but keep the source's objects"
+	switch {
+	case o.SourceNeeded:
+		return "the source is still needed; keep its objects and the restore.* properties"
+	case o.OnlyBackup:
+		return unread + ": they are the only backup until 'chronik-server backup create' has written a complete point"
+	case o.OlderPointsNeedSource:
+		return unread + ": older points need them until they expire or are deleted; 'chronik-server backup list' marks those points"
+	case !s.healthy():
+		return unread + " until the backups of this cluster are healthy"
+	case o.Store == s.Store:
+		return "the source is no longer needed; remove the restore.* properties; this cluster uses the same store, so delete the " +
+			"source's objects only with 'chronik-server backup delete-cluster " + o.ClusterID + "'"
 	}
+	return "the source is no longer needed; remove the restore.* properties"
+}
+
+func (o *origin) table(t *command.Table, s *status) {
+	t.Line("restored from: %s point %d of cluster %s (%s) in %s", state(o.Point), o.Point.ID, o.ClusterID, formatTime(o.Point.Time), o.Store)
+	t.Line("  %s", o.advice(s))
 	for _, l := range o.Lowered {
 		t.Line("  the replication factor of %s was lowered from %d to %d", l.Topic, l.SourceReplicationFactor, l.ReplicationFactor)
 	}

@@ -79,6 +79,19 @@ func newStatus(r *adminv1.BackupStatusResponse, topics []*adminv1.TopicRestore) 
 	return s
 }
 
+// uploadGrace is the time that a scheduled point may take to reach the store.
+const uploadGrace = 30 * time.Second
+
+// behind reports whether a scheduled point is missing or partial, which precedes Overdue by two intervals.
+func (s *status) behind() bool {
+	if s.AgeSeconds == nil || s.Newest != nil && s.Newest.Partial {
+		return true
+	}
+	return *s.AgeSeconds*1000-uploadGrace.Milliseconds() > s.IntervalMs
+}
+
+func (s *status) healthy() bool { return !s.Overdue && !s.Degraded }
+
 func (s *status) table(t *command.Table) {
 	switch {
 	case !s.Enabled:
@@ -87,6 +100,8 @@ func (s *status) table(t *command.Table) {
 		t.Line("backups of cluster %s: overdue", s.ClusterID)
 	case s.Error != "":
 		t.Line("backups of cluster %s: degraded", s.ClusterID)
+	case s.behind():
+		t.Line("backups of cluster %s: behind schedule", s.ClusterID)
 	default:
 		t.Line("backups of cluster %s: up to date", s.ClusterID)
 	}
@@ -107,7 +122,7 @@ func (s *status) table(t *command.Table) {
 		t.Line("backlog: %s, coordinated by node %d", ops.FormatBytes(*s.BacklogBytes), s.Coordinator)
 	}
 	if s.RestoredFrom != nil {
-		s.RestoredFrom.table(t)
+		s.RestoredFrom.table(t, s)
 	}
 	if len(s.Restores) == 0 {
 		return

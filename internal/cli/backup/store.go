@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/lineage"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
@@ -39,7 +40,18 @@ type storedPoints struct {
 
 // withStore opens the store that the flags select, and calls do.
 func (c *client) withStore(cmd *cobra.Command, f storeFlags, do func(context.Context, storedPoints) error) error {
-	cfg, err := c.storeConfig(cmd, f.url)
+	return c.openStore(cmd, f.url, func(ctx context.Context, store objectstore.Store, location string) error {
+		stored, err := findPoints(ctx, store, location, f.cluster)
+		if err != nil {
+			return err
+		}
+		return do(ctx, stored)
+	})
+}
+
+// openStore opens the store at url, or that of a node's configuration if url is empty, and calls do.
+func (c *client) openStore(cmd *cobra.Command, url string, do func(ctx context.Context, store objectstore.Store, location string) error) error {
+	cfg, err := c.storeConfig(cmd, url)
 	if err != nil {
 		return err
 	}
@@ -57,10 +69,7 @@ func (c *client) withStore(cmd *cobra.Command, f storeFlags, do func(context.Con
 	defer store.(io.Closer).Close()
 	ctx, cancel := c.Limit(cmd.Context(), cmd)
 	defer cancel()
-	stored, err := findPoints(ctx, store, options.Location(), f.cluster)
-	if err == nil {
-		err = do(ctx, stored)
-	}
+	err = do(ctx, store, options.Location())
 	switch {
 	case err != nil && cmd.Context().Err() != nil:
 		return errors.New("interrupted")
@@ -91,9 +100,9 @@ func (c *client) storeConfig(cmd *cobra.Command, url string) (*config.Config, er
 
 // findPoints lists the points of a cluster, or of the only cluster in the store if cluster is empty.
 func findPoints(ctx context.Context, store objectstore.Store, location, cluster string) (s storedPoints, err error) {
-	var clusters []string
+	var clusters []lineage.Cluster
 	if s.cluster = cluster; cluster == "" {
-		if clusters, err = archive.Clusters(ctx, store); err != nil {
+		if clusters, err = lineage.List(ctx, store); err != nil {
 			return s, err
 		}
 		if len(clusters) == 0 {
@@ -101,24 +110,16 @@ func findPoints(ctx context.Context, store objectstore.Store, location, cluster 
 				location, config.StoreURL, point.ClustersPrefix)
 		}
 		if len(clusters) > 1 {
-			return s, command.Usagef("%s has the restore points of several clusters; choose one with --from: %s", location, strings.Join(clusters, ", "))
+			return s, command.Usagef("%s has the restore points of several clusters; choose one with --from: %s", location, lineage.Join(clusters))
 		}
-		s.cluster = clusters[0]
+		s.cluster = clusters[0].ID
 	}
 	s.Archive = archive.New(store, s.cluster)
 	if s.points, err = s.Points(ctx); err != nil || len(s.points) > 0 {
 		return s, err
 	}
-	if clusters, err = archive.Clusters(ctx, store); err != nil {
+	if clusters, err = lineage.List(ctx, store); err != nil {
 		return s, err
 	}
 	return s, command.NotFoundf("cluster %q has no restore points in %s%s", s.cluster, location, otherClusters(clusters))
-}
-
-// otherClusters continues a message about a cluster without points.
-func otherClusters(clusters []string) string {
-	if len(clusters) == 0 {
-		return ""
-	}
-	return "; --from selects another cluster: " + strings.Join(clusters, ", ")
 }

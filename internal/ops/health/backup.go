@@ -21,6 +21,7 @@ const (
 type Backup struct {
 	Enabled    bool   `json:"enabled"`
 	Overdue    bool   `json:"overdue"`    // backups are enabled, and the point is missing or too old
+	Degraded   bool   `json:"degraded"`   // the cluster has or writes points, and reports an error about them
 	Point      *int64 `json:"point"`      // its ID; nil if there is none
 	AgeSeconds *int64 `json:"ageSeconds"` // by the clock of the responding node
 }
@@ -39,6 +40,7 @@ func BackupOf(s *adminv1.BackupStatusResponse) Backup {
 		b.Point, b.AgeSeconds = new(p.GetId()), new(age/1000)
 		b.Overdue = b.Enabled && (age-overdueGrace.Milliseconds())/overdueIntervals > s.GetIntervalMs()
 	}
+	b.Degraded = s.GetError() != "" && (b.Enabled || b.Point != nil)
 	return b
 }
 
@@ -51,15 +53,19 @@ func (b Backup) String() string {
 	if !b.Enabled {
 		line += "; backup.enable is false"
 	}
+	if b.Degraded {
+		line += "; 'chronik-server backup status' reports an error"
+	}
 	return line
 }
 
-// addBackup omits the backups of a cluster that does not use them, or does not report them in time.
+// addBackup omits the backups of a cluster that does not use them, or does not report them in time. A restored
+// cluster counts as using them, so that the operator notices if they are disabled.
 func (s *Status) addBackup(ctx context.Context, source kmsg.Requestor, patience time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	status, err := BackupStatus(ctx, source)
-	if b := BackupOf(status); err == nil && (b.Enabled || b.Point != nil) {
+	if b := BackupOf(status); err == nil && (b.Enabled || b.Point != nil || status.GetRestoredFrom() != nil) {
 		s.Backup = &b
 	}
 }

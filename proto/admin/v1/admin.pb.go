@@ -42,6 +42,9 @@ type Request struct {
 	//	*Request_DeleteBackup
 	//	*Request_RestoreTopic
 	//	*Request_DescribeRestores
+	//	*Request_KeepBackup
+	//	*Request_ReleaseBackup
+	//	*Request_DeleteClusterBackups
 	//	*Request_CreateMirror
 	//	*Request_AlterMirror
 	//	*Request_DeleteMirror
@@ -184,6 +187,33 @@ func (x *Request) GetDescribeRestores() *DescribeRestoresRequest {
 	return nil
 }
 
+func (x *Request) GetKeepBackup() *KeepBackupRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_KeepBackup); ok {
+			return x.KeepBackup
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetReleaseBackup() *ReleaseBackupRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ReleaseBackup); ok {
+			return x.ReleaseBackup
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDeleteClusterBackups() *DeleteClusterBackupsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_DeleteClusterBackups); ok {
+			return x.DeleteClusterBackups
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetCreateMirror() *CreateMirrorRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*Request_CreateMirror); ok {
@@ -318,6 +348,18 @@ type Request_DescribeRestores struct {
 	DescribeRestores *DescribeRestoresRequest `protobuf:"bytes,74,opt,name=describe_restores,json=describeRestores,proto3,oneof"`
 }
 
+type Request_KeepBackup struct {
+	KeepBackup *KeepBackupRequest `protobuf:"bytes,80,opt,name=keep_backup,json=keepBackup,proto3,oneof"`
+}
+
+type Request_ReleaseBackup struct {
+	ReleaseBackup *ReleaseBackupRequest `protobuf:"bytes,81,opt,name=release_backup,json=releaseBackup,proto3,oneof"`
+}
+
+type Request_DeleteClusterBackups struct {
+	DeleteClusterBackups *DeleteClusterBackupsRequest `protobuf:"bytes,82,opt,name=delete_cluster_backups,json=deleteClusterBackups,proto3,oneof"`
+}
+
 type Request_CreateMirror struct {
 	CreateMirror *CreateMirrorRequest `protobuf:"bytes,110,opt,name=create_mirror,json=createMirror,proto3,oneof"`
 }
@@ -378,6 +420,12 @@ func (*Request_RestoreTopic) isRequest_Operation() {}
 
 func (*Request_DescribeRestores) isRequest_Operation() {}
 
+func (*Request_KeepBackup) isRequest_Operation() {}
+
+func (*Request_ReleaseBackup) isRequest_Operation() {}
+
+func (*Request_DeleteClusterBackups) isRequest_Operation() {}
+
 func (*Request_CreateMirror) isRequest_Operation() {}
 
 func (*Request_AlterMirror) isRequest_Operation() {}
@@ -413,6 +461,7 @@ type Response struct {
 	//	*Response_BackupStatus
 	//	*Response_CreateBackup
 	//	*Response_ListBackups
+	//	*Response_DeleteClusterBackups
 	//	*Response_CreateMirror
 	//	*Response_DescribeMirrors
 	//	*Response_DescribeCutovers
@@ -547,6 +596,15 @@ func (x *Response) GetListBackups() *ListBackupsResponse {
 	return nil
 }
 
+func (x *Response) GetDeleteClusterBackups() *DeleteClusterBackupsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_DeleteClusterBackups); ok {
+			return x.DeleteClusterBackups
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetCreateMirror() *CreateMirrorResponse {
 	if x != nil {
 		if x, ok := x.Result.(*Response_CreateMirror); ok {
@@ -637,6 +695,10 @@ type Response_ListBackups struct {
 	ListBackups *ListBackupsResponse `protobuf:"bytes,71,opt,name=list_backups,json=listBackups,proto3,oneof"`
 }
 
+type Response_DeleteClusterBackups struct {
+	DeleteClusterBackups *DeleteClusterBackupsResponse `protobuf:"bytes,82,opt,name=delete_cluster_backups,json=deleteClusterBackups,proto3,oneof"`
+}
+
 type Response_CreateMirror struct {
 	CreateMirror *CreateMirrorResponse `protobuf:"bytes,110,opt,name=create_mirror,json=createMirror,proto3,oneof"`
 }
@@ -676,6 +738,8 @@ func (*Response_BackupStatus) isResponse_Result() {}
 func (*Response_CreateBackup) isResponse_Result() {}
 
 func (*Response_ListBackups) isResponse_Result() {}
+
+func (*Response_DeleteClusterBackups) isResponse_Result() {}
 
 func (*Response_CreateMirror) isResponse_Result() {}
 
@@ -1098,7 +1162,8 @@ type AdoptStoreRequest struct {
 	TimeoutMs int32                  `protobuf:"varint,1,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// The history that a partition keeps in a conflict: "store", "local", or empty to keep both and report it.
 	Prefer string `protobuf:"bytes,2,opt,name=prefer,proto3" json:"prefer,omitempty"`
-	// Permits the deletion of stored partitions that are not tiered in this cluster.
+	// Permits the deletion of stored partitions that are not tiered in this cluster, and the expiry of the restore
+	// points that it has not written.
 	DeleteUnknown bool `protobuf:"varint,3,opt,name=delete_unknown,json=deleteUnknown,proto3" json:"delete_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1204,7 +1269,7 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xc3\f\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xc3\x0e\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
@@ -1216,7 +1281,11 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
 	"\rdelete_backup\x18H \x01(\v2%.chronik.admin.v1.DeleteBackupRequestH\x00R\fdeleteBackup\x12L\n" +
 	"\rrestore_topic\x18I \x01(\v2%.chronik.admin.v1.RestoreTopicRequestH\x00R\frestoreTopic\x12X\n" +
-	"\x11describe_restores\x18J \x01(\v2).chronik.admin.v1.DescribeRestoresRequestH\x00R\x10describeRestores\x12L\n" +
+	"\x11describe_restores\x18J \x01(\v2).chronik.admin.v1.DescribeRestoresRequestH\x00R\x10describeRestores\x12F\n" +
+	"\vkeep_backup\x18P \x01(\v2#.chronik.admin.v1.KeepBackupRequestH\x00R\n" +
+	"keepBackup\x12O\n" +
+	"\x0erelease_backup\x18Q \x01(\v2&.chronik.admin.v1.ReleaseBackupRequestH\x00R\rreleaseBackup\x12e\n" +
+	"\x16delete_cluster_backups\x18R \x01(\v2-.chronik.admin.v1.DeleteClusterBackupsRequestH\x00R\x14deleteClusterBackups\x12L\n" +
 	"\rcreate_mirror\x18n \x01(\v2%.chronik.admin.v1.CreateMirrorRequestH\x00R\fcreateMirror\x12I\n" +
 	"\falter_mirror\x18o \x01(\v2$.chronik.admin.v1.AlterMirrorRequestH\x00R\valterMirror\x12L\n" +
 	"\rdelete_mirror\x18p \x01(\v2%.chronik.admin.v1.DeleteMirrorRequestH\x00R\fdeleteMirror\x12L\n" +
@@ -1228,7 +1297,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x0einspect_source\x18v \x01(\v2&.chronik.admin.v1.InspectSourceRequestH\x00R\rinspectSource\x12F\n" +
 	"\vread_source\x18w \x01(\v2#.chronik.admin.v1.ReadSourceRequestH\x00R\n" +
 	"readSourceB\v\n" +
-	"\toperation\"\xc2\t\n" +
+	"\toperation\"\xaa\n" +
+	"\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
@@ -1241,7 +1311,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"adoptStore\x12M\n" +
 	"\rbackup_status\x18E \x01(\v2&.chronik.admin.v1.BackupStatusResponseH\x00R\fbackupStatus\x12M\n" +
 	"\rcreate_backup\x18F \x01(\v2&.chronik.admin.v1.CreateBackupResponseH\x00R\fcreateBackup\x12J\n" +
-	"\flist_backups\x18G \x01(\v2%.chronik.admin.v1.ListBackupsResponseH\x00R\vlistBackups\x12M\n" +
+	"\flist_backups\x18G \x01(\v2%.chronik.admin.v1.ListBackupsResponseH\x00R\vlistBackups\x12f\n" +
+	"\x16delete_cluster_backups\x18R \x01(\v2..chronik.admin.v1.DeleteClusterBackupsResponseH\x00R\x14deleteClusterBackups\x12M\n" +
 	"\rcreate_mirror\x18n \x01(\v2&.chronik.admin.v1.CreateMirrorResponseH\x00R\fcreateMirror\x12V\n" +
 	"\x10describe_mirrors\x18r \x01(\v2).chronik.admin.v1.DescribeMirrorsResponseH\x00R\x0fdescribeMirrors\x12Y\n" +
 	"\x11describe_cutovers\x18s \x01(\v2*.chronik.admin.v1.DescribeCutoversResponseH\x00R\x10describeCutovers\x12P\n" +
@@ -1306,44 +1377,48 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 
 var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
-	(*Request)(nil),                  // 0: chronik.admin.v1.Request
-	(*Response)(nil),                 // 1: chronik.admin.v1.Response
-	(*ListProblemsRequest)(nil),      // 2: chronik.admin.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),     // 3: chronik.admin.v1.ListProblemsResponse
-	(*FinishImportRequest)(nil),      // 4: chronik.admin.v1.FinishImportRequest
-	(*Problem)(nil),                  // 5: chronik.admin.v1.Problem
-	(*DescribeTierRequest)(nil),      // 6: chronik.admin.v1.DescribeTierRequest
-	(*DescribeTierResponse)(nil),     // 7: chronik.admin.v1.DescribeTierResponse
-	(*TierUsage)(nil),                // 8: chronik.admin.v1.TierUsage
-	(*AdoptStoreRequest)(nil),        // 9: chronik.admin.v1.AdoptStoreRequest
-	(*AdoptStoreResponse)(nil),       // 10: chronik.admin.v1.AdoptStoreResponse
-	(*BackupStatusRequest)(nil),      // 11: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),      // 12: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),       // 13: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),      // 14: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),      // 15: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),  // 16: chronik.admin.v1.DescribeRestoresRequest
-	(*CreateMirrorRequest)(nil),      // 17: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),       // 18: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),      // 19: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),      // 20: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),   // 21: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),  // 22: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),     // 23: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),      // 24: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),     // 25: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),        // 26: chronik.admin.v1.ReadSourceRequest
-	(*RestoreTopicResponse)(nil),     // 27: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil), // 28: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),     // 29: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),     // 30: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),      // 31: chronik.admin.v1.ListBackupsResponse
-	(*CreateMirrorResponse)(nil),     // 32: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),  // 33: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil), // 34: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),    // 35: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),    // 36: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),       // 37: chronik.admin.v1.ReadSourceResponse
+	(*Request)(nil),                      // 0: chronik.admin.v1.Request
+	(*Response)(nil),                     // 1: chronik.admin.v1.Response
+	(*ListProblemsRequest)(nil),          // 2: chronik.admin.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),         // 3: chronik.admin.v1.ListProblemsResponse
+	(*FinishImportRequest)(nil),          // 4: chronik.admin.v1.FinishImportRequest
+	(*Problem)(nil),                      // 5: chronik.admin.v1.Problem
+	(*DescribeTierRequest)(nil),          // 6: chronik.admin.v1.DescribeTierRequest
+	(*DescribeTierResponse)(nil),         // 7: chronik.admin.v1.DescribeTierResponse
+	(*TierUsage)(nil),                    // 8: chronik.admin.v1.TierUsage
+	(*AdoptStoreRequest)(nil),            // 9: chronik.admin.v1.AdoptStoreRequest
+	(*AdoptStoreResponse)(nil),           // 10: chronik.admin.v1.AdoptStoreResponse
+	(*BackupStatusRequest)(nil),          // 11: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),          // 12: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),           // 13: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),          // 14: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),          // 15: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),      // 16: chronik.admin.v1.DescribeRestoresRequest
+	(*KeepBackupRequest)(nil),            // 17: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),         // 18: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),  // 19: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),          // 20: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),           // 21: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),          // 22: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),          // 23: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),       // 24: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),      // 25: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),         // 26: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),          // 27: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),         // 28: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),            // 29: chronik.admin.v1.ReadSourceRequest
+	(*RestoreTopicResponse)(nil),         // 30: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),     // 31: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),         // 32: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),         // 33: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),          // 34: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil), // 35: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),         // 36: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),      // 37: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),     // 38: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),        // 39: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),        // 40: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),           // 41: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -1356,39 +1431,43 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	14, // 7: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
 	15, // 8: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
 	16, // 9: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	17, // 10: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	18, // 11: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	19, // 12: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	20, // 13: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	21, // 14: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	22, // 15: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	23, // 16: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	24, // 17: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	25, // 18: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	26, // 19: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	3,  // 20: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 21: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	27, // 22: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	28, // 23: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	10, // 24: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	29, // 25: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	30, // 26: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	31, // 27: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	32, // 28: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	33, // 29: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	34, // 30: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	35, // 31: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	36, // 32: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	37, // 33: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	5,  // 34: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 35: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 36: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 37: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	37, // [37:38] is the sub-list for method output_type
-	36, // [36:37] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	17, // 10: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	18, // 11: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	19, // 12: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	20, // 13: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	21, // 14: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	22, // 15: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	23, // 16: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	24, // 17: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	25, // 18: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	26, // 19: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	27, // 20: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	28, // 21: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	29, // 22: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	3,  // 23: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 24: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	30, // 25: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	31, // 26: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	10, // 27: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	32, // 28: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	33, // 29: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	34, // 30: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	35, // 31: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	36, // 32: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	37, // 33: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	38, // 34: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	39, // 35: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	40, // 36: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	41, // 37: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	5,  // 38: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 39: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 40: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 41: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	41, // [41:42] is the sub-list for method output_type
+	40, // [40:41] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1410,6 +1489,9 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_DeleteBackup)(nil),
 		(*Request_RestoreTopic)(nil),
 		(*Request_DescribeRestores)(nil),
+		(*Request_KeepBackup)(nil),
+		(*Request_ReleaseBackup)(nil),
+		(*Request_DeleteClusterBackups)(nil),
 		(*Request_CreateMirror)(nil),
 		(*Request_AlterMirror)(nil),
 		(*Request_DeleteMirror)(nil),
@@ -1430,6 +1512,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Response_BackupStatus)(nil),
 		(*Response_CreateBackup)(nil),
 		(*Response_ListBackups)(nil),
+		(*Response_DeleteClusterBackups)(nil),
 		(*Response_CreateMirror)(nil),
 		(*Response_DescribeMirrors)(nil),
 		(*Response_DescribeCutovers)(nil),

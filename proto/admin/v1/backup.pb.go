@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// RestorePoint describes a restore point. Only a listing sets the fields from topics on.
+// RestorePoint describes a restore point. Only a listing sets the fields from topics on, but a creation sets borrows.
 type RestorePoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -39,7 +39,9 @@ type RestorePoint struct {
 	// The point needs tiered objects of the cluster that this one was restored or forked from.
 	Borrows bool `protobuf:"varint,8,opt,name=borrows,proto3" json:"borrows,omitempty"`
 	// Why the point's root object is unreadable.
-	Error         string `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
+	// The point is exempt from thinning and expiry.
+	Kept          bool `protobuf:"varint,20,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,6 +137,13 @@ func (x *RestorePoint) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *RestorePoint) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
 }
 
 type BackupStatusRequest struct {
@@ -319,13 +328,17 @@ type ClusterRestore struct {
 	Store     string        `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
 	ClusterId string        `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Point     *RestorePoint `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"`
-	// The cluster or its newest complete point still depends on the source's objects.
+	// The cluster or its newest complete point still depends on the source's objects, or its first point is pending.
 	SourceNeeded bool `protobuf:"varint,4,opt,name=source_needed,json=sourceNeeded,proto3" json:"source_needed,omitempty"`
 	// The first of lowered_topics topics, without those on which the client lacks DESCRIBE.
 	Lowered       []*ClusterRestore_Lowered `protobuf:"bytes,5,rep,name=lowered,proto3" json:"lowered,omitempty"`
 	LoweredTopics int32                     `protobuf:"varint,6,opt,name=lowered_topics,json=loweredTopics,proto3" json:"lowered_topics,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The cluster has no complete point of its own.
+	OnlyBackup bool `protobuf:"varint,20,opt,name=only_backup,json=onlyBackup,proto3" json:"only_backup,omitempty"`
+	// Points before the newest complete one depend on the source's objects. It is unset while source_needed is set.
+	OlderPointsNeedSource bool `protobuf:"varint,21,opt,name=older_points_need_source,json=olderPointsNeedSource,proto3" json:"older_points_need_source,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *ClusterRestore) Reset() {
@@ -398,6 +411,20 @@ func (x *ClusterRestore) GetLoweredTopics() int32 {
 		return x.LoweredTopics
 	}
 	return 0
+}
+
+func (x *ClusterRestore) GetOnlyBackup() bool {
+	if x != nil {
+		return x.OnlyBackup
+	}
+	return false
+}
+
+func (x *ClusterRestore) GetOlderPointsNeedSource() bool {
+	if x != nil {
+		return x.OlderPointsNeedSource
+	}
+	return false
 }
 
 // CreateBackupRequest requests a point, also while backup.enable is false. After REQUEST_TIMED_OUT, the upload
@@ -495,7 +522,9 @@ type ListBackupsRequest struct {
 	// The cluster whose points to list, in this cluster's store. The default is this cluster.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Only this many of the newest points; 0 for all.
-	Limit         int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Requests the clusters that have points in the store, and no points.
+	Clusters      bool `protobuf:"varint,3,opt,name=clusters,proto3" json:"clusters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -544,13 +573,22 @@ func (x *ListBackupsRequest) GetLimit() int32 {
 	return 0
 }
 
+func (x *ListBackupsRequest) GetClusters() bool {
+	if x != nil {
+		return x.Clusters
+	}
+	return false
+}
+
 type ListBackupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Oldest first.
 	Points []*RestorePoint `protobuf:"bytes,1,rep,name=points,proto3" json:"points,omitempty"`
 	Total  int32           `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	// All clusters that have points in the store, if the requested one has none.
-	ClusterIds    []string `protobuf:"bytes,3,rep,name=cluster_ids,json=clusterIds,proto3" json:"cluster_ids,omitempty"`
+	ClusterIds []string `protobuf:"bytes,3,rep,name=cluster_ids,json=clusterIds,proto3" json:"cluster_ids,omitempty"`
+	// The same clusters. Release 0.4.0 omits them.
+	Clusters      []*BackupCluster `protobuf:"bytes,4,rep,name=clusters,proto3" json:"clusters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -606,6 +644,124 @@ func (x *ListBackupsResponse) GetClusterIds() []string {
 	return nil
 }
 
+func (x *ListBackupsResponse) GetClusters() []*BackupCluster {
+	if x != nil {
+		return x.Clusters
+	}
+	return nil
+}
+
+// BackupCluster summarizes the points of one cluster.
+type BackupCluster struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Points int32                  `protobuf:"varint,2,opt,name=points,proto3" json:"points,omitempty"`
+	Oldest *RestorePoint          `protobuf:"bytes,3,opt,name=oldest,proto3" json:"oldest,omitempty"`
+	Newest *RestorePoint          `protobuf:"bytes,4,opt,name=newest,proto3" json:"newest,omitempty"`
+	// The point that the cluster was restored from, if any.
+	OriginStore   string `protobuf:"bytes,5,opt,name=origin_store,json=originStore,proto3" json:"origin_store,omitempty"`
+	OriginCluster string `protobuf:"bytes,6,opt,name=origin_cluster,json=originCluster,proto3" json:"origin_cluster,omitempty"`
+	OriginPoint   int64  `protobuf:"varint,7,opt,name=origin_point,json=originPoint,proto3" json:"origin_point,omitempty"`
+	OriginTime    int64  `protobuf:"varint,8,opt,name=origin_time,json=originTime,proto3" json:"origin_time,omitempty"`
+	// Why the origin is unknown.
+	Error         string `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupCluster) Reset() {
+	*x = BackupCluster{}
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupCluster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupCluster) ProtoMessage() {}
+
+func (x *BackupCluster) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupCluster.ProtoReflect.Descriptor instead.
+func (*BackupCluster) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *BackupCluster) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *BackupCluster) GetPoints() int32 {
+	if x != nil {
+		return x.Points
+	}
+	return 0
+}
+
+func (x *BackupCluster) GetOldest() *RestorePoint {
+	if x != nil {
+		return x.Oldest
+	}
+	return nil
+}
+
+func (x *BackupCluster) GetNewest() *RestorePoint {
+	if x != nil {
+		return x.Newest
+	}
+	return nil
+}
+
+func (x *BackupCluster) GetOriginStore() string {
+	if x != nil {
+		return x.OriginStore
+	}
+	return ""
+}
+
+func (x *BackupCluster) GetOriginCluster() string {
+	if x != nil {
+		return x.OriginCluster
+	}
+	return ""
+}
+
+func (x *BackupCluster) GetOriginPoint() int64 {
+	if x != nil {
+		return x.OriginPoint
+	}
+	return 0
+}
+
+func (x *BackupCluster) GetOriginTime() int64 {
+	if x != nil {
+		return x.OriginTime
+	}
+	return 0
+}
+
+func (x *BackupCluster) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // DeleteBackupRequest deletes a point. Sweeps then delete the objects that only it needs. It has no result.
 type DeleteBackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -616,7 +772,7 @@ type DeleteBackupRequest struct {
 
 func (x *DeleteBackupRequest) Reset() {
 	*x = DeleteBackupRequest{}
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -628,7 +784,7 @@ func (x *DeleteBackupRequest) String() string {
 func (*DeleteBackupRequest) ProtoMessage() {}
 
 func (x *DeleteBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -641,7 +797,7 @@ func (x *DeleteBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBackupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBackupRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{8}
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteBackupRequest) GetId() int64 {
@@ -649,6 +805,279 @@ func (x *DeleteBackupRequest) GetId() int64 {
 		return x.Id
 	}
 	return 0
+}
+
+// KeepBackupRequest exempts a point from thinning and expiry. It requires chronik.backup.version 2, and has no result.
+type KeepBackupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepBackupRequest) Reset() {
+	*x = KeepBackupRequest{}
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepBackupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepBackupRequest) ProtoMessage() {}
+
+func (x *KeepBackupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepBackupRequest.ProtoReflect.Descriptor instead.
+func (*KeepBackupRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *KeepBackupRequest) GetId() int64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+// ReleaseBackupRequest ends that exemption. It has no result.
+type ReleaseBackupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseBackupRequest) Reset() {
+	*x = ReleaseBackupRequest{}
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseBackupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseBackupRequest) ProtoMessage() {}
+
+func (x *ReleaseBackupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseBackupRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseBackupRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ReleaseBackupRequest) GetId() int64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+// DeleteClusterBackupsRequest deletes the points and tiered objects of another cluster in this cluster's store. It can be
+// repeated after a failure.
+type DeleteClusterBackupsRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	TimeoutMs int32                  `protobuf:"varint,1,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	ClusterId string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// Requests the response without deleting anything. Obstacles are then no error.
+	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// How long the cluster must have written nothing. 0 skips the check.
+	InactiveMs    int64 `protobuf:"varint,4,opt,name=inactive_ms,json=inactiveMs,proto3" json:"inactive_ms,omitempty"`
+	DeleteKept    bool  `protobuf:"varint,5,opt,name=delete_kept,json=deleteKept,proto3" json:"delete_kept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteClusterBackupsRequest) Reset() {
+	*x = DeleteClusterBackupsRequest{}
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteClusterBackupsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteClusterBackupsRequest) ProtoMessage() {}
+
+func (x *DeleteClusterBackupsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteClusterBackupsRequest.ProtoReflect.Descriptor instead.
+func (*DeleteClusterBackupsRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *DeleteClusterBackupsRequest) GetTimeoutMs() int32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *DeleteClusterBackupsRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *DeleteClusterBackupsRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *DeleteClusterBackupsRequest) GetInactiveMs() int64 {
+	if x != nil {
+		return x.InactiveMs
+	}
+	return 0
+}
+
+func (x *DeleteClusterBackupsRequest) GetDeleteKept() bool {
+	if x != nil {
+		return x.DeleteKept
+	}
+	return false
+}
+
+type DeleteClusterBackupsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absent if the cluster has no points.
+	Cluster       *BackupCluster `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	KeptPoints    int32          `protobuf:"varint,2,opt,name=kept_points,json=keptPoints,proto3" json:"kept_points,omitempty"`
+	BackupObjects int64          `protobuf:"varint,3,opt,name=backup_objects,json=backupObjects,proto3" json:"backup_objects,omitempty"`
+	BackupBytes   int64          `protobuf:"varint,4,opt,name=backup_bytes,json=backupBytes,proto3" json:"backup_bytes,omitempty"`
+	TieredObjects int64          `protobuf:"varint,5,opt,name=tiered_objects,json=tieredObjects,proto3" json:"tiered_objects,omitempty"`
+	TieredBytes   int64          `protobuf:"varint,6,opt,name=tiered_bytes,json=tieredBytes,proto3" json:"tiered_bytes,omitempty"`
+	// In milliseconds since the epoch, or 0 if it is unknown.
+	LastWrite int64 `protobuf:"varint,7,opt,name=last_write,json=lastWrite,proto3" json:"last_write,omitempty"`
+	// Why the objects cannot be deleted.
+	Obstacles     []string `protobuf:"bytes,8,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteClusterBackupsResponse) Reset() {
+	*x = DeleteClusterBackupsResponse{}
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteClusterBackupsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteClusterBackupsResponse) ProtoMessage() {}
+
+func (x *DeleteClusterBackupsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteClusterBackupsResponse.ProtoReflect.Descriptor instead.
+func (*DeleteClusterBackupsResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_backup_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DeleteClusterBackupsResponse) GetCluster() *BackupCluster {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
+}
+
+func (x *DeleteClusterBackupsResponse) GetKeptPoints() int32 {
+	if x != nil {
+		return x.KeptPoints
+	}
+	return 0
+}
+
+func (x *DeleteClusterBackupsResponse) GetBackupObjects() int64 {
+	if x != nil {
+		return x.BackupObjects
+	}
+	return 0
+}
+
+func (x *DeleteClusterBackupsResponse) GetBackupBytes() int64 {
+	if x != nil {
+		return x.BackupBytes
+	}
+	return 0
+}
+
+func (x *DeleteClusterBackupsResponse) GetTieredObjects() int64 {
+	if x != nil {
+		return x.TieredObjects
+	}
+	return 0
+}
+
+func (x *DeleteClusterBackupsResponse) GetTieredBytes() int64 {
+	if x != nil {
+		return x.TieredBytes
+	}
+	return 0
+}
+
+func (x *DeleteClusterBackupsResponse) GetLastWrite() int64 {
+	if x != nil {
+		return x.LastWrite
+	}
+	return 0
+}
+
+func (x *DeleteClusterBackupsResponse) GetObstacles() []string {
+	if x != nil {
+		return x.Obstacles
+	}
+	return nil
 }
 
 // Lowered is a topic that got fewer replicas than it had in the source.
@@ -663,7 +1092,7 @@ type ClusterRestore_Lowered struct {
 
 func (x *ClusterRestore_Lowered) Reset() {
 	*x = ClusterRestore_Lowered{}
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -675,7 +1104,7 @@ func (x *ClusterRestore_Lowered) String() string {
 func (*ClusterRestore_Lowered) ProtoMessage() {}
 
 func (x *ClusterRestore_Lowered) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_backup_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +1145,7 @@ var File_chronik_admin_v1_backup_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1dchronik/admin/v1/backup.proto\x12\x10chronik.admin.v1\"\xf5\x01\n" +
+	"\x1dchronik/admin/v1/backup.proto\x12\x10chronik.admin.v1\"\x89\x02\n" +
 	"\fRestorePoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x18\n" +
@@ -728,7 +1157,8 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\x10stale_partitions\x18\x06 \x01(\x05R\x0fstalePartitions\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x03R\x05bytes\x12\x18\n" +
 	"\aborrows\x18\b \x01(\bR\aborrows\x12\x14\n" +
-	"\x05error\x18\t \x01(\tR\x05error\"\x15\n" +
+	"\x05error\x18\t \x01(\tR\x05error\x12\x12\n" +
+	"\x04kept\x18\x14 \x01(\bR\x04kept\"\x15\n" +
 	"\x13BackupStatusRequest\"\xf7\x03\n" +
 	"\x14BackupStatusResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x1f\n" +
@@ -746,7 +1176,7 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	" \x01(\x03H\x00R\fbacklogBytes\x88\x01\x01\x12\x14\n" +
 	"\x05error\x18\v \x01(\tR\x05error\x12E\n" +
 	"\rrestored_from\x18M \x01(\v2 .chronik.admin.v1.ClusterRestoreR\frestoredFromB\x10\n" +
-	"\x0e_backlog_bytes\"\xe9\x02\n" +
+	"\x0e_backlog_bytes\"\xc3\x03\n" +
 	"\x0eClusterRestore\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x1d\n" +
 	"\n" +
@@ -754,7 +1184,10 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\x05point\x18\x03 \x01(\v2\x1e.chronik.admin.v1.RestorePointR\x05point\x12#\n" +
 	"\rsource_needed\x18\x04 \x01(\bR\fsourceNeeded\x12B\n" +
 	"\alowered\x18\x05 \x03(\v2(.chronik.admin.v1.ClusterRestore.LoweredR\alowered\x12%\n" +
-	"\x0elowered_topics\x18\x06 \x01(\x05R\rloweredTopics\x1a\\\n" +
+	"\x0elowered_topics\x18\x06 \x01(\x05R\rloweredTopics\x12\x1f\n" +
+	"\vonly_backup\x18\x14 \x01(\bR\n" +
+	"onlyBackup\x127\n" +
+	"\x18older_points_need_source\x18\x15 \x01(\bR\x15olderPointsNeedSource\x1a\\\n" +
 	"\aLowered\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12#\n" +
 	"\rsource_factor\x18\x02 \x01(\x05R\fsourceFactor\x12\x16\n" +
@@ -763,18 +1196,56 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\"L\n" +
 	"\x14CreateBackupResponse\x124\n" +
-	"\x05point\x18\x01 \x01(\v2\x1e.chronik.admin.v1.RestorePointR\x05point\"I\n" +
+	"\x05point\x18\x01 \x01(\v2\x1e.chronik.admin.v1.RestorePointR\x05point\"e\n" +
 	"\x12ListBackupsRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x84\x01\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x1a\n" +
+	"\bclusters\x18\x03 \x01(\bR\bclusters\"\xc1\x01\n" +
 	"\x13ListBackupsResponse\x126\n" +
 	"\x06points\x18\x01 \x03(\v2\x1e.chronik.admin.v1.RestorePointR\x06points\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x05R\x05total\x12\x1f\n" +
 	"\vcluster_ids\x18\x03 \x03(\tR\n" +
-	"clusterIds\"%\n" +
+	"clusterIds\x12;\n" +
+	"\bclusters\x18\x04 \x03(\v2\x1f.chronik.admin.v1.BackupClusterR\bclusters\"\xcb\x02\n" +
+	"\rBackupCluster\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06points\x18\x02 \x01(\x05R\x06points\x126\n" +
+	"\x06oldest\x18\x03 \x01(\v2\x1e.chronik.admin.v1.RestorePointR\x06oldest\x126\n" +
+	"\x06newest\x18\x04 \x01(\v2\x1e.chronik.admin.v1.RestorePointR\x06newest\x12!\n" +
+	"\forigin_store\x18\x05 \x01(\tR\voriginStore\x12%\n" +
+	"\x0eorigin_cluster\x18\x06 \x01(\tR\roriginCluster\x12!\n" +
+	"\forigin_point\x18\a \x01(\x03R\voriginPoint\x12\x1f\n" +
+	"\vorigin_time\x18\b \x01(\x03R\n" +
+	"originTime\x12\x14\n" +
+	"\x05error\x18\t \x01(\tR\x05error\"%\n" +
 	"\x13DeleteBackupRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x03R\x02idB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
+	"\x02id\x18\x01 \x01(\x03R\x02id\"#\n" +
+	"\x11KeepBackupRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x03R\x02id\"&\n" +
+	"\x14ReleaseBackupRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x03R\x02id\"\xb6\x01\n" +
+	"\x1bDeleteClusterBackupsRequest\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1f\n" +
+	"\vinactive_ms\x18\x04 \x01(\x03R\n" +
+	"inactiveMs\x12\x1f\n" +
+	"\vdelete_kept\x18\x05 \x01(\bR\n" +
+	"deleteKept\"\xcb\x02\n" +
+	"\x1cDeleteClusterBackupsResponse\x129\n" +
+	"\acluster\x18\x01 \x01(\v2\x1f.chronik.admin.v1.BackupClusterR\acluster\x12\x1f\n" +
+	"\vkept_points\x18\x02 \x01(\x05R\n" +
+	"keptPoints\x12%\n" +
+	"\x0ebackup_objects\x18\x03 \x01(\x03R\rbackupObjects\x12!\n" +
+	"\fbackup_bytes\x18\x04 \x01(\x03R\vbackupBytes\x12%\n" +
+	"\x0etiered_objects\x18\x05 \x01(\x03R\rtieredObjects\x12!\n" +
+	"\ftiered_bytes\x18\x06 \x01(\x03R\vtieredBytes\x12\x1d\n" +
+	"\n" +
+	"last_write\x18\a \x01(\x03R\tlastWrite\x12\x1c\n" +
+	"\tobstacles\x18\b \x03(\tR\tobstaclesB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
 var (
 	file_chronik_admin_v1_backup_proto_rawDescOnce sync.Once
@@ -788,32 +1259,41 @@ func file_chronik_admin_v1_backup_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_backup_proto_rawDescData
 }
 
-var file_chronik_admin_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_chronik_admin_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_chronik_admin_v1_backup_proto_goTypes = []any{
-	(*RestorePoint)(nil),           // 0: chronik.admin.v1.RestorePoint
-	(*BackupStatusRequest)(nil),    // 1: chronik.admin.v1.BackupStatusRequest
-	(*BackupStatusResponse)(nil),   // 2: chronik.admin.v1.BackupStatusResponse
-	(*ClusterRestore)(nil),         // 3: chronik.admin.v1.ClusterRestore
-	(*CreateBackupRequest)(nil),    // 4: chronik.admin.v1.CreateBackupRequest
-	(*CreateBackupResponse)(nil),   // 5: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsRequest)(nil),     // 6: chronik.admin.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),    // 7: chronik.admin.v1.ListBackupsResponse
-	(*DeleteBackupRequest)(nil),    // 8: chronik.admin.v1.DeleteBackupRequest
-	(*ClusterRestore_Lowered)(nil), // 9: chronik.admin.v1.ClusterRestore.Lowered
+	(*RestorePoint)(nil),                 // 0: chronik.admin.v1.RestorePoint
+	(*BackupStatusRequest)(nil),          // 1: chronik.admin.v1.BackupStatusRequest
+	(*BackupStatusResponse)(nil),         // 2: chronik.admin.v1.BackupStatusResponse
+	(*ClusterRestore)(nil),               // 3: chronik.admin.v1.ClusterRestore
+	(*CreateBackupRequest)(nil),          // 4: chronik.admin.v1.CreateBackupRequest
+	(*CreateBackupResponse)(nil),         // 5: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsRequest)(nil),           // 6: chronik.admin.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),          // 7: chronik.admin.v1.ListBackupsResponse
+	(*BackupCluster)(nil),                // 8: chronik.admin.v1.BackupCluster
+	(*DeleteBackupRequest)(nil),          // 9: chronik.admin.v1.DeleteBackupRequest
+	(*KeepBackupRequest)(nil),            // 10: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),         // 11: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),  // 12: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*DeleteClusterBackupsResponse)(nil), // 13: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*ClusterRestore_Lowered)(nil),       // 14: chronik.admin.v1.ClusterRestore.Lowered
 }
 var file_chronik_admin_v1_backup_proto_depIdxs = []int32{
-	0, // 0: chronik.admin.v1.BackupStatusResponse.newest:type_name -> chronik.admin.v1.RestorePoint
-	0, // 1: chronik.admin.v1.BackupStatusResponse.newest_complete:type_name -> chronik.admin.v1.RestorePoint
-	3, // 2: chronik.admin.v1.BackupStatusResponse.restored_from:type_name -> chronik.admin.v1.ClusterRestore
-	0, // 3: chronik.admin.v1.ClusterRestore.point:type_name -> chronik.admin.v1.RestorePoint
-	9, // 4: chronik.admin.v1.ClusterRestore.lowered:type_name -> chronik.admin.v1.ClusterRestore.Lowered
-	0, // 5: chronik.admin.v1.CreateBackupResponse.point:type_name -> chronik.admin.v1.RestorePoint
-	0, // 6: chronik.admin.v1.ListBackupsResponse.points:type_name -> chronik.admin.v1.RestorePoint
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	0,  // 0: chronik.admin.v1.BackupStatusResponse.newest:type_name -> chronik.admin.v1.RestorePoint
+	0,  // 1: chronik.admin.v1.BackupStatusResponse.newest_complete:type_name -> chronik.admin.v1.RestorePoint
+	3,  // 2: chronik.admin.v1.BackupStatusResponse.restored_from:type_name -> chronik.admin.v1.ClusterRestore
+	0,  // 3: chronik.admin.v1.ClusterRestore.point:type_name -> chronik.admin.v1.RestorePoint
+	14, // 4: chronik.admin.v1.ClusterRestore.lowered:type_name -> chronik.admin.v1.ClusterRestore.Lowered
+	0,  // 5: chronik.admin.v1.CreateBackupResponse.point:type_name -> chronik.admin.v1.RestorePoint
+	0,  // 6: chronik.admin.v1.ListBackupsResponse.points:type_name -> chronik.admin.v1.RestorePoint
+	8,  // 7: chronik.admin.v1.ListBackupsResponse.clusters:type_name -> chronik.admin.v1.BackupCluster
+	0,  // 8: chronik.admin.v1.BackupCluster.oldest:type_name -> chronik.admin.v1.RestorePoint
+	0,  // 9: chronik.admin.v1.BackupCluster.newest:type_name -> chronik.admin.v1.RestorePoint
+	8,  // 10: chronik.admin.v1.DeleteClusterBackupsResponse.cluster:type_name -> chronik.admin.v1.BackupCluster
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_backup_proto_init() }
@@ -828,7 +1308,7 @@ func file_chronik_admin_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_backup_proto_rawDesc), len(file_chronik_admin_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -27,13 +27,15 @@ const (
 
 // Root summarizes a point.
 type Root struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Point         *v1.BackupPoint        `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
-	Topics        int32                  `protobuf:"varint,2,opt,name=topics,proto3" json:"topics,omitempty"`
-	Partitions    int32                  `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	Stale         int32                  `protobuf:"varint,4,opt,name=stale,proto3" json:"stale,omitempty"`
-	Bytes         int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Borrows       bool                   `protobuf:"varint,6,opt,name=borrows,proto3" json:"borrows,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Point      *v1.BackupPoint        `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
+	Topics     int32                  `protobuf:"varint,2,opt,name=topics,proto3" json:"topics,omitempty"`
+	Partitions int32                  `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	Stale      int32                  `protobuf:"varint,4,opt,name=stale,proto3" json:"stale,omitempty"`
+	Bytes      int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Borrows    bool                   `protobuf:"varint,6,opt,name=borrows,proto3" json:"borrows,omitempty"`
+	// Absent in the points of release 0.4.0.
+	Writer        *Writer `protobuf:"bytes,20,opt,name=writer,proto3" json:"writer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -110,6 +112,92 @@ func (x *Root) GetBorrows() bool {
 	return false
 }
 
+func (x *Root) GetWriter() *Writer {
+	if x != nil {
+		return x.Writer
+	}
+	return nil
+}
+
+// Writer describes the cluster that wrote a point.
+type Writer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The value of backup.enable.
+	Scheduled bool `protobuf:"varint,1,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
+	// The point that the cluster was restored from, if any.
+	OriginStore   string `protobuf:"bytes,2,opt,name=origin_store,json=originStore,proto3" json:"origin_store,omitempty"`
+	OriginCluster string `protobuf:"bytes,3,opt,name=origin_cluster,json=originCluster,proto3" json:"origin_cluster,omitempty"`
+	OriginPoint   int64  `protobuf:"varint,4,opt,name=origin_point,json=originPoint,proto3" json:"origin_point,omitempty"`
+	OriginTime    int64  `protobuf:"varint,5,opt,name=origin_time,json=originTime,proto3" json:"origin_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Writer) Reset() {
+	*x = Writer{}
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Writer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Writer) ProtoMessage() {}
+
+func (x *Writer) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Writer.ProtoReflect.Descriptor instead.
+func (*Writer) Descriptor() ([]byte, []int) {
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Writer) GetScheduled() bool {
+	if x != nil {
+		return x.Scheduled
+	}
+	return false
+}
+
+func (x *Writer) GetOriginStore() string {
+	if x != nil {
+		return x.OriginStore
+	}
+	return ""
+}
+
+func (x *Writer) GetOriginCluster() string {
+	if x != nil {
+		return x.OriginCluster
+	}
+	return ""
+}
+
+func (x *Writer) GetOriginPoint() int64 {
+	if x != nil {
+		return x.OriginPoint
+	}
+	return 0
+}
+
+func (x *Writer) GetOriginTime() int64 {
+	if x != nil {
+		return x.OriginTime
+	}
+	return 0
+}
+
 // Index lists the content of a point. A base has only the logs' identities and chains.
 type Index struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -123,7 +211,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[1]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +223,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[1]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +236,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{1}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Index) GetMetadata() []byte {
@@ -183,7 +271,7 @@ type Name struct {
 
 func (x *Name) Reset() {
 	*x = Name{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[2]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -195,7 +283,7 @@ func (x *Name) String() string {
 func (*Name) ProtoMessage() {}
 
 func (x *Name) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[2]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -208,7 +296,7 @@ func (x *Name) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Name.ProtoReflect.Descriptor instead.
 func (*Name) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{2}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Name) GetSequence() int64 {
@@ -246,7 +334,7 @@ type Log struct {
 
 func (x *Log) Reset() {
 	*x = Log{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[3]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -258,7 +346,7 @@ func (x *Log) String() string {
 func (*Log) ProtoMessage() {}
 
 func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[3]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -271,7 +359,7 @@ func (x *Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Log.ProtoReflect.Descriptor instead.
 func (*Log) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{3}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Log) GetTopicId() []byte {
@@ -373,7 +461,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[4]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -385,7 +473,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[4]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -398,7 +486,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{4}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Position) GetStart() int64 {
@@ -459,7 +547,7 @@ type Chain struct {
 
 func (x *Chain) Reset() {
 	*x = Chain{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[5]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -471,7 +559,7 @@ func (x *Chain) String() string {
 func (*Chain) ProtoMessage() {}
 
 func (x *Chain) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[5]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -484,7 +572,7 @@ func (x *Chain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chain.ProtoReflect.Descriptor instead.
 func (*Chain) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{5}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Chain) GetPosition() *Position {
@@ -547,7 +635,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +647,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +660,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{6}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Extent) GetSequence() int64 {
@@ -642,7 +730,7 @@ var File_chronik_backup_v1_point_proto protoreflect.FileDescriptor
 
 const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"\n" +
-	"\x1dchronik/backup/v1/point.proto\x12\x11chronik.backup.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\xbb\x01\n" +
+	"\x1dchronik/backup/v1/point.proto\x12\x11chronik.backup.v1\x1a\x1fchronik/cluster/v1/backup.proto\x1a\x1dchronik/cluster/v1/tier.proto\"\xee\x01\n" +
 	"\x04Root\x125\n" +
 	"\x05point\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.BackupPointR\x05point\x12\x16\n" +
 	"\x06topics\x18\x02 \x01(\x05R\x06topics\x12\x1e\n" +
@@ -651,7 +739,15 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"partitions\x12\x14\n" +
 	"\x05stale\x18\x04 \x01(\x05R\x05stale\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x18\n" +
-	"\aborrows\x18\x06 \x01(\bR\aborrows\"|\n" +
+	"\aborrows\x18\x06 \x01(\bR\aborrows\x121\n" +
+	"\x06writer\x18\x14 \x01(\v2\x19.chronik.backup.v1.WriterR\x06writer\"\xb4\x01\n" +
+	"\x06Writer\x12\x1c\n" +
+	"\tscheduled\x18\x01 \x01(\bR\tscheduled\x12!\n" +
+	"\forigin_store\x18\x02 \x01(\tR\voriginStore\x12%\n" +
+	"\x0eorigin_cluster\x18\x03 \x01(\tR\roriginCluster\x12!\n" +
+	"\forigin_point\x18\x04 \x01(\x03R\voriginPoint\x12\x1f\n" +
+	"\vorigin_time\x18\x05 \x01(\x03R\n" +
+	"originTime\"|\n" +
 	"\x05Index\x12\x1a\n" +
 	"\bmetadata\x18\x01 \x01(\fR\bmetadata\x12*\n" +
 	"\x04logs\x18\x02 \x03(\v2\x16.chronik.backup.v1.LogR\x04logs\x12+\n" +
@@ -715,32 +811,34 @@ func file_chronik_backup_v1_point_proto_rawDescGZIP() []byte {
 	return file_chronik_backup_v1_point_proto_rawDescData
 }
 
-var file_chronik_backup_v1_point_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_chronik_backup_v1_point_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_chronik_backup_v1_point_proto_goTypes = []any{
 	(*Root)(nil),           // 0: chronik.backup.v1.Root
-	(*Index)(nil),          // 1: chronik.backup.v1.Index
-	(*Name)(nil),           // 2: chronik.backup.v1.Name
-	(*Log)(nil),            // 3: chronik.backup.v1.Log
-	(*Position)(nil),       // 4: chronik.backup.v1.Position
-	(*Chain)(nil),          // 5: chronik.backup.v1.Chain
-	(*Extent)(nil),         // 6: chronik.backup.v1.Extent
-	(*v1.BackupPoint)(nil), // 7: chronik.cluster.v1.BackupPoint
-	(*v1.TierPointer)(nil), // 8: chronik.cluster.v1.TierPointer
+	(*Writer)(nil),         // 1: chronik.backup.v1.Writer
+	(*Index)(nil),          // 2: chronik.backup.v1.Index
+	(*Name)(nil),           // 3: chronik.backup.v1.Name
+	(*Log)(nil),            // 4: chronik.backup.v1.Log
+	(*Position)(nil),       // 5: chronik.backup.v1.Position
+	(*Chain)(nil),          // 6: chronik.backup.v1.Chain
+	(*Extent)(nil),         // 7: chronik.backup.v1.Extent
+	(*v1.BackupPoint)(nil), // 8: chronik.cluster.v1.BackupPoint
+	(*v1.TierPointer)(nil), // 9: chronik.cluster.v1.TierPointer
 }
 var file_chronik_backup_v1_point_proto_depIdxs = []int32{
-	7, // 0: chronik.backup.v1.Root.point:type_name -> chronik.cluster.v1.BackupPoint
-	3, // 1: chronik.backup.v1.Index.logs:type_name -> chronik.backup.v1.Log
-	2, // 2: chronik.backup.v1.Index.base:type_name -> chronik.backup.v1.Name
-	8, // 3: chronik.backup.v1.Log.tier:type_name -> chronik.cluster.v1.TierPointer
-	5, // 4: chronik.backup.v1.Log.chain:type_name -> chronik.backup.v1.Chain
-	5, // 5: chronik.backup.v1.Log.next:type_name -> chronik.backup.v1.Chain
-	4, // 6: chronik.backup.v1.Chain.position:type_name -> chronik.backup.v1.Position
-	6, // 7: chronik.backup.v1.Chain.extents:type_name -> chronik.backup.v1.Extent
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	8, // 0: chronik.backup.v1.Root.point:type_name -> chronik.cluster.v1.BackupPoint
+	1, // 1: chronik.backup.v1.Root.writer:type_name -> chronik.backup.v1.Writer
+	4, // 2: chronik.backup.v1.Index.logs:type_name -> chronik.backup.v1.Log
+	3, // 3: chronik.backup.v1.Index.base:type_name -> chronik.backup.v1.Name
+	9, // 4: chronik.backup.v1.Log.tier:type_name -> chronik.cluster.v1.TierPointer
+	6, // 5: chronik.backup.v1.Log.chain:type_name -> chronik.backup.v1.Chain
+	6, // 6: chronik.backup.v1.Log.next:type_name -> chronik.backup.v1.Chain
+	5, // 7: chronik.backup.v1.Chain.position:type_name -> chronik.backup.v1.Position
+	7, // 8: chronik.backup.v1.Chain.extents:type_name -> chronik.backup.v1.Extent
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_chronik_backup_v1_point_proto_init() }
@@ -754,7 +852,7 @@ func file_chronik_backup_v1_point_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_backup_v1_point_proto_rawDesc), len(file_chronik_backup_v1_point_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -171,9 +171,12 @@ func (s *site) wantRejectedAdoption(want string) {
 	s.keepsObjects(before)
 }
 
-func (s *site) deleteKeys(containing string) {
-	for _, key := range s.keys(containing) {
-		s.Must(s.raw.Delete(s.Ctx, key))
+// loseOwnerObjects deletes the owner objects of a stopped site.
+func (s *site) loseOwnerObjects() {
+	for _, key := range (&store{Faults: s.store}).keys(s.T, "") {
+		if strings.Contains(key, "/owner/") {
+			s.Must(s.raw.Delete(s.Ctx, key))
+		}
 	}
 }
 
@@ -197,7 +200,7 @@ func TestAnEmptyClusterKeepsTheObjectsUnderItsID(t *testing.T) {
 				}
 				s.stop()
 				if test.ownerLost {
-					s.deleteKeys("/owner/")
+					s.loseOwnerObjects()
 				}
 				s.Nodes[0].LoseDisk()
 				s.Nodes[0].Properties = map[string]string{"cluster.id": id, "backup.enable": "true", "backup.retention.ms": "1"}
@@ -220,7 +223,7 @@ func TestARevertedClusterKeepsLaterPoints(t *testing.T) {
 			(&cluster{s.Fixture}).backUp()
 		}
 		s.stop()
-		s.deleteKeys("/owner/")
+		s.loseOwnerObjects()
 		revert()
 		s.start()
 		s.awaitStatus("restore points that this cluster has not written", true)

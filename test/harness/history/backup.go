@@ -78,5 +78,6 @@ func (b *Backup) Verify(ctx context.Context) error {
 func (b *Backup) RestoreProperties(url string) map[string]string {
 	return WithGroupProperties(map[string]string{
 		"remote.storage.url": url, "restore.from": url, "restore.point": strconv.FormatInt(b.Point.ID, 10), "log.cleaner.backoff.ms": "500",
+		"backup.enable": "false",
 	})
 }

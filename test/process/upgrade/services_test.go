@@ -209,7 +209,8 @@ func (s *services) continueBackups() {
 
 // createPoint returns a complete restore point that has everything that was committed before the call. On a busy
 // machine, a broker can miss the hold of a point, which is then partial.
-func createPoint(t *testing.T, connect clients) (point *backups.Point) {
+func createPoint(t *testing.T, connect clients) *backups.Point {
+	var point *backups.Created
 	t.Helper()
 	k := connect()
 	defer k.Close()
@@ -222,7 +223,7 @@ func createPoint(t *testing.T, connect clients) (point *backups.Point) {
 		}
 		return err
 	})
-	return point
+	return &point.Point
 }
 
 func (s *services) continueRegistry() {

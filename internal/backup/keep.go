@@ -1,0 +1,80 @@
+package backup
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// Keep exempts a point from thinning and expiry. It does nothing if the point is kept already.
+func (m *Manager) Keep(ctx context.Context, id int64) error {
+	// The sweeper of release 0.4.0 would ignore the marker.
+	if err := m.o.Cluster.Image().RequireFeature("kept restore points", metadata.BackupVersion, metadata.LevelKeptPoints); err != nil {
+		return err
+	}
+	found, err := m.findPoint(ctx, "keep", id)
+	if err != nil || found.kept.Has(found.BackupPoint) {
+		return err
+	}
+	// A sweep that has not seen the marker may be deleting an expired point. Any other point needs two more sweeps.
+	if slices.Contains(point.Expired(found.all, m.o.Clock.NowMillis(), m.o.Settings().Retention), found.BackupPoint) {
+		return metadata.Errorf(metadata.CodeInvalidRequest, "cannot keep restore point %d, because it has expired, and a sweep "+
+			"may be deleting it; keep another point", id)
+	}
+	if err := m.putBytes(ctx, point.KeepKey(found.BackupPoint, rand.Uint64()), nil); err != nil {
+		return storeError(err)
+	}
+	m.o.Logger.Info("exempted a restore point from expiry", "point", id)
+	return nil
+}
+
+// Release lets a kept point expire like any other. It does nothing if the point is not kept.
+func (m *Manager) Release(ctx context.Context, id int64) error {
+	found, err := m.findPoint(ctx, "release", id)
+	if err != nil || !found.kept.Has(found.BackupPoint) {
+		return err
+	}
+	for _, key := range found.kept[found.BackupPoint] {
+		if err := m.store.Delete(ctx, key); err != nil {
+			return metadata.Errorf(metadata.CodeUnknownServerError, "cannot release restore point %d: %v; if the bucket has a "+
+				"retention lock, try again after it has expired", id, err)
+		}
+	}
+	m.o.Logger.Info("released a kept restore point", "point", id)
+	return nil
+}
+
+// foundPoint is a point that the operator wants to change, with all of the cluster's points.
+type foundPoint struct {
+	metadata.BackupPoint
+	all  []metadata.BackupPoint
+	kept point.Kept
+}
+
+// findPoint returns an error unless a point exists, and the cluster may change it. The error names the action.
+func (m *Manager) findPoint(ctx context.Context, action string, id int64) (found foundPoint, err error) {
+	img := m.o.Cluster.Image()
+	if err := m.available(img); err != nil {
+		return found, err
+	}
+	a := archive.New(m.store, img.ClusterID())
+	if found.all, err = a.Points(ctx); err != nil {
+		return found, storeError(err)
+	}
+	if found.kept, err = a.Kept(ctx); err != nil {
+		return found, storeError(err)
+	}
+	i := slices.IndexFunc(found.all, func(p metadata.BackupPoint) bool { return p.ID == id })
+	if i < 0 {
+		return found, metadata.Errorf(metadata.CodeResourceNotFound, "restore point %d does not exist; 'chronik-server backup list' shows the points", id)
+	}
+	if !m.o.Owner.Owned() {
+		return found, metadata.Errorf(metadata.CodeInvalidRequest, "cannot %s restore point %d: %v", action, id, errNotOwned)
+	}
+	found.BackupPoint = found.all[i]
+	return found, nil
+}

@@ -1,0 +1,130 @@
+package purge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/tier"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// readerPatience is how long a cluster counts as a reader of other clusters' objects after it has last said so.
+const readerPatience = 24 * time.Hour
+
+func (p *Plan) obstruct(format string, args ...any) {
+	p.Obstacles = append(p.Obstacles, fmt.Sprintf(format, args...))
+}
+
+func (p *Plan) since(millis int64) time.Duration {
+	return (time.Duration(max(p.o.Now-millis, 0)) * time.Millisecond).Round(time.Second)
+}
+
+func (p *Plan) findObstacles(ctx context.Context) error {
+	if err := p.checkInactive(ctx); err != nil {
+		return err
+	}
+	if p.Kept > 0 && !p.o.DeleteKept {
+		p.obstruct("%d of its points are kept; to delete them too, add --delete-kept", p.Kept)
+	}
+	for _, other := range slices.Sorted(maps.Keys(p.others)) {
+		if err := errors.Join(p.checkReader(ctx, other), p.checkPoints(ctx, other)); err != nil {
+			return fmt.Errorf("check whether cluster %s needs the objects: %w", other, err)
+		}
+	}
+	return nil
+}
+
+// checkInactive needs the owner object, because a running cluster may have disabled its backups.
+func (p *Plan) checkInactive(ctx context.Context) error {
+	activity, err := tier.LastActivity(ctx, p.o.Store, p.o.Cluster)
+	if err != nil {
+		return err
+	}
+	p.LastWrite = max(p.LastWrite, activity.Time)
+	switch {
+	case p.o.InactiveFor == 0:
+	case p.LastWrite > 0 && p.since(p.LastWrite) < p.o.InactiveFor:
+		p.obstruct("it wrote to the store %v ago, and may still be running; wait, or lower --inactive-for", p.since(p.LastWrite))
+	case activity.Time == 0:
+		p.obstruct("the store does not show when it last ran; if it is permanently stopped, add --inactive-for 0")
+	}
+	return nil
+}
+
+// checkReader finds a restore or a fork that is still copying. Its owner object does not say from which cluster.
+func (p *Plan) checkReader(ctx context.Context, other string) error {
+	if other == p.o.Caller {
+		return nil
+	}
+	activity, err := tier.LastActivity(ctx, p.o.Store, other)
+	if activity.Borrows && p.since(activity.Time) < readerPatience {
+		p.obstruct("cluster %s was copying another cluster's records %v ago; wait until it has finished and has run a sweep, "+
+			"or delete it first", other, p.since(activity.Time))
+	}
+	return err
+}
+
+// checkPoints finds points of another cluster that refer to the tiered objects. A cluster borrows only from its first
+// point on, so the oldest point that is readable decides.
+func (p *Plan) checkPoints(ctx context.Context, other string) error {
+	if p.Tiered.Objects == 0 {
+		return nil
+	}
+	a := archive.New(p.o.Store, other)
+	points, err := a.Points(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range points {
+		needs, err := p.neededBy(ctx, a, name)
+		if archive.IsFault(err) {
+			continue
+		}
+		if needs {
+			p.obstruct("point %d of cluster %s (%s) needs its tiered objects; wait until 'chronik-server backup list --from %s' "+
+				"shows no such point, or delete those points", name.ID, other, point.FormatTime(name), other)
+		}
+		return err
+	}
+	return nil
+}
+
+// neededBy reports whether a point refers to a tiered object of the cluster.
+func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, name metadata.BackupPoint) (bool, error) {
+	root, err := a.Root(ctx, name)
+	if err != nil || !root.Borrows {
+		return false, err
+	}
+	index, err := a.Load(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	prefix := manifest.ClusterPrefix(p.o.Cluster)
+	for _, l := range index.Logs {
+		if !l.Borrows || l.Tier.Empty() {
+			continue
+		}
+		history, err := a.TieredKeys(ctx, l, nil)
+		if errors.Is(err, objectstore.ErrNotFound) { // the lender is in another store
+			continue
+		}
+		if err != nil {
+			return false, err
+		}
+		for _, keys := range history {
+			if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, prefix) }) {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,136 @@
+// Package purge deletes all objects of a cluster that no longer exists. Nothing else ever deletes them, because only a
+// cluster's own sweeper expires its points.
+//
+// The store has no proof that a cluster is gone, so a Plan lists the evidence against it (obstacles.go).
+package purge
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/tier"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+const parallelDeletes = 16
+
+// Options select the cluster to delete.
+type Options struct {
+	Store   objectstore.Store
+	Cluster string
+	// Caller is the cluster that deletes. It must have checked that it reads no objects of Cluster itself.
+	Caller string
+	// InactiveFor is how long Cluster must have written nothing. 0 skips the check.
+	InactiveFor time.Duration
+	DeleteKept  bool
+	Now         int64 // in milliseconds
+}
+
+// Usage is the number and size of some objects.
+type Usage struct{ Objects, Bytes int64 }
+
+// Plan describes the objects of a cluster.
+type Plan struct {
+	// Backup includes the owner objects.
+	Backup, Tiered Usage
+	Points, Kept   int
+	// LastWrite is the time of the newest point or owner object, or 0 if it is unknown.
+	LastWrite int64
+	// Obstacles are the reasons not to delete the objects. Each ends with its remedy.
+	Obstacles []string
+
+	o      Options
+	points []metadata.BackupPoint
+	others map[string]bool // the other clusters in the store
+
+	// The roots go first, so that every listed point can be restored. The objects that identify the cluster go last, so
+	// that an interrupted deletion can be repeated.
+	roots, contents, identity []string
+}
+
+// New lists the whole store, because clusters without restore points have no other index. It changes nothing.
+func New(ctx context.Context, o Options) (*Plan, error) {
+	p := &Plan{o: o, others: map[string]bool{}}
+	for info, err := range o.Store.List(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		p.add(info)
+	}
+	kept := point.KeptAmong(o.Cluster, p.contents)
+	for _, name := range p.points {
+		if kept.Has(name) {
+			p.Kept++
+		}
+		p.LastWrite = max(p.LastWrite, name.Time)
+	}
+	if p.Points = len(p.points); p.Empty() {
+		return p, nil
+	}
+	return p, p.findObstacles(ctx)
+}
+
+// add ignores the keys that Chronik has not written.
+func (p *Plan) add(info objectstore.Info) {
+	key, cluster, usage := info.Key, p.o.Cluster, &p.Backup
+	identified, isIdentity := tier.ParseOwnerKey(key)
+	if !isIdentity {
+		identified, isIdentity = point.ParseClusterKey(key)
+	}
+	if isIdentity && identified != cluster {
+		p.others[identified] = true
+		return
+	}
+	if !isIdentity && !strings.HasPrefix(key, manifest.ClusterPrefix(cluster)) {
+		return
+	}
+	root, isRoot := point.ParseRootKey(cluster, key)
+	_, _, _, isTiered := manifest.ParseKey(cluster, key)
+	switch {
+	case isIdentity:
+		p.identity = append(p.identity, key)
+	case isRoot:
+		p.roots, p.points = append(p.roots, key), append(p.points, root)
+	case isTiered:
+		p.contents, usage = append(p.contents, key), &p.Tiered
+	case strings.HasPrefix(key, manifest.ClusterPrefix(cluster)+"backup/"):
+		p.contents = append(p.contents, key)
+	default:
+		return
+	}
+	usage.Objects++
+	usage.Bytes += info.Size
+}
+
+// Empty reports whether the store has no object of the cluster.
+func (p *Plan) Empty() bool { return p.Backup.Objects+p.Tiered.Objects == 0 }
+
+// Execute deletes the objects, regardless of the obstacles. It stops at the first failure.
+func (p *Plan) Execute(ctx context.Context) error {
+	for _, keys := range [][]string{p.roots, p.contents, p.identity} {
+		workers, stage := errgroup.WithContext(ctx)
+		workers.SetLimit(parallelDeletes)
+		for _, key := range keys {
+			workers.Go(func() error {
+				if err := stage.Err(); err != nil {
+					return err
+				}
+				if err := p.o.Store.Delete(stage, key); err != nil {
+					return fmt.Errorf("delete %s: %w", key, err)
+				}
+				return nil
+			})
+		}
+		if err := workers.Wait(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

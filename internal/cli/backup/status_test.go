@@ -1,0 +1,40 @@
+package backup
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+func TestStatusClaimsOnlyWhatHolds(t *testing.T) {
+	type response = adminv1.BackupStatusResponse
+	const unneeded, upToDate = "no longer needed", "up to date"
+	for _, test := range []struct {
+		change     func(*response)
+		want, deny string
+	}{
+		{func(*response) {}, upToDate, "delete-cluster"},
+		{func(*response) {}, unneeded, "keep"},
+		{func(r *response) { r.Now += 91_000 }, "behind schedule", upToDate},
+		{func(r *response) { r.Newest = &adminv1.RestorePoint{Id: 2, Partial: true} }, "behind schedule", upToDate},
+		{func(r *response) { r.Error = "objects are missing" }, "until the backups of this cluster are healthy", unneeded},
+		{func(r *response) { r.RestoredFrom.SourceNeeded = true }, "still needed", "remove"},
+		{func(r *response) { r.RestoredFrom.OnlyBackup = true }, "the only backup", unneeded},
+		{func(r *response) { r.RestoredFrom.OlderPointsNeedSource = true }, "older points need them", unneeded},
+		{func(r *response) { r.Store = r.GetRestoredFrom().GetStore() }, "backup delete-cluster east", "keep"},
+	} {
+		p := &adminv1.RestorePoint{Id: 1, Time: 1000}
+		r := &response{
+			Enabled: true, IntervalMs: 60_000, Store: "s3://new", Now: 1000, Newest: p, NewestComplete: p,
+			RestoredFrom: &adminv1.ClusterRestore{Store: "s3://old", ClusterId: "east", Point: p},
+		}
+		test.change(r)
+		var out strings.Builder
+		err := command.Result{Table: newStatus(r, nil).table}.Print(&out, "table")
+		if text := out.String(); err != nil || !strings.Contains(text, test.want) || strings.Contains(text, test.deny) {
+			t.Errorf("got %v and\n%swant %q without %q", err, text, test.want, test.deny)
+		}
+	}
+}

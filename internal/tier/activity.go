@@ -1,0 +1,71 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// Activity is the part of an owner object that tells other clusters in the store whether they may delete objects. A
+// running cluster writes an owner object at each start and before each sweep.
+type Activity struct {
+	// Time is when the object was written, in milliseconds. Release 0.4.0 does not record it.
+	Time int64 `json:"time,omitempty"`
+	// Borrows is the result of ReadsOtherCluster at that time.
+	Borrows bool `json:"borrows,omitempty"`
+}
+
+// ReadsOtherCluster reports whether a cluster is being restored from another cluster's point, or has yet to copy another
+// cluster's tiered records. It visits all partitions.
+func ReadsOtherCluster(img *metadata.Image) bool {
+	foreign := func(p metadata.BackupPoint) bool { return p.Cluster != img.ClusterID() }
+	return Borrows(img) || slices.ContainsFunc(img.RestoreSources(), foreign)
+}
+
+// ParseOwnerKey returns the cluster of an owner object or a dispute object, and false for all other keys.
+func ParseOwnerKey(key string) (cluster string, ok bool) {
+	prefix, name, found := strings.Cut(key, "/owner/")
+	cluster, ok = manifest.ParseClusterPrefix(prefix + "/")
+	return cluster, ok && found && !strings.Contains(name, "/")
+}
+
+// LastActivity reads the newest owner object of any cluster in a store. The result is zero without an intact one.
+func LastActivity(ctx context.Context, store objectstore.Store, cluster string) (Activity, error) {
+	var newest string
+	for info, err := range store.List(ctx, ownerPrefixOf(cluster)) {
+		if err != nil {
+			return Activity{}, err
+		}
+		if ownerSequenceOf(cluster, info.Key) > 0 {
+			newest = max(newest, info.Key)
+		}
+	}
+	if newest == "" {
+		return Activity{}, nil
+	}
+	content, err := objectstore.ReadAll(ctx, store, newest, manifest.MaxSize)
+	if err != nil {
+		return Activity{}, err
+	}
+	owner, err := decodeOwner(content)
+	if errors.Is(err, errCorruptOwner) {
+		return Activity{}, nil
+	}
+	return owner.Activity, err
+}
+
+// Borrows reports whether a partition may refer to the tiered objects of another cluster. It visits all partitions.
+func Borrows(img *metadata.Image) bool {
+	borrows := func(p *metadata.Partition) bool { return p.Tier().Borrows(img.ClusterID()) }
+	for t := range img.Topics() {
+		if slices.ContainsFunc(t.Partitions, borrows) {
+			return true
+		}
+	}
+	return false
+}

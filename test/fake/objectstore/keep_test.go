@@ -1,0 +1,79 @@
+package objectstore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+func TestAKeptPointOutlastsTheRetention(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false")
+		w.createTiered("history", 1)
+		w.backUp()
+		kept := w.points()[0]
+		var markers []string
+		for range 2 {
+			w.Must(backups.Release(w.Ctx, w.Kafka, kept.ID))
+			w.Must(backups.Keep(w.Ctx, w.Kafka, kept.ID))
+			w.Must(backups.Keep(w.Ctx, w.Kafka, kept.ID))
+			markers = append(markers, w.store.keys(t, point.KeptPrefix(kept.Cluster))...)
+		}
+		if len(markers) != 2 || markers[0] == markers[1] {
+			t.Errorf("the markers were %q, want one new key each time", markers)
+		}
+		_, err := w.Admin.DeleteTopics(w.Ctx, "history")
+		w.Must(err)
+		expired := w.backUp().GetId()
+		w.backUp()
+		time.Sleep(10 * time.Millisecond)
+		w.set("backup.retention.ms", "1")
+		if err := backups.Keep(w.Ctx, w.Kafka, expired); !strings.Contains(fmt.Sprint(err), "has expired") {
+			t.Errorf("keeping an expired point: %v", err)
+		}
+		w.awaitStored(".index", 2)
+		if faults := w.faults(kept); faults != nil || !slices.Contains(w.points(), kept) {
+			t.Fatalf("the kept point has lost %q, and the points are %v", faults, w.points())
+		}
+		w.Must(backups.Release(w.Ctx, w.Kafka, kept.ID))
+		w.awaitStored(".complete", 1)
+		w.awaitStored(".manifest", 0)
+	})
+}
+
+// The metadata names a point before its root is in the store.
+func TestOnlyStoredPointsAreReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false")
+		stored := w.backUp().GetId()
+		time.Sleep(time.Second)
+		for _, failing := range []storetest.Op{storetest.Put, storetest.Put | storetest.Get} {
+			heal := w.store.Inject(storetest.Rule{Ops: failing, Key: "/points/", Mode: storetest.Fail})
+			ctx, cancel := context.WithTimeout(w.Ctx, 7*time.Second)
+			created, err := backups.Create(ctx, w.NewClient(), func(*adminv1.BackupStatusResponse) {})
+			cancel()
+			if latest := w.Image().Backup().Latest; err == nil || latest.ID <= stored {
+				t.Fatalf("created %+v, %v, and the metadata has %+v", created, err, latest)
+			}
+			status := w.backupStatus()
+			if failing == storetest.Put && status.GetNewestComplete().GetId() != stored || status.GetError() == "" {
+				t.Errorf("the store has point %d, and the status is %v", stored, status)
+			}
+			heal()
+			stored = w.backUp().GetId()
+		}
+		w.store.Inject(storetest.Rule{Ops: storetest.Get, Key: "/points/", Mode: storetest.Hang})
+		if status := w.backupStatus(); !strings.Contains(status.GetError(), "cannot confirm") {
+			t.Errorf("with a hanging store, the status is %v", status)
+		}
+	})
+}

@@ -1,0 +1,151 @@
+package objectstore
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+func withProperties(s setup, pairs ...string) setup {
+	s.Properties = map[string]string{}
+	for i := 0; i < len(pairs); i += 2 {
+		s.Properties[pairs[i]] = pairs[i+1]
+	}
+	return s
+}
+
+func TestASecondLossDoesNotReturnToTheFirstPoint(t *testing.T) {
+	for _, where := range []string{"the same store", "another store"} {
+		t.Run(where, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				source := newStore("source")
+				own := source
+				if where == "another store" {
+					own = newStore("own")
+				}
+				first := start(t, withProperties(setup{store: source}, "cluster.id", "first"))
+				first.CreateTopic("t", 1, 1)
+				first.Produce("t", 0, "before")
+				origin := first.backUp().GetId()
+				first.Kill()
+
+				second := start(t, withProperties(setup{store: own, from: source}, "cluster.id", "second"))
+				second.awaitRestored()
+				second.Produce("t", 0, "after")
+				for second.backUp().GetId() <= origin {
+					time.Sleep(time.Second)
+				}
+				second.Kill()
+
+				c := newCluster(t, withProperties(setup{store: own, from: source}, "restore.cluster.id", "first"))
+				advice := "set restore.from=" + own.url + " and restore.cluster.id=second"
+				c.rejects(nil, advice)
+				c.rejects(map[string]string{"restore.ignore.clusters": "an-earlier-drill"}, advice)
+				if own == source {
+					c.rejects(map[string]string{"restore.cluster.id": "second", "restore.point": fmt.Sprint(origin)}, "seems to be left")
+				}
+				c.Node(1).Properties = map[string]string{"restore.ignore.clusters": "second"}
+				c.StartAll()
+				c.wantKeys("t", 0, "before")
+			})
+		})
+	}
+}
+
+func TestARestoredClusterContinuesStaticallyEnabledBackups(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1)
+		w.nextPoint(false)
+		w.Kill()
+		for want, s := range map[bool]setup{
+			true:  {store: newStore("own"), from: w.store},
+			false: withProperties(setup{store: newStore("drill"), from: w.store}, "backup.enable", "false"),
+		} {
+			c := &writer{cluster: start(t, s)}
+			if status := c.backupStatus(); status.GetEnabled() != want {
+				t.Errorf("with %v, the status is %v", s.Properties, status)
+			}
+			c.Kill()
+		}
+	})
+}
+
+// The source stays needed, and cannot be deleted, until no partition and no point of the restored cluster refers to it.
+func TestDeletingTheSourceOfARestore(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		shared := newStore("shared")
+		source := start(t, withProperties(setup{store: shared}, "cluster.id", "source"))
+		history := source.createTiered("history", 1)
+		source.backUp()
+		tiered := manifest.Partition{Topic: source.Image().TopicByName("history").ID}.Prefix("restored")
+		source.Kill()
+
+		copies := shared.Inject(storetest.Rule{Ops: storetest.Put, Key: tiered, Mode: storetest.Fail})
+		c := start(t, withProperties(setup{store: shared, from: shared}, "cluster.id", "restored"))
+		c.awaitRestored()
+		borrowing := c.backUp()
+		if !borrowing.GetBorrows() {
+			t.Errorf("the new point is %v", borrowing)
+		}
+		purge := func(id string) error {
+			_, err := backups.DeleteCluster(c.Ctx, c.Kafka, &adminv1.DeleteClusterBackupsRequest{ClusterId: id})
+			return err
+		}
+		wantRejected := func(id, want string) {
+			t.Helper()
+			if err := purge(id); !strings.Contains(fmt.Sprint(err), want) {
+				t.Fatalf("deleting %s: %v, want %q", id, err, want)
+			}
+		}
+		wantRejected("restored", "it is this cluster")
+		wantRejected("source", "still copying")
+
+		copies()
+		c.AwaitImage("the copy of the tiered history", func(img *metadata.Image) bool { return !img.NeedsRestoreSource() })
+		c.backUp()
+		if r := c.restoredFrom(); r.GetSourceNeeded() || !r.GetOlderPointsNeedSource() {
+			t.Errorf("with an older point that borrows, the origin is %v", r)
+		}
+		wantRejected("source", fmt.Sprintf("point %d of cluster restored", borrowing.GetId()))
+
+		c.Must(backups.Delete(c.Ctx, c.Kafka, borrowing.GetId()))
+		if r := c.restoredFrom(); r.GetSourceNeeded() || r.GetOlderPointsNeedSource() || r.GetOnlyBackup() {
+			t.Errorf("without such a point, the origin is %v", r)
+		}
+		c.Must(purge("source"))
+		if keys := shared.keys(t, "source/"); len(keys) > 0 {
+			t.Errorf("%q remain", keys)
+		}
+		c.Kill()
+		start(t, setup{store: newStore("next"), from: shared}).wantKeys("history", 0, history...)
+	})
+}
+
+// A deleted topic is still part of the newest point.
+func TestTheSourceIsNeededForADeletedTopic(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		old, own := newStore("old"), newStore("own")
+		source := start(t, setup{store: old})
+		source.createTiered("history", 1)
+		source.backUp()
+		tiered := metadata.FormatID(source.Image().TopicByName("history").ID)
+		source.Kill()
+		own.Inject(storetest.Rule{Ops: storetest.Put, Key: tiered, Mode: storetest.Fail})
+		c := start(t, setup{store: own, from: old})
+		c.awaitRestored()
+		c.backUp()
+		_, err := c.Admin.DeleteTopics(c.Ctx, "history")
+		c.Must(err)
+		if r := c.restoredFrom(); !r.GetSourceNeeded() {
+			t.Errorf("the origin is %v", r)
+		}
+	})
+}
