@@ -50,6 +50,24 @@ func checkRegistryListener(item string) error {
 	return nil
 }
 
+var compatibilityLevels = []string{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
+
+// checkCompatibilityLevel accepts any case, because Confluent documents its setting in lowercase.
+func checkCompatibilityLevel(level string) error {
+	if !slices.Contains(compatibilityLevels, strings.ToUpper(level)) {
+		return errors.New("must be one of: " + strings.Join(compatibilityLevels, ", "))
+	}
+	return nil
+}
+
+func checkOrigin(item string) error {
+	_, host, _ := strings.Cut(item, "://")
+	if item != "*" && (host == "" || strings.Contains(host, "/") || strings.Count(item, "*") > 1) {
+		return fmt.Errorf("invalid origin %q; use *, or a scheme and a host without a path, as in https://ui.example.com:8000", item)
+	}
+	return nil
+}
+
 func (c *Config) checkRegistry() *Error {
 	const property = "registry.listeners"
 	listeners := c.RegistryListeners()

@@ -189,6 +189,12 @@ type Settings struct {
 	RegistryRequestTimeout         time.Duration // registry.request.timeout.ms
 	RegistryMaxBytes               int64         // registry.max.bytes
 	RegistryTopicReplicationFactor int16         // registry.topic.replication.factor; 0 when not set
+	RegistryCompatibility          string        // registry.compatibility.level, in any case
+	RegistryExternalTopic          string        // registry.external.topic; empty when disabled
+	RegistryAllowedOrigins         []string      // registry.access.control.allow.origin
+	RegistryAllowedMethods         []string      // registry.access.control.allow.methods
+	RegistryAllowedHeaders         []string      // registry.access.control.allow.headers
+	RegistryExposedHeaders         []string      // registry.access.control.expose.headers
 
 	TelemetryURL           string // telemetry.otlp.url; empty when not set
 	TelemetryAuthorization string // telemetry.otlp.authorization

@@ -1,5 +1,7 @@
 package config
 
+import "strings"
+
 // registryProperties configure the schema registry.
 func registryProperties() []Property {
 	return []Property{
@@ -26,6 +28,39 @@ func registryProperties() []Property {
 			Doc: "The replication factor of __schema_registry when it is created. If unset: 3, or the number of nodes if there are " +
 				"fewer, growing as nodes are added.",
 			field: func(s *Settings) any { return &s.RegistryTopicReplicationFactor },
+		},
+		{
+			Name: "registry.compatibility.level", Type: String, Default: "BACKWARD", Own: true,
+			Limit: checked("one of: "+strings.Join(compatibilityLevels, ", "), checkCompatibilityLevel),
+			Doc:   "The global compatibility level, unless one was set with 'schema config' or the API. Set the same value on all brokers.",
+			field: func(s *Settings) any { return &s.RegistryCompatibility },
+		},
+		{
+			Name: "registry.external.topic", Type: String, Default: "_schemas", Own: true, emptyDisables: true,
+			Doc: "The topic of Confluent Schema Registry or Karapace. While it exists, the built-in registry assigns none of its IDs, " +
+				"and warns about schemas that were not copied. An empty value disables that. Set the same value on all brokers.",
+			field: func(s *Settings) any { return &s.RegistryExternalTopic },
+		},
+		{
+			Name: "registry.access.control.allow.origin", Type: List, Own: true, Unset: true, Limit: checked("origins, each with at most one *", checkOrigin),
+			Doc: "The origins of web pages that may use the schema registry (CORS), such as https://*.example.com. * alone allows " +
+				"every page, but without the browser's stored credentials.",
+			field: func(s *Settings) any { return &s.RegistryAllowedOrigins },
+		},
+		{
+			Name: "registry.access.control.allow.methods", Type: List, Default: "GET,POST,HEAD", Own: true,
+			Doc:   "The HTTP methods that pages of the allowed origins may use. * allows all.",
+			field: func(s *Settings) any { return &s.RegistryAllowedMethods },
+		},
+		{
+			Name: "registry.access.control.allow.headers", Type: List, Default: "X-Requested-With,Content-Type,Accept,Origin", Own: true,
+			Doc:   "The request headers that pages of the allowed origins may send. * allows all.",
+			field: func(s *Settings) any { return &s.RegistryAllowedHeaders },
+		},
+		{
+			Name: "registry.access.control.expose.headers", Type: List, Own: true, Unset: true,
+			Doc:   "Further response headers that pages of the allowed origins may read.",
+			field: func(s *Settings) any { return &s.RegistryExposedHeaders },
 		},
 	}
 }

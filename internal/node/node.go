@@ -54,6 +54,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/quota"
+	"github.com/chronik-stream/chronik/internal/registry/external"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"
 	"github.com/chronik-stream/chronik/internal/replication/repair"
@@ -129,9 +130,10 @@ type Node struct {
 	mirrorStatus  *mirrorrpc.Gatherer
 	mirrorService *mirrorservice.Service
 
-	schemas   *binding.Schemas
-	validator *validation.Validator
-	registry  registryPorts
+	schemas         *binding.Schemas
+	externalSchemas *external.Guard
+	validator       *validation.Validator
+	registry        registryPorts
 
 	shareState  *binding.ShareState
 	deadLetters *deadletter.Writer
@@ -301,6 +303,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	n.cluster.Subscribe(n.groups)
 	n.cluster.Subscribe(n.txns)
 	n.cluster.Subscribe(n.schemas)
+	n.cluster.Subscribe(n.externalSchemas)
 	n.cluster.Subscribe(n.unclean)
 	n.originals = n.newKafkaOriginals()
 	n.cluster.Subscribe(n.originals)
@@ -426,6 +429,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	n.parts.start("groups", n.groups.Run)
 	n.parts.start("transactions", n.txns.Run)
 	n.parts.start("schemas", n.schemas.Run)
+	n.parts.start("external schemas", n.externalSchemas.Run)
 	n.parts.start("schema validation", n.validator.Run)
 
 	n.setPhase("the controller accepts the broker's registration")

@@ -25,6 +25,7 @@ func (n *Node) problems() (all []problem.Problem) {
 		n.shareState,
 		n.backup,
 		n.schemas,
+		n.externalSchemas,
 		n.mirrorService,
 		n.mirrorSources,
 	} {

@@ -13,9 +13,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/accept"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/registry"
+	"github.com/chronik-stream/chronik/internal/registry/external"
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/certs"
@@ -67,15 +71,21 @@ func (n *Node) buildRegistry() {
 	o := n.coordinatorOptions("registry", binding.TopicSettings{
 		Partitions: 1, ReplicationFactor: c.RegistryTopicReplicationFactor, SegmentBytes: registrySegmentBytes, WriteTimeout: c.RegistryRequestTimeout,
 	})
+	level, _ := schema.ParseLevel(c.RegistryCompatibility) // the configuration has checked it
 	var api *registry.API
 	n.schemas = binding.NewSchemas(o, binding.SchemaOptions{
-		MaxBytes: c.RegistryMaxBytes, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
+		MaxBytes: c.RegistryMaxBytes, Level: level, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
 		Serve: func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
 			return api.Serve(ctx, req)
 		},
 	})
+	n.externalSchemas = external.New(external.Options{
+		Topic: c.RegistryExternalTopic, MaxBytes: c.RegistryMaxBytes, Listens: listens,
+		Served: n.schemas.Served, Source: leaderReads{n}, Logger: o.Logger,
+	})
 	api = registry.NewAPI(registry.APIOptions{
 		Store: n.schemas, ClusterID: n.cluster.ClusterID, Version: n.env.Version, Audit: n.audit,
+		Admit: n.externalSchemas.Admit, RequireLevel: n.requireRegistryLevel,
 		ACLs: func() *acl.Set { return n.cluster.Image().ACLs() },
 		Denied: func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
 			n.broker.Refused(who, op, on, name, rule)
@@ -89,11 +99,23 @@ func (n *Node) buildRegistry() {
 	front := registry.Options{
 		Call: n.schemas.Call, Authorization: n.rights, Ready: n.registry.ready, Timeout: c.RegistryRequestTimeout,
 		Logger: o.Logger, Registerer: n.env.Registry,
+		CORS: registry.CORS{
+			Origins: c.RegistryAllowedOrigins, Methods: c.RegistryAllowedMethods,
+			Headers: c.RegistryAllowedHeaders, ExposedHeaders: c.RegistryExposedHeaders,
+		},
 	}
 	if c.RegistryAuthenticates() {
 		front.Authenticate = n.authenticateForRegistry
 	}
 	n.registry.server = registry.NewServer(front)
+}
+
+// requireRegistryLevel implements registry.APIOptions.RequireLevel.
+func (n *Node) requireRegistryLevel(what string) error {
+	if err := n.cluster.Image().RequireFeature(what, metadata.RegistryVersion, metadata.LevelUnparsedSchemas); err != nil {
+		return schemas.Errorf(schemas.CodeNotPermitted, "The request is not supported yet: %s.", err.Message)
+	}
+	return nil
 }
 
 // startRegistry serves the listeners. Requests wait until the node is ready.

@@ -31,6 +31,10 @@ type APIOptions struct {
 	ClusterID func() string
 	Version   string
 	Audit     *audit.Log
+	// RequireLevel returns an error that names what was requested, unless the cluster is at metadata.LevelUnparsedSchemas.
+	RequireLevel func(what string) error
+	// Admit precedes a new version that is no import. It returns an ID that the ID of a new schema must exceed.
+	Admit func(ctx context.Context, state *schemas.State, subject string) (floor int32, _ error)
 	// Denied records a missing permission.
 	Denied func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string)
 }

@@ -24,6 +24,9 @@ var mediaTypes = []string{"application/vnd.schemaregistry.v1+json", "application
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.o.CORS.respond(w, r) {
+		return
+	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(r.Context(), s.o.Timeout)
 	defer cancel()
@@ -93,8 +96,9 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 }
 
 func (s *Server) identify(r *http.Request) (*registryv1.Caller, error) {
-	if s.crossOrigin.Check(r) != nil {
-		return nil, schemas.Errorf(codeForbidden, "The registry accepts no changes from the web pages of other sites.")
+	if s.crossOrigin.Check(r) != nil && !s.o.CORS.allowsChange(r) {
+		return nil, schemas.Errorf(codeForbidden, "The registry accepts no changes from the web pages of other sites; "+
+			"allow them with registry.access.control.allow.origin and registry.access.control.allow.methods.")
 	}
 	who := audit.Who{Listener: config.RegistryListener}
 	who.Address, _, _ = net.SplitHostPort(r.RemoteAddr)

@@ -78,6 +78,7 @@ type rig struct {
 	server *Server
 	acls   *acl.Set
 	user   string
+	mixed  bool // the cluster is below metadata.LevelUnparsedSchemas
 	audit  strings.Builder
 }
 
@@ -87,6 +88,13 @@ func newRig(t testing.TB) *rig {
 	log := audit.New(slog.New(slog.NewTextHandler(&r.audit, nil)))
 	api := NewAPI(APIOptions{
 		Store: r.store, ACLs: func() *acl.Set { return r.acls }, ClusterID: func() string { return "cluster" }, Version: "1.2.3", Audit: log,
+		RequireLevel: func(what string) error {
+			if r.mixed {
+				return schemas.Errorf(schemas.CodeNotPermitted, "%s require an upgrade", what)
+			}
+			return nil
+		},
+		Admit: func(context.Context, *schemas.State, string) (int32, error) { return 0, nil },
 		Denied: func(who audit.Who, op acl.Operation, _ acl.ResourceType, name, rule string) {
 			log.Refused(who, op.String(), name, rule)
 		},

@@ -34,7 +34,7 @@ func (c *call) decode(targets ...any) error {
 		return schemas.Errorf(schemas.CodeTooLarge, "The request body has more than %d JSON values outside of the schema.", maxValues)
 	}
 	for _, target := range targets {
-		err := json.Unmarshal(body, target)
+		err := unmarshal(body, target)
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			place := input.LocateSyntaxError(text.Decode(c.body))
 			return schemas.Errorf(http.StatusBadRequest, "The request body is not valid JSON at %s: %v.", place, syntax)

@@ -27,6 +27,7 @@ func (c *call) submissionTo(subject string) (*schemas.Submission, error) {
 		GUID         string            `json:"guid"`
 		Millis       int64             `json:"ts"`
 		Deleted      bool              `json:"deleted"`
+		Copied       bool              `json:"copied"`
 		TagsToAdd    []json.RawMessage `json:"schemaTagsToAdd"`
 		TagsToRemove []json.RawMessage `json:"schemaTagsToRemove"`
 	}
@@ -38,7 +39,7 @@ func (c *call) submissionTo(subject string) (*schemas.Submission, error) {
 	}
 	return &schemas.Submission{
 		Subject: subject, Content: body.Content, Normalize: c.flag("normalize"), Version: body.Version, Guard: c.guard,
-		ID: max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted,
+		ID: max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied,
 	}, nil
 }
 
@@ -87,6 +88,16 @@ func (c *call) tryRegister(sub *schemas.Submission) (*entity, error) {
 		return nil, err
 	case r.Existing != nil:
 		return entityOf(r.Existing, c.state.SchemaOf(r.Existing)), nil
+	}
+	if r.Irregular {
+		err = c.o.RequireLevel("schemas that violate their format's specification")
+	}
+	if err == nil && sub.ID == 0 {
+		c.giveTurn()
+		r.IDFloor, err = c.o.Admit(c.ctx, c.state, sub.Subject)
+	}
+	if err != nil {
+		return nil, err
 	}
 	e := new(entity)
 	return e, c.update(action, sub.Subject, func(s *schemas.State, now int64) ([]coordinator.Record, error) {

@@ -19,14 +19,18 @@ type entity struct {
 	ID      int32  `json:"id"`
 	GUID    string `json:"guid"`
 	schemas.Content
-	Millis  int64    `json:"ts"`
-	Deleted bool     `json:"deleted"`
-	Aliases []string `json:"aliases,omitempty"`
-	MaxID   int32    `json:"maxId,omitempty"`
+	Millis   int64    `json:"ts"`
+	Deleted  bool     `json:"deleted"`
+	Unparsed bool     `json:"unparsed,omitempty"`
+	Aliases  []string `json:"aliases,omitempty"`
+	MaxID    int32    `json:"maxId,omitempty"`
 }
 
 func entityOf(v *schemas.Version, s *schemas.Schema) *entity {
-	return &entity{Subject: v.Subject, Version: v.Number, ID: s.ID, GUID: s.GUID, Content: s.Content, Millis: v.Millis, Deleted: v.Deleted}
+	return &entity{
+		Subject: v.Subject, Version: v.Number, ID: s.ID, GUID: s.GUID, Content: s.Content, Millis: v.Millis, Deleted: v.Deleted,
+		Unparsed: s.Unparsed,
+	}
 }
 
 // formatted returns a version in the form that the parameter "format" selects.
@@ -43,6 +47,9 @@ func (c *call) formatted(v *schemas.Version, stored *schemas.Schema) (*entity, e
 		return nil, err
 	}
 	parsed, err := c.state.Parse(stored, guard)
+	if err != nil && stored.Unparsed {
+		return e, nil // the client may be able to parse the text
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -34,6 +34,7 @@ type Options struct {
 	Ready <-chan struct{}
 	// Timeout is registry.request.timeout.ms.
 	Timeout    time.Duration
+	CORS       CORS
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

@@ -3,10 +3,10 @@ package registry
 import (
 	"encoding/json"
 	"slices"
+	"strconv"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
-	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -54,54 +54,6 @@ func (c *call) getConfig() (any, error) {
 	return nil, schemas.Errorf(schemas.CodeNoSubjectConfig, "Subject '%s' does not have subject-level compatibility configured", subject)
 }
 
-// configUpdate is the body of a request that changes settings. It names the level differently than a response does.
-type configUpdate struct {
-	schemas.Config
-	Compatibility schema.Level `json:"compatibility,omitempty"`
-}
-
-// apply changes the settings that the body names. A null removes a setting.
-func (u *configUpdate) apply(c *schemas.Config, named map[string]json.RawMessage) {
-	for name, set := range map[string]func(){
-		"alias":              func() { c.Alias = u.Alias },
-		"normalize":          func() { c.Normalize = u.Normalize },
-		"validateFields":     func() { c.ValidateFields = u.ValidateFields },
-		"validateRules":      func() { c.ValidateRules = u.ValidateRules },
-		"compatibility":      func() { c.Level = u.Compatibility },
-		"compatibilityGroup": func() { c.Group = u.Group },
-		"defaultMetadata":    func() { c.DefaultMetadata = u.DefaultMetadata },
-		"overrideMetadata":   func() { c.OverrideMetadata = u.OverrideMetadata },
-		"defaultRuleSet":     func() { c.DefaultRuleSet = u.DefaultRuleSet },
-		"overrideRuleSet":    func() { c.OverrideRuleSet = u.OverrideRuleSet },
-	} {
-		if named[name] != nil {
-			set()
-		}
-	}
-}
-
-func (c *call) updateConfig() (any, error) {
-	subject, err := c.writeScope()
-	if err != nil {
-		return nil, err
-	}
-	var u configUpdate
-	var named map[string]json.RawMessage
-	if err := c.decode(&u, &named); err != nil {
-		return nil, err
-	}
-	u.Level = "" // ignored, so the response must not confirm it
-	if target, _ := schemas.ParseSubject(u.Alias); target != schemas.Global {
-		if err := c.guard(target, nil); err != nil {
-			return nil, err
-		}
-	}
-	return u, c.update("alter schema config", subject, func(s *schemas.State, _ int64) ([]coordinator.Record, error) {
-		_, records, err := s.UpdateConfig(subject, func(config *schemas.Config) { u.apply(config, named) })
-		return records, err
-	}, "compatibility", string(u.Compatibility), "alias", u.Alias)
-}
-
 func (c *call) deleteConfig() (any, error) {
 	subject, err := c.writeScope()
 	if err != nil {
@@ -115,7 +67,7 @@ func (c *call) deleteConfig() (any, error) {
 }
 
 type modeBody struct {
-	Mode schemas.Mode `json:"mode"`
+	Mode schemas.Mode `json:"mode,omitempty"`
 }
 
 func (c *call) getMode() (any, error) {
@@ -138,8 +90,15 @@ func (c *call) setMode() (any, error) {
 		return nil, err
 	}
 	var body modeBody
-	if err := c.decode(&body); err != nil {
+	var named map[string]json.RawMessage
+	if err := c.decode(&body, &named); err != nil {
 		return nil, err
+	}
+	if string(named["mode"]) == "null" {
+		_, err := c.removeModes(subject, false)
+		return struct {
+			Mode *schemas.Mode `json:"mode"`
+		}{}, err
 	}
 	mode, err := schemas.ParseMode(string(body.Mode))
 	if mode == schemas.Import {
@@ -159,9 +118,29 @@ func (c *call) deleteMode() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	recursive := c.flag("recursive")
+	if _, found := c.state.OwnMode(subject); !found && !recursive {
+		return nil, schemas.Errorf(schemas.CodeSubjectNotFound, "Subject '%s' not found.", subject)
+	}
+	return c.removeModes(subject, recursive)
+}
+
+// removeModes removes the mode of a subject, and returns it. For schemas.Global, recursive includes all subjects.
+func (c *call) removeModes(subject string, recursive bool) (*modeBody, error) {
+	names := []string{subject}
+	if recursive && subject == schemas.Global {
+		names = c.state.SubjectsWithMode()
+		for _, name := range append(names, subject) { // the audit log names the last rule
+			if err := c.require(acl.AlterConfigs, name); err != nil {
+				return nil, err
+			}
+		}
+	}
 	old := new(modeBody)
-	return old, c.update("delete schema mode", subject, func(s *schemas.State, _ int64) (records []coordinator.Record, err error) {
-		old.Mode, records, err = s.DeleteMode(subject)
-		return records, err
-	})
+	return old, c.update("delete schema mode", subject, func(s *schemas.State, _ int64) ([]coordinator.Record, error) {
+		if mode, found := s.OwnMode(subject); found {
+			old.Mode = mode
+		}
+		return s.DeleteModes(names), nil
+	}, "recursive", strconv.FormatBool(recursive))
 }

@@ -73,6 +73,20 @@ func (s *Schema) Check(ctx context.Context, level Level, earlier []Version) (mes
 	return nil, nil
 }
 
+// lenientChanges are the changes of a JSON schema that Confluent's compatibility policy LENIENT allows.
+var lenientChanges = []string{
+	"ADDITIONAL_PROPERTIES_NARROWED", "ADDITIONAL_PROPERTIES_REMOVED", "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL",
+	"PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", "PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL",
+}
+
+// WithLenientPolicy returns the schema with a Check that assumes that JSON documents have only the properties that their
+// schema declares.
+func (s *Schema) WithLenientPolicy() *Schema {
+	lenient := *s
+	lenient.lenient = true
+	return &lenient
+}
+
 // compare describes why reader cannot read the data of writer. The messages call them by the given words.
 func compare(ctx context.Context, reader, writer *Schema, readerIs, writerIs string) ([]string, error) {
 	c := input.NewComparison(ctx, readerIs, writerIs)
@@ -82,6 +96,9 @@ func compare(ctx context.Context, reader, writer *Schema, readerIs, writerIs str
 	case *protobuf.Schema:
 		r.Compare(writer.parsed.(*protobuf.Schema), c)
 	case *jsonschema.Schema:
+		if reader.lenient || writer.lenient {
+			c.Tolerated = lenientChanges
+		}
 		r.Compare(writer.parsed.(*jsonschema.Schema), c)
 	}
 	return c.Result()

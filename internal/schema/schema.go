@@ -50,8 +50,9 @@ var (
 
 // Schema is a parsed schema. It is immutable and safe for concurrent use.
 type Schema struct {
-	kind   Type
-	parsed parsed
+	kind    Type
+	parsed  parsed
+	lenient bool // see WithLenientPolicy
 }
 
 // parsed is what the formats have in common.

@@ -53,6 +53,7 @@ func TestCompose(t *testing.T) {
 		replicated                          bool
 	}{
 		{"single", "chronik_default", "chronik:19092", "chronik", false},
+		{"schema-registry", "chronik-schema-registry_default", "schema-registry:19092", "chronik", false},
 		{"cluster", "chronik-cluster_default", "chronik-1:19092", "chronik-2", true},
 	} {
 		t.Run(c.project, func(t *testing.T) {

@@ -7,8 +7,18 @@ var registryMutants = []mutant{
 		Tests: tests{"internal/registry": "TestIDsAreNeverReused"},
 		Edits: []edit{{
 			File: "internal/coordinator/schemas/register.go",
-			Old:  `wanted.ID, wanted.GUID = max(s.lastID, s.idFloor)+1, s.unambiguousGUID(&wanted)`,
-			New:  `wanted.ID, wanted.GUID = max(s.lastID, s.idFloor)+1, s.unambiguousGUID(&wanted); if MUTATED { wanted.ID = int32(s.digests.len()) + 1 }`,
+			Old:  `wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted)`,
+			New:  `wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted); if MUTATED { wanted.ID = int32(s.digests.len()) + 1 }`,
+		}},
+	},
+	{
+		Name:  "registry-reuses-external-ids",
+		Bug:   "an ID of the registry that stores its schemas in _schemas is assigned again",
+		Tests: tests{"test/fake/sim": "TestTheRegistryAvoidsTheIDsOfAnExternalOne"},
+		Edits: []edit{{
+			File: "internal/registry/external/guard.go",
+			Old:  `return int32(above), nil`,
+			New:  `if MUTATED { above = 0 }; return int32(above), nil`,
 		}},
 	},
 	{

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,9 +33,10 @@ type Client struct {
 	Needs     string        // the rights that the command needs together, as flags of 'acl create'; "": those of its requests
 
 	cmd       *cobra.Command
-	mechanism atomic.Int32         // which of the logins the cluster takes
-	silent    bool                 // nobody can be asked
-	security  *properties.Security // how to connect and log in
+	fixed     *properties.Properties // replace those of the command, unless nil
+	mechanism atomic.Int32           // which of the logins the cluster takes
+	silent    bool                   // nobody can be asked
+	security  *properties.Security   // how to connect and log in
 	observer  observer
 	reachable []string     // addresses that answer
 	Kafka     *kgo.Client  // open while the function given to Run runs
@@ -52,10 +54,20 @@ func NewClient(g *Globals, cmd *cobra.Command) *Client {
 func (c *Client) AddFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
 	c.addLoginFlags(cmd)
-	TextVar(flags, &c.bootstrap, "bootstrap-server", "b", "host:port,...", "bootstrap servers (CHRONIK_BOOTSTRAP_SERVER; default "+defaultBootstrap+")")
+	c.AddBootstrapFlag(flags)
 	FormatVar(flags, &c.Format)
 	flags.DurationVar(&c.Timeout, "timeout", 10*time.Second, "how long to wait for the cluster")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
+}
+
+// AddBootstrapFlag adds --bootstrap-server.
+func (c *Client) AddBootstrapFlag(flags *pflag.FlagSet) {
+	TextVar(flags, &c.bootstrap, "bootstrap-server", "b", "host:port,...", "bootstrap servers (CHRONIK_BOOTSTRAP_SERVER; default "+defaultBootstrap+")")
+}
+
+// WithProperties returns a client with the same flags that connects with other properties than those of the command.
+func (c *Client) WithProperties(p *properties.Properties) *Client {
+	return &Client{Globals: c.Globals, bootstrap: c.bootstrap, Format: c.Format, Timeout: c.Timeout, fixed: p}
 }
 
 // addLoginFlags adds --command-config and -X.

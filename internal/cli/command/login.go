@@ -18,6 +18,9 @@ import (
 // properties gathers how to connect and log in: -X goes before the file of --command-config, and that before the environment.
 func (c *Client) properties() (*properties.Properties, error) {
 	const variable = "CHRONIK_COMMAND_CONFIG"
+	if c.fixed != nil {
+		return c.fixed, nil
+	}
 	p := &properties.Properties{}
 	fromFlag := c.cmd.Flags().Changed("command-config")
 	if err := Filled(c.cmd, "command-config"); err != nil {

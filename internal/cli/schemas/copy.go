@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,68 +16,115 @@ import (
 	"github.com/chronik-stream/chronik/internal/ops/schemacopy"
 	"github.com/chronik-stream/chronik/internal/ops/subjects"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
+
+// copySource has the flags that select the source of schema copy.
+type copySource struct {
+	registry      command.RegistryAddress
+	topic, config string
+}
 
 func (c client) copy() *cobra.Command {
 	var (
-		from, to     = command.RegistryAddress{Flag: "--from"}, command.RegistryAddress{Flag: "--to"}
-		sourceConfig string
-		dryRun       bool
+		from   = copySource{registry: command.RegistryAddress{Flag: "--from"}}
+		to     = command.RegistryAddress{Flag: "--to"}
+		dryRun bool
 	)
 	cmd := &cobra.Command{
-		Use:   "copy --from URL --to URL",
-		Short: "Copy all subjects from another registry",
+		Use:   "copy (--from URL --to URL | --from-topic TOPIC)",
+		Short: "Copy all subjects from another registry, or from its topic",
 		Long: "Copies schemas with their IDs, GUIDs and version numbers, soft-deleted versions, and settings. It only reads\n" +
 			"the source. If the destination has a conflicting schema, it lists all conflicts and writes nothing. Repeat the\n" +
 			"command to resume a copy, or to transfer later changes.\n\n" +
-			"--command-config and -X apply to the destination only.",
-		Example: "  chronik-server schema copy --from http://old:8081 --to http://localhost:8081 --dry-run\n" +
+			"--from-topic reads the topic of Confluent Schema Registry or Karapace, which need not be running.\n\n" +
+			"--command-config and -X apply to the destination, and without --from-config also to the topic's cluster.",
+		Example: "  chronik-server schema copy --from-topic _schemas\n" +
+			"  chronik-server schema copy --from http://old:8081 --to http://localhost:8081 --dry-run\n" +
 			"  chronik-server schema copy --from @source.url --to https://kafka:8081 --command-config admin.properties",
 		Args: command.NoArgs,
 	}
 	flags := cmd.Flags()
-	command.TextVar(flags, &from.Value, "from", "", "url", "source registry; @FILE reads the URL from a file")
-	command.TextVar(flags, &to.Value, "to", "", "url", "destination registry; @FILE reads the URL from a file")
-	command.TextVar(flags, &sourceConfig, "from-config", "", "file", "client properties for the source's TLS and authentication")
+	command.TextVar(flags, &from.registry.Value, "from", "", "url", "source registry; @FILE reads the URL from a file")
+	command.TextVar(flags, &from.topic, "from-topic", "", "topic", "topic of the source registry, usually _schemas")
+	command.TextVar(flags, &to.Value, "to", "", "url",
+		"destination registry; @FILE reads the URL from a file (with --from-topic: schema.registry.url, or http://localhost:8081)")
+	command.TextVar(flags, &from.config, "from-config", "", "file", "client properties for the source's TLS and authentication")
+	c.AddBootstrapFlag(flags)
 	flags.BoolVar(&dryRun, "dry-run", false, "print the changes and conflicts without writing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if from.Value == "" || to.Value == "" {
-			return command.Usagef("schema copy needs --from and --to")
+		switch {
+		case from.topic != "" && from.registry.Value != "":
+			return command.Usagef("schema copy needs either --from or --from-topic, not both")
+		case from.topic == "" && (from.registry.Value == "" || to.Value == ""):
+			return command.Usagef("schema copy needs --from and --to, or --from-topic")
+		case from.topic == "" && flags.Changed("bootstrap-server"):
+			return command.Usagef("--bootstrap-server applies only to --from-topic")
 		}
-		sourceProperties := &properties.Properties{}
-		if flags.Changed("from-config") {
-			if err := sourceProperties.File("--from-config", sourceConfig, c.Environ); err != nil {
-				return command.WithCode(command.ExitUsage, err)
-			}
-		}
-		source, err := c.RegistryWith(cmd, from, sourceProperties)
-		if err != nil {
-			return err
-		}
-		defer source.Close()
 		destination, err := c.Registry(cmd, to)
 		if err != nil {
 			return err
 		}
 		defer destination.Close()
-		return c.ExplainRegistry(c.runCopy(cmd.Context(), source, destination, dryRun))
+		plan, err := c.planCopy(cmd, from, destination)
+		if err != nil {
+			return err
+		}
+		return c.runCopy(cmd.Context(), plan, destination, dryRun)
 	}
 	return cmd
 }
 
-func (c client) runCopy(ctx context.Context, source, destination *subjects.Client, dryRun bool) error {
-	plan, err := schemacopy.Prepare(ctx, source, destination)
-	if err != nil {
-		return err
+// planCopy reads the source and the destination.
+func (c client) planCopy(cmd *cobra.Command, from copySource, destination *subjects.Client) (*schemacopy.Plan, error) {
+	sourceProperties, cluster := &properties.Properties{}, c.Client
+	if cmd.Flags().Changed("from-config") {
+		if err := sourceProperties.File("--from-config", from.config, c.Environ); err != nil {
+			return nil, command.WithCode(command.ExitUsage, err)
+		}
+		cluster = c.WithProperties(sourceProperties)
 	}
+	if from.topic != "" {
+		var log *schemalog.Log
+		err := cluster.Run(cmd, true, func(ctx context.Context) (err error) {
+			log, err = schemacopy.ReadTopic(ctx, cluster.Kafka, from.topic)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		plan, err := schemacopy.PrepareFromLog(cmd.Context(), log, destination)
+		return plan, c.ExplainRegistry(err)
+	}
+	source, err := c.RegistryWith(cmd, from.registry, sourceProperties)
+	if err != nil {
+		return nil, err
+	}
+	defer source.Close()
+	plan, err := schemacopy.Prepare(cmd.Context(), source, destination)
+	return plan, c.ExplainRegistry(err)
+}
+
+func (c client) runCopy(ctx context.Context, plan *schemacopy.Plan, destination *subjects.Client, dryRun bool) error {
 	if len(plan.Skipped) > 0 {
 		c.Warn("not copying the subjects of named contexts: " + text.Printable(ops.Some(plan.Skipped)))
 	}
+	var err error
 	if len(plan.Conflicts) == 0 && !dryRun {
-		if err := plan.Apply(ctx, destination); err != nil {
-			return command.WithCode(command.ExitFailed,
-				fmt.Errorf("%w; the copy is incomplete, and subjects may remain in the mode IMPORT until you repeat it", c.ExplainRegistry(err)))
+		err = plan.Apply(ctx, destination)
+	}
+	for _, warning := range plan.Warnings {
+		c.Warn(text.Printable(warning))
+	}
+	if rejected, ok := errors.AsType[*schemacopy.RejectedError](err); ok {
+		for _, rejection := range rejected.Rejections {
+			c.Warn("not copying " + text.Printable(rejection.Error()))
 		}
+		return command.WithCode(command.ExitFailed, fmt.Errorf("%w; resolve the causes above, and repeat the copy", err))
+	}
+	if err != nil {
+		return command.WithCode(command.ExitFailed,
+			fmt.Errorf("%w; the copy is incomplete, and subjects may remain in the mode IMPORT until you repeat it", c.ExplainRegistry(err)))
 	}
 	if err := c.Print(copyResult(plan, dryRun)); err != nil || len(plan.Conflicts) == 0 {
 		return err
@@ -94,12 +142,13 @@ type copyReport struct {
 	Unchanged  int                  `json:"unchanged"`
 	Conflicts  []string             `json:"conflicts"`
 	Skipped    []string             `json:"skipped"`
+	Warnings   []string             `json:"warnings"`
 }
 
 func copyResult(p *schemacopy.Plan, dryRun bool) command.Result {
 	report := copyReport{
 		!dryRun && len(p.Conflicts) == 0, rows(p.Imports), rows(p.Deletions), ops.NonNil(p.Settings), p.ReservedID, p.Unchanged,
-		ops.NonNil(p.Conflicts), ops.NonNil(p.Skipped),
+		ops.NonNil(p.Conflicts), ops.NonNil(p.Skipped), ops.NonNil(p.Warnings),
 	}
 	var names []string
 	for _, v := range p.Imports {

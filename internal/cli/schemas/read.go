@@ -50,18 +50,19 @@ func (c client) list() *cobra.Command {
 
 // row is a version without its content.
 type row struct {
-	Subject string `json:"subject"`
-	Version int    `json:"version,omitempty"`
-	ID      int    `json:"id,omitempty"`
-	GUID    string `json:"guid,omitempty"`
-	Type    string `json:"schemaType,omitempty"`
-	Deleted bool   `json:"deleted"`
+	Subject  string `json:"subject"`
+	Version  int    `json:"version,omitempty"`
+	ID       int    `json:"id,omitempty"`
+	GUID     string `json:"guid,omitempty"`
+	Type     string `json:"schemaType,omitempty"`
+	Deleted  bool   `json:"deleted"`
+	Unparsed bool   `json:"unparsed,omitempty"`
 }
 
 func rows(entries []subjects.Entry) []row {
 	list := make([]row, len(entries))
 	for i, e := range entries {
-		list[i] = row{e.Subject, e.Number, e.ID, e.GUID, e.Type, e.Deleted}
+		list[i] = row{e.Subject, e.Number, e.ID, e.GUID, e.Type, e.Deleted, e.Unparsed}
 	}
 	return list
 }
@@ -79,6 +80,8 @@ func listing(entries []subjects.Entry, name func(subjects.Entry) string) command
 				t.Row(e.Subject, "-", "-", "-", "deleted")
 			case e.Deleted:
 				t.Row(e.Subject, e.Number, e.ID, e.Type, "deleted")
+			case e.Unparsed:
+				t.Row(e.Subject, e.Number, e.ID, e.Type, "unparsed")
 			default:
 				t.Row(e.Subject, e.Number, e.ID, e.Type, "active")
 			}

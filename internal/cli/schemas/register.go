@@ -113,7 +113,7 @@ func (c client) register() *cobra.Command {
 			return err
 		}
 		return c.Print(command.Result{
-			Value: row{v.Subject, v.Number, v.ID, v.GUID, schema.Type, false}, Names: []string{strconv.Itoa(v.ID)},
+			Value: row{v.Subject, v.Number, v.ID, v.GUID, schema.Type, false, v.Unparsed}, Names: []string{strconv.Itoa(v.ID)},
 			Table: func(t *command.Table) { t.Line("%s version %d has ID %d", v.Subject, v.Number, v.ID) },
 		})
 	})

@@ -55,6 +55,7 @@ func Translator(host kafkaconf.Host) config.Translator {
 			r.readBitnamiTLS()
 		}
 		r.readSASL()
+		r.readRegistry(host.Environ)
 		r.noteUnread(host.File)
 		r.noteUnused()
 		notes, errs := r.Translate()

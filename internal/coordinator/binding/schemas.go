@@ -15,14 +15,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/schema"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
 )
 
 // SchemaOptions configure the schema registry of a node.
 type SchemaOptions struct {
-	MaxBytes   int64 // registry.max.bytes
-	Listens    bool  // the node has registry.listeners
+	MaxBytes   int64        // registry.max.bytes
+	Level      schema.Level // registry.compatibility.level
+	Listens    bool         // the node has registry.listeners
 	Controller Controller
 	Peers      schemarpc.Conn
 	// Serve handles an API request on the leader, with Read and Update.
@@ -34,6 +36,7 @@ type SchemaOptions struct {
 type Schemas struct {
 	*Coordinator[*schemas.Machine]
 	settings SchemaOptions
+	empty    *schemas.State // the state while the topic does not exist
 
 	term        atomic.Pointer[schemaTerm]
 	published   atomic.Pointer[publishedSchemas] // nil unless this node is the leader
@@ -42,24 +45,25 @@ type Schemas struct {
 }
 
 type publishedSchemas struct {
-	usage   schemas.Usage
+	state   *schemas.State
 	corrupt error
 }
 
 // NewSchemas returns a registry without a shard. o.Topic.WriteTimeout also bounds the calls to the leader.
 func NewSchemas(o Options, settings SchemaOptions) *Schemas {
-	s := &Schemas{settings: settings, unannounced: make(chan struct{}, 1)}
+	s := &Schemas{settings: settings, empty: schemas.Empty(settings.Level), unannounced: make(chan struct{}, 1)}
 	s.term.Store(newSchemaTerm(o.NodeID, -1))
 	s.Coordinator = New(o, schemas.Topic, func(int32) *schemas.Machine {
 		var own *publishedSchemas // a machine may be dropped after its successor has loaded
-		return schemas.New(schemas.Options{MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Publish: func(state *schemas.State, corrupt error) {
+		publish := func(state *schemas.State, corrupt error) {
 			if state == nil {
 				s.published.CompareAndSwap(own, nil)
 				return
 			}
-			own = &publishedSchemas{state.Usage(), corrupt}
+			own = &publishedSchemas{state, corrupt}
 			s.published.Store(own)
-		}})
+		}
+		return schemas.New(schemas.Options{MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Level: settings.Level, Publish: publish})
 	})
 	s.gauge("subjects", "Subjects in the schema registry, including soft-deleted ones.", func(u schemas.Usage) int64 { return int64(u.Subjects) })
 	s.gauge("versions", "Versions in the schema registry, including soft-deleted ones.", func(u schemas.Usage) int64 { return int64(u.Versions) })
@@ -72,7 +76,7 @@ func (s *Schemas) gauge(name, help string, value func(schemas.Usage) int64) {
 	opts := prometheus.GaugeOpts{Name: "chronik_registry_" + name, Help: help + " 0 unless the node leads " + schemas.Topic + "."}
 	s.o.Registerer.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 {
 		if p := s.published.Load(); p != nil {
-			return float64(value(p.usage))
+			return float64(value(p.state.Usage()))
 		}
 		return 0
 	}))
@@ -135,9 +139,21 @@ func (s *Schemas) Problems() []problem.Problem {
 	case p == nil:
 	case p.corrupt != nil:
 		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.o.NodeID, p.corrupt)}}
-	case p.usage.Bytes > limit-limit/10:
+	case p.state.Usage().Bytes > limit-limit/10:
 		return []problem.Problem{{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
-			"the schema registry uses %d bytes of registry.max.bytes=%d; raise the limit, or delete subjects permanently", p.usage.Bytes, limit)}}
+			"the schema registry uses %d bytes of registry.max.bytes=%d; raise the limit, or delete subjects permanently",
+			p.state.Usage().Bytes, limit)}}
+	}
+	return nil
+}
+
+// Served returns the committed state if this node serves the registry's requests, and otherwise nil. It may be stale.
+func (s *Schemas) Served() *schemas.State {
+	if p := s.published.Load(); p != nil {
+		return p.state
+	}
+	if s.settings.Listens && !hasSchemas(s.settings.Controller.Image()) {
+		return s.empty
 	}
 	return nil
 }
@@ -150,7 +166,7 @@ func hasSchemas(img *metadata.Image) bool {
 // that reaches the quorum.
 func (s *Schemas) Read(ctx context.Context) (*schemas.State, error) {
 	if absent, err := s.absent(ctx); absent || err != nil {
-		return new(schemas.State), err
+		return s.empty, err
 	}
 	return await(ctx, s.Submit, "", func(m *schemas.Machine, _ coordinator.Now, done func(*schemas.State, error)) coordinator.Result {
 		return m.Read(done)
@@ -187,7 +203,7 @@ func (s *Schemas) Update(ctx context.Context, change schemas.Change) (wrote bool
 
 // createFor creates the topic if a change of the empty registry has records. The request must then be sent to the leader.
 func (s *Schemas) createFor(ctx context.Context, change schemas.Change) error {
-	if records, err := change(new(schemas.State), 0); err != nil || len(records) == 0 {
+	if records, err := change(s.empty, 0); err != nil || len(records) == 0 {
 		return err
 	}
 	if err := s.settings.Controller.Image().RequireFeature("schemas", metadata.RegistryVersion, 1); err != nil {

@@ -87,7 +87,7 @@ func (s *State) Resolve(key schema.Key) (*Resolved, error) {
 		}
 	}
 	dependencies, err := s.dependencies(found[0].References, nil)
-	if err != nil {
+	if err != nil && !found[0].Unparsed { // its references may be missing
 		return nil, err
 	}
 	r := &Resolved{ID: found[0].ID, Type: found[0].Type, Text: found[0].Text, Dependencies: dependencies}

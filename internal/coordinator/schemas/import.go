@@ -4,14 +4,18 @@ import "cmp"
 
 // prepareImport prepares a registration that keeps its ID. Nothing is inherited or compared, and nothing is overwritten.
 func (s *State) prepareImport(sub *Submission) (*Registration, error) {
-	c, err := s.compile(sub, All)
+	c, err := s.compileImport(sub)
 	if err != nil {
 		return nil, err
 	}
 	r := &Registration{
-		base:    s,
-		schema:  Schema{ID: sub.ID, Content: c.Content, GUID: c.guid(), digest: c.digest()},
-		version: Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
+		Irregular: c.parsed == nil || c.parsed.Irregular(),
+		base:      s,
+		schema:    Schema{ID: sub.ID, Content: c.Content, Unparsed: c.parsed == nil, GUID: c.guid(), digest: c.digest()},
+		version:   Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
+	}
+	if sub.Copied { // Confluent derives the GUID from its own format of the text
+		r.schema.GUID = sub.guid()
 	}
 	if r.schema.GUID, err = s.importedGUID(&r.schema, sub.GUID); err != nil {
 		return nil, err

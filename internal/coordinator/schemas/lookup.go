@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -29,6 +30,8 @@ type Submission struct {
 	GUID    string
 	Millis  int64
 	Deleted bool
+	// Copied means that the content is exactly what another registry has stored, and may be incomplete or invalid.
+	Copied bool
 }
 
 // candidate is a valid submission in canonical form.
@@ -116,9 +119,12 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 	if err := s.CheckSubject(sub.Subject, f); err != nil {
 		return nil, err
 	}
+	if strings.TrimSpace(sub.Text) == "" {
+		return nil, ErrNotFound
+	}
 	c, err := s.compile(sub, All)
 	if err != nil {
-		return nil, err
+		return s.findUnparsed(sub, f, err)
 	}
 	candidates := []*candidate{c, s.completed(c, sub)}
 	if c.normalized { // the version may have been registered without normalization, or normalized by another registry
@@ -178,6 +184,10 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 	if c.identity != "" {
 		return s.equalAvro(c, stored)
 	}
+	if stored.Unparsed && c.Type == stored.Type && slices.Equal(c.References, stored.References) {
+		parsed, err := s.Parse(stored, nil) // a later release may succeed
+		return err == nil && parsed.Text() == c.Text
+	}
 	if c.Type == schema.Avro && stored.Type == schema.Avro && len(c.References) == 0 && len(stored.References) > 0 {
 		// Java's generated classes carry their schema with all references inlined.
 		parsed, err := s.Parse(stored, nil)
@@ -210,8 +220,20 @@ func (s *State) Check(ctx context.Context, sub *Submission, versions []*Version)
 
 // conflicts parses one version at a time, so that its memory does not grow with the subject.
 func (s *State) conflicts(ctx context.Context, c *candidate, config Config, versions []*Version) ([]string, error) {
+	if err := c.checkNames(config); err != nil {
+		return nil, err
+	}
+	if enabled(config.ValidateFields) {
+		if messages := s.reservedConflicts(c, last(versions)); len(messages) > 0 {
+			return messages, nil
+		}
+	}
 	if config.Level == schema.None {
 		return nil, nil
+	}
+	parsed := c.parsed
+	if config.Policy == Lenient {
+		parsed = parsed.WithLenientPolicy()
 	}
 	for _, v := range slices.Backward(versions) {
 		stored := s.SchemaOf(v)
@@ -219,10 +241,14 @@ func (s *State) conflicts(ctx context.Context, c *candidate, config Config, vers
 			continue
 		}
 		old, err := s.Parse(stored, nil)
+		if err != nil && stored.Unparsed {
+			return []string{fmt.Sprintf("Version %d was imported as unparsed text, and cannot be compared; delete that version, "+
+				"or set the subject's compatibility level to NONE for this registration", v.Number)}, nil
+		}
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		messages, err := c.parsed.Check(ctx, config.Level, []schema.Version{{Number: int(v.Number), Schema: old}})
+		messages, err := parsed.Check(ctx, config.Level, []schema.Version{{Number: int(v.Number), Schema: old}})
 		if errors.Is(err, schema.ErrLimit) {
 			err = invalidSchema("%v", err)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Change returns the records of a write, given the newest state. It runs on the shard's goroutine and must be quick.
@@ -16,6 +17,8 @@ type Options struct {
 	MaxBytes int64
 	// IDFloor is the ID above which new schemas get theirs. See metadata.SchemaIDFloor.
 	IDFloor int32
+	// Level is the compatibility level that applies unless one is set. Empty means BACKWARD.
+	Level schema.Level
 	// Publish receives each committed state, or why it is unusable, and nil when the machine is dropped. It must not block.
 	Publish func(s *State, corrupt error)
 }
@@ -38,7 +41,7 @@ type pendingState struct {
 
 // New returns an empty machine.
 func New(o Options) *Machine {
-	empty := &State{idFloor: o.IDFloor}
+	empty := &State{idFloor: o.IDFloor, level: o.Level}
 	return &Machine{o: o, newest: empty, committed: empty}
 }
 

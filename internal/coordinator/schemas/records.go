@@ -78,6 +78,8 @@ type Schema struct {
 	ID   int32  `json:"-"`
 	GUID string `json:"guid"`
 	Content
+	// Unparsed marks an imported schema that is kept as text, because it could not be parsed.
+	Unparsed bool `json:"unparsed,omitempty"`
 	// Retired is the digest of a schema that no version uses anymore. It replaces Content, and keeps an import from
 	// giving the ID or the GUID another meaning.
 	Retired string `json:"retired,omitempty"`

@@ -14,6 +14,10 @@ import (
 type Registration struct {
 	// Existing is the version that already has the schema, so that there is nothing to commit. Otherwise it is nil.
 	Existing *Version
+	// Irregular means that the schema requires metadata.LevelUnparsedSchemas, because earlier releases cannot parse it.
+	Irregular bool
+	// IDFloor is an ID that the caller wants the ID of a new schema to exceed.
+	IDFloor int32
 
 	base    *State
 	schema  Schema  // its ID is 0 unless it is imported
@@ -35,7 +39,8 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	}
 	sent, err := s.compile(&sub, Live)
 	if err != nil {
-		return nil, err
+		v, err := s.findUnparsed(&sub, Live, err)
+		return &Registration{Existing: v}, err
 	}
 	c := s.completed(sent, &sub)
 	if v, err := s.findRegistered(ctx, &sub, sent, c); v != nil || err != nil {
@@ -63,9 +68,10 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 			sub.Subject, strings.Join(messages, ", "))
 	}
 	return &Registration{
-		base:    s,
-		schema:  Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
-		version: Version{Subject: sub.Subject, Number: next},
+		Irregular: c.parsed.Irregular(),
+		base:      s,
+		schema:    Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
+		version:   Version{Subject: sub.Subject, Number: next},
 	}, nil
 }
 
@@ -109,7 +115,7 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	if counts := s.subjects.get(v.Subject); counts != nil && counts.versions >= maxVersions && s.versions.get(v.key()) == nil {
 		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions; delete some permanently.", v.Subject, maxVersions)
 	}
-	stored, records, err := s.identify(r.schema)
+	stored, records, err := s.identify(r.schema, r.IDFloor)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -134,7 +140,7 @@ func (r *Registration) holdsIn(s *State) bool {
 }
 
 // identify returns the stored schema for a content, and the records that add it if it is new.
-func (s *State) identify(wanted Schema) (*Schema, []coordinator.Record, error) {
+func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Record, error) {
 	if wanted.ID != 0 {
 		if err := s.checkImport(&wanted); err != nil {
 			return nil, nil, err
@@ -146,10 +152,11 @@ func (s *State) identify(wanted Schema) (*Schema, []coordinator.Record, error) {
 		if stored := first(s.digests.under(wanted.digest)); stored != nil {
 			return stored, nil, nil
 		}
-		if s.lastID == math.MaxInt32 {
-			return nil, nil, Errorf(CodeNotPermitted, "All schema IDs up to %d are assigned; only imports with unused IDs are possible.", s.lastID)
+		lastID := max(s.lastID, s.idFloor, floor)
+		if lastID == math.MaxInt32 {
+			return nil, nil, Errorf(CodeNotPermitted, "All schema IDs up to %d are assigned; only imports with unused IDs are possible.", lastID)
 		}
-		wanted.ID, wanted.GUID = max(s.lastID, s.idFloor)+1, s.unambiguousGUID(&wanted)
+		wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted)
 	}
 	if s.guidTaken(wanted.GUID, wanted.digest) {
 		return nil, nil, Errorf(CodeNotPermitted, "GUID %s belongs to another schema.", wanted.GUID)

@@ -14,7 +14,9 @@ type Config struct {
 	Alias          string       `json:"alias,omitempty"`
 	Normalize      *bool        `json:"normalize,omitempty"`
 	ValidateFields *bool        `json:"validateFields,omitempty"`
+	ValidateNames  *bool        `json:"validateNames,omitempty"`
 	ValidateRules  *bool        `json:"validateRules,omitempty"`
+	Policy         Policy       `json:"compatibilityPolicy,omitempty"`
 	Level          schema.Level `json:"compatibilityLevel,omitempty"`
 	// Group names a metadata property. A schema is compared only with versions that have the same value for it.
 	Group            string    `json:"compatibilityGroup,omitempty"`
@@ -26,6 +28,15 @@ type Config struct {
 	subject string
 	size    int // of the record's value
 }
+
+// Policy determines how strictly JSON schemas are compared.
+type Policy string
+
+// The policies. See schema.Schema.WithLenientPolicy.
+const (
+	Strict  Policy = "STRICT"
+	Lenient Policy = "LENIENT"
+)
 
 // OwnConfig returns the settings that a subject has itself, and its effective level. Global always has settings.
 func (s *State) OwnConfig(subject string) (c Config, found bool) {
@@ -42,8 +53,10 @@ func (s *State) Config(subject string) Config {
 		Alias:            own.Alias,
 		Normalize:        cmp.Or(own.Normalize, global.Normalize),
 		ValidateFields:   cmp.Or(own.ValidateFields, global.ValidateFields),
+		ValidateNames:    cmp.Or(own.ValidateNames, global.ValidateNames),
+		Policy:           cmp.Or(own.Policy, global.Policy),
 		ValidateRules:    cmp.Or(own.ValidateRules, global.ValidateRules),
-		Level:            cmp.Or(own.Level, global.Level, schema.Backward),
+		Level:            cmp.Or(own.Level, global.Level, s.level, schema.Backward),
 		Group:            cmp.Or(own.Group, global.Group),
 		DefaultMetadata:  cmp.Or(own.DefaultMetadata, global.DefaultMetadata),
 		OverrideMetadata: cmp.Or(own.OverrideMetadata, global.OverrideMetadata),
@@ -54,12 +67,9 @@ func (s *State) Config(subject string) Config {
 
 // ConfiguredSubjects returns the subjects that have their own settings or mode, in order. They may have no versions.
 func (s *State) ConfiguredSubjects() []string {
-	var names []string
+	names := s.SubjectsWithMode()
 	for c := range s.configs.under("") {
 		names = append(names, c.subject)
-	}
-	for m := range s.modes.under("") {
-		names = append(names, m.Subject)
 	}
 	return slices.DeleteFunc(sortedSet(names), func(subject string) bool { return subject == Global })
 }
@@ -75,6 +85,10 @@ func (s *State) UpdateConfig(subject string, edit func(*Config)) (c Config, _ []
 				"BACKWARD_TRANSITIVE, FORWARD_TRANSITIVE or FULL_TRANSITIVE.", c.Level)
 		}
 		c.Level = level
+	}
+	c.Policy = Policy(strings.ToUpper(string(c.Policy)))
+	if c.Policy != "" && c.Policy != Strict && c.Policy != Lenient {
+		return c, nil, Errorf(CodeInvalidLevel, "Invalid compatibilityPolicy %.40q; use STRICT or LENIENT.", c.Policy)
 	}
 	c.Alias, err = ParseSubject(c.Alias)
 	if err := cmp.Or(err, c.DefaultRuleSet.check(), c.OverrideRuleSet.check(), s.checkWritable(subject)); err != nil {
@@ -171,14 +185,20 @@ func (s *State) SetMode(subject string, mode Mode, force bool) (records []coordi
 	return append(records, Key{Kind: KindMode, Subject: subject}.record(modeValue{Mode: mode})), nil
 }
 
-// DeleteMode removes the mode of a subject and returns it.
-func (s *State) DeleteMode(subject string) (Mode, []coordinator.Record, error) {
-	mode, found := s.OwnMode(subject)
-	switch {
-	case !found:
-		return "", nil, subjectNotFound(subject)
-	case s.modes.get(subject) == nil:
-		return mode, nil, nil
+// DeleteModes removes the modes that subjects have themselves.
+func (s *State) DeleteModes(subjects []string) (records []coordinator.Record) {
+	for _, subject := range subjects {
+		if s.modes.get(subject) != nil {
+			records = append(records, Key{Kind: KindMode, Subject: subject}.tombstone())
+		}
 	}
-	return mode, []coordinator.Record{Key{Kind: KindMode, Subject: subject}.tombstone()}, nil
+	return records
+}
+
+// SubjectsWithMode returns the subjects that have their own mode, in order. They may include Global.
+func (s *State) SubjectsWithMode() (names []string) {
+	for m := range s.modes.under("") {
+		names = append(names, m.Subject)
+	}
+	return names
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // State is the whole registry at one moment. It is immutable, and so is everything that its methods return. The zero
@@ -14,6 +15,7 @@ type State struct {
 	// One record each.
 	lastID   int32
 	idFloor  int32            // see Options.IDFloor
+	level    schema.Level     // see Options.Level
 	schemas  tree[*Schema]    // by ID
 	versions tree[*Version]   // by subject and number
 	configs  tree[*Config]    // by subject
@@ -29,6 +31,9 @@ type State struct {
 
 	bytes int64
 }
+
+// Empty returns the empty registry with the compatibility level that applies unless one is set.
+func Empty(level schema.Level) *State { return &State{level: level} }
 
 // subject counts the versions of a subject. Every change of a version replaces it, so equal pointers mean equal versions.
 type subject struct {

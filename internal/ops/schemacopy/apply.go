@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/ops/subjects"
@@ -27,20 +28,52 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		return nil
 	}
 	changed := p.changedSubjects()
+	var rejected []error
 	for _, name := range changed {
 		if err := destination.SetMode(ctx, name, subjects.Import, true); err != nil {
-			return fmt.Errorf("cannot set the mode IMPORT for %s: %w", describe(name), err)
+			if !isRejection(err) {
+				return fmt.Errorf("cannot set the mode IMPORT for %s: %w", describe(name), err)
+			}
+			rejected = append(rejected, fmt.Errorf("%s: %w", describe(name), err))
+			p.omit(name)
 		}
 	}
-	if err := p.writeVersions(ctx, destination); err != nil {
+	rejectedVersions, err := p.writeVersions(ctx, destination)
+	if err != nil {
 		return err
 	}
+	rejected = append(rejected, rejectedVersions...)
 	for _, name := range append(changed, subjects.Global) {
 		if err := p.writeSettings(ctx, destination, name); err != nil {
 			return fmt.Errorf("cannot configure %s: %w", describe(name), err)
 		}
 	}
+	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return len(s.Config) == 0 && s.Mode == "" })
+	if len(rejected) > 0 {
+		return &RejectedError{rejected}
+	}
 	return p.verify(ctx, destination)
+}
+
+// RejectedError lists the subjects and versions that the destination does not accept. Everything else was copied.
+type RejectedError struct{ Rejections []error }
+
+// Error implements error.
+func (e *RejectedError) Error() string {
+	return fmt.Sprintf("the destination has rejected %d of the subjects and versions, and has all others", len(e.Rejections))
+}
+
+// isRejection reports whether an error concerns only the content of one request, so that the copy can continue.
+func isRejection(err error) bool {
+	return slices.Contains([]int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity}, subjects.Status(err))
+}
+
+// omit removes a subject from the plan.
+func (p *Plan) omit(name string) {
+	isOmitted := func(v subjects.Entry) bool { return v.Subject == name }
+	p.Imports, p.Deletions = slices.DeleteFunc(p.Imports, isOmitted), slices.DeleteFunc(p.Deletions, isOmitted)
+	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return s.Subject == name })
+	delete(p.from.subjects, name)
 }
 
 func (p *Plan) changedSubjects() []string {
@@ -55,25 +88,59 @@ func (p *Plan) changedSubjects() []string {
 	return slices.Sorted(maps.Keys(changed))
 }
 
-func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) error {
+func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) (rejected []error, _ error) {
 	for _, s := range p.Settings { // a reference may name an alias
-		if alias, ok := s.Config["alias"]; ok {
-			if err := destination.UpdateConfig(ctx, s.Subject, subjects.Config{"alias": alias}); err != nil {
-				return fmt.Errorf("cannot configure %s: %w", describe(s.Subject), err)
+		if alias, ok := s.Config["alias"]; ok && len(p.from.subjects[s.Subject].versions) == 0 {
+			if err := p.configure(ctx, destination, s.Subject, subjects.Config{"alias": alias}); err != nil {
+				return nil, fmt.Errorf("cannot configure %s: %w", describe(s.Subject), err)
 			}
 		}
 	}
 	for _, v := range p.Imports {
-		if err := destination.Import(ctx, v); err != nil {
-			return fmt.Errorf("cannot import %v: %w", keyOf(v), err)
+		if err := destination.Import(ctx, v); isRejection(err) {
+			rejected = append(rejected, fmt.Errorf("%v (ID %d): %w", keyOf(v), v.ID, err))
+		} else if err != nil {
+			return nil, fmt.Errorf("cannot import %v: %w", keyOf(v), err)
 		}
 	}
 	for _, v := range p.Deletions { // Chronik has imported some as deleted, and no longer finds them
-		if _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); err != nil && !subjects.IsNotFound(err) {
-			return fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
+		if _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); isRejection(err) {
+			rejected = append(rejected, fmt.Errorf("the deletion of %v: %w", keyOf(v), err))
+		} else if err != nil && !subjects.IsNotFound(err) {
+			return nil, fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
+		}
+	}
+	return rejected, nil
+}
+
+// configure writes settings. It drops those that the destination rejects from the plan, with a warning, because a source
+// that has stopped cannot be corrected.
+func (p *Plan) configure(ctx context.Context, destination *subjects.Client, name string, config subjects.Config) error {
+	if len(config) == 0 {
+		return nil
+	}
+	if err := destination.UpdateConfig(ctx, name, config); !isRejection(err) {
+		return err
+	}
+	for _, setting := range slices.Sorted(maps.Keys(config)) {
+		err := destination.UpdateConfig(ctx, name, subjects.Config{setting: config[setting]})
+		if isRejection(err) {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("not copying %s of %s: %v", setting, describe(name), err))
+			p.dropSetting(name, setting)
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (p *Plan) dropSetting(name, setting string) {
+	delete(p.from.subjects[name].config, setting)
+	for _, s := range p.Settings {
+		if s.Subject == name {
+			delete(s.Config, setting)
+		}
+	}
 }
 
 // writeSettings writes all settings of a subject, because deleting its last version may have removed them.
@@ -82,12 +149,14 @@ func (p *Plan) writeSettings(ctx context.Context, destination *subjects.Client, 
 		if len(p.Settings) == 0 || p.Settings[0].Subject != name {
 			return nil
 		}
-		return destination.UpdateConfig(ctx, name, p.Settings[0].Config)
+		return p.configure(ctx, destination, name, p.Settings[0].Config)
 	}
-	if config := p.from.subjects[name].config; len(config) > 0 {
-		if err := destination.UpdateConfig(ctx, name, config); err != nil {
-			return err
-		}
+	source, included := p.from.subjects[name]
+	if !included {
+		return nil
+	}
+	if err := p.configure(ctx, destination, name, source.config); err != nil {
+		return err
 	}
 	return destination.SetMode(ctx, name, p.finalMode(name), true)
 }

@@ -1,7 +1,6 @@
 package schemacopy
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -9,30 +8,23 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
-// adaptKarapace normalizes the Avro and JSON schemas of a Karapace source, and enables normalization for their subjects.
+// adaptKarapace normalizes the Avro and JSON schemas that Karapace has stored, and enables normalization for their subjects.
 // Karapace sorts the keys of a schema, and ignores their order in a lookup. Producers still send their original order, so
 // they would not find a verbatim copy.
-func (s *snapshot) adaptKarapace(ctx context.Context, source *subjects.Client) error {
-	if is, err := source.IsKarapace(ctx); !is {
-		return err
-	}
-	for _, name := range s.names {
-		subject := s.subjects[name]
-		for i, v := range subject.versions {
-			if schema.Type(v.Type) == schema.Protobuf {
-				continue
-			}
-			parsed, err := s.parse(v)
-			if err != nil {
-				continue // the plan reports it as a conflict
-			}
-			v.Text = parsed.Normalized()
-			slices.SortStableFunc(v.References, func(a, b subjects.Reference) int { return strings.Compare(a.Name, b.Name) })
-			subject.versions[i], s.versions[keyOf(v)] = v, v
-			if i == len(subject.versions)-1 {
-				subject.config["normalize"] = true
-			}
+func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
+	for _, v := range s.ordered() {
+		if schema.Type(v.Type) == schema.Protobuf || !byKarapace(v.ID) {
+			continue
 		}
+		parsed, err := s.parse(v)
+		if err != nil {
+			continue // it is copied as text
+		}
+		v.Text = parsed.Normalized()
+		v.References = slices.SortedStableFunc(slices.Values(v.References), func(a, b subjects.Reference) int {
+			return strings.Compare(a.Name, b.Name)
+		})
+		s.replace(v)
+		s.subjects[v.Subject].config["normalize"] = true
 	}
-	return nil
 }

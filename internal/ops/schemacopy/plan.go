@@ -27,6 +27,8 @@ type Plan struct {
 	Conflicts []string
 	// Skipped lists the source's subjects in named contexts.
 	Skipped []string
+	// Warnings describe what arrives incompletely. Apply adds the settings that the destination has rejected.
+	Warnings []string
 
 	from, to *snapshot
 }
@@ -44,9 +46,16 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err != nil {
 		return nil, err
 	}
-	if err := from.adaptKarapace(ctx, source); err != nil {
+	isKarapace, err := source.IsKarapace(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
 	}
+	return prepare(ctx, from, func(int) bool { return isKarapace }, destination)
+}
+
+func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, destination *subjects.Client) (*Plan, error) {
+	from.pinReferences()
+	from.adaptKarapace(byKarapace)
 	to, err := read(ctx, destination)
 	if err != nil {
 		return nil, err
@@ -55,7 +64,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 }
 
 func newPlan(from, to *snapshot) *Plan {
-	p := &Plan{from: from, to: to, Skipped: from.skipped}
+	p := &Plan{from: from, to: to, Skipped: from.skipped, Warnings: slices.Clone(from.warnings)}
 	byID, byGUID := map[int]subjects.Entry{}, map[string]subjects.Entry{}
 	for _, v := range to.ordered() {
 		byID[v.ID], byGUID[v.GUID] = v, v
@@ -102,6 +111,8 @@ func (p *Plan) compare(v, existing subjects.Entry) {
 		p.conflictf("%v has GUID %s in the source, and GUID %s in the destination", keyOf(v), v.GUID, existing.GUID)
 	case existing.Deleted && !v.Deleted:
 		p.conflictf("%v is soft-deleted in the destination, but not in the source", keyOf(v))
+	case v.Deleted && !existing.Deleted && p.to.subjects[v.Subject].isAlias():
+		p.conflictf("%v cannot be soft-deleted, because its subject is an alias in the destination", keyOf(v))
 	case v.Deleted && !existing.Deleted:
 		p.Deletions = append(p.Deletions, v)
 	default:
@@ -116,7 +127,7 @@ func differentGUIDs(a, b subjects.Entry) bool {
 // add plans for a version that the destination lacks. The maps hold the destination's versions.
 func (p *Plan) add(v subjects.Entry, byID map[int]subjects.Entry, byGUID map[string]subjects.Entry) {
 	if _, err := p.from.parse(v); err != nil {
-		p.conflictf("%v cannot be imported: %v", keyOf(v), err)
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
 	}
 	if other, taken := byID[v.ID]; taken && (!sameContent(p.from, v, p.to, other) || differentGUIDs(v, other)) {
 		p.conflictf("ID %d is %v in the source, but a different schema in the destination: %v", v.ID, keyOf(v), keyOf(other))
@@ -142,7 +153,7 @@ func (p *Plan) compareSettings(name string) {
 		existing, ok := destination.config[setting]
 		return ok && sameValue(value, existing)
 	})
-	if source.isAlias() && len(destination.versions) > 0 {
+	if source.isAlias() && len(destination.versions) > len(source.versions) {
 		p.conflictf("%s is an alias in the source, but has versions in the destination", describe(name))
 	}
 	// The global mode is left alone, because it is how an operator freezes the source.

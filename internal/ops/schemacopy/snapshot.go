@@ -1,6 +1,6 @@
 // Package schemacopy copies the subjects of one schema registry to another, with their IDs, GUIDs, version numbers and
-// settings. It reads both registries, plans the writes that the destination lacks, and applies a plan only if it has no
-// conflicts. Because a plan follows from the two registries alone, repeating a copy resumes or updates it.
+// settings. It reads the source or its topic, plans the writes that the destination lacks, and applies a plan only if it
+// has no conflicts. Because a plan follows from the two registries alone, repeating a copy resumes or updates it.
 package schemacopy
 
 import (
@@ -43,10 +43,22 @@ type snapshot struct {
 	retired  map[int]string // the GUIDs of permanently deleted IDs, if the registry reports them
 	maxID    int
 	skipped  []string // subjects of named contexts, which have separate IDs
+	warnings []string
+}
+
+func newSnapshot() *snapshot {
+	return &snapshot{subjects: map[string]subject{}, versions: map[key]subjects.Entry{}}
+}
+
+// replace stores a changed version.
+func (s *snapshot) replace(v subjects.Entry) {
+	versions := s.subjects[v.Subject].versions
+	versions[slices.IndexFunc(versions, func(old subjects.Entry) bool { return old.Number == v.Number })] = v
+	s.versions[keyOf(v)] = v
 }
 
 func read(ctx context.Context, c *subjects.Client) (*snapshot, error) {
-	s := &snapshot{subjects: map[string]subject{}, versions: map[key]subjects.Entry{}}
+	s := newSnapshot()
 	if err := s.load(ctx, c); err != nil {
 		return nil, fmt.Errorf("cannot read the registry at %s: %w", c.Host(), err)
 	}
@@ -95,7 +107,11 @@ func readSubject(ctx context.Context, c *subjects.Client, name string) (s subjec
 	s.name = name
 	s.config, errConfig = c.Config(ctx, name, false)
 	s.mode, errMode = c.Mode(ctx, name, false)
-	if name != subjects.Global && !s.isAlias() { // requests for an alias would return the versions of its target
+	switch {
+	case name == subjects.Global:
+	case s.isAlias(): // other requests would return the versions of its target
+		s.versions, errVersions = c.HiddenVersions(ctx, name)
+	default:
 		if _, errVersions = c.Versions(ctx, name, true); errVersions == nil {
 			s.versions, errVersions = c.History(ctx, name, true)
 		} else if subjects.IsNotFound(errVersions) {
@@ -133,7 +149,7 @@ func (s *snapshot) parse(v subjects.Entry) (*schema.Schema, error) {
 }
 
 func (s *snapshot) referenced(subject string, number int) (subjects.Entry, bool) {
-	if target, ok := s.subjects[subject].config["alias"].(string); ok && target != "" {
+	if target, ok := s.subjects[subject].config["alias"].(string); ok && target != "" && len(s.subjects[subject].versions) == 0 {
 		subject = target
 	}
 	v, ok := s.versions[key{subject, number}]

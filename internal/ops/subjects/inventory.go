@@ -44,6 +44,22 @@ func (c *Client) aliases(ctx context.Context) (names []string, _ error) {
 	}
 }
 
+// HiddenVersions returns the versions that a subject had before it became an alias, including the soft-deleted ones.
+func (c *Client) HiddenVersions(ctx context.Context, subject string) ([]Entry, error) {
+	var all, live []Entry // Confluent's list does not mark deleted versions
+	errAll := c.do(ctx, http.MethodGet, "/schemas", nil, &all, "subjectPrefix", subject, "deleted", "true")
+	if isUnsupported(errAll) {
+		return nil, nil
+	}
+	errLive := c.do(ctx, http.MethodGet, "/schemas", nil, &live, "subjectPrefix", subject)
+	all = slices.DeleteFunc(all, func(e Entry) bool { return e.Subject != subject })
+	for i, v := range all {
+		all[i].Type = cmp.Or(v.Type, "AVRO")
+		all[i].Deleted = !slices.ContainsFunc(live, func(e Entry) bool { return e.Subject == subject && e.Number == v.Number })
+	}
+	return all, cmp.Or(errAll, errLive)
+}
+
 // MaxID returns the highest ID that the registry has assigned, or 0 if it does not report that. The API attaches it to
 // the response for an existing ID.
 func (c *Client) MaxID(ctx context.Context, existing int) (int, error) {

@@ -2,7 +2,6 @@ package subjects
 
 import (
 	"context"
-	"maps"
 	"net/http"
 	"strconv"
 )
@@ -25,11 +24,21 @@ type Config map[string]any
 func (c *Client) Config(ctx context.Context, subject string, inherit bool) (Config, error) {
 	config := Config{}
 	err := c.do(ctx, http.MethodGet, subjectPath("/config", subject), nil, &config, "defaultToGlobal", strconv.FormatBool(inherit))
-	if level, ok := config["compatibilityLevel"]; ok { // its name in responses
-		config["compatibility"] = level
+	return ConfigOf(config), ignoreNotFound(err)
+}
+
+// ConfigOf converts settings from the form in which a registry returns and stores them.
+func ConfigOf(stored map[string]any) Config {
+	config := Config{}
+	for name, value := range stored {
+		if name == "compatibilityLevel" {
+			name = "compatibility"
+		}
+		if value != nil {
+			config[name] = value
+		}
 	}
-	maps.DeleteFunc(config, func(name string, value any) bool { return value == nil || name == "compatibilityLevel" })
-	return config, ignoreNotFound(err)
+	return config
 }
 
 // UpdateConfig changes the given settings, and keeps the others.

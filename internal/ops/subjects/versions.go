@@ -34,6 +34,8 @@ type Version struct {
 	ID      int    `json:"id,omitempty"`
 	GUID    string `json:"guid,omitempty"`
 	Millis  int64  `json:"ts,omitempty"` // when it was registered
+	// Unparsed marks a schema that Chronik has imported as text.
+	Unparsed bool `json:"unparsed,omitempty"`
 	Schema
 }
 
@@ -94,12 +96,16 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 	return v, err
 }
 
-// Import registers a version with its number and ID. The subject must be in the mode IMPORT. Chronik also accepts the
-// GUID, the time and the soft deletion.
+// Import registers another registry's version with its number and ID. The subject must be in the mode IMPORT. Chronik also
+// accepts the GUID, the time and the soft deletion, and keeps an invalid schema as text.
 func (c *Client) Import(ctx context.Context, e Entry) error {
 	path := subjectPath("/subjects", e.Subject) + "/versions"
 	e.Subject = ""
-	return c.do(ctx, http.MethodPost, path, e, nil)
+	body := struct {
+		Entry
+		Copied bool `json:"copied"`
+	}{e, true}
+	return c.do(ctx, http.MethodPost, path, body, nil)
 }
 
 // Verdict is the result of a compatibility check.

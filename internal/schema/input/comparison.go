@@ -3,6 +3,7 @@ package input
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -17,6 +18,8 @@ const (
 type Comparison struct {
 	// Reader and Writer are what messages call the schemas: "new" and "old".
 	Reader, Writer string
+	// Tolerated are the kinds of conflicts that do not count.
+	Tolerated []string
 
 	ctx      context.Context
 	steps    int
@@ -80,9 +83,12 @@ func (c *Comparison) Try(check func() bool) bool {
 // Recording reports whether Conflict has an effect. Callers can skip the work of describing a conflict otherwise.
 func (c *Comparison) Recording() bool { return c.trials == 0 && len(c.messages) < maxMessages }
 
-// Conflict records a conflict at the current position, and returns false. The kind is Confluent's error type. The problem
-// completes the sentence "The new schema ...", and may call the other schema {writer}.
+// Conflict records a conflict at the current position, and returns false unless it is tolerated. The kind is Confluent's
+// error type. The problem completes the sentence "The new schema ...", and may call the other schema {writer}.
 func (c *Comparison) Conflict(kind, problem, detail string) bool {
+	if slices.Contains(c.Tolerated, kind) {
+		return true
+	}
 	if !c.Recording() {
 		return false
 	}

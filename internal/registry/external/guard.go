@@ -1,0 +1,259 @@
+// Package external keeps the built-in registry from giving a second meaning to the IDs of another registry that has its
+// topic, usually _schemas, in this cluster.
+//
+// The node that serves the registry replays that topic. While it exists, new IDs start far above its highest one, because the
+// other registry or a mirror may still add to it. A subject whose schemas are only in the topic accepts no new version, so
+// that "schema copy --from-topic" can still import them under their numbers.
+package external
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+const (
+	pollInterval = time.Second
+	pollTimeout  = 10 * time.Second
+
+	// New IDs start at a multiple of idStep that leaves the other registry at least idRoom further IDs. The step is small
+	// enough to stay within the ranges of metadata.SchemaIDFloor.
+	idStep = 100_000
+	idRoom = 10_000
+)
+
+// Options are what a Guard needs from its node. All fields are required.
+type Options struct {
+	Topic    string // registry.external.topic; empty disables the guard
+	MaxBytes int64  // registry.max.bytes
+	Listens  bool   // the node has registry.listeners
+	// Served returns the registry's state if this node serves its requests, and otherwise nil.
+	Served func() *schemas.State
+	Source Source
+	Logger *slog.Logger
+}
+
+// Guard compares the registry with the topic. It is safe for concurrent use.
+type Guard struct {
+	o        Options
+	image    atomic.Pointer[metadata.Image]
+	wake     chan struct{}
+	problems atomic.Pointer[[]problem.Problem]
+
+	turn     *semaphore.Weighted // guards the fields below, also while the topic is read
+	replay   *replay
+	findings *findings // nil until the topic was read to its end
+	matches  map[match]bool
+}
+
+// match is a pair of schemas with one ID. Comparing them may require parsing, so the result is kept.
+type match struct {
+	theirs *schemalog.Schema
+	guid   string
+}
+
+// findings compare one state of the registry with one state of the topic.
+type findings struct {
+	topic metadata.ID
+	state *schemas.State
+	// outdated is set once further records have been replayed.
+	outdated bool
+
+	maxID              int32
+	missing, conflicts []int32         // in order
+	incomplete         map[string]bool // the subjects with missing IDs
+}
+
+// New returns a Guard. It starts nothing.
+func New(o Options) *Guard {
+	g := &Guard{o: o, wake: make(chan struct{}, 1), turn: semaphore.NewWeighted(1)}
+	g.image.Store(metadata.Empty())
+	return g
+}
+
+// Admit returns the ID above which a new schema must get its own, or an error if a subject accepts no new version.
+func (g *Guard) Admit(ctx context.Context, state *schemas.State, subject string) (floor int32, _ error) {
+	t := g.image.Load().TopicByName(g.o.Topic)
+	if t == nil {
+		return 0, nil
+	}
+	f, err := g.compare(ctx, t, state)
+	if err != nil {
+		return 0, fmt.Errorf("cannot read the schema IDs in topic %s (registry.external.topic): %w", t.Name, err)
+	}
+	if f.incomplete[subject] && len(f.conflicts) == 0 { // a copy fails after a conflict, so waiting for it would not help
+		return 0, schemas.Errorf(schemas.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
+			subject, t.Name, g.remedy())
+	}
+	above := (int64(f.maxID) + idRoom + idStep - 1) / idStep * idStep
+	if above > math.MaxInt32-idStep {
+		return f.maxID, nil
+	}
+	return int32(above), nil
+}
+
+func (g *Guard) remedy() string {
+	return fmt.Sprintf("run 'chronik-server schema copy --from-topic %s', or set registry.external.topic= to keep the registries separate", g.o.Topic)
+}
+
+// compare reads the new records of the topic. If that fails, earlier findings apply, since they leave room for more IDs.
+func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *schemas.State) (*findings, error) {
+	if err := g.turn.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer g.turn.Release(1)
+	if g.findings != nil && g.findings.topic != t.ID {
+		g.findings = nil
+	}
+	if !g.replay.continues(t) {
+		g.replay, g.matches = newReplay(t), map[match]bool{}
+	}
+	grown, err := g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)
+	if g.findings != nil && grown {
+		g.findings.outdated = true
+	}
+	switch {
+	case errors.Is(err, errTooLarge):
+		g.report(fmt.Sprintf("topic %s has more schemas than registry.max.bytes=%d allows; raise that limit, and %s", t.Name, g.o.MaxBytes, g.remedy()))
+	case err == nil:
+		if g.findings == nil || g.findings.outdated || g.findings.state != state {
+			g.findings = g.find(t.ID, state)
+		}
+		g.report(g.describe(g.findings))
+	}
+	if g.findings == nil {
+		return nil, err
+	}
+	return g.findings, nil
+}
+
+func (g *Guard) find(topic metadata.ID, state *schemas.State) *findings {
+	f := &findings{topic: topic, state: state, maxID: g.replay.log.MaxID, incomplete: map[string]bool{}}
+	for _, v := range g.replay.log.Versions() {
+		if _, err := schemas.ParseSubject(v.Subject); err != nil {
+			continue // no copy can add it
+		}
+		if !state.Assigned(v.ID) {
+			f.missing = append(f.missing, v.ID)
+			f.incomplete[v.Subject] = true
+		} else if ours := state.Schema(v.ID); ours != nil && !g.same(state, ours, v.Schema) {
+			f.conflicts = append(f.conflicts, v.ID)
+		}
+	}
+	slices.Sort(f.missing)
+	slices.Sort(f.conflicts)
+	f.missing, f.conflicts = slices.Compact(f.missing), slices.Compact(f.conflicts)
+	return f
+}
+
+func (g *Guard) same(state *schemas.State, ours *schemas.Schema, theirs *schemalog.Schema) bool {
+	pair := match{theirs, ours.GUID}
+	same, known := g.matches[pair]
+	if !known {
+		same = state.Matches(ours, theirs.Type, theirs.Text)
+		g.matches[pair] = same
+	}
+	return same
+}
+
+// describe returns the problem in some findings, or "".
+func (g *Guard) describe(f *findings) string {
+	switch {
+	case len(f.conflicts) > 0:
+		return fmt.Sprintf("the schema registry and topic %s have different schemas for %s, so records may decode with the wrong one; "+
+			`follow "Resolve conflicting IDs" in docs/migration/schemas.md`, g.o.Topic, describeIDs(f.conflicts))
+	case len(f.missing) > 0:
+		return fmt.Sprintf("the schema registry lacks %s of topic %s, whose subjects accept no new versions; %s",
+			describeIDs(f.missing), g.o.Topic, g.remedy())
+	}
+	return ""
+}
+
+func describeIDs(ids []int32) string {
+	if len(ids) == 1 {
+		return fmt.Sprintf("ID %d", ids[0])
+	}
+	return fmt.Sprintf("%d IDs from %d to %d", len(ids), ids[0], ids[len(ids)-1])
+}
+
+// report publishes a problem, or none for "". It is a warning, because it must not block a rolling restart.
+func (g *Guard) report(message string) {
+	var problems []problem.Problem
+	if message != "" {
+		problems = append(problems, problem.Problem{Kind: problem.Registry, Warning: true, Message: message})
+	}
+	if len(problems) > 0 && len(g.Problems()) == 0 {
+		g.o.Logger.Warn("schema registry differs from the topic of another registry", "topic", g.o.Topic, "problem", message)
+	}
+	g.problems.Store(&problems)
+}
+
+// Problems implements problem.Source.
+func (g *Guard) Problems() []problem.Problem {
+	if problems := g.problems.Load(); problems != nil {
+		return *problems
+	}
+	return nil
+}
+
+// watched returns the topic, if it exists and some node serves the built-in registry.
+func (g *Guard) watched(img *metadata.Image) *metadata.Topic {
+	if t := img.TopicByName(g.o.Topic); t != nil && (g.o.Listens || img.ServesRegistry()) {
+		return t
+	}
+	return nil
+}
+
+// OnImage implements metadata.Subscriber.
+func (g *Guard) OnImage(img *metadata.Image, _ *metadata.Delta) {
+	g.image.Store(img)
+	if g.watched(img) != nil {
+		select {
+		case g.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Run keeps Problems current until ctx is done. It is idle while there is no topic to watch.
+func (g *Guard) Run(ctx context.Context) error {
+	for {
+		t := g.watched(g.image.Load())
+		g.poll(ctx, t)
+		var tick <-chan time.Time
+		wake := g.wake
+		if t != nil {
+			tick, wake = time.After(pollInterval), nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-wake:
+		case <-tick:
+		}
+	}
+}
+
+func (g *Guard) poll(ctx context.Context, t *metadata.Topic) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	if state := g.o.Served(); t != nil && state != nil {
+		_, _ = g.compare(ctx, t, state) // an unavailable partition is reported elsewhere
+	} else if g.turn.Acquire(ctx, 1) == nil {
+		g.replay, g.findings, g.matches = nil, nil, nil
+		g.report("")
+		g.turn.Release(1)
+	}
+}

@@ -1,0 +1,92 @@
+package external
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+// Source reads a partition from its leader, which may be another node.
+type Source interface {
+	HighWatermark(ctx context.Context, t *metadata.Topic, p *metadata.Partition) (int64, error)
+	// Read returns some batches from an offset on, and a greater offset at which to continue. Without batches, that offset
+	// may be beyond the end of the log.
+	Read(ctx context.Context, t *metadata.Topic, p *metadata.Partition, from int64) (_ []record.Batch, next int64, _ error)
+}
+
+// maxBatchBytes bounds what a compressed batch may decompress to.
+const maxBatchBytes = 64 << 20
+
+var errTooLarge = errors.New("they exceed registry.max.bytes")
+
+// replay is the state of a topic up to some offsets.
+type replay struct {
+	topic  metadata.ID
+	epochs []int32 // by partition
+	next   []int64
+	log    *schemalog.Log
+	begun  bool
+}
+
+func newReplay(t *metadata.Topic) *replay {
+	return &replay{topic: t.ID, epochs: leaderEpochs(t), next: make([]int64, len(t.Partitions)), log: schemalog.New()}
+}
+
+func leaderEpochs(t *metadata.Topic) (epochs []int32) {
+	for _, p := range t.Partitions {
+		epochs = append(epochs, p.LeaderEpoch)
+	}
+	return epochs
+}
+
+// continues reports whether a replay, which may be nil, has read a prefix of the topic. An election can truncate a log.
+func (r *replay) continues(t *metadata.Topic) bool {
+	return r != nil && r.topic == t.ID && slices.Equal(r.epochs, leaderEpochs(t))
+}
+
+// catchUp reads all partitions up to their high watermarks. changed may be set together with an error.
+func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, maxBytes int64) (changed bool, _ error) {
+	changed, r.begun = !r.begun, true
+	for i, p := range t.Partitions {
+		if p.Leader == metadata.NoLeader || p.Restoring {
+			return changed, fmt.Errorf("partition %d is unavailable", i)
+		}
+		end, err := source.HighWatermark(ctx, t, p)
+		if err != nil {
+			return changed, err
+		}
+		for r.next[i] < end {
+			if r.log.Bytes() > maxBytes {
+				return changed, errTooLarge
+			}
+			batches, next, err := source.Read(ctx, t, p, r.next[i])
+			if err != nil {
+				return changed, err
+			}
+			if len(batches) == 0 {
+				next = min(next, end)
+			}
+			for _, b := range batches {
+				r.apply(b)
+			}
+			r.next[i], changed = next, true
+		}
+	}
+	return changed, nil
+}
+
+func (r *replay) apply(b record.Batch) {
+	if b.IsControl() {
+		return
+	}
+	// No registry can read a batch whose records are malformed either.
+	_ = b.Walk(maxBatchBytes, func(one record.Record) error {
+		r.log.Apply(schemalog.Record{Offset: b.BaseOffset() + int64(one.OffsetDelta), Key: one.Key, Value: one.Value})
+		return nil
+	})
+}

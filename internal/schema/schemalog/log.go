@@ -1,0 +1,259 @@
+// Package schemalog replays the topic in which Confluent Schema Registry and Karapace store their state, usually _schemas.
+//
+// Keys and values are JSON objects. The member "keytype" of a key selects the kind of record. Like both registries, a Log
+// skips a record that it cannot read.
+package schemalog
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// Global is the subject of the registry's own settings.
+const Global = ""
+
+const (
+	maxWarnings = 20
+	// entryBytes is the approximate memory of a map entry, without its texts.
+	entryBytes = 128
+)
+
+// Version assigns a schema to a version number of a subject.
+type Version struct {
+	Subject string
+	Number  int32
+	Millis  int64 // the timestamp of its record
+	Deleted bool
+	*Schema
+}
+
+// Log is the state of a registry's default context. It is not safe for concurrent use.
+type Log struct {
+	// Configs holds the settings of each subject, by the names under which the API returns them.
+	Configs map[string]map[string]any
+	// Modes holds the mode of each subject that has one.
+	Modes map[string]string
+	// Foreign holds the subjects of named contexts, which have separate IDs.
+	Foreign map[string]bool
+	// MaxID is the highest ID in any record, including those of versions that were deleted permanently.
+	MaxID int32
+
+	subjects map[string]map[int32]*Version
+	schemas  map[int32]*Schema
+	bytes    int64
+	warnings []string
+	omitted  int // warnings beyond maxWarnings
+}
+
+// New returns the state of an empty topic.
+func New() *Log {
+	return &Log{
+		Configs: map[string]map[string]any{}, Modes: map[string]string{}, Foreign: map[string]bool{},
+		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{},
+	}
+}
+
+// Versions returns all versions, including the soft-deleted ones, ordered by subject and number.
+func (l *Log) Versions() (all []*Version) {
+	for _, versions := range l.subjects {
+		all = slices.AppendSeq(all, maps.Values(versions))
+	}
+	slices.SortFunc(all, func(a, b *Version) int {
+		return cmp.Or(strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Number, b.Number))
+	})
+	return all
+}
+
+// Bytes returns an upper estimate of the memory of the state.
+func (l *Log) Bytes() int64 { return l.bytes }
+
+// Warnings describes the records that were skipped or are incomplete.
+func (l *Log) Warnings() []string {
+	if l.omitted > 0 {
+		return append(slices.Clip(l.warnings), fmt.Sprintf("%d more records were skipped or are incomplete", l.omitted))
+	}
+	return l.warnings
+}
+
+func (l *Log) warnf(format string, args ...any) {
+	if len(l.warnings) == maxWarnings {
+		l.omitted++
+		return
+	}
+	l.warnings = append(l.warnings, fmt.Sprintf(format, args...))
+}
+
+// Record is a record of the topic. A nil Value is a tombstone.
+type Record struct {
+	Offset, Millis int64
+	Key, Value     []byte
+}
+
+type recordKey struct {
+	Type    string `json:"keytype"`
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+}
+
+// Apply replays the next record. It retains neither the key nor the value.
+func (l *Log) Apply(r Record) {
+	if err := l.apply(r); err != nil {
+		l.warnf("skipped the record at offset %d: %v", r.Offset, err)
+	}
+}
+
+func (l *Log) apply(r Record) error {
+	var key recordKey
+	if json.Unmarshal(r.Key, &key) != nil || key.Type == "" {
+		return errors.New("its key is not that of a schema registry")
+	}
+	key.Subject = unqualified(key.Subject)
+	if strings.HasPrefix(key.Subject, ":.") {
+		if !l.Foreign[key.Subject] {
+			l.bytes += int64(len(r.Key) + entryBytes)
+		}
+		l.Foreign[key.Subject] = true
+		return nil
+	}
+	switch key.Type {
+	case "SCHEMA":
+		return l.applySchema(key, r)
+	case "CONFIG":
+		return l.applyConfig(key.Subject, r.Value)
+	case "MODE":
+		return l.applyMode(key.Subject, r.Value)
+	case "DELETE_SUBJECT":
+		return l.deleteSubject(key.Subject, r.Value)
+	case "CLEAR_SUBJECT":
+		if r.Value != nil {
+			l.clear(key.Subject)
+		}
+	}
+	return nil // the other kinds, such as NOOP and CONTEXT, do not affect the default context
+}
+
+// unqualified removes the prefix of the default context.
+func unqualified(subject string) string { return strings.TrimPrefix(subject, ":.:") }
+
+func (l *Log) applySchema(key recordKey, r Record) error {
+	if len(r.Value) == 0 {
+		l.remove(key.Subject, key.Version)
+		return nil
+	}
+	value, err := decodeSchema(r.Value)
+	if err != nil {
+		return err
+	}
+	l.MaxID = max(l.MaxID, value.ID)
+	if key.Subject == Global || key.Version <= 0 {
+		return fmt.Errorf("schema %d has no subject or no version", value.ID)
+	}
+	// The first meaning of an ID stays, as in Confluent. Karapace writes the same schema again in its own format.
+	content := l.schemas[value.ID]
+	if content == nil {
+		content = &value.Schema
+		if content.dropEncrypted() {
+			l.warnf("schema %d loses its sensitive metadata properties, which the registry has encrypted", content.ID)
+		}
+		l.schemas[content.ID] = content
+		l.bytes += content.size
+	} else if content.Type != value.Type || !schema.SameText(content.Text, value.Text) {
+		return fmt.Errorf("version %d of %q has ID %d, which belongs to another schema", key.Version, key.Subject, value.ID)
+	}
+	content.uses++
+	l.remove(key.Subject, key.Version)
+	if l.subjects[key.Subject] == nil {
+		l.subjects[key.Subject] = map[int32]*Version{}
+	}
+	l.subjects[key.Subject][key.Version] = &Version{
+		Subject: key.Subject, Number: key.Version, Millis: r.Millis, Deleted: value.Deleted, Schema: content,
+	}
+	l.bytes += int64(len(key.Subject) + entryBytes)
+	return nil
+}
+
+// remove deletes a version permanently, and its schema unless another version has it.
+func (l *Log) remove(subject string, number int32) {
+	v := l.subjects[subject][number]
+	if v == nil {
+		return
+	}
+	delete(l.subjects[subject], number)
+	if len(l.subjects[subject]) == 0 {
+		delete(l.subjects, subject)
+	}
+	l.bytes -= int64(len(subject) + entryBytes)
+	v.uses--
+	if v.uses == 0 {
+		delete(l.schemas, v.ID)
+		l.bytes -= v.size
+	}
+}
+
+// deleteSubject soft-deletes the versions up to the one in the value.
+func (l *Log) deleteSubject(subject string, value []byte) error {
+	if len(value) == 0 {
+		return nil
+	}
+	var upTo struct{ Version int32 }
+	if err := json.Unmarshal(value, &upTo); err != nil {
+		return err
+	}
+	for number, v := range l.subjects[subject] {
+		v.Deleted = v.Deleted || number <= upTo.Version
+	}
+	return nil
+}
+
+// clear removes the soft-deleted versions of a subject, or those of all subjects for Global.
+func (l *Log) clear(subject string) {
+	names := []string{subject}
+	if subject == Global {
+		names = slices.Collect(maps.Keys(l.subjects))
+	}
+	for _, name := range names {
+		for number, v := range l.subjects[name] {
+			if v.Deleted {
+				l.remove(name, number)
+			}
+		}
+	}
+}
+
+func (l *Log) applyConfig(subject string, value []byte) error {
+	if len(value) == 0 {
+		delete(l.Configs, subject)
+		return nil
+	}
+	var config map[string]any
+	if err := json.Unmarshal(value, &config); err != nil {
+		return err
+	}
+	for _, bookkeeping := range []string{"subject", "offset", "ts"} {
+		delete(config, bookkeeping)
+	}
+	l.Configs[subject] = config
+	l.bytes += int64(len(subject) + len(value) + entryBytes)
+	return nil
+}
+
+func (l *Log) applyMode(subject string, value []byte) error {
+	if len(value) == 0 {
+		delete(l.Modes, subject)
+		return nil
+	}
+	var body struct{ Mode string }
+	if err := json.Unmarshal(value, &body); err != nil {
+		return err
+	}
+	l.Modes[subject] = body.Mode
+	l.bytes += int64(len(subject) + len(value) + entryBytes)
+	return nil
+}

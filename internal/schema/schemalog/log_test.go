@@ -1,0 +1,101 @@
+package schemalog
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func version(subject string, number, id int, text string, more ...string) string {
+	return fmt.Sprintf(`{"keytype":"SCHEMA","subject":%q,"version":%d,"magic":1} {"id":%d,"schema":%s%s}`,
+		subject, number, id, strconv.Quote(text), strings.Join(more, ""))
+}
+
+func tombstone(subject string, number int) string {
+	return fmt.Sprintf(`{"subject":%q,"version":%d,"magic":1,"keytype":"SCHEMA"}`, subject, number)
+}
+
+func replay(records ...string) *Log {
+	l := New()
+	for i, line := range records {
+		key, value, _ := strings.Cut(line, " ")
+		r := Record{Offset: int64(i), Key: []byte(key)}
+		if value != "" {
+			r.Value = []byte(value)
+		}
+		l.Apply(r)
+	}
+	return l
+}
+
+func TestReplay(t *testing.T) {
+	const (
+		deleted     = `,"deleted":true`
+		deleteUpTo1 = `{"keytype":"DELETE_SUBJECT","subject":"a","magic":0} {"subject":"a","version":1}`
+		original    = `{"type":"array","items":"int"}`
+		sorted      = `{"items":"int","type":"array"}`
+	)
+	for name, c := range map[string]struct {
+		records  []string
+		want     string
+		maxID    int32
+		warnings int
+	}{
+		"a subject's deletion spares later versions": {
+			[]string{version("a", 1, 1, "x"), version("a", 2, 2, "y"), deleteUpTo1}, "a/1=1:x(deleted) a/2=2:y", 2, 0,
+		},
+		"a permanent deletion keeps the highest ID": {
+			[]string{version("a", 1, 1, "x"), version("a", 2, 2, "y"), tombstone("a", 2), tombstone("b", 9)}, "a/1=1:x", 2, 0,
+		},
+		"clearing removes only deleted versions": {
+			[]string{
+				version("a", 1, 1, "x", deleted), version("a", 2, 2, "y"), version("b", 1, 3, "z", deleted),
+				`{"keytype":"CLEAR_SUBJECT","subject":"a","magic":0} {"subject":"a"}`,
+			}, "a/2=2:y b/1=3:z(deleted)", 3, 0,
+		},
+		"clearing without a subject applies to all": {
+			[]string{version("a", 1, 1, "x", deleted), `{"keytype":"CLEAR_SUBJECT","magic":0} {}`}, "", 1, 0,
+		},
+		"an ID in use keeps its meaning": {
+			[]string{version("a", 1, 1, "x"), version("b", 1, 1, "y"), version("a", 1, 1, "z")}, "a/1=1:x", 1, 2,
+		},
+		"an unused ID can get another": {
+			[]string{version("a", 1, 1, "x"), tombstone("a", 1), version("b", 1, 1, "y")}, "b/1=1:y", 1, 0,
+		},
+		"Karapace continues Confluent's topic": {
+			[]string{version("a", 1, 1, original), version("a", 1, 1, sorted, deleted), version("b", 1, 2, sorted)},
+			"a/1=1:" + original + "(deleted) b/1=2:" + sorted + "(sorted)", 2, 0,
+		},
+		"named contexts have separate IDs": {
+			[]string{version(":.other:a", 1, 7, "x"), version(":.:a", 1, 1, "y")}, "a/1=1:y", 1, 0,
+		},
+		"bad records are skipped": {
+			[]string{"junk junk", `{"keytype":"NOOP"}`, `{"keytype":"LATER"} {}`, tombstone("a", 1) + " {", version("a", 1, 0, "x"), version("b", 1, 1, "y")},
+			"b/1=1:y", 1, 3,
+		},
+	} {
+		l := replay(c.records...)
+		var got []string
+		for _, v := range l.Versions() {
+			line := fmt.Sprintf("%s/%d=%d:%s", v.Subject, v.Number, v.ID, v.Text)
+			if v.Deleted {
+				line += "(deleted)"
+			}
+			if v.Sorted {
+				line += "(sorted)"
+			}
+			got = append(got, line)
+		}
+		if strings.Join(got, " ") != c.want || l.MaxID != c.maxID || len(l.Warnings()) != c.warnings {
+			t.Errorf("%s: got %q, highest ID %d, warnings %q", name, got, l.MaxID, l.Warnings())
+		}
+	}
+}
+
+func TestJunkNeedsNoMemory(t *testing.T) {
+	l := replay(strings.Fields(strings.Repeat("junk ", 1000))...)
+	if warnings := l.Warnings(); l.Bytes() != 0 || len(warnings) != maxWarnings+1 || !strings.HasPrefix(warnings[maxWarnings], "980 more") {
+		t.Errorf("%d bytes, warnings %q", l.Bytes(), warnings)
+	}
+}

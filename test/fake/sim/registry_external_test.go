@@ -1,0 +1,69 @@
+package sim
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// The topic appears after the registry's first use, on another node than its leader, and then grows.
+func TestTheRegistryAvoidsTheIDsOfAnExternalOne(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		ctx, n, k := r.t.Context(), r.Nodes[0], r.Client(client)
+		defer k.Close()
+		r.want(n, registerFixed("own", "1"), `"id":1,`)
+		r.recover()
+		_, holder := r.roles()
+		q := &jobQueue{r.t, ctx, r.Cluster, k}
+		q.create("_schemas", []int32{holder.ID}, "cleanup.policy=compact")
+		external := func(subject string, id int, text string) {
+			key := fmt.Sprintf(`{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`, subject)
+			value := fmt.Sprintf(`{"subject":%q,"version":1,"id":%d,"schema":%s,"deleted":false}`, subject, id, strconv.Quote(text))
+			if err := k.ProduceSync(ctx, &kgo.Record{Topic: "_schemas", Key: []byte(key), Value: []byte(value)}).FirstErr(); err != nil {
+				r.t.Fatal(err)
+			}
+		}
+		awaitWarning := func(want string) {
+			r.t.Helper()
+			wait.For(r.t, "the status", func() error {
+				status, err := q.status()
+				if err != nil {
+					return err
+				}
+				if got := strings.Join(status.Warnings, "\n"); !strings.Contains(got, want) || (want != "") != strings.Contains(got, "_schemas") {
+					return fmt.Errorf("the warnings are %q, want %q", got, want)
+				}
+				return nil
+			})
+		}
+
+		external("a", 2, `"int"`)
+		r.want(n, registerFixed("a", "2"), "schema copy --from-topic _schemas")
+		r.want(n, registerFixed("b", "2"), `"id":100001,`)
+		awaitWarning("lacks ID 2 of topic _schemas")
+
+		r.want(n, `PUT /mode/a {"mode":"IMPORT"}`, "200 ")
+		r.want(n, `POST /subjects/a/versions {"id":2,"schema":"{\"type\":\"int\"}"}`, "200 ")
+		awaitWarning("")
+
+		external("c", 195_000, `"long"`)
+		r.want(n, registerFixed("d", "3"), `"id":300001,`)
+		external("own", 1, `"string"`)
+		awaitWarning("different schemas for ID 1,")
+
+		holder.Kill()
+		leader, _ := r.roles()
+		r.want(leader, registerFixed("e", "4"), `"id":300002,`)
+		r.recover()
+		if _, err := kadm.NewClient(k).DeleteTopic(ctx, "_schemas"); err != nil {
+			r.t.Fatal(err)
+		}
+		awaitWarning("")
+	})
+}
