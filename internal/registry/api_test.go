@@ -137,6 +137,17 @@ func TestEqualAvroSchemasKeepTheirIDs(t *testing.T) {
 	)
 }
 
+// Release 0.4.0 cannot parse these schemas, so it could neither compare them nor validate their records.
+func TestIrregularSchemasWaitForTheUpgrade(t *testing.T) {
+	for _, request := range []string{register("a", record("unit-price")), register("a", `{"definitions":{"unused":1}}`, `"schemaType":"JSON"`)} {
+		r := newRig(t)
+		r.mixed = true
+		r.want(request, 42205)
+		r.mixed = false
+		r.want(request, `{"id":1}`)
+	}
+}
+
 func TestASyntaxErrorInTheBodyHasItsPlace(t *testing.T) {
 	if got := newRig(t).send("POST /subjects/a/versions \n{\n  \"schema\" 1}").Body.String(); !strings.Contains(got, "line 3, column 12") {
 		t.Errorf("got %s", got)

@@ -105,8 +105,8 @@ func (s *Schema) Normalized() string { return s.parsed.Normalized() }
 // Irregular reports whether the schema or a dependency violates its specification in a way that Confluent accepts. Nodes
 // that lack level 2 of the registry's feature cannot parse such a schema.
 func (s *Schema) Irregular() bool {
-	p, ok := s.parsed.(interface{ Lenient() bool })
-	return ok && p.Lenient()
+	p, ok := s.parsed.(interface{ Irregular() bool })
+	return ok && p.Irregular()
 }
 
 // AvroIdentity returns avro.Schema.Identity, or "" for the other formats, which Confluent compares by their text.

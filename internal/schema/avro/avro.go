@@ -90,13 +90,13 @@ func (t *Type) HasField(name string) bool {
 
 // Schema is a parsed schema.
 type Schema struct {
-	root    *Type
-	text    string
-	lenient bool
+	root      *Type
+	text      string
+	irregular bool
 }
 
-// Lenient reports whether the schema or a dependency has a name that the specification forbids, but Confluent accepts.
-func (s *Schema) Lenient() bool { return s.lenient }
+// Irregular reports whether the schema or a dependency has a name that the specification forbids, but Confluent accepts.
+func (s *Schema) Irregular() bool { return s.irregular }
 
 // Root returns the type of the schema. The caller must not modify it.
 func (s *Schema) Root() *Type { return s.root }

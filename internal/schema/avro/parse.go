@@ -46,17 +46,17 @@ func parse(text string, dependencies []input.Dependency, lax bool) (*Schema, err
 	if err := input.CheckLimits(printed); err != nil {
 		return nil, err
 	}
-	return &Schema{root: root, text: string(printed), lenient: p.lenient}, nil
+	return &Schema{root: root, text: string(printed), irregular: p.irregular}, nil
 }
 
 // parser builds the types of a schema and its dependencies. After an error, its results are incomplete but not nil.
 type parser struct {
-	named    map[string]*Type
-	forward  []*Type // used before their definition
-	repeated []*Type // further definitions of a name
-	lax      bool
-	lenient  bool // see Schema.Lenient
-	err      error
+	named     map[string]*Type
+	forward   []*Type // used before their definition
+	repeated  []*Type // further definitions of a name
+	lax       bool
+	irregular bool // see Schema.Irregular
+	err       error
 }
 
 func (p *parser) fail(format string, args ...any) {
@@ -276,7 +276,7 @@ func (p *parser) checkName(name string) {
 	for i, r := range name {
 		valid = valid && (r == '_' || unicode.IsLetter(r) || i > 0 && unicode.IsDigit(r))
 	}
-	p.lenient = p.lenient || !valid
+	p.irregular = p.irregular || !valid
 }
 
 func (p *parser) aliases(v *input.Value, namespace string) (names []string) {

@@ -28,7 +28,7 @@ type compiler struct {
 	current   *node  // whose keywords are being compiled
 	uses      map[*node][]*node
 	faults    map[*node]error
-	lenient   bool // see Schema.Lenient
+	irregular bool // see Schema.Irregular
 }
 
 // expect reports a value that is present, but not of a kind.
@@ -171,7 +171,7 @@ func (k keywords) span(noun string) span {
 			k.c.fail(fmt.Errorf("%s must be an integer", keyword))
 		}
 		if n.exact.Sign() < 0 { // generators write -1 for "unlimited"
-			k.c.lenient = true
+			k.c.irregular = true
 			return -1
 		}
 		return int(min(n.rounded, math.MaxInt32))
@@ -184,7 +184,7 @@ func (k keywords) pattern(text string) *pattern {
 	if c.patterns[text] == nil && c.err == nil {
 		p, err := compilePattern(text)
 		c.fail(err)
-		c.patterns[text], c.lenient = p, c.lenient || p != nil && p.hasJavaProperty
+		c.patterns[text], c.irregular = p, c.irregular || p != nil && p.hasJavaProperty
 	}
 	if len(c.patterns) > maxPatterns {
 		c.fail(input.Exceeded("the schema has more than %d patterns", maxPatterns))
@@ -253,7 +253,7 @@ func (k keywords) numberRules() *numberRules {
 	}
 	r := &numberRules{minimum: k.number("minimum"), maximum: k.number("maximum"), multipleOf: k.number("multipleOf")}
 	if r.multipleOf != nil && r.multipleOf.exact.Sign() <= 0 {
-		k.c.lenient = true
+		k.c.irregular = true
 		if r.multipleOf.exact.Sign() == 0 {
 			k.c.fail(errors.New("multipleOf must be positive, but is 0"))
 		}

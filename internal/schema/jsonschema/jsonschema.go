@@ -14,14 +14,14 @@ import (
 
 // Schema is a compiled schema.
 type Schema struct {
-	root    *node
-	text    string
-	lenient bool
+	root      *node
+	text      string
+	irregular bool
 }
 
-// Lenient reports whether the schema or a dependency is accepted only because Confluent accepts it, such as one with an
+// Irregular reports whether the schema or a dependency is accepted only because Confluent accepts it, such as one with an
 // invalid definition that nothing uses.
-func (s *Schema) Lenient() bool { return s.lenient }
+func (s *Schema) Irregular() bool { return s.irregular }
 
 // Text returns the schema without white space.
 func (s *Schema) Text() string { return s.text }

@@ -58,7 +58,7 @@ func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
 	if err := c.checkUsed(root); err != nil {
 		return nil, err
 	}
-	return &Schema{root: root, text: string(root.source.Append(nil, false)), lenient: c.lenient}, nil
+	return &Schema{root: root, text: string(root.source.Append(nil, false)), irregular: c.irregular}, nil
 }
 
 func (c *compiler) document(text string, parent *resource, name string) *node {
@@ -139,7 +139,7 @@ func (c *compiler) resolve(l link) {
 	}
 	if r == nil && isMetaschema(location) {
 		// Confluent bundles or downloads the metaschemas. Here, they accept any value.
-		c.lenient = true
+		c.irregular = true
 		return
 	}
 	if r == nil {

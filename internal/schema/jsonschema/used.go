@@ -62,6 +62,6 @@ func (c *compiler) checkUsed(root *node) error {
 	if isCyclic && hasCycle(used) {
 		return errors.New("a $ref leads back to itself without descending into a property or an item")
 	}
-	c.lenient = c.lenient || isCyclic || len(c.faults) > 0
+	c.irregular = c.irregular || isCyclic || len(c.faults) > 0
 	return nil
 }
