@@ -80,7 +80,12 @@ groups:
         expr: chronik_tier_store_failing == 1
         for: 5m
         labels: {severity: page}
-        annotations: {summary: "{{ $labels.instance }} cannot upload to the object store, so tiered topics grow on disk"}
+        annotations: {summary: "{{ $labels.instance }} cannot upload to the object store or read uploads back, so tiered topics grow on disk"}
+      - alert: ChronikTieredRecordsLost
+        expr: chronik_tier_lost_offsets > 0
+        for: 5m
+        labels: {severity: page}
+        annotations: {summary: "The object store has lost records that {{ $labels.instance }} cannot upload again; chronik-server cluster status names the offsets"}
       - alert: ChronikRemoteReadsFailing
         expr: increase(chronik_tier_read_errors_total[3m]) > 0
         for: 10m

@@ -91,6 +91,7 @@ tests:
       - {series: 'chronik_log_uncleanable_partitions{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_replica_overdue_transaction_partitions{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_tier_store_failing{job="chronik", instance="a1"}', values: 1x30}
+      - {series: 'chronik_tier_lost_offsets{job="chronik", instance="a1"}', values: 1000x30}
       - {series: 'chronik_tier_read_errors_total{job="chronik", instance="a1"}', values: 0+5x30}
       - {series: 'chronik_cluster_disk_problem{job="chronik", instance="a1", node="1"}', values: 1x30}
       - {series: 'chronik_log_fsync_seconds_sum{job="chronik", instance="a1"}', values: 0+20x30}
@@ -118,6 +119,7 @@ tests:
           - {labels: '{alertname="ChronikTransactionOverdue"}', value: 1}
           - {labels: '{alertname="ChronikDiskProblem"}', value: 1}
           - {labels: '{alertname="ChronikObjectStoreFailing"}', value: 1}
+          - {labels: '{alertname="ChronikTieredRecordsLost"}', value: 1}
           - {labels: '{alertname="ChronikRemoteReadsFailing"}', value: 1}
           - {labels: '{alertname="ChronikSlowFlushes"}', value: 1}
           - {labels: '{alertname="ChronikQuorumRackRisk"}', value: 1}

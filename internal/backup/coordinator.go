@@ -35,6 +35,7 @@ var (
 type coordinator struct {
 	*Manager
 	catalog *catalog // nil if it must be loaded
+	auditor auditor
 
 	lastPoint    time.Time // when the cut of the last point was made
 	lastWork     time.Time // or the start of the term
@@ -54,6 +55,8 @@ type coordinator struct {
 func (m *Manager) coordinate(ctx context.Context) {
 	defer m.requests.accept()()
 	defer m.status.set(0, nil)
+	defer m.damage.setTiered(nil)
+	m.damage.doubt.Store(true)
 	c := &coordinator{Manager: m, lastWork: time.Now()}
 	defer func() {
 		c.catalog = nil
@@ -98,6 +101,8 @@ func (c *coordinator) step(ctx context.Context) (worked bool, err error) {
 			return true, nil
 		}
 		return true, err
+	case c.damage.doubt.Load() && c.o.Cluster.Image().Backup().Latest.ID > 0 && c.o.Owner.Owned():
+		return true, c.auditNewestPoint(ctx)
 	case !settings.Enabled:
 		c.overdueSince, c.backlog, c.incomplete = time.Time{}, 0, nil
 		return false, c.settle(ctx)
@@ -140,6 +145,9 @@ func (c *coordinator) writePoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := c.audit(ctx, c.tieredLogs(img)); err != nil {
+		return err
+	}
 	if c.overdueSince.IsZero() {
 		c.overdueSince = time.Now()
 	}
@@ -163,9 +171,13 @@ func (c *coordinator) writePoint(ctx context.Context) error {
 		return err
 	}
 	c.uploadCut(ctx, cut)
+	if err := c.confirm(ctx, cut); err != nil {
+		return err
+	}
 	if cut.first != nil && (!mayBePartial || len(cut.held) == 0) {
 		return cut.first
 	}
+	cut.first = cmp.Or(cut.first, cut.loss)
 	p, err := c.commitPoint(ctx, cut)
 	if err != nil {
 		return err
@@ -213,14 +225,11 @@ func (c *coordinator) prepare(ctx context.Context) (*metadata.Image, error) {
 	if err := c.loadCatalog(ctx, img.Backup()); err != nil {
 		return nil, err
 	}
-	lost := c.references.takeLost()
+	lost := c.damage.takeCorrupt()
 	if lost != nil { // a sweep does not list the marker, which may be lost too
 		c.catalog.marked = false
 	}
-	if len(lost) > 0 {
-		c.o.Logger.Warn("objects of the backup are missing from the object store; uploading their partitions again", "objects", len(lost))
-		c.catalog.forget(lost)
-	}
+	c.replace(lost)
 	return img, c.publishPending(ctx)
 }
 

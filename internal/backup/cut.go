@@ -25,6 +25,8 @@ type cut struct {
 	// held has the partitions whose state is known, and failures all others whose records belong in a point.
 	held map[manifest.Partition]*backupv1.Held
 	failures
+	// loss means that a held partition has lost tiered records. That makes the point partial, but waiting does not help.
+	loss error
 }
 
 // cut holds the high watermarks of all brokers that responded before, and takes the image meanwhile.

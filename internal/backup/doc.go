@@ -15,8 +15,8 @@
 //     (backup/cut.go, backup/hold.go, replica/hold.go, ADR 10).
 //  3. Each leader checks that its logs continue their backups, and uploads the rest from snapshots. Small
 //     ranges share an object (backup/job.go, backup/upload.go).
-//  4. The coordinator writes the index, commits its name, and writes the root (backup/commit.go,
-//     controller/backup.go).
+//  4. The coordinator finds the objects in the store, writes the index, commits its name, and writes the root
+//     (backup/audit.go, backup/commit.go, controller/backup.go).
 //  5. Between points, leaders upload parts of their logs again, to merge small extents and to drop removed
 //     records (backup/rewrite.go).
 //  6. The sweeper deletes expired roots, and then the objects that no point needs (backup/sweep.go,

@@ -26,6 +26,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -91,6 +92,11 @@ func (c *trickle) Admit(context.Context, int64) error  { return nil }
 func (c *trickle) Image() *metadata.Image              { return c.img.Load() }
 func (c *trickle) Sync(context.Context) error          { return nil }
 func (c *trickle) Conn(int32) grpc.ClientConnInterface { return trickleLeader{c: c} }
+
+func (c *trickle) Unshared() error                         { return nil }
+func (c *trickle) ScrubBytes() int64                       { return 0 }
+func (c *trickle) Suspect(manifest.Partition, string)      {}
+func (c *trickle) Loss(manifest.Partition) (string, error) { return "", nil }
 
 func (c *trickle) Submit(_ context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
 	state := metadata.BackupStateOf(cmd.GetCommitBackup().GetState())

@@ -44,6 +44,8 @@ type job struct {
 	extents   []point.Extent
 	pending   int64 // bytes
 	err       error
+
+	tieredLoss string // see Owner.Loss
 }
 
 // newJob compares a task's chain with the log. For a cut, it takes the snapshot immediately.

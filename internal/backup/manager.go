@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -35,8 +36,16 @@ type Cluster interface {
 type Owner interface {
 	// Owned reports whether this broker has verified that its cluster owns the store.
 	Owned() bool
+	// Unshared returns an error if this broker has found that its store is not the one of the other brokers.
+	Unshared() error
 	// Admit waits until the copy quota allows an upload, and returns an error if the cluster does not own the store.
 	Admit(ctx context.Context, size int64) error
+	// Suspect has this broker look for missing tiered objects of a partition. It does not block.
+	Suspect(id manifest.Partition, key string)
+	// Loss describes the lost tiered records of a partition that this broker leads. It fails during a repair.
+	Loss(id manifest.Partition) (string, error)
+	// ScrubBytes returns how much a sweep may read to find corrupt objects.
+	ScrubBytes() int64
 }
 
 // Options configure a Manager. Store and Owner are nil on a node without an object store.
@@ -68,6 +77,7 @@ type Manager struct {
 	status     status
 	requests   requests
 	references references
+	damage     damage
 
 	budget      memory.Budget // of the catalog
 	erasedUntil atomic.Int64  // see catalog.erasedUntil; 0 without a catalog

@@ -27,6 +27,9 @@ func (m *Manager) Create(ctx context.Context) (*adminv1.RestorePoint, error) {
 		if err := m.available(img); err != nil {
 			return nil, err
 		}
+		if err := m.o.Owner.Unshared(); err != nil { // only the operator can fix that
+			return nil, metadata.Errorf(metadata.CodeInvalidConfig, "node %d cannot create a restore point: %v", m.o.NodeID, err)
+		}
 		if coordinator := coordinatorOf(img); coordinator >= 0 {
 			if p, err := m.client(coordinator).Create(ctx, &backupv1.CreateRequest{}); err == nil {
 				created := describe(metadata.BackupPointOf(p))

@@ -118,6 +118,7 @@ func (c *coordinator) run(ctx context.Context, work []assignment, r *round) {
 			} else {
 				c.catalog.extend(a.log, a.chain, result)
 			}
+			c.auditor.reportLoss(a.id, result.GetTieredLoss())
 			r.unfinished = r.unfinished || result.GetBacklog() > 0
 			if result.GetBacklog() > 0 && !a.task.GetRewrite() {
 				r.backlog += result.GetBacklog()
@@ -138,6 +139,7 @@ func (c *coordinator) callUpload(ctx context.Context, broker int32, work []assig
 	defer stop()
 	req := &backupv1.UploadRequest{Sequence: c.catalog.next}
 	for _, a := range work {
+		a.task.CheckTiered = c.auditor.faults[a.id] != nil
 		req.Tasks = append(req.Tasks, a.task)
 	}
 	resp, err := c.client(broker).Upload(ctx, req)

@@ -50,6 +50,7 @@ func (s server) Upload(ctx context.Context, req *backupv1.UploadRequest) (*backu
 
 // Create implements backupv1.BackupServer.
 func (s server) Create(ctx context.Context, _ *backupv1.CreateRequest) (*clusterv1.BackupPoint, error) {
+	s.m.damage.doubt.Store(true) // the operator is about to rely on the point
 	p, err := s.m.requests.await(ctx)
 	return p.Message(), err
 }
@@ -57,7 +58,7 @@ func (s server) Create(ctx context.Context, _ *backupv1.CreateRequest) (*cluster
 // Status implements backupv1.BackupServer.
 func (s server) Status(context.Context, *backupv1.StatusRequest) (*backupv1.StatusResponse, error) {
 	backlog, failure := s.m.status.get()
-	return &backupv1.StatusResponse{BacklogBytes: backlog, Error: cmp.Or(failure, s.m.references.damage())}, nil
+	return &backupv1.StatusResponse{BacklogBytes: backlog, Error: cmp.Or(s.m.loss(), failure)}, nil
 }
 
 func (m *Manager) client(broker int32) backupv1.BackupClient {

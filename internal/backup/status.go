@@ -144,7 +144,7 @@ func (m *Manager) Problems() []problem.Problem {
 		backlog, failure := m.status.get()
 		message += ": " + cmp.Or(failure, fmt.Sprintf("%d MiB remain to be uploaded", backlog>>20))
 	case coordinatorOf(img) == m.o.NodeID:
-		message = cmp.Or(m.references.damage(), m.overdraft())
+		message = cmp.Or(m.loss(), m.overdraft())
 	}
 	if message == "" {
 		return nil

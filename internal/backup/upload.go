@@ -56,12 +56,7 @@ func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*bac
 
 	jobs := make([]*job, len(req.GetTasks()))
 	for i, task := range req.GetTasks() {
-		id := partitionID(task.GetTopicId(), task.GetIndex())
-		if p, err := m.o.Replicas.ByID(id.Topic, id.Index); err != nil {
-			jobs[i] = &job{task: task, err: err}
-		} else {
-			jobs[i] = newJob(p, task)
-		}
+		jobs[i] = m.jobFor(task)
 		defer jobs[i].release()
 	}
 	due := u.schedule(jobs)
@@ -83,6 +78,21 @@ func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*bac
 		resp.Results = append(resp.Results, j.finish())
 	}
 	return resp, nil
+}
+
+func (m *Manager) jobFor(task *backupv1.Task) *job {
+	id := partitionID(task.GetTopicId(), task.GetIndex())
+	if task.GetCheckTiered() {
+		m.o.Owner.Suspect(id, "")
+	}
+	loss, repairing := m.o.Owner.Loss(id)
+	p, err := m.o.Replicas.ByID(id.Topic, id.Index)
+	if err = cmp.Or(err, repairing); err != nil {
+		return &job{task: task, err: err}
+	}
+	j := newJob(p, task)
+	j.tieredLoss = strings.ToValidUTF8(loss, "?")
+	return j
 }
 
 // schedule returns the jobs to run, the smallest first. It leaves the smallest backlogs to the cut.
@@ -179,7 +189,9 @@ func (j *job) finish() *backupv1.Result {
 	if j.err != nil {
 		return &backupv1.Result{Error: strings.ToValidUTF8(j.err.Error(), "?")}
 	}
-	r := &backupv1.Result{Restarted: j.restarted, Position: j.position.Message(), Backlog: j.pending, CleanPoint: j.cleaned}
+	r := &backupv1.Result{
+		Restarted: j.restarted, Position: j.position.Message(), Backlog: j.pending, CleanPoint: j.cleaned, TieredLoss: j.tieredLoss,
+	}
 	for _, e := range j.extents {
 		r.Extents = append(r.Extents, e.Message())
 	}

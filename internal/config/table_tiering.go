@@ -137,8 +137,20 @@ func uploadProperties() []Property {
 		{
 			Name: "remote.storage.sweep.interval.ms", Type: Long, Default: "3600000", Own: true, Limit: atLeast(1),
 			Doc: "The interval between sweeps of the object store. An object is deleted when two sweeps have found it " +
-				"unreferenced.",
+				"unreferenced. Brokers look for missing and corrupt objects at the same interval.",
 			field: func(s *Settings) any { return &s.Tiering.SweepInterval },
+		},
+		{
+			Name: "remote.storage.verify.records.enable", Type: Boolean, Default: "true", Own: true, Change: ClusterWide,
+			Doc: "Whether a replica downloads and verifies tiered records before it deletes its local copy. If false, it reads only " +
+				"the footer of each object, which detects missing and truncated objects, but not corrupt records.",
+			field: func(s *Settings) any { return &s.Tiering.VerifyRecords },
+		},
+		{
+			Name: "remote.storage.scrub.bytes.per.second", Type: Long, Default: "262144", Own: true, Limit: atLeast(0), Change: ClusterWide,
+			Doc: "The average rate at which a broker reads random tiered objects to find corruption. The backup coordinator reads " +
+				"the newest restore point at the same rate. 0 disables both.",
+			field: func(s *Settings) any { return &s.Tiering.ScrubBytesPerSecond },
 		},
 	}
 }

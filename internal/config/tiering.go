@@ -35,6 +35,9 @@ type Tiering struct {
 	CopyBytesPerSecond int64         // remote.log.manager.copy.max.bytes.per.second
 	SweepInterval      time.Duration // remote.storage.sweep.interval.ms
 
+	VerifyRecords       bool  // remote.storage.verify.records.enable
+	ScrubBytesPerSecond int64 // remote.storage.scrub.bytes.per.second
+
 	CacheBytes             int64         // remote.storage.cache.bytes
 	Readers                int32         // remote.log.reader.threads
 	FetchBytesPerSecond    int64         // remote.log.manager.fetch.max.bytes.per.second

@@ -13,6 +13,7 @@ func (n *Node) buildRemoteReads() (err error) {
 		CacheBytes:     n.cfg.Tiering.CacheBytes,
 		Readers:        func() int { return int(n.live.Config().Tiering.Readers) },
 		BytesPerSecond: func() int64 { return n.live.Config().Tiering.FetchBytesPerSecond },
+		Suspect:        n.tier.Suspect,
 		Memory:         n.memory, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,
 	})
 	if err != nil {

@@ -34,6 +34,7 @@ func (n *Node) buildTier() error {
 		Clock:    n.env.Clock, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,
 	})
 	n.replicas.SetTier(n.tier)
+	n.storage.OnEviction(n.tier.OnEviction)
 	n.cluster.Subscribe(n.tier)
 	return n.buildRemoteReads()
 }

@@ -72,6 +72,7 @@ type Directory struct {
 	retainNow   chan struct{} // capacity 1: starts retention before its next interval
 	reclaims    chan int64    // see Reclaim
 	dropCache   func()        // see SetCache
+	onEviction  func()        // see OnEviction
 	trails      trails
 	searches    searches
 	reads       readChecks

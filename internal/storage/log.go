@@ -36,6 +36,7 @@ type Log struct {
 	size       atomic.Int64
 	replicated atomic.Bool                 // other brokers have replicas, so the high watermark is checkpointed
 	skipped    atomic.Pointer[skippedRuns] // cache of BatchTimestamp
+	evictions  evictions
 
 	offsets struct {
 		tieredStart  atomic.Int64 // see SetTiered

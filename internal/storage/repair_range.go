@@ -41,7 +41,11 @@ func (l *Log) Repair(ctx context.Context, sources []patch.Source) error {
 		}
 		from = list[i].From + 1
 		err := l.repairRange(ctx, &list[i], sources)
-		if err != nil && !l.evictCorrupt(&list[i]) && (failed == nil || errors.Is(failed, patch.ErrNoCopy)) {
+		if err == nil {
+			continue
+		}
+		l.evictCorrupt(&list[i])
+		if failed == nil || errors.Is(failed, patch.ErrNoCopy) {
 			failed = fmt.Errorf("%s: %w", list[i].Offsets(), err)
 		}
 	}

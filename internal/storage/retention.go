@@ -51,7 +51,7 @@ func (d *Directory) runRetention(ctx context.Context) {
 		case <-timer.C:
 		case <-d.retainNow:
 		case free := <-d.reclaims:
-			d.reclaim(ctx, free)
+			d.reclaim(free)
 			continue
 		}
 		if d.clockWatch.reliable() {
@@ -69,7 +69,7 @@ func (d *Directory) retain(ctx context.Context, now int64) {
 		l.mu.producers.Expire(now - d.expiration.Load())
 		l.countProducersLocked()
 		l.mu.Unlock()
-		return l.retentionStart(now)
+		return l.localRetentionStart(now)
 	})
 }
 
@@ -110,8 +110,7 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 		case errors.Is(err, ErrClosed): // it was deleted meanwhile
 		case err != nil:
 			d.logger.Warn("cannot delete all expired segments", "log", c.log.id.String(), "error", err)
-		case c.log.Start() < c.start:
-			d.logger.Info("deleted local copies of uploaded segments", "log", c.log.id.String(), "local_start", c.start, "reason", c.reason)
+		case c.log.Start() < c.start: // the files that an eviction has left
 		default:
 			d.logger.Info("retention deleted records", "log", c.log.id.String(), "start", c.log.LocalStart(), "reason", c.reason)
 		}

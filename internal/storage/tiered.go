@@ -2,7 +2,6 @@ package storage
 
 import (
 	"cmp"
-	"context"
 	"math"
 	"slices"
 )
@@ -26,7 +25,7 @@ func (l *Log) SetTiered(start, end int64) {
 // TieredEnd returns the offset after the last remote record, or 0 if there is none.
 func (l *Log) TieredEnd() int64 { return l.offsets.tieredEnd.Load() }
 
-// evictable returns the offset below which the local records are committed and have a remote copy. It
+// evictable returns the offset below which the local records are committed and were uploaded. It
 // stops at the segment of the recovery point: from there on, recovery derives the leader epochs and the producer
 // state from the records, and both must outlive the local copy.
 func (l *Log) evictable() int64 {
@@ -93,15 +92,12 @@ func (l *Log) SegmentStart(offset int64) int64 {
 	return max(segments[findSegment(segments, offset)].base, l.LocalStart())
 }
 
-// evictCorrupt raises the local start past a corrupt range that has a remote copy, and reports whether it did.
-func (l *Log) evictCorrupt(c *Corruption) bool {
+// evictCorrupt requests the eviction of a corrupt range, if that was uploaded.
+func (l *Log) evictCorrupt(c *Corruption) {
 	_, end := c.segment.extent()
-	to := min(end, l.evictable())
-	if to < c.To || l.TrimBefore(to) != nil {
-		return false
+	if to := min(end, l.evictable()); to >= c.To {
+		l.requestUrgentEviction(eviction{to, deletedByStart})
 	}
-	l.dir.logger.Warn("dropped corrupt records that the object store also holds", "log", l.id.String(), "range", c.Offsets(), "local_start", to)
-	return true
 }
 
 // ClockReliable reports whether retention may trust the wall clock. It may not for a while after a jump.
@@ -119,7 +115,7 @@ func (d *Directory) Reclaim(free int64) {
 	}
 }
 
-func (d *Directory) reclaim(ctx context.Context, want int64) {
+func (d *Directory) reclaim(want int64) {
 	if d.dropCache != nil {
 		d.dropCache()
 	}
@@ -127,13 +123,8 @@ func (d *Directory) reclaim(ctx context.Context, want int64) {
 	if err != nil {
 		return
 	}
-	if starts := d.oldestUploaded(want - int64(free)); len(starts) > 0 {
-		d.deleteBelow(ctx, func(l *Log) (int64, string) {
-			if start, ok := starts[l]; ok {
-				return start, deletedForSpace
-			}
-			return 0, ""
-		})
+	for l, start := range d.oldestUploaded(want - int64(free)) {
+		l.requestUrgentEviction(eviction{start, deletedForSpace})
 	}
 }
 

@@ -26,6 +26,14 @@ func tieredLog(t *testing.T, fsys vfs.FS, localBytes int64) (*Directory, *Log) {
 	return d, l
 }
 
+// evict performs the requested eviction, as tiered storage does for an intact store.
+func evict(t *testing.T, l *Log) {
+	t.Helper()
+	if err := l.Evict(l.EvictionEnd()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func wantStarts(t *testing.T, l *Log, start, local int64) {
 	t.Helper()
 	if l.Err() != nil || l.Start() != start || l.LocalStart() != local || l.EpochAt(start) != int32(start) {
@@ -40,7 +48,16 @@ func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
 	wantStarts(t, l, 0, 0)
 	l.SetTiered(2, 6)
 	d.retain(t.Context(), d.clock.NowMillis())
-	wantStarts(t, l, 2, 6)
+	wantStarts(t, l, 0, 0) // nothing has read the store yet
+	if e := l.requestedEviction(); e.start != 6 {
+		t.Errorf("retention has requested %+v, want the tiered end", e)
+	}
+	for _, step := range []struct{ verified, local int64 }{{4, 4}, {10, 6}} {
+		if err := l.Evict(step.verified); err != nil {
+			t.Fatal(err)
+		}
+		wantStarts(t, l, 2, step.local)
+	}
 	if _, err := l.Read(5, 10, 1, true); !errors.Is(err, ErrOutOfRange) {
 		t.Errorf("a read below the local start returned %v", err)
 	}
@@ -73,14 +90,15 @@ func TestFutureTimestampsDoNotDelayLocalRetention(t *testing.T) {
 			t.Fatal(err)
 		}
 		d.retain(t.Context(), now+10*minute)
+		evict(t, l)
 		wantStarts(t, l, 0, wantLocalStart)
 	}
 }
 
 func TestEvictionKeepsTheEpochsOfRemoteRecordsAcrossACrash(t *testing.T) {
-	for name, evict := range map[string]func(*Directory){
+	for name, request := range map[string]func(*Directory){
 		"retention": func(d *Directory) { d.retain(t.Context(), d.clock.NowMillis()) },
-		"full disk": func(d *Directory) { d.reclaim(t.Context(), 1<<30) },
+		"full disk": func(d *Directory) { d.reclaim(1 << 30) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := vfs.NewMem()
@@ -93,7 +111,8 @@ func TestEvictionKeepsTheEpochsOfRemoteRecordsAcrossACrash(t *testing.T) {
 			l.SetRetentionBound(l.End())
 			l.SetTiered(0, 12)
 			for range 2 { // before and after a checkpoint
-				evict(d)
+				request(d)
+				evict(t, l)
 				recovered := memDirectory(t, disk.CrashClone(rand.New(rand.NewPCG(1, 1)))).Log("t", 0)
 				if got, want := recovered.Epochs(), l.Epochs(); !slices.Equal(got, want) {
 					t.Errorf("recovered the epochs %v, want %v", got, want)
@@ -112,6 +131,7 @@ func TestCorruptEpochsOfRemoteRecordsAreDiscarded(t *testing.T) {
 	d, l := tieredLog(t, disk, 1)
 	l.SetTiered(0, 6)
 	d.retain(t.Context(), d.clock.NowMillis())
+	evict(t, l)
 	if err := l.replaceEpochs(slices.Delete(l.Epochs(), 3, 4)); err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +151,8 @@ func TestReclaimDropsTheCacheAndThenUploadedSegments(t *testing.T) {
 	d.SetCache(func() { _ = disk.Remove("cache") })
 	for _, step := range []struct{ bytes, local int64 }{{90_000, 0}, {70_000, 2}, {1 << 20, 6}} {
 		_, free, _ := disk.Usage(dataDir)
-		d.reclaim(t.Context(), int64(free)+step.bytes)
+		d.reclaim(int64(free) + step.bytes)
+		evict(t, l)
 		wantStarts(t, l, 0, step.local)
 	}
 }
@@ -150,7 +171,10 @@ func TestRepairEvictsCorruptRecordsThatWereUploaded(t *testing.T) {
 			t.Fatalf("the read returned %v", err)
 		}
 	}
-	if err := l.Repair(t.Context(), nil); err == nil || len(l.Corruptions()) != 1 {
+	err := l.Repair(t.Context(), nil)
+	wantStarts(t, l, 0, 0)
+	evict(t, l)
+	if err == nil || len(l.Corruptions()) != 1 {
 		t.Errorf("the repair returned %v and left %v, want offset 6 to remain", err, l.Corruptions())
 	}
 	wantStarts(t, l, 0, 4)

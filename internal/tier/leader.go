@@ -28,12 +28,15 @@ type leader struct {
 	cancel context.CancelFunc
 
 	scheduled atomic.Bool // a step is queued or running
+	mendDue   atomic.Bool // an audit has left faults
 	summary   atomic.Pointer[summary]
 	usage     atomic.Pointer[Usage]
 	failure   failure
 
 	// uploaded has the objects of an unfinished upload, so that a retry continues after them. Only steps use it.
 	uploaded []manifest.Object
+	// described has the unreferenced data objects whose footers mend has read, by key. Only steps use it.
+	described map[string]manifest.Object
 }
 
 // view is what a leader knows at one moment. It is outdated after a commit.
@@ -103,15 +106,18 @@ func (l *leader) step(ctx context.Context) (worked bool, err error) {
 		return worked, err
 	}
 	for _, task := range []func(*view, context.Context) (bool, error){
-		(*view).resume, (*view).refreshSummary, (*view).upload, (*view).copyBorrowed,
+		(*view).resume, (*view).mend, (*view).refreshSummary, (*view).upload, (*view).copyBorrowed,
 	} {
 		v, err := l.view()
 		if err != nil {
 			return false, err
 		}
 		did, err := task(v, ctx)
-		if errors.Is(err, objectstore.ErrNotFound) && !v.pointer.Adopting {
+		if errors.Is(err, objectstore.ErrNotFound) && !v.pointer.Adopting && v.pointer.Borrows(v.cluster) {
 			return true, v.recoverFork(ctx, err)
+		}
+		if isFault(err) {
+			l.m.Suspect(l.id, "")
 		}
 		if err != nil {
 			return false, err

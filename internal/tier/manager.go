@@ -60,19 +60,25 @@ type Manager struct {
 	o       Options
 	metrics *metrics
 	quota   quota
+	ledger  *ledger
 	backups Backups // may be nil
 
 	leaders  atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
 	owned    atomic.Bool                                    // the result of the last conclusive owner check
 	disputed atomic.Bool                                    // the last owner check found the dispute object
+	marked   atomic.Bool                                    // the store had this broker's marker at the last check
+	auditAll atomic.Bool                                    // the store may have lost any object
 
-	scheduleNow, checkNow      chan struct{} // capacity 1
-	ownerFailure, sweepFailure failure
+	scheduleNow, checkNow, evictNow, auditNow              chan struct{} // capacity 1
+	ownerFailure, sweepFailure, evictFailure, auditFailure failure
 }
 
 // New returns a Manager. It sends no request before Run.
 func New(o Options) *Manager {
-	m := &Manager{o: o, scheduleNow: make(chan struct{}, 1), checkNow: make(chan struct{}, 1)}
+	m := &Manager{
+		o: o, ledger: newLedger(), scheduleNow: make(chan struct{}, 1), checkNow: make(chan struct{}, 1),
+		evictNow: make(chan struct{}, 1), auditNow: make(chan struct{}, 1),
+	}
 	m.leaders.Store(&map[manifest.Partition]*leader{})
 	m.metrics = newMetrics(m)
 	return m
@@ -87,6 +93,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.runOwnerChecks(ctx) })
 	wg.Go(func() { m.runRetention(ctx) })
 	wg.Go(func() { m.runSweeps(ctx) })
+	wg.Go(func() { m.runEvictions(ctx) })
+	wg.Go(func() { m.runAudits(ctx) })
 	m.schedule(ctx)
 	wg.Wait()
 	return nil
@@ -98,6 +106,9 @@ func (m *Manager) OnImage(_ *metadata.Image, d *metadata.Delta) {
 		signal(m.checkNow)
 	}
 }
+
+// OnEviction is the callback for storage.Directory.OnEviction.
+func (m *Manager) OnEviction() { signal(m.evictNow) }
 
 // RaiseStart implements replica.Tier.
 func (m *Manager) RaiseStart(ctx context.Context, p *replica.Partition, leaderEpoch int32, offset int64) error {

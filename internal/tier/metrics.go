@@ -41,13 +41,17 @@ func newMetrics(m *Manager) *metrics {
 	usage("chronik_tier_upload_lag_bytes", "Bytes in sealed segments that this broker has yet to upload.",
 		func(u *Usage) int64 { return u.LagBytes })
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "chronik_tier_store_failing", Help: "1 if uploads to the object store fail or are stopped. 'cluster status' shows the cause.",
+		Name: "chronik_tier_store_failing", Help: "1 if uploads to the object store fail, are stopped, or cannot be read back. 'cluster status' shows the cause.",
 	}, func() float64 {
-		if slices.ContainsFunc(append(m.Problems(), Disagreement(m.o.Cluster.Image())...), func(p problem.Problem) bool { return !p.Warning }) {
+		if slices.ContainsFunc(append(m.storeProblems(), Disagreement(m.o.Cluster.Image())...), func(p problem.Problem) bool { return !p.Warning }) {
 			return 1
 		}
 		return 0
 	}))
+	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_tier_lost_offsets",
+		Help: "Offsets of the partitions that this broker leads whose objects are missing or corrupt, and that are not on its disk.",
+	}, func() float64 { return float64(m.lostOffsets()) }))
 	byOperation := func(name, help string) *prometheus.CounterVec {
 		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"operation"})
 		for _, op := range []string{opPut, opGet, opList, opDelete} {
@@ -56,8 +60,8 @@ func newMetrics(m *Manager) *metrics {
 		return c
 	}
 	s := &metrics{
-		requests: byOperation("chronik_tier_requests_total", "Requests to the object store for uploads, owner checks and sweeps."),
-		failures: byOperation("chronik_tier_request_failures_total", "Failed requests to the object store for uploads, owner checks and sweeps."),
+		requests: byOperation("chronik_tier_requests_total", "Requests to the object store for uploads, checks and sweeps."),
+		failures: byOperation("chronik_tier_request_failures_total", "Failed requests to the object store for uploads, checks and sweeps."),
 		uploadedBytes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_tier_uploaded_bytes_total", Help: "Bytes of data objects written to the object store.",
 		}),

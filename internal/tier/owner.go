@@ -121,7 +121,7 @@ func addresses(img *metadata.Image) (list []string) {
 	return list
 }
 
-// Owned reports whether this broker has verified that its cluster owns the store.
+// Owned reports whether this broker has verified that its cluster owns the store, and that the brokers share it.
 func (m *Manager) Owned() bool { return m.owned.Load() }
 
 func (m *Manager) checkInterval() time.Duration {
@@ -135,6 +135,9 @@ func (m *Manager) runOwnerChecks(ctx context.Context) {
 		pause := m.checkInterval()
 		if m.o.Cluster.Image().HasTiering() {
 			err := m.claim(ctx, atStart)
+			if err == nil {
+				err = m.checkShared(ctx)
+			}
 			if ctx.Err() == nil && m.ownerFailure.record(err) {
 				m.o.Logger.Error("cannot use the object store; retrying", "store", m.o.Location, "error", err)
 			}
@@ -215,7 +218,11 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 	owner, stored := img.StoreOwner(), ownerObject{}
 	unwritten := owner.Sequence > 0 && newest != ownerKey(img)
 	if adopting := unwritten && owner.Adoption == owner.Sequence; newest != "" && !adopting {
-		if stored, err = load(ctx, m, newest, decodeOwner); err != nil {
+		stored, err = load(ctx, m, newest, decodeOwner)
+		if errors.Is(err, errCorruptOwner) && m.owned.Load() { // an earlier check has found this broker's address
+			stored = ownerObject{Addresses: addresses(img)}
+			after = owner.Sequence
+		} else if err != nil {
 			return false, err
 		}
 		// Only this broker's own address counts: in a copy, other registrations may still be those of the original.

@@ -140,7 +140,7 @@ func (l *leader) retain(ctx context.Context) error {
 		return err
 	}
 	p := v.pointer
-	l.usage.Store(new(usageOf(v.log, p)))
+	l.usage.Store(new(l.m.usageOf(l.id, v.log, p)))
 	start, remaining := p.Start, p.Bytes
 	now := l.m.o.Clock.NowMillis()
 	if v.settings.Deleting() && now >= v.log.Options().RetainUntil && l.m.o.Replicas.Directory().ClockReliable() {

@@ -71,6 +71,7 @@ func (m *Manager) updateLeaders(ctx context.Context) (idle []*leader) {
 		if l == nil || l.epoch != p.LeaderEpoch {
 			l = &leader{m: m, id: id, topic: t.Name, epoch: p.LeaderEpoch}
 			l.ctx, l.cancel = context.WithCancel(ctx)
+			m.Suspect(id, "") // only the previous leader knew of losses
 		}
 		if next[id] = l; !l.scheduled.Swap(true) {
 			idle = append(idle, l)

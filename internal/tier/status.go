@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
 // failureGrace is how long an operation fails before it is a problem. Stores reject single requests routinely.
@@ -59,7 +60,34 @@ func (f *failure) backoff(s config.Tiering) time.Duration {
 }
 
 // Problems implements problem.Source.
-func (m *Manager) Problems() (problems []problem.Problem) {
+func (m *Manager) Problems() []problem.Problem {
+	return slices.Concat(m.storeProblems(), m.lossProblems(), dependencies(m.o.Cluster.Image()))
+}
+
+// dependencies warns of the partitions that need the objects of another cluster. An operator deletes those when the
+// warning clears, so it follows from the metadata alone, and outlasts restarts, elections and outages.
+func dependencies(img *metadata.Image) (problems []problem.Problem) {
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			if p.Tier().Borrows(img.ClusterID()) {
+				problems = append(problems, problem.Problem{
+					Kind: problem.ObjectStore, Warning: true, Topic: t.Name, Partition: p.Index,
+					Message: "still being copied from the objects of the original cluster; keep those until this warning clears, " +
+						"and 'chronik-server backup list' shows no point that needs them",
+				})
+			}
+		}
+	}
+	slices.SortFunc(problems, byPartition)
+	return problems
+}
+
+func byPartition(a, b problem.Problem) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// storeProblems returns the failures of this broker's work in the store.
+func (m *Manager) storeProblems() (problems []problem.Problem) {
 	switch err := m.ownerFailure.problem(); {
 	case errors.Is(err, errForeign):
 		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf(
@@ -93,17 +121,20 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 			continue
 		} else if v.pointer.Adopting {
 			p.Message = "not yet compared with the adopted object store"
-		} else if v.borrows() {
-			p.Message, p.Warning = "still being copied from the objects of the original cluster; keep those until this warning clears, "+
-				"and 'chronik-server backup list' shows no point that needs them", true
 		} else {
 			continue
 		}
 		problems = append(problems, p)
 	}
-	slices.SortFunc(problems, func(a, b problem.Problem) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(problems, byPartition)
+	if err := m.evictFailure.problem(); err != nil {
+		problems = append(problems, problem.Problem{Kind: problem.ObjectStore, Message: fmt.Sprintf(
+			"node %d keeps uploaded segments on disk, because it cannot read them from the object store %s: %v", m.o.NodeID, m.o.Location, err)})
+	}
+	if err := m.auditFailure.problem(); err != nil {
+		problems = append(problems, problem.Problem{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(
+			"node %d cannot check or repair the objects in the object store %s: %v", m.o.NodeID, m.o.Location, err)})
+	}
 	if err := m.sweepFailure.problem(); err != nil {
 		problems = append(problems, problem.Problem{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(
 			"the last sweep of the object store %s left unreferenced objects: %v", m.o.Location, err)})
@@ -138,10 +169,14 @@ type Usage struct {
 	LocalStart, TieredEnd int64
 }
 
-func usageOf(log *storage.Log, p metadata.TierPointer) Usage {
-	active := log.SegmentStart(log.End())
+func (m *Manager) usageOf(id manifest.Partition, log *storage.Log, p metadata.TierPointer) Usage {
+	lag := max(log.BytesFrom(p.End)-log.BytesFrom(log.SegmentStart(log.End())), 0)
+	faults, _ := m.ledger.faultsOf(id)
+	for _, f := range faults {
+		lag += max(log.BytesFrom(f.Start)-log.BytesFrom(f.End), 0)
+	}
 	return Usage{
-		LocalBytes: log.Size(), RemoteBytes: p.Bytes, LagBytes: max(log.BytesFrom(p.End)-log.BytesFrom(active), 0),
+		LocalBytes: log.Size(), RemoteBytes: p.Bytes, LagBytes: lag,
 		LocalStart: log.LocalStart(), TieredEnd: p.End,
 	}
 }
@@ -156,5 +191,5 @@ func (m *Manager) Usage(t *metadata.Topic, state *metadata.Partition) (Usage, bo
 	if err != nil {
 		return Usage{}, false
 	}
-	return usageOf(log, state.Tier()), true
+	return m.usageOf(idOf(p), log, state.Tier()), true
 }

@@ -63,13 +63,22 @@ func (m *Manager) putData(ctx context.Context, size int64, write func(context.Co
 
 // list returns the keys under a prefix.
 func (m *Manager) list(ctx context.Context, prefix string) (keys []string, err error) {
+	objects, err := m.listObjects(ctx, prefix)
+	for _, info := range objects {
+		keys = append(keys, info.Key)
+	}
+	return keys, err
+}
+
+// listObjects is list with the sizes of the objects.
+func (m *Manager) listObjects(ctx context.Context, prefix string) (objects []objectstore.Info, err error) {
 	for info, err := range m.o.Store.List(ctx, prefix) {
 		if err != nil {
 			return nil, m.counted(ctx, opList, err)
 		}
-		keys = append(keys, info.Key)
+		objects = append(objects, info)
 	}
-	return keys, m.counted(ctx, opList, nil)
+	return objects, m.counted(ctx, opList, nil)
 }
 
 // load reads and decodes a whole object.

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -24,10 +26,14 @@ type sweeper struct {
 	garbage map[string]bool // the keys that the previous sweep found
 }
 
+// sweepInterval gives every other copy of the cluster time to dispute the store between two sweeps.
+func (m *Manager) sweepInterval() time.Duration {
+	return max(m.o.Settings().SweepInterval, m.checkInterval())
+}
+
 func (m *Manager) runSweeps(ctx context.Context) {
 	s := &sweeper{m: m}
-	// Between two sweeps, every other copy of the cluster must have had time to dispute the store.
-	for clock.Sleep(ctx, max(m.o.Settings().SweepInterval, m.checkInterval())) == nil {
+	for clock.Sleep(ctx, m.sweepInterval()) == nil {
 		if !m.mayDelete() || m.o.Cluster.Image().StoreOwner().Sweeper != m.o.NodeID {
 			s.garbage = nil
 			m.sweepFailure.record(nil)
@@ -87,7 +93,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, keys []string) (garbage []string, err error) {
 	settled := map[manifest.Partition][]string{}
 	for _, key := range keys {
-		id, name, _, ok := manifest.ParseKey(img.ClusterID(), key)
+		id, name, _, ok := manifest.ParseKey(img.ClusterID(), strings.TrimSuffix(key, corruptSuffix))
 		switch p := img.Partition(id.Topic, id.Index); {
 		case !ok:
 			if sequence := ownerSequence(img, key); 0 < sequence && sequence < img.StoreOwner().Sequence {
@@ -106,13 +112,17 @@ func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, keys []s
 	workers.SetLimit(sweepWorkers)
 	for id, keys := range settled {
 		workers.Go(func() error {
-			used, err := m.referenced(ctx, id, img.Partition(id.Topic, id.Index).Tier())
+			used, hasGaps, err := m.referenced(ctx, id, img.Partition(id.Topic, id.Index).Tier())
 			if err != nil {
 				return err
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			garbage = append(garbage, slices.DeleteFunc(keys, func(key string) bool { return used[key] })...)
+			garbage = append(garbage, slices.DeleteFunc(keys, func(key string) bool {
+				key = strings.TrimSuffix(key, corruptSuffix)
+				// The operator may have restored any data object to fill a gap.
+				return used[key] || hasGaps && strings.HasSuffix(key, "."+string(manifest.KindData))
+			})...)
 			return nil
 		})
 	}
@@ -120,23 +130,24 @@ func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, keys []s
 	return garbage, err
 }
 
-// referenced returns the keys of all objects that a pointer needs.
-func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metadata.TierPointer) (map[string]bool, error) {
+// referenced returns the keys of all objects that a pointer needs, and whether its manifest has placeholders.
+func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metadata.TierPointer) (used map[string]bool, hasGaps bool, err error) {
 	root, err := m.loadManifest(ctx, id, p)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	used := map[string]bool{id.Key(p.Manifest, manifest.KindRoot): true}
+	used = map[string]bool{id.Key(p.Manifest, manifest.KindRoot): true}
 	for _, page := range root.Pages {
 		used[id.Key(page.Name, manifest.KindPage)] = true
 	}
 	for o, err := range root.Objects(manifest.Above(p.Start), m.pages(ctx, id)) {
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		used[id.Key(o.Name, manifest.KindData)] = true
+		hasGaps = hasGaps || o.Placeholder()
 	}
-	return used, nil
+	return used, hasGaps, nil
 }
 
 // deleteAll deletes objects for as long as the store has the owner that it had in img. An object that cannot be

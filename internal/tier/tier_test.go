@@ -173,6 +173,74 @@ func TestBrokersMustAgreeOnTheStore(t *testing.T) {
 	}
 }
 
+func TestABrokerNeedsTheMarkersOfMostBrokers(t *testing.T) {
+	for name, test := range map[string]struct {
+		current, earlier int32 // the other brokers, by release
+		marked           []int32
+		shared           bool
+	}{
+		"a single node":                {shared: true},
+		"separate stores":              {current: 2},
+		"one of three has another":     {current: 2, marked: []int32{2}, shared: true},
+		"two stores for four brokers":  {current: 3, marked: []int32{2}},
+		"a removed broker":             {current: 1, marked: []int32{9}},
+		"the first upgraded broker":    {earlier: 2, shared: true},
+		"the second one has another":   {current: 1, earlier: 1},
+		"the second one shares it too": {current: 1, earlier: 1, marked: []int32{2}, shared: true},
+	} {
+		store := storetest.NewFaults(storetest.NewMem())
+		m := newLeader(store).m
+		c := m.o.Cluster.(*localCluster)
+		for i := range test.current + test.earlier {
+			b := &metadata.Broker{ID: 2 + i, Store: "s", Listeners: c.img.Broker(1).Listeners, Fenced: true}
+			if i < test.current {
+				b.Features = metadata.SupportedFeatures()
+			}
+			c.img, _ = c.img.Apply(c.img.Index()+1, []*metadata.Record{metadata.BrokerRecord(b)})
+		}
+		for _, id := range test.marked {
+			must(t, objectstore.PutBytes(t.Context(), store, markerKey(c.img, id), nil))
+		}
+		for range 2 {
+			if err := m.checkShared(t.Context()); (err == nil) != test.shared || m.Owned() != test.shared {
+				t.Errorf("%s: error %v, owned %t", name, err, m.Owned())
+			}
+		}
+		if puts := store.Count(storetest.Put) - int64(len(test.marked)); puts != 1 {
+			t.Errorf("%s: the broker has written its marker %d times", name, puts)
+		}
+	}
+}
+
+func TestAMendedManifestCoversTheMostOffsets(t *testing.T) {
+	v := &view{leader: &leader{}, pointer: metadata.TierPointer{Start: 5, End: 50}}
+	stored := func(version, start, end int64) candidate {
+		return v.intact(manifest.Object{Name: metadata.ObjectName{Version: version}, Extent: manifest.Extent{Start: start, End: end, Bytes: 1}})
+	}
+	missing, corrupt := candidate{stored(1, 0, 50).Object, missingWeight}, stored(1, 0, 50)
+	corrupt.weight += corruptionWeight
+	for want, candidates := range map[string][]candidate{
+		"[5-50:lost]":                 nil,
+		"[0-50:1]":                    {corrupt, stored(2, 6, 50)},
+		"[5-20:2 20-50:2]":            {corrupt, stored(2, 20, 50), stored(2, 5, 20)},
+		"[5-20:lost 20-50:2]":         {missing, stored(2, 20, 50)},
+		"[0-10:3 10-40:1 40-50:lost]": {stored(2, 0, 10), stored(3, 0, 10), stored(1, 10, 40), stored(4, 30, 50)},
+		"[0-10:1 10-30:lost 30-50:4]": {stored(1, 0, 10), stored(4, 30, 50)},
+	} {
+		var got []string
+		for _, o := range v.fillGaps(heaviestChain(candidates)) {
+			if o.Placeholder() {
+				got = append(got, fmt.Sprintf("%d-%d:lost", o.Start, o.End))
+			} else {
+				got = append(got, fmt.Sprintf("%d-%d:%d", o.Start, o.End, o.Name.Version))
+			}
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+}
+
 func TestCopyLag(t *testing.T) {
 	segments := []span{{bytesAfter: 30, retainFrom: 100}, {bytesAfter: 20, retainFrom: 200}, {bytesAfter: 10, retainFrom: 300}}
 	for _, test := range []struct {

@@ -54,17 +54,20 @@ func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	if len(v.uploaded) == 0 { // compaction has emptied the segments
 		return false, nil
 	}
-	var epochs []manifest.Epoch
-	for _, e := range v.log.Epochs() {
-		epochs = append(epochs, manifest.Epoch(e))
-	}
-	root.Append(v.uploaded, epochs)
+	root.Append(v.uploaded, v.epochs())
 	root.Producers, root.Aborted = snap.EndProducers, abortedFrom(snap, snap.End)
 	if err := v.commit(ctx, root); err != nil {
 		return false, err
 	}
 	v.uploaded = nil
 	return true, nil
+}
+
+func (v *view) epochs() (epochs []manifest.Epoch) {
+	for _, e := range v.log.Epochs() {
+		epochs = append(epochs, manifest.Epoch(e))
+	}
+	return epochs
 }
 
 // dueSegments returns the segments of the next commit.

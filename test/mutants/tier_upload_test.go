@@ -91,4 +91,44 @@ var tierUploadMutants = []mutant{
 			New:  `!slices.Contains(stored.Addresses, clientAddress(self)) && !MUTATED`,
 		}},
 	},
+	{
+		Name:  "tier-evicts-unread",
+		Bug:   "a replica deletes records whose object is missing or corrupt",
+		Tests: tests{"test/fake/objectstore": "TestLocalRetentionNeverDeletesTheLastCopy"},
+		Edits: []edit{{
+			File: "internal/tier/evict.go",
+			Old:  `m.verifyForEviction(ctx, r.id, key, o); err != nil`,
+			New:  `m.verifyForEviction(ctx, r.id, key, o); err != nil && !MUTATED`,
+		}},
+	},
+	{
+		Name:  "tier-ignores-markers",
+		Bug:   "a broker relies on a store that the others do not share",
+		Tests: tests{"test/fake/objectstore": "TestBrokersRelyOnlyOnAStoreThatTheyShare"},
+		Edits: []edit{{
+			File: "internal/tier/shared.go",
+			Old:  `if found > len(absent)`,
+			New:  `if found > len(absent) || MUTATED`,
+		}},
+	},
+	{
+		Name:  "tier-sweeps-restored-object",
+		Bug:   "the sweeper deletes a restored object before the manifest lists it again",
+		Tests: tests{"test/fake/objectstore": "TestRestoredDataObjectsReturnToTheLog"},
+		Edits: []edit{{
+			File: "internal/tier/sweep.go",
+			Old:  `used[key] || hasGaps &&`,
+			New:  `used[key] || hasGaps && !MUTATED &&`,
+		}},
+	},
+	{
+		Name:  "tier-loss-in-complete-point",
+		Bug:   "a point that lacks tiered records is called complete",
+		Tests: tests{"test/fake/objectstore": "TestALossWithoutACopyNamesItsOffsets"},
+		Edits: []edit{{
+			File: "internal/backup/audit.go",
+			Old:  `case err == nil || cut.held[p.id] == nil`,
+			New:  `case MUTATED || err == nil || cut.held[p.id] == nil`,
+		}},
+	},
 }

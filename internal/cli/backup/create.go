@@ -19,7 +19,7 @@ func (c *client) create() *cobra.Command {
 		Short: "Write a restore point now",
 		Long: "Writes a restore point, also if backup.enable is false. The first point uploads all records. The command waits\n" +
 			"until the point is in the store, or until an explicit --timeout expires.\n\n" +
-			"The exit code is 3 if the point is partial, because a partition is offline.",
+			"The exit code is 3 if the point is partial, because a partition is offline or has lost tiered records.",
 		Example: "  chronik-server backup create\n  chronik-server backup create --keep --format name --timeout 10m",
 		Args:    command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -65,7 +65,7 @@ func (c *client) createPoint(ctx context.Context, keep bool) error {
 		}
 	}})
 	if err == nil && p.Partial {
-		return command.NotFoundf("point %d has an earlier state of the partitions that are offline; check 'chronik-server cluster status'", p.ID)
+		return command.NotFoundf("point %d lacks records of partitions that are offline or have lost tiered objects; check 'chronik-server cluster status'", p.ID)
 	}
 	return err
 }

@@ -165,13 +165,14 @@ func (c *Cluster) Counter(name string) (sum float64) {
 	return sum
 }
 
-// Counter returns the value of a running node's counter without labels, or 0 if the node does not export it.
+// Counter returns the value of a running node's counter or gauge without labels, or 0 if the node does not export it.
 func (n *Node) Counter(name string) float64 {
 	families, err := n.Series().Gather()
 	Must(n.c.t, err)
 	for _, f := range families {
 		if f.GetName() == name {
-			return f.GetMetric()[0].GetCounter().GetValue()
+			m := f.GetMetric()[0]
+			return m.GetCounter().GetValue() + m.GetGauge().GetValue()
 		}
 	}
 	return 0

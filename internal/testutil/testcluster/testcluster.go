@@ -71,6 +71,8 @@ type Options struct {
 	Properties map[string]string
 	// Store is the object store of the nodes that have remote.storage.url.
 	Store objectstore.Store
+	// StoreOf, if set, replaces Store with a separate one for each node.
+	StoreOf func(node int32) objectstore.Store
 	// Source is the object store of the nodes that have restore.from.
 	Source objectstore.Store
 	// Racks are those of the nodes, in their order; nil: they have none.
@@ -399,6 +401,9 @@ func (n *Node) Start() {
 		Ready:    func(ready *node.Node) { r.node.Store(ready) },
 
 		ObjectStore: n.c.o.Store, RestoreStore: n.c.o.Source, DialSource: r.net.DialContext,
+	}
+	if n.c.o.StoreOf != nil {
+		env.ObjectStore = n.c.o.StoreOf(n.ID)
 	}
 	n.bound.Go(func() {
 		defer close(r.done)

@@ -32,6 +32,15 @@ type Object struct {
 	RetainFrom int64
 }
 
+// NewPlaceholder returns an entry for offsets whose object is lost and unknown. No object ever has its name, so readers
+// of all releases report a missing object.
+func NewPlaceholder(name metadata.ObjectName, start, end, maxTimestamp, retainFrom int64) Object {
+	return Object{Name: name, Extent: Extent{Start: start, End: end, MaxTimestamp: maxTimestamp}, Size: 1, IndexSize: 1, RetainFrom: retainFrom}
+}
+
+// Placeholder reports whether the entry is a result of NewPlaceholder. Every real object has a batch.
+func (o Object) Placeholder() bool { return o.Bytes == 0 }
+
 // Page refers to a list of objects.
 type Page struct {
 	Name metadata.ObjectName
@@ -100,6 +109,16 @@ func (r *Root) LastEpoch() int32 {
 		return -1
 	}
 	return r.Epochs[len(r.Epochs)-1].Epoch
+}
+
+// EpochAt returns the leader epoch of an offset, or -1.
+func (r *Root) EpochAt(offset int64) int32 {
+	for _, e := range slices.Backward(r.Epochs) {
+		if e.Start <= offset {
+			return e.Epoch
+		}
+	}
+	return -1
 }
 
 // Above returns a condition for Objects that matches the extents with offsets at or above start.

@@ -35,6 +35,9 @@ func (h *history) request(ctx context.Context, what cache.Range, offsets manifes
 		err = fmt.Errorf("offsets %d to %d: %w", offsets.Start, offsets.End-1, err)
 		r.metrics.errors.Inc()
 	}
+	if permanent(err) {
+		r.o.Suspect(manifest.Partition{Topic: h.log.TopicID, Index: h.log.Index}, what.Key)
+	}
 	r.failures.record(&h.log, what, err)
 	return err
 }

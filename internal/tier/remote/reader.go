@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/tier/cache"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
 // CacheDir is the name of the disk cache in the data directory.
@@ -46,9 +47,11 @@ type Options struct {
 	Readers func() int
 	// BytesPerSecond returns the current quota for downloads of blocks.
 	BytesPerSecond func() int64
-	Memory         *memory.Account
-	Logger         *slog.Logger
-	Registerer     prometheus.Registerer
+	// Suspect is told of each object that is missing or corrupt. It must not block.
+	Suspect    func(id manifest.Partition, key string)
+	Memory     *memory.Account
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
 }
 
 // Reader serves the remote records of all partitions of a node.

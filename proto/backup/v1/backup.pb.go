@@ -356,7 +356,9 @@ type Task struct {
 	// A small rewrite may share an object. Version 0.4.0 ignores it.
 	Pack bool `protobuf:"varint,8,opt,name=pack,proto3" json:"pack,omitempty"`
 	// If not 0, the offset at which a rewrite ends. Version 0.4.0 ignores it.
-	Until         int64 `protobuf:"varint,9,opt,name=until,proto3" json:"until,omitempty"`
+	Until int64 `protobuf:"varint,9,opt,name=until,proto3" json:"until,omitempty"`
+	// The coordinator cannot find some tiered objects of the partition, so the leader should look for them too.
+	CheckTiered   bool `protobuf:"varint,15,opt,name=check_tiered,json=checkTiered,proto3" json:"check_tiered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -454,6 +456,13 @@ func (x *Task) GetUntil() int64 {
 	return 0
 }
 
+func (x *Task) GetCheckTiered() bool {
+	if x != nil {
+		return x.CheckTiered
+	}
+	return false
+}
+
 type UploadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each task.
@@ -512,7 +521,9 @@ type Result struct {
 	// The size of a compacted log on disk, and 0 for other logs.
 	CompactedBytes int64 `protobuf:"varint,6,opt,name=compacted_bytes,json=compactedBytes,proto3" json:"compacted_bytes,omitempty"`
 	// The offset up to which the log is compacted.
-	CleanPoint    int64 `protobuf:"varint,7,opt,name=clean_point,json=cleanPoint,proto3" json:"clean_point,omitempty"`
+	CleanPoint int64 `protobuf:"varint,7,opt,name=clean_point,json=cleanPoint,proto3" json:"clean_point,omitempty"`
+	// Names the tiered records that neither the store nor the leader has.
+	TieredLoss    string `protobuf:"bytes,15,opt,name=tiered_loss,json=tieredLoss,proto3" json:"tiered_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,6 +605,13 @@ func (x *Result) GetCleanPoint() int64 {
 		return x.CleanPoint
 	}
 	return 0
+}
+
+func (x *Result) GetTieredLoss() string {
+	if x != nil {
+		return x.TieredLoss
+	}
+	return ""
 }
 
 type CreateRequest struct {
@@ -745,7 +763,7 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\fcompacted_to\x18\x06 \x01(\x03R\vcompactedTo\"Z\n" +
 	"\rUploadRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12-\n" +
-	"\x05tasks\x18\x02 \x03(\v2\x17.chronik.backup.v1.TaskR\x05tasks\"\x98\x02\n" +
+	"\x05tasks\x18\x02 \x03(\v2\x17.chronik.backup.v1.TaskR\x05tasks\"\xbb\x02\n" +
 	"\x04Task\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -755,9 +773,10 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\x03cut\x18\x06 \x01(\v2\x17.chronik.backup.v1.HeldR\x03cut\x12\x18\n" +
 	"\arewrite\x18\a \x01(\bR\arewrite\x12\x12\n" +
 	"\x04pack\x18\b \x01(\bR\x04pack\x12\x14\n" +
-	"\x05until\x18\t \x01(\x03R\x05until\"E\n" +
+	"\x05until\x18\t \x01(\x03R\x05until\x12!\n" +
+	"\fcheck_tiered\x18\x0f \x01(\bR\vcheckTiered\"E\n" +
 	"\x0eUploadResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.chronik.backup.v1.ResultR\aresults\"\x8e\x02\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.chronik.backup.v1.ResultR\aresults\"\xaf\x02\n" +
 	"\x06Result\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x1c\n" +
 	"\trestarted\x18\x02 \x01(\bR\trestarted\x127\n" +
@@ -766,7 +785,9 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\abacklog\x18\x05 \x01(\x03R\abacklog\x12'\n" +
 	"\x0fcompacted_bytes\x18\x06 \x01(\x03R\x0ecompactedBytes\x12\x1f\n" +
 	"\vclean_point\x18\a \x01(\x03R\n" +
-	"cleanPoint\"\x0f\n" +
+	"cleanPoint\x12\x1f\n" +
+	"\vtiered_loss\x18\x0f \x01(\tR\n" +
+	"tieredLoss\"\x0f\n" +
 	"\rCreateRequest\"\x0f\n" +
 	"\rStatusRequest\"K\n" +
 	"\x0eStatusResponse\x12#\n" +

@@ -45,6 +45,7 @@ func TestADownloadResumesAfterFailures(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		backups := newStore("backups")
 		c := start(t, setup{store: backups, Options: testcluster.Options{Nodes: 3, Flush: time.Millisecond}})
+		c.set("remote.storage.scrub.bytes.per.second", "0") // only the restore reads
 		c.CreateTopic("t", 1, 3, "min.insync.replicas=2", "write.caching=true")
 		producer, keys := c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression())), numbered(20)
 		for _, key := range keys {

@@ -1,0 +1,92 @@
+package storage
+
+import (
+	"fmt"
+	"sync/atomic"
+)
+
+// The tiered end shows that records were uploaded once, not that the store still has them. So nothing in this package
+// deletes such records on its own. Local retention, a full disk and corruption only request an eviction. Tiered
+// storage reads the records back from the store, and then calls Evict.
+
+// eviction is a request to raise the local start.
+type eviction struct {
+	start  int64
+	reason string
+}
+
+// evictions are the open requests of a log.
+type evictions struct {
+	expired atomic.Pointer[eviction] // each run of retention replaces it
+	urgent  atomic.Pointer[eviction] // for space or because of corruption
+}
+
+// OnEviction registers a function that is called when a log requests an eviction. It must precede Run, and f must
+// not block.
+func (d *Directory) OnEviction(f func()) { d.onEviction = f }
+
+func (l *Log) requestEviction(slot *atomic.Pointer[eviction], e eviction) {
+	slot.Store(&e)
+	if e.start > l.LocalStart() && l.dir.onEviction != nil {
+		l.dir.onEviction()
+	}
+}
+
+func (l *Log) requestUrgentEviction(e eviction) {
+	if old := l.evictions.urgent.Load(); old != nil && old.start > e.start {
+		e = *old
+	}
+	l.requestEviction(&l.evictions.urgent, e)
+}
+
+// requestedEviction returns the request that reaches furthest.
+func (l *Log) requestedEviction() (furthest eviction) {
+	for _, e := range []*eviction{l.evictions.expired.Load(), l.evictions.urgent.Load()} {
+		if e != nil && e.start > furthest.start {
+			furthest = *e
+		}
+	}
+	return furthest
+}
+
+// EvictionEnd returns the offset below which the log wants to delete its uploaded records. There are none unless it
+// exceeds the local start.
+func (l *Log) EvictionEnd() int64 { return min(l.requestedEviction().start, l.TieredEnd()) }
+
+// Evict performs the requested eviction, as far as the caller has just read the records from the store. A partial
+// eviction ends at a segment boundary, because the rest of a segment frees no space.
+func (l *Log) Evict(verified int64) error {
+	e := l.requestedEviction()
+	l.maint.Lock()
+	if bound := min(verified, l.evictable()); bound < e.start {
+		e.start = l.SegmentStart(bound)
+	}
+	if err := l.Err(); err != nil || e.start <= l.LocalStart() {
+		l.maint.Unlock()
+		return err
+	}
+	raised := l.raise(e.start)
+	l.maint.Unlock()
+	if err := l.dir.checkpoints.save(true); err != nil { // retention deletes the files later
+		return fmt.Errorf("%w: %s: persist local start offset %d: %w", ErrStorage, l.id, e.start, err)
+	}
+	if err := l.endTrim(raised, e.reason); err != nil {
+		return err
+	}
+	l.dir.logger.Info("deleted local copies of uploaded segments", "log", l.id.String(), "local_start", e.start, "reason", e.reason)
+	return nil
+}
+
+// localRetentionStart is retentionStart, but turns the deletion of uploaded records into a request.
+func (l *Log) localRetentionStart(now int64) (int64, string) {
+	tiered := l.Options().Tiered
+	start, reason := l.retentionStart(now)
+	if !tiered && !l.Options().Tiered {
+		return start, reason
+	}
+	l.requestEviction(&l.evictions.expired, eviction{start, reason})
+	if segments := *l.segments.Load(); reason != "" && len(segments) > 1 && segments[1].base <= l.LocalStart() {
+		return l.LocalStart(), deletedByStart
+	}
+	return 0, ""
+}

@@ -1,0 +1,177 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// An audit finds the missing and corrupt objects of a partition, and uploads again what this replica has. Leaders, and
+// followers with uploaded records on disk, audit once per sweep interval. A suspicion causes an audit immediately.
+
+const auditWorkers = 4
+
+// Suspect requests an audit of a partition. If key is not empty, the audit reads that data object. It does not block.
+func (m *Manager) Suspect(id manifest.Partition, key string) {
+	if m.ledger.suspect(id, key) {
+		signal(m.auditNow)
+	}
+}
+
+// ScrubBytes returns how much a broker may read per sweep interval to find corrupt objects.
+func (m *Manager) ScrubBytes() int64 {
+	const unlimited = 1 << 61 // leaves room for sums
+	return int64(min(float64(m.o.Settings().ScrubBytesPerSecond)*m.sweepInterval().Seconds(), unlimited))
+}
+
+func (m *Manager) runAudits(ctx context.Context) {
+	var credit atomic.Int64 // of the scrub, in bytes; a large object leaves a debt
+	for last := time.Now(); clock.Sleep(ctx, minCheckInterval) == nil; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.auditNow:
+		case <-time.After(m.checkInterval() - minCheckInterval):
+		}
+		if !m.Owned() {
+			continue
+		}
+		credit.Store(min(credit.Load(), 0))
+		periodic := time.Since(last) >= m.sweepInterval()
+		if periodic {
+			last = time.Now()
+			credit.Add(m.ScrubBytes())
+			m.ledger.forgetSpares()
+		}
+		err := m.auditDue(ctx, m.auditAll.Swap(false) || periodic, &credit)
+		if ctx.Err() == nil && m.auditFailure.record(err) {
+			m.o.Logger.Warn("cannot check or repair tiered objects; retrying", "store", m.o.Location, "error", err)
+		}
+	}
+}
+
+// auditDue audits the suspected partitions, and optionally all others.
+func (m *Manager) auditDue(ctx context.Context, all bool, credit *atomic.Int64) error {
+	suspects, logs := m.ledger.takeDue(), slices.Clone(m.o.Replicas.Directory().Logs())
+	rand.Shuffle(len(logs), func(i, j int) { logs[i], logs[j] = logs[j], logs[i] }) // the first ones use the credit
+	audited := map[manifest.Partition]bool{}
+	var workers errgroup.Group
+	workers.SetLimit(auditWorkers)
+	for _, log := range logs {
+		r, ok := m.auditable(log)
+		if !ok {
+			continue
+		}
+		audited[r.id] = true
+		keys, suspected := suspects[r.id]
+		if !suspected && !(all && (r.leads || log.LocalStart() < r.pointer.End)) {
+			continue
+		}
+		workers.Go(func() error {
+			if err := m.audit(ctx, log, keys, credit); err != nil {
+				m.ledger.retry(r.id, keys)
+				return fmt.Errorf("%s-%d: %w", log.ID().Topic, r.id.Index, err)
+			}
+			return nil
+		})
+	}
+	err := workers.Wait()
+	m.ledger.keepOnly(audited)
+	return err
+}
+
+// auditable excludes partitions that borrow objects. The original of a fork deletes those routinely; see recoverFork.
+func (m *Manager) auditable(log *storage.Log) (replicaLog, bool) {
+	r, tiered := m.replicaOf(log)
+	return r, tiered && !r.pointer.Borrows(r.cluster)
+}
+
+func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string, credit *atomic.Int64) error {
+	r, ok := m.auditable(log)
+	if !ok {
+		return nil
+	}
+	s, err := m.survey(ctx, r.id, r.pointer)
+	if err != nil {
+		return err
+	}
+	unread := m.scrub(ctx, r, s, suspects, credit)
+	if len(s.faults) > 0 {
+		if err := m.confirmFaults(ctx, r, s); err != nil {
+			return err
+		}
+	}
+	if m.ledger.record(r, s.faults, m.checkInterval()) {
+		m.o.Logger.Warn("tiered objects are missing or corrupt", "topic", log.ID().Topic, "partition", r.id.Index,
+			"objects", len(s.faults), "first", s.faults[0].key)
+	}
+	if len(s.faults) == 0 {
+		return unread
+	}
+	remaining, err := m.reuploadAll(ctx, r, s)
+	m.ledger.record(r, remaining, m.checkInterval())
+	if l := (*m.leaders.Load())[r.id]; l != nil && len(remaining) > 0 {
+		l.mendDue.Store(true)
+		signal(m.scheduleNow)
+	}
+	return cmp.Or(err, unread)
+}
+
+// scrub reads the suspected objects, and on the leader some random ones. It also reads the objects that are recorded as
+// corrupt, which the operator may have restored. It continues after a failure of the store.
+func (m *Manager) scrub(ctx context.Context, r replicaLog, s *survey, suspects []string, credit *atomic.Int64) (failure error) {
+	s.faults = slices.DeleteFunc(s.faults, func(f fault) bool {
+		if f.kind != manifest.KindData || s.sizes[f.key] != f.Size || (storedObject{ctx, m, f.key}).verify(f.Object) != nil {
+			return false
+		}
+		_ = m.delete(ctx, f.key+corruptSuffix) // or else each audit reads the object again
+		return true
+	})
+	for _, i := range rand.Perm(len(s.objects)) {
+		o := s.objects[i]
+		key := r.id.Key(o.Name, manifest.KindData)
+		if !slices.Contains(suspects, key) {
+			if !r.leads || credit.Load() <= 0 {
+				continue
+			}
+			credit.Add(-o.Size)
+		}
+		if err := (storedObject{ctx, m, key}).verify(o); isCorrupt(err) {
+			s.faults = append(s.faults, fault{o, manifest.KindData, key, true})
+		} else {
+			failure = cmp.Or(failure, err)
+		}
+	}
+	slices.SortFunc(s.faults, func(a, b fault) int { return cmp.Compare(a.Start, b.Start) })
+	return failure
+}
+
+// confirmFaults drops the faults that have another explanation: the sweeper has deleted what a newer pointer does not
+// need, or this broker looks at the wrong store.
+func (m *Manager) confirmFaults(ctx context.Context, r replicaLog, s *survey) error {
+	if err := m.checkShared(ctx); err != nil {
+		return interrupted(err) // the owner check reports it
+	}
+	if _, err := m.currentImage(ctx); err != nil {
+		return err
+	}
+	now, ok := m.auditable(r.log)
+	replaced := now.pointer.Manifest != r.pointer.Manifest
+	s.faults = slices.DeleteFunc(s.faults, func(f fault) bool {
+		return !ok || f.End <= now.pointer.Start || replaced && f.kind == manifest.KindRoot
+	})
+	if ok && replaced {
+		m.ledger.retry(r.id, nil)
+	}
+	return nil
+}

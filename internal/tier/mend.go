@@ -1,0 +1,231 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sort"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
+)
+
+// Data objects describe themselves, so the leader can build a manifest from a listing. That replaces a lost root or
+// page, and adds spares and objects that the operator has restored. Offsets without an object get a placeholder, so
+// that they remain an error instead of a gap that consumers skip.
+
+const describeWorkers = 8
+
+// candidate is an object that a new manifest may list.
+type candidate struct {
+	manifest.Object
+	weight int64
+}
+
+// The weight of an intact object is proportional to its offsets. A corrupt one yields only to a complete replacement.
+// A missing one yields to any, but is better than a placeholder, because it may return.
+const (
+	weightPerOffset  = 4
+	corruptionWeight = -2
+	missingWeight    = 1
+)
+
+// mend commits a better manifest, if an audit has requested that and there is one.
+func (v *view) mend(ctx context.Context) (worked bool, err error) {
+	if !v.mendDue.Swap(false) || v.pointer.Empty() || v.pointer.Adopting || v.pointer.Borrows(v.cluster) {
+		return false, nil
+	}
+	defer func() {
+		if err != nil {
+			v.mendDue.Store(true)
+		}
+	}()
+	s, err := v.m.survey(ctx, v.id, v.pointer)
+	if err != nil || len(s.faults) == 0 {
+		return false, err
+	}
+	listed := v.listedCandidates(s)
+	unlisted, err := v.unlistedCandidates(ctx, s, listed)
+	if err != nil {
+		return false, err
+	}
+	chosen := heaviestChain(append(unlisted, listed...))
+	readable := !slices.ContainsFunc(s.faults, func(f fault) bool { return f.kind != manifest.KindData })
+	if readable && totalWeight(chosen) <= totalWeight(listed) {
+		return false, nil
+	}
+	root, err := v.rootWith(s.root, v.fillGaps(chosen))
+	if err != nil {
+		return false, err
+	}
+	if err := v.m.checkShared(ctx); err != nil {
+		return false, interrupted(err) // the owner check reports it
+	}
+	if err := v.commit(ctx, root); err != nil {
+		return false, err
+	}
+	v.described = nil
+	v.m.o.Logger.Info("rebuilt the manifest from the objects in the store", "topic", v.topic, "partition", v.id.Index)
+	v.m.ledger.retry(v.id, nil)
+	signal(v.m.auditNow)
+	return true, nil
+}
+
+func (v *view) intact(o manifest.Object) candidate {
+	return candidate{o, weightPerOffset * (o.End - max(o.Start, v.pointer.Start))}
+}
+
+// listedCandidates returns the entries of the current manifest that are readable and no placeholders.
+func (v *view) listedCandidates(s *survey) (listed []candidate) {
+	for _, o := range s.objects {
+		listed = append(listed, v.intact(o))
+	}
+	for _, f := range s.faults {
+		switch {
+		case f.kind != manifest.KindData || f.Placeholder():
+		case f.corrupt:
+			listed = append(listed, candidate{f.Object, v.intact(f.Object).weight + corruptionWeight})
+		default:
+			listed = append(listed, candidate{f.Object, missingWeight})
+		}
+	}
+	return listed
+}
+
+// unlistedCandidates returns the other data objects with tiered records of this log.
+func (v *view) unlistedCandidates(ctx context.Context, s *survey, listed []candidate) (unlisted []candidate, err error) {
+	known := map[string]bool{}
+	for _, c := range listed {
+		known[v.id.Key(c.Name, manifest.KindData)] = true
+	}
+	if err := v.describeAll(ctx, s, known); err != nil {
+		return nil, err
+	}
+	for key, o := range v.described {
+		// An object was never committed if a later leader has written other records at its offsets.
+		replaced := v.log.EpochAt(o.End-1) > o.Name.Epoch
+		if known[key] || s.sizes[key] != o.Size || o.End <= v.pointer.Start || o.End > v.pointer.End || replaced {
+			continue
+		}
+		c := v.intact(o)
+		if s.has(key + corruptSuffix) {
+			c.weight += corruptionWeight
+		}
+		unlisted = append(unlisted, c)
+	}
+	return unlisted, nil
+}
+
+// describeAll adds the unknown data objects of a listing to v.described, except those with a corrupt footer.
+func (v *view) describeAll(ctx context.Context, s *survey, known map[string]bool) error {
+	if v.described == nil {
+		v.described = map[string]manifest.Object{}
+	}
+	var unknown []string
+	for key := range s.sizes {
+		if _, described := v.described[key]; !described && !known[key] {
+			unknown = append(unknown, key)
+		}
+	}
+	var mu sync.Mutex
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(describeWorkers)
+	for _, key := range unknown {
+		_, name, kind, ok := manifest.ParseKey(v.cluster, key)
+		if !ok || kind != manifest.KindData {
+			continue
+		}
+		workers.Go(func() error {
+			x, err := object.ReadIndex(storedObject{ctx, v.m, key}, s.sizes[key])
+			if isCorrupt(err) {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			o := manifest.Object{
+				Name: name, Size: x.Size, IndexSize: x.FooterSize, RetainFrom: v.pointer.RetainFrom,
+				Extent: manifest.Extent{Start: x.Base, End: x.End, Bytes: x.Size - x.FooterSize, MaxTimestamp: x.MaxTimestamp},
+			}
+			if x.MaxTimestamp >= 0 {
+				o.RetainFrom = min(o.RetainFrom, x.MaxTimestamp)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			v.described[key] = o
+			return nil
+		})
+	}
+	return workers.Wait()
+}
+
+func totalWeight(candidates []candidate) (total int64) {
+	for _, c := range candidates {
+		total += c.weight
+	}
+	return total
+}
+
+// heaviestChain returns the candidates that do not overlap and have the greatest weight together, in offset order.
+// Among equal objects, it prefers the newest.
+func heaviestChain(all []candidate) (chain []candidate) {
+	slices.SortFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.End, b.End), cmp.Compare(b.Name.Version, a.Name.Version), cmp.Compare(b.Name.Epoch, a.Name.Epoch))
+	})
+	preceding := func(c candidate) int { return sort.Search(len(all), func(i int) bool { return all[i].End > c.Start }) }
+	best := make([]int64, len(all)+1) // the weight that the first n candidates can reach
+	for i, c := range all {
+		best[i+1] = max(best[i], best[preceding(c)]+c.weight)
+	}
+	for n := len(all); n > 0; {
+		if best[n] == best[n-1] {
+			n--
+			continue
+		}
+		chain = append(chain, all[n-1])
+		n = preceding(all[n-1])
+	}
+	slices.Reverse(chain)
+	return chain
+}
+
+// fillGaps returns the objects of a chain, with placeholders for the other offsets of the pointer. A placeholder takes
+// its times from the next object.
+func (v *view) fillGaps(chain []candidate) (objects []manifest.Object) {
+	next := v.pointer.Start
+	for _, c := range chain {
+		if next < c.Start {
+			objects = append(objects, manifest.NewPlaceholder(v.newName(), next, c.Start, c.MaxTimestamp, c.RetainFrom))
+		}
+		objects, next = append(objects, c.Object), c.End
+	}
+	if p := v.pointer; next < p.End {
+		objects = append(objects, manifest.NewPlaceholder(v.newName(), next, p.End, p.MaxTimestamp, p.RetainFrom))
+	}
+	return objects
+}
+
+// rootWith returns a root that lists other objects. Without the old root, its state comes from the log.
+func (v *view) rootWith(old *manifest.Root, objects []manifest.Object) (*manifest.Root, error) {
+	if old != nil {
+		old.Pages, old.Tail = nil, objects
+		return old, nil
+	}
+	if v.lastStable < v.pointer.End {
+		return nil, interrupted(errors.New("the last stable offset has not reached the tiered end"))
+	}
+	snap, err := v.log.Snapshot(v.pointer.End, v.pointer.End)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Release()
+	root := &manifest.Root{
+		Start: v.pointer.Start, RetainFrom: v.pointer.RetainFrom, Producers: snap.EndProducers, Aborted: abortedFrom(snap, snap.End),
+	}
+	root.Append(objects, v.epochs())
+	return root, nil
+}

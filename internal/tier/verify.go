@@ -1,0 +1,83 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
+)
+
+// verifyBytes is the size of one request of a verification.
+const verifyBytes = 4 << 20
+
+// isFault reports whether an error means that an object is missing or corrupt, as opposed to a failure of the store.
+func isFault(err error) bool {
+	faults := []error{objectstore.ErrNotFound, objectstore.ErrTruncated, object.ErrCorrupt, manifest.ErrCorrupt}
+	return slices.ContainsFunc(faults, func(target error) bool { return errors.Is(err, target) })
+}
+
+// isCorrupt is isFault for an object that the store has listed.
+func isCorrupt(err error) bool { return isFault(err) && !errors.Is(err, objectstore.ErrNotFound) }
+
+// storedObject is an io.ReaderAt that sends one request for each read.
+type storedObject struct {
+	ctx context.Context
+	m   *Manager
+	key string
+}
+
+// ReadAt implements io.ReaderAt.
+func (s storedObject) ReadAt(p []byte, off int64) (int, error) {
+	err := s.m.request(s.ctx, opGet, func(ctx context.Context) error { return objectstore.ReadAt(ctx, s.m.o.Store, s.key, p, off) })
+	if err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// verifyFooter returns the index of a data object, if the store has one that matches the manifest.
+func (s storedObject) verifyFooter(o manifest.Object) (*object.Index, error) {
+	footer := make([]byte, o.IndexSize)
+	if _, err := s.ReadAt(footer, o.Size-o.IndexSize); err != nil {
+		return nil, err
+	}
+	index, err := object.DecodeFooter(footer)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.key, err)
+	}
+	if index.End != o.End || index.Size != o.Size {
+		return nil, fmt.Errorf("%s: %w: its footer describes %d bytes with offsets %d to %d", s.key, object.ErrCorrupt, index.Size, index.Base, index.End-1)
+	}
+	return index, nil
+}
+
+// verify reads a whole data object, and checks its checksums.
+func (s storedObject) verify(o manifest.Object) error {
+	index, err := s.verifyFooter(o)
+	if err != nil {
+		return err
+	}
+	var buffer []byte
+	for chunks := index.Chunks; len(chunks) > 0; {
+		start, n := chunks[0].Pos, 1
+		for n < len(chunks) && chunks[n].Pos-start < verifyBytes {
+			n++
+		}
+		size := chunks[n-1].Pos + chunks[n-1].Size - start
+		buffer = slices.Grow(buffer[:0], int(size))[:size]
+		if _, err := s.ReadAt(buffer, start); err != nil {
+			return err
+		}
+		for _, c := range chunks[:n] {
+			if err := c.Verify(object.Checksum(0, buffer[c.Pos-start:][:c.Size])); err != nil {
+				return fmt.Errorf("%s: %w", s.key, err)
+			}
+		}
+		chunks = chunks[n:]
+	}
+	return nil
+}
