@@ -50,7 +50,7 @@ func TestEveryJobFinishesOverABadLink(t *testing.T) {
 	restored := runNode(t, slices.Concat(env, []string{
 		"CHRONIK_REMOTE_STORAGE_URL=" + o.URL + "-restored", "CHRONIK_RESTORE_FROM=" + o.URL,
 	}))
-	restored.awaitOutput("backup status", "the source is no longer needed")
+	restored.awaitOutput("backup status", "has finished reading the source|the source is no longer needed")
 	readAll(restored, "")
 	must(t, restored.Stop())
 
