@@ -27,6 +27,7 @@ var envelopeOperations = map[string]envelopeOperation{
 	"finish_import": {acl.Alter, (*Broker).finishImport},
 
 	"restore_topic":     {acl.Alter, (*Broker).restoreTopic},
+	"skip_lost":         {acl.Alter, (*Broker).skipLost},
 	"describe_restores": {acl.Describe, (*Broker).describeRestores},
 	"backup_status":     {acl.Describe, (*Broker).backupStatus},
 	"list_backups":      {acl.Describe, (*Broker).listBackups},

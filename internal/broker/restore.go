@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +21,8 @@ type Restores interface {
 	Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*clusterv1.RestoreTopic, *adminv1.RestoreTopicResponse, error)
 	// Describe returns the state of a topic that has a metadata.Restore.
 	Describe(t *metadata.Topic) *adminv1.TopicRestore
+	// SkipLost lets the restore of a partition that this broker leads continue without lost ranges.
+	SkipLost(t *metadata.Topic, partition int32, ranges []*adminv1.LostRange) error
 }
 
 // restoreTopic responds when the topic exists. Its leaders download the records afterward.
@@ -71,17 +74,48 @@ func omitDeniedGroups(s *session, result *adminv1.RestoreTopicResponse) {
 	result.DeniedGroups = int32(len(denied))
 }
 
-// describeRestores returns the topics that are being restored, or whose retention is still paused.
+// describeRestores returns the topics that are being restored or copied, or whose retention is still paused.
 func (b *Broker) describeRestores(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
 	result, now := &adminv1.DescribeRestoresResponse{}, b.opts.Clock.NowMillis()
 	for t := range b.ctl.Image().Topics() {
 		if t.Restore == nil || b.opts.Restores == nil || !c.session.allowed(acl.Describe, acl.Topic, t.Name) {
 			continue
 		}
-		if status := b.opts.Restores.Describe(t); t.Restore.Active() || now < status.GetRetentionResumesMs() {
+		status := b.opts.Restores.Describe(t)
+		if t.Restore.Active() || len(status.GetCopying()) > 0 || now < status.GetRetentionResumesMs() {
 			result.Topics = append(result.Topics, status)
 		}
 	}
 	slices.SortFunc(result.Topics, func(a, b *adminv1.TopicRestore) int { return strings.Compare(a.GetTopic(), b.GetTopic()) })
 	return &adminv1.Response{Result: &adminv1.Response_DescribeRestores{DescribeRestores: result}}, nil
+}
+
+// skipLost records the operator's consent to the loss of records. It stops at the first partition that it rejects.
+func (b *Broker) skipLost(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	for _, p := range req.GetSkipLost().GetPartitions() {
+		var t *metadata.Topic
+		if id := p.GetTopicId(); len(id) == len(metadata.ID{}) {
+			t = b.ctl.Image().TopicByID(metadata.ID(id))
+		}
+		if t == nil || t.Restore == nil || b.opts.Restores == nil || !c.session.allowed(acl.Describe, acl.Topic, t.Name) {
+			return nil, metadata.Errorf(codeInvalidRequest, "node %d is not restoring the topic; run the command again", b.opts.NodeID)
+		}
+		if err := b.opts.Restores.SkipLost(t, p.GetPartition(), p.GetRanges()); err != nil {
+			return nil, err
+		}
+		for _, r := range p.GetRanges() {
+			c.session.auditCallback(change{action: "skip lost records", name: t.Name, op: acl.Alter, on: acl.Cluster, more: []string{
+				"partition", fmt.Sprint(p.GetPartition()), "offsets", describeLost(r),
+			}})(nil)
+		}
+	}
+	return &adminv1.Response{}, nil
+}
+
+func describeLost(r *adminv1.LostRange) string {
+	offsets := fmt.Sprintf("%d to %d", r.GetStart(), r.GetEnd()-1)
+	if r.GetTopic() == "" {
+		return offsets
+	}
+	return fmt.Sprintf("%s of %s-%d", offsets, r.GetTopic(), r.GetPartition())
 }

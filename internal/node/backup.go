@@ -18,7 +18,7 @@ func (n *Node) buildBackup() {
 
 		Clock: n.env.Clock, Logger: n.loggers.Logger("backup"), Registerer: n.env.Registry,
 	}
-	if n.tier == nil {
+	if n.store == nil {
 		n.backup = backup.New(o)
 		return
 	}

@@ -9,7 +9,7 @@ import (
 // buildRemoteReads lets the partitions read from the store.
 func (n *Node) buildRemoteReads() (err error) {
 	n.remote, err = remote.Open(remote.Options{
-		Store: n.store, FS: n.env.FS, CacheDir: filepath.Join(n.dir.path, remote.CacheDir),
+		Store: n.archive, FS: n.env.FS, CacheDir: filepath.Join(n.dir.path, remote.CacheDir),
 		CacheBytes:     n.cfg.Tiering.CacheBytes,
 		Readers:        func() int { return int(n.live.Config().Tiering.Readers) },
 		BytesPerSecond: func() int64 { return n.live.Config().Tiering.FetchBytesPerSecond },

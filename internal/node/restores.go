@@ -18,6 +18,9 @@ func (n *Node) buildRestores() {
 		Clock: n.env.Clock, Logger: n.loggers.Logger("backup"),
 	})
 	n.cluster.Subscribe(n.restores)
+	if n.tier != nil {
+		n.tier.SetConsent(n.restores.Consents)
+	}
 }
 
 func (n *Node) restorePause() time.Duration { return n.live.Config().Backup.RestorePause }

@@ -3,33 +3,41 @@ package node
 import (
 	"errors"
 	"io"
+	"path/filepath"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/tier"
+	"github.com/chronik-stream/chronik/internal/tier/remote"
 )
 
-// buildTier creates the parts of tiered storage, if the node is a broker with an object store.
+// buildTier creates the parts of tiered storage, if the node is a broker with an object store, or with the source of a
+// restore, whose tiered records it then only reads.
 func (n *Node) buildTier() error {
 	options, unavailable := n.cfg.Tiering.Store()
-	if n.roles() == metadata.ControllerOnly {
+	var location string
+	switch {
+	case n.roles() == metadata.ControllerOnly:
 		return nil
-	}
-	if unavailable != nil {
+	case unavailable == nil:
+		own, release, err := n.openStore(options, n.env.ObjectStore)
+		if err != nil {
+			return err
+		}
+		n.releaseStores = append(n.releaseStores, release)
+		n.buildArchive(own)
+		n.store, location = n.archive, options.Location()
+	default:
 		n.buildArchive(nil)
-		return nil
+		if n.cfg.Restore.Source.URL == "" {
+			return nil
+		}
 	}
-	own, release, err := n.openStore(options, n.env.ObjectStore)
-	if err != nil {
-		return err
-	}
-	n.releaseStores = append(n.releaseStores, release)
-	n.buildArchive(own)
-	n.store = n.archive
 	n.tier = tier.New(tier.Options{
-		NodeID: n.cfg.NodeID, Store: n.store, Location: options.Location(), Cluster: n.cluster, Replicas: n.replicas,
+		NodeID: n.cfg.NodeID, Store: n.archive, Location: location, Cluster: n.cluster, Replicas: n.replicas,
+		FS: n.env.FS, SpoolDir: filepath.Join(n.dir.path, remote.CacheDir, "copies"), // which starts empty
 		Settings: func() config.Tiering { return n.live.Config().Tiering },
 		Clock:    n.env.Clock, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,
 	})

@@ -4,21 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"slices"
-	"sync"
 
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
-	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // A fork starts with the pointers of its original, which does not know of it and continues to delete objects. The
 // fork therefore copies them to its own prefix, the oldest first.
 
-// copyBorrowed copies the next objects of the original, and commits them.
+// copyBorrowed copies the next objects of the original, and commits them, also if a later one fails.
 func (v *view) copyBorrowed(ctx context.Context) (worked bool, err error) {
 	if !v.borrows() {
 		return false, nil
@@ -39,14 +34,19 @@ func (v *view) copyBorrowed(ctx context.Context) (worked bool, err error) {
 		}
 	}
 	var copied int64
+	var failed error
 	for i, o := range objects {
 		if o.End <= from || o.Start >= root.BorrowedEnd || copied >= objectBytes {
 			continue
 		}
-		if objects[i].Name, err = v.copyObject(ctx, v.id, o); err != nil {
-			return false, err
+		o, failed = v.copyObject(ctx, v.id, o, root.Start)
+		if failed != nil {
+			break
 		}
-		root.BorrowedStart, copied = o.End, copied+o.Size
+		objects[i], root.BorrowedStart, copied = o, o.End, copied+o.Size
+	}
+	if copied == 0 && failed != nil {
+		return false, failed
 	}
 	if page >= 0 {
 		if root.Pages[page], err = v.putPage(ctx, objects); err != nil {
@@ -62,47 +62,6 @@ func (v *view) copyBorrowed(ctx context.Context) (worked bool, err error) {
 func (v *view) borrows() bool {
 	s := v.summary.Load()
 	return !v.pointer.Empty() && (v.pointer.Manifest.Cluster != v.cluster || s != nil && s.borrows)
-}
-
-// copyObject copies a data object of the partition from. It rejects a corrupt one, which the operator can replace
-// only while the original is still in use.
-func (v *view) copyObject(ctx context.Context, from manifest.Partition, o manifest.Object) (metadata.ObjectName, error) {
-	name, store := v.newName(), v.m.o.Store
-	if err := v.m.request(ctx, opGet, func(ctx context.Context) error { return v.verifyObject(ctx, from, o) }); err != nil {
-		return name, fmt.Errorf("object %s: %w", from.Key(o.Name, manifest.KindData), err)
-	}
-	return name, v.m.putData(ctx, o.Size, func(ctx context.Context) error {
-		src := v.download(ctx, from, o)
-		defer src.close()
-		if err := src.seek(0); err != nil {
-			return err
-		}
-		return store.Put(ctx, v.id.Key(name, manifest.KindData), io.NewSectionReader(src, 0, o.Size), o.Size)
-	})
-}
-
-func (v *view) verifyObject(ctx context.Context, from manifest.Partition, o manifest.Object) error {
-	src := v.download(ctx, from, o)
-	defer src.close()
-	footer := make([]byte, o.IndexSize)
-	if _, err := src.ReadAt(footer, o.Size-o.IndexSize); err != nil {
-		return err
-	}
-	index, err := object.DecodeFooter(footer)
-	if err != nil {
-		return err
-	}
-	var p []byte
-	for _, c := range index.Chunks {
-		p = slices.Grow(p[:0], int(c.Size))[:c.Size]
-		if _, err := src.ReadAt(p, c.Pos); err != nil {
-			return err
-		}
-		if err := c.Verify(object.Checksum(0, p)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // recoverFork handles a missing object. If the original of a fork has deleted it, the manifest is rebuilt.
@@ -138,49 +97,4 @@ func (v *view) recoverFork(ctx context.Context, cause error) error {
 		return v.lost(min(end, v.log.LocalStart()), cause)
 	}
 	return v.commitSalvaged(ctx, root)
-}
-
-// download is an io.ReaderAt on an object, which needs one request for each sequential pass.
-type download struct {
-	open func(off int64) (io.ReadCloser, error)
-
-	mu   sync.Mutex
-	body io.ReadCloser
-	off  int64
-}
-
-func (v *view) download(ctx context.Context, from manifest.Partition, o manifest.Object) *download {
-	return &download{open: func(off int64) (io.ReadCloser, error) {
-		return v.m.o.Store.Get(ctx, from.Key(o.Name, manifest.KindData), off, o.Size-off)
-	}}
-}
-
-// ReadAt implements io.ReaderAt.
-func (d *download) ReadAt(p []byte, off int64) (int, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err := d.seek(off); err != nil {
-		return 0, err
-	}
-	n, err := io.ReadFull(d.body, p)
-	d.off += int64(n)
-	return n, err
-}
-
-func (d *download) seek(off int64) error {
-	if d.body != nil && d.off == off {
-		return nil
-	}
-	body, err := d.open(off)
-	if err == nil {
-		d.close()
-		d.body, d.off = body, off
-	}
-	return err
-}
-
-func (d *download) close() {
-	if d.body != nil {
-		d.body.Close()
-	}
 }

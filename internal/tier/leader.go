@@ -113,7 +113,7 @@ func (l *leader) step(ctx context.Context) (worked bool, err error) {
 			return false, err
 		}
 		did, err := task(v, ctx)
-		if errors.Is(err, objectstore.ErrNotFound) && !v.pointer.Adopting && v.pointer.Borrows(v.cluster) {
+		if errors.Is(err, objectstore.ErrNotFound) && !v.pointer.Adopting && v.pointer.Borrows(v.cluster) && !l.awaitsConsent(err) {
 			return true, v.recoverFork(ctx, err)
 		}
 		if isFault(err) {

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -43,12 +44,16 @@ type Backups interface {
 
 // Options configure a Manager. All fields are required.
 type Options struct {
-	NodeID   int32
-	Store    objectstore.Store
-	Location string // of the store, without secrets
+	NodeID int32
+	Store  objectstore.Store
+	// Location names the store, without secrets. It is empty if the broker only reads the source of a cluster restore.
+	Location string
 	Cluster  Cluster
 	Replicas *replica.Manager
 	Settings func() config.Tiering // the current values
+	// SpoolDir is the directory in FS for the temporary files of copies. The caller empties it when the node starts.
+	SpoolDir string
+	FS       vfs.FS
 
 	Clock      clock.Clock
 	Logger     *slog.Logger
@@ -61,7 +66,9 @@ type Manager struct {
 	metrics *metrics
 	quota   quota
 	ledger  *ledger
-	backups Backups // may be nil
+	backups Backups      // may be nil
+	consent Consent      // may be nil
+	spools  atomic.Int64 // names the files in SpoolDir
 
 	leaders  atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
 	owned    atomic.Bool                                    // the result of the last conclusive owner check
@@ -90,7 +97,9 @@ func (m *Manager) SetBackups(b Backups) { m.backups = b }
 // Run works until ctx is done. The broker must be registered.
 func (m *Manager) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
-	wg.Go(func() { m.runOwnerChecks(ctx) })
+	if m.o.Location != "" { // without an owner check, nothing is written
+		wg.Go(func() { m.runOwnerChecks(ctx) })
+	}
 	wg.Go(func() { m.runRetention(ctx) })
 	wg.Go(func() { m.runSweeps(ctx) })
 	wg.Go(func() { m.runEvictions(ctx) })

@@ -93,6 +93,10 @@ func (m *Manager) storeProblems() (problems []problem.Problem) {
 		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf(
 			"uploads and deletions in the object store %s are stopped because %v; %s",
 			m.o.Location, err, m.foreignAdvice(m.o.Cluster.Image()))}}
+	case m.o.Location == "": // Disagreement reports it
+		return nil
+	case m.rehearsesReadOnly(err):
+		return rehearsalWarning(fmt.Sprintf("node %d: %v", m.o.NodeID, err))
 	case err != nil && !hasTieredTopic(m.o.Cluster.Image()) && m.backups != nil && m.backups.Enabled():
 		return []problem.Problem{{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(
 			"node %d cannot use the object store %s, so no restore points are written: %v", m.o.NodeID, m.o.Location, err)}}
@@ -114,6 +118,10 @@ func (m *Manager) storeProblems() (problems []problem.Problem) {
 		if err := l.failure.problem(); errors.Is(err, errConflict) {
 			p.Message = "in conflict with the adopted object store; select the history to keep with " +
 				"'chronik-server cluster adopt-store --prefer store' or '--prefer local'"
+			p.Detail = "(" + err.Error() + ")"
+		} else if l.awaitsConsent(err) {
+			p.Message = "with missing or corrupt objects in the source of the restore; replace the objects, or continue " +
+				"without their records with 'chronik-server backup skip-lost'"
 			p.Detail = "(" + err.Error() + ")"
 		} else if err != nil {
 			p.Message, p.Detail = "with failing uploads to the object store "+m.o.Location, "("+err.Error()+")"
@@ -146,6 +154,9 @@ func (m *Manager) storeProblems() (problems []problem.Problem) {
 // Manager, because no broker may have a store.
 func Disagreement(img *metadata.Image) []problem.Problem {
 	if err := img.RequireTiering(); err != nil && img.HasTiering() && hasTieredTopic(img) {
+		if rehearsesWithoutStore(img) {
+			return rehearsalWarning("no broker has one")
+		}
 		return []problem.Problem{{Kind: problem.ObjectStore, Message: "uploads are stopped: " + err.Message}}
 	}
 	return nil

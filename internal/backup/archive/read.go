@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -19,7 +20,8 @@ import (
 // readBytes is the size of a request. A response is read whole, so that a slow reader holds no request open.
 const readBytes = 4 << 20
 
-// Range is a run of batches in the store: an extent, or a tiered object.
+// Range is a run of batches in the store: an extent, or a tiered object. A range of size 0 stands for offsets whose
+// objects are unknown, and has the key of the manifest object that listed them.
 type Range struct {
 	Key string
 	// Pos and Size locate the range in its object. Its last FooterSize bytes are the footer.
@@ -115,88 +117,156 @@ func (a *Archive) expand(ctx context.Context, l *point.Log, root *manifest.Root)
 	return t, nil
 }
 
-// Batches yields the verified batches of a log that end above an offset, except the tiered ones. It stops after an
-// error. The batches remain valid.
+// Batches yields the verified batches of a log that end above an offset, except the tiered ones. Like Salvage, it
+// continues after an object.Loss. The batches remain valid.
 func (a *Archive) Batches(ctx context.Context, l *point.Log, from int64) iter.Seq2[record.Batch, error] {
-	return a.Read(ctx, a.Ranges(l, from), max(from, l.Floor()), l.End)
+	return a.Salvage(ctx, a.Ranges(l, from), max(from, l.Floor()), l.End)
 }
 
 // Read yields the verified batches of ranges that end above from and start below end. It stops after an error.
 func (a *Archive) Read(ctx context.Context, ranges []Range, from, end int64) iter.Seq2[record.Batch, error] {
 	return func(yield func(record.Batch, error) bool) {
-		for rest := ranges; len(rest) > 0; {
-			small, errs := a.readSmall(ctx, rest)
-			n := max(len(small), 1)
-			for i, r := range rest[:n] {
-				var src io.ReaderAt = rangeReader{ctx, a.store, r}
-				if len(small) > 0 {
-					src = bytes.NewReader(small[i])
+		for b, err := range a.Salvage(ctx, ranges, from, end) {
+			if !yield(b, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// Salvage is Read, but continues after an object.Loss, which it yields in place of the batches of a missing or corrupt
+// object or chunk. A loss has only offsets between from and end. Ranges may overlap, and yield each offset once.
+func (a *Archive) Salvage(ctx context.Context, ranges []Range, from, end int64) iter.Seq2[record.Batch, error] {
+	return func(yield func(record.Batch, error) bool) {
+		next := from
+		for r, src := range a.open(ctx, ranges) {
+			for b, err := range r.batches(src, next) {
+				loss, lost := errors.AsType[object.Loss](err)
+				switch {
+				case lost:
+					loss.Start, loss.End = max(loss.Start, next), min(loss.End, end)
+					if loss.Start < loss.End && !yield(nil, loss) {
+						return
+					}
+					next = max(next, loss.End)
+				case err != nil:
+					yield(nil, err)
+					return
+				case b.BaseOffset() >= end || !yield(b, nil):
+					return
+				default:
+					next = b.LastOffset() + 1
 				}
-				if len(small) > 0 && errs[i] != nil {
-					yield(nil, objectError(r.Key, errs[i]))
+			}
+			next = max(next, r.End)
+		}
+	}
+}
+
+// open yields each range with its content. It reads small ranges ahead.
+func (a *Archive) open(ctx context.Context, ranges []Range) iter.Seq2[Range, io.ReaderAt] {
+	return func(yield func(Range, io.ReaderAt) bool) {
+		for rest := ranges; len(rest) > 0; {
+			sources := a.readSmall(ctx, rest)
+			if len(sources) == 0 {
+				sources = append(sources, rangeReader{ctx, a.store, rest[0]})
+			}
+			for i, src := range sources {
+				if !yield(rest[i], src) {
 					return
 				}
-				for b, err := range r.batches(src, from) {
-					if err == nil && b.BaseOffset() >= end || !yield(b, objectError(r.Key, err)) || err != nil {
+			}
+			rest = rest[len(sources):]
+		}
+	}
+}
+
+// readSmall reads the first ranges concurrently, as far as they fit into one request's size together.
+func (a *Archive) readSmall(ctx context.Context, ranges []Range) []io.ReaderAt {
+	var size int64
+	var count int
+	for _, r := range ranges[:min(len(ranges), parallelReads)] {
+		if size += r.Size; size > readBytes || r.Size == 0 {
+			break
+		}
+		count++
+	}
+	sources := make([]io.ReaderAt, count)
+	var readers sync.WaitGroup
+	for i, r := range ranges[:count] {
+		readers.Go(func() {
+			p := make([]byte, r.Size)
+			sources[i] = bytes.NewReader(p)
+			if err := objectstore.ReadAt(ctx, a.store, r.Key, p, r.Pos); err != nil {
+				sources[i] = failedRead{err}
+			}
+		})
+	}
+	readers.Wait()
+	return sources
+}
+
+// failedRead is the content of a range whose request has failed.
+type failedRead struct{ err error }
+
+// ReadAt implements io.ReaderAt.
+func (f failedRead) ReadAt([]byte, int64) (int, error) { return 0, f.err }
+
+// batches yields the batches of a range that end above an offset. It continues after an object.Loss.
+func (r Range) batches(src io.ReaderAt, from int64) iter.Seq2[record.Batch, error] {
+	return func(yield func(record.Batch, error) bool) {
+		// fail reports whether to continue.
+		fail := func(err error, start, end int64) bool {
+			err = objectError(r.Key, err)
+			if IsFault(err) {
+				return yield(nil, object.Loss{Start: start, End: end, Err: err})
+			}
+			yield(nil, err)
+			return false
+		}
+		x, err := r.index(src)
+		if err != nil {
+			fail(err, r.Start, r.End)
+			return
+		}
+		for chunks := range requests(x.Chunks[x.Find(from):]) {
+			first, last := chunks[0], chunks[len(chunks)-1]
+			p := make([]byte, last.Pos+last.Size-first.Pos)
+			if _, err := src.ReadAt(p, first.Pos); err != nil {
+				fail(err, first.Base, r.End)
+				return
+			}
+			for _, c := range chunks {
+				for b, err := range c.Batches(p[c.Pos-first.Pos:][:c.Size]) {
+					if err != nil && !fail(err, c.Base, c.End) || err == nil && b.LastOffset() >= from && !yield(b, nil) {
 						return
 					}
 				}
+			}
+		}
+	}
+}
+
+// requests divides chunks into runs of about readBytes.
+func requests(chunks []object.Chunk) iter.Seq[[]object.Chunk] {
+	return func(yield func([]object.Chunk) bool) {
+		for rest := chunks; len(rest) > 0; {
+			n := slices.IndexFunc(rest, func(c object.Chunk) bool { return c.Pos-rest[0].Pos >= readBytes })
+			if n < 0 {
+				n = len(rest)
+			}
+			if !yield(rest[:n]) {
+				return
 			}
 			rest = rest[n:]
 		}
 	}
 }
 
-// readSmall reads the first ranges concurrently, as far as they fit into one request's size together.
-func (a *Archive) readSmall(ctx context.Context, ranges []Range) (contents [][]byte, errs []error) {
-	var size int64
-	for _, r := range ranges[:min(len(ranges), parallelReads)] {
-		if size += r.Size; size > readBytes {
-			break
-		}
-		contents = append(contents, make([]byte, r.Size))
-	}
-	errs = make([]error, len(contents))
-	var readers sync.WaitGroup
-	for i, p := range contents {
-		readers.Go(func() { _, errs[i] = rangeReader{ctx, a.store, ranges[i]}.ReadAt(p, 0) })
-	}
-	readers.Wait()
-	return contents, errs
-}
-
-// batches yields the batches of a range that end above an offset.
-func (r Range) batches(src io.ReaderAt, from int64) iter.Seq2[record.Batch, error] {
-	return func(yield func(record.Batch, error) bool) {
-		x, err := r.index(src)
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		for chunks := x.Chunks[x.Find(from):]; len(chunks) > 0; {
-			start := chunks[0].Pos
-			n := slices.IndexFunc(chunks, func(c object.Chunk) bool { return c.Pos-start >= readBytes })
-			if n < 0 {
-				n = len(chunks)
-			}
-			p := make([]byte, chunks[n-1].Pos+chunks[n-1].Size-start)
-			if _, err := src.ReadAt(p, start); err != nil {
-				yield(nil, err)
-				return
-			}
-			for _, c := range chunks[:n] {
-				for b, err := range c.Batches(p[c.Pos-start:][:c.Size]) {
-					if (err != nil || b.LastOffset() >= from) && !yield(b, err) || err != nil {
-						return
-					}
-				}
-			}
-			chunks = chunks[n:]
-		}
-	}
-}
-
 func (r Range) index(src io.ReaderAt) (*object.Index, error) {
+	if r.Size == 0 {
+		return nil, fmt.Errorf("%w: it is unreadable, and so are the data objects with offsets %d to %d", manifest.ErrCorrupt, r.Start, r.End-1)
+	}
 	footer := make([]byte, r.FooterSize)
 	if _, err := src.ReadAt(footer, r.Size-r.FooterSize); err != nil {
 		return nil, err

@@ -10,19 +10,14 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
-	"github.com/chronik-stream/chronik/internal/backup/point"
-	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
-	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 const (
-	appendBytes = 4 << 20
 	// patience bounds the wait for followers during a download, so that other partitions get their turn. It also bounds
 	// the wait for the controller.
 	patience = 30 * time.Second
@@ -47,7 +42,14 @@ type job struct {
 	ctx    context.Context // canceled after the leadership
 	cancel context.CancelFunc
 
-	faulty []archive.Range // see survey; only run uses it
+	wake chan struct{} // capacity 1; ends the pause before the next attempt
+
+	// Only run uses these. They keep an attempt from repeating the requests of the earlier ones.
+	history    *archive.HistoryReader
+	conditions map[archive.Range]condition
+	offsets    *replay[*offsets]
+	rebuilt    bool // a part of the tier manifest is unreadable
+	skipped    bool // the log has a gap of lost records
 
 	mu       sync.Mutex
 	progress progress
@@ -61,10 +63,17 @@ func (j *job) run() {
 			return
 		}
 		if !errors.Is(err, errInterrupted) && !errors.Is(err, replica.ErrNotLeader) {
+			if j.current().err == nil { // the job has made progress since its last failure
+				began = time.Now()
+			}
 			j.fail(err)
 		}
-		if clock.Sleep(j.ctx, clock.Backoff(time.Since(began), shortestRetry, longestRetry)) != nil {
+		select {
+		case <-j.ctx.Done():
 			return
+		case <-j.wake:
+			began = time.Now()
+		case <-time.After(clock.Backoff(time.Since(began), shortestRetry, longestRetry)):
 		}
 	}
 }
@@ -113,109 +122,25 @@ func (j *job) fill(ctx context.Context) (*replica.Copy, error) {
 		return nil, fmt.Errorf("restore point %d lacks the partition", j.source.name.ID)
 	}
 	j.update(func(p *progress) { p.start, p.end, p.position = l.Start, l.End, max(p.position, l.Start) })
-	start, ranges, err := j.restoreTier(ctx, l)
-	if err != nil {
-		return nil, err
-	}
 	p, err := j.m.o.Replicas.ByID(j.id.Topic, j.id.Index)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errInterrupted, err)
+	}
+	start, ranges, err := j.restoreTier(ctx, p, l)
+	if err != nil {
+		return nil, err
 	}
 	j.setState(stateDownloading)
 	to, err := p.BeginCopy(ctx, j.epoch, start)
 	if err != nil {
 		return nil, err
 	}
-	if err := j.download(ctx, to, ranges, l.End); err != nil {
-		return nil, j.survey(ctx, err, above(ranges, to.End()))
+	end, err := j.download(ctx, to, ranges, l.End)
+	if err != nil {
+		return nil, j.explain(ctx, err, ranges, to.End(), l.End)
 	}
 	j.update(func(p *progress) { p.position = l.End })
-	// In a cluster restore, that is the coordinators' task, unless some of the logs have an earlier state. A mirror
-	// gets its markers from the source, or at its cutover.
-	if !j.restore.WholeCluster || j.source.name.Partial && !from.Partitions[j.id.Index].ReadOnly() {
-		err = j.endTransactions(ctx, to, from.Name, l)
-	}
-	return to, err
-}
-
-// download appends the batches from the log end up to an offset. It reads ahead while the ISR flushes an append.
-func (j *job) download(ctx context.Context, to *replica.Copy, ranges []archive.Range, end int64) error {
-	var (
-		batches  []record.Batch
-		size     int
-		previous *replica.PendingWrite
-	)
-	next := to.End()
-	for b, err := range j.source.archive.Read(ctx, above(ranges, next), next, end) {
-		if err != nil {
-			return err
-		}
-		if batches, size, next = append(batches, b), size+len(b), b.LastOffset()+1; size < appendBytes {
-			continue
-		}
-		if err := awaitCommit(ctx, previous); err != nil {
-			return err
-		}
-		write, err := to.Append(batches)
-		if err != nil {
-			return err
-		}
-		batches, size, previous = nil, 0, &write
-		j.update(func(p *progress) { p.position, p.err = next, nil })
-	}
-	if next < end { // compaction has removed the last records, and their offsets must not be reused
-		batches = append(batches, record.NewEmpty(end-1))
-	}
-	if len(batches) == 0 {
-		return nil
-	}
-	_, err := to.Append(batches)
-	return err
-}
-
-// above returns the ranges that end above an offset.
-func above(ranges []archive.Range, offset int64) []archive.Range {
-	for len(ranges) > 0 && ranges[0].End <= offset {
-		ranges = ranges[1:]
-	}
-	return ranges
-}
-
-func awaitCommit(ctx context.Context, write *replica.PendingWrite) error {
-	if write == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	err := write.Wait(ctx)
-	if errors.Is(err, replica.ErrTimedOut) {
-		return fmt.Errorf("the restored records were not replicated within %v; check that min.insync.replicas replicas are running", patience)
-	}
-	return err
-}
-
-// endTransactions appends a marker for each open transaction. The markers and their order depend only on the point,
-// so a later leader appends the same ones.
-func (j *job) endTransactions(ctx context.Context, to *replica.Copy, sourceTopic string, l *point.Log) error {
-	var markers []record.Batch
-	for _, p := range to.Producers() {
-		if p.TxnStartOffset < 0 {
-			continue
-		}
-		o, err := j.source.outcomes.get(ctx)
-		if err != nil {
-			return err
-		}
-		commit := o.commits(txn.Producer{ID: p.ProducerID, Epoch: p.Epoch}, sourceTopic, l)
-		b := record.NewMarker(p.ProducerID, p.Epoch, record.Marker{Commit: commit}, j.source.name.Time)
-		b.SetBaseOffset(to.End() + int64(len(markers)))
-		markers = append(markers, b)
-	}
-	if len(markers) == 0 {
-		return nil
-	}
-	_, err := to.Append(markers)
-	return err
+	return to, j.finish(ctx, to, c, l, end)
 }
 
 // complete reports to the controller that the partition can be opened.
@@ -230,35 +155,4 @@ func (j *job) complete(ctx context.Context, end int64) error {
 		return fmt.Errorf("%w: %w", errInterrupted, err)
 	}
 	return nil
-}
-
-// restoreTier makes the tiered records of a log readable in the new partition. It returns where the local log starts,
-// and the ranges to download.
-func (j *job) restoreTier(ctx context.Context, l *point.Log) (storage.Prefix, []archive.Range, error) {
-	start, ranges := storage.Prefix{End: l.Floor()}, j.source.archive.Ranges(l, 0)
-	if l.Tier.Empty() {
-		return start, ranges, nil
-	}
-	j.setState(stateTier)
-	tiered, err := j.source.archive.Tiered(ctx, l)
-	if err != nil {
-		return start, nil, err
-	}
-	all := append(tiered.Ranges, ranges...)
-	switch t := j.m.o.Cluster.Image().TopicByID(j.id.Topic); {
-	case t == nil || !t.Tiered() || j.m.o.Tier == nil: // tiering was disabled after the log's state was recorded
-		return storage.Prefix{End: l.Tier.Start}, all, nil
-	case j.restore.WholeCluster: // the pointer refers to the source's objects, which are copied in the background
-		err = j.probe(ctx, tiered.Ranges)
-	default:
-		err = j.m.o.Tier.Import(ctx, j.id, j.epoch, manifest.Partition{Topic: l.Topic, Index: l.Index}, tiered.Root)
-	}
-	if err != nil {
-		return start, nil, j.survey(ctx, err, all)
-	}
-	start.Producers = tiered.Root.Producers
-	for _, e := range tiered.Root.Epochs {
-		start.Epochs = append(start.Epochs, storage.Epoch(e))
-	}
-	return start, ranges, nil
 }

@@ -37,7 +37,7 @@ type Options struct {
 	Store    objectstore.Store
 	Cluster  Cluster
 	Replicas *replica.Manager
-	// Tier is nil if the broker has no object store to write to. No topic is tiered then.
+	// Tier is nil if the broker has neither an object store nor the source of a cluster restore. No topic is tiered then.
 	Tier *tier.Manager
 	// Pause returns the current restore.retention.pause.ms.
 	Pause func() time.Duration
@@ -48,7 +48,8 @@ type Options struct {
 
 // Manager restores the partitions that one broker leads.
 type Manager struct {
-	o Options
+	o        Options
+	consents consents
 
 	jobs       atomic.Pointer[map[manifest.Partition]*job] // replaced by Run
 	announced  atomic.Uint64                               // the index of the last image that has woken Run
@@ -69,12 +70,16 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	for _, changed := range d.Topics() {
 		if t := img.TopicByID(changed.ID); t == nil || t.Restore != nil {
 			m.announced.Store(img.Index())
-			select {
-			case m.wake <- struct{}{}:
-			default:
-			}
+			signal(m.wake)
 			return
 		}
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -84,6 +89,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer wg.Wait()
 	for topicsOpen := false; ; {
 		img := m.o.Cluster.Image()
+		m.consents.prune(img)
 		for _, j := range m.updateJobs(ctx, img) {
 			wg.Go(j.run)
 		}
@@ -127,6 +133,7 @@ func (m *Manager) updateJobs(ctx context.Context, img *metadata.Image) (added []
 		j := &job{
 			m: m, id: id, topic: t.Name, epoch: p.LeaderEpoch, restore: *t.Restore, source: sources[name],
 			internal: img.IsInternalTopic(t.Name), logger: m.o.Logger.With("topic", t.Name, "partition", p.Index),
+			wake: make(chan struct{}, 1), conditions: map[archive.Range]condition{},
 		}
 		j.ctx, j.cancel = context.WithCancel(ctx)
 		next[id], added = j, append(added, j)

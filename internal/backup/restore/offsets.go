@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
@@ -14,50 +15,63 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-// committedOffsets returns the offsets that groups had committed for a topic, sorted by group and partition.
-func (s *source) committedOffsets(ctx context.Context, c *contents, t *metadata.Topic) (list []*adminv1.RestoreTopicResponse_Offset, err error) {
+// committedOffsets returns the offsets that groups had committed for a topic, sorted by group and partition, and the
+// lost records that may have had later ones.
+func (s *source) committedOffsets(ctx context.Context, c *contents, topic string) ([]*adminv1.RestoreTopicResponse_Offset, *lossError, error) {
+	var list []*adminv1.RestoreTopicResponse_Offset
+	lost, undecided := &lossError{}, &lossError{}
 	for _, l := range c.coordinatorLogs(group.Topic) {
-		state := newOffsets(t.Name)
-		if err := s.replay(ctx, l, state.apply, state.end); err != nil {
-			return nil, fmt.Errorf("cannot read %s: %w", group.Topic, err)
+		r := newReplay(l, newOffsets(map[string]bool{topic: true}))
+		if err := r.run(ctx, s.archive); err != nil {
+			return nil, nil, fmt.Errorf("cannot read %s: %w", group.Topic, err)
 		}
-		for id, open := range state.pending {
-			o, err := s.outcomes.get(ctx)
-			if err != nil {
-				return nil, err
-			}
-			state.end(id, o.commits(open.producer, group.Topic, l))
+		lost.add(group.Topic, l.Index, r.lost)
+		decisions, err := s.settle(ctx, r)
+		if err != nil {
+			return nil, nil, err
 		}
-		for key, o := range state.committed {
-			log := c.Log(t.ID, key.partition)
-			if o.deleted || log == nil || o.TopicID != (metadata.ID{}) && o.TopicID != t.ID {
-				continue
-			}
-			if log.Stale && o.Offset > log.End { // the group would skip the new records at the missing offsets
-				o.Offset, o.LeaderEpoch = log.End, -1
-			}
+		undecided = cmp.Or(decisions, undecided)
+		for _, o := range r.state.list(c) {
 			list = append(list, &adminv1.RestoreTopicResponse_Offset{
-				Group: []byte(key.group), Partition: key.partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: []byte(o.Metadata),
+				Group: []byte(o.group), Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: []byte(o.Metadata),
 			})
 		}
 	}
 	slices.SortFunc(list, func(a, b *adminv1.RestoreTopicResponse_Offset) int {
 		return cmp.Or(bytes.Compare(a.GetGroup(), b.GetGroup()), cmp.Compare(a.GetPartition(), b.GetPartition()))
 	})
-	return list, nil
+	lost.ranges, lost.causes = append(lost.ranges, undecided.ranges...), append(lost.causes, undecided.causes...)
+	return list, lost, nil
 }
 
-// offsets is what one partition of group.Topic holds for a topic. As in the coordinator, the last record in the log
-// wins, whatever the order of the transaction markers.
+// settle ends the transactions that are open at the end of a log of group.Topic. If it aborts one, it returns the
+// losses of txn.Topic, which may have had a decision to commit.
+func (s *source) settle(ctx context.Context, r *replay[*offsets]) (lost *lossError, _ error) {
+	for id, open := range r.state.pending {
+		known, err := s.transactions.get(ctx)
+		if err != nil {
+			return nil, err
+		}
+		commit := known.commits(open.producer, group.Topic, r.log)
+		if !commit {
+			lost = &known.lost
+		}
+		r.state.end(id, commit)
+	}
+	return lost, nil
+}
+
+// offsets is the coordinatorState of a partition of group.Topic, for some topics. As in the coordinator, the last
+// record in the log wins, whatever the order of the transaction markers.
 type offsets struct {
-	topic     string
+	topics    map[string]bool
 	committed map[offsetKey]offset
 	pending   map[int64]pendingOffsets // by producer id
 }
 
 type offsetKey struct {
-	group     string
-	partition int32
+	group string
+	group.TopicPartition
 }
 
 type offset struct {
@@ -71,13 +85,13 @@ type pendingOffsets struct {
 	offsets  map[offsetKey]offset
 }
 
-func newOffsets(topic string) *offsets {
-	return &offsets{topic: topic, committed: map[offsetKey]offset{}, pending: map[int64]pendingOffsets{}}
+func newOffsets(topics map[string]bool) *offsets {
+	return &offsets{topics: topics, committed: map[offsetKey]offset{}, pending: map[int64]pendingOffsets{}}
 }
 
 func (s *offsets) apply(b record.Batch, r record.Record) error {
 	key, err := group.ParseKey(r.Key)
-	if err != nil || key.Kind != group.KeyOffset || key.Topic != s.topic {
+	if err != nil || key.Kind != group.KeyOffset || !s.topics[key.Topic] {
 		return err
 	}
 	o := offset{deleted: r.Value == nil, at: b.BaseOffset() + int64(r.OffsetDelta)}
@@ -93,7 +107,7 @@ func (s *offsets) apply(b record.Batch, r record.Record) error {
 		}
 		s.pending[id] = pendingOffsets{txn.Producer{ID: id, Epoch: b.ProducerEpoch()}, into}
 	}
-	into[offsetKey{key.Group, key.Partition}] = o
+	into[offsetKey{key.Group, group.TopicPartition{Topic: key.Topic, Partition: key.Partition}}] = o
 	return nil
 }
 
@@ -105,4 +119,36 @@ func (s *offsets) end(producerID int64, commit bool) {
 		}
 	}
 	delete(s.pending, producerID)
+}
+
+// skip aborts the open transactions, as the download of the log does.
+func (s *offsets) skip() { clear(s.pending) }
+
+// restoredOffset is the offset with which a group continues after a restore.
+type restoredOffset struct {
+	group string
+	group.Committed
+	// lowered is set if the group had passed the end of a partition with an earlier state, and continues at that end.
+	lowered bool
+}
+
+// list returns the offsets for the partitions of a point, sorted by group, topic and partition.
+func (s *offsets) list(c *contents) (list []restoredOffset) {
+	for key, o := range s.committed {
+		t := c.image.TopicByName(key.Topic)
+		l := c.Log(t.ID, key.Partition)
+		if o.deleted || l == nil || o.TopicID != (metadata.ID{}) && o.TopicID != t.ID {
+			continue
+		}
+		restored := restoredOffset{group: key.group, Committed: o.Committed, lowered: l.Stale && o.Offset > l.End}
+		restored.TopicPartition = key.TopicPartition
+		if restored.lowered {
+			restored.Offset, restored.LeaderEpoch = l.End, -1
+		}
+		list = append(list, restored)
+	}
+	slices.SortFunc(list, func(a, b restoredOffset) int {
+		return cmp.Or(strings.Compare(a.group, b.group), strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return list
 }

@@ -3,6 +3,9 @@ package restore
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
@@ -12,42 +15,82 @@ import (
 // outcomes has the producers whose latest transaction was committed at a point, by producer id.
 type outcomes map[int64]decision
 
-// decision is the state of a transactional id whose coordinator has decided to commit.
+// decision is the state of a transactional id.
 type decision struct {
 	txn.Metadata
-	stale bool // the coordinator's log has an earlier state than the point
+	stale bool // a later state may be missing, because the coordinator's log is older than the point or has a gap
 }
 
-func (s *source) loadOutcomes(ctx context.Context) (outcomes, error) {
+// transactions is what the point's txn.Topic holds. It is immutable.
+type transactions struct {
+	outcomes
+	// outdated has the sorted transactional IDs of each partition whose latest state may be missing.
+	outdated map[int32][]string
+	lost     lossError
+	loaded   time.Time
+}
+
+// expired reports whether to look for the lost objects again, which the operator may have replaced.
+func (t *transactions) expired() bool {
+	return len(t.lost.ranges) > 0 && time.Since(t.loaded) >= longestRetry
+}
+
+func (s *source) loadTransactions(ctx context.Context) (*transactions, error) {
 	c, err := s.contents.get(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all := outcomes{}
+	all := &transactions{outcomes: outcomes{}, outdated: map[int32][]string{}}
 	for _, l := range c.coordinatorLogs(txn.Topic) {
-		committed := map[string]txn.Metadata{}
-		apply := func(_ record.Batch, r record.Record) error {
-			id, known, err := txn.ParseKey(r.Key)
-			if !known {
-				return err
-			}
-			if delete(committed, id); r.Value == nil {
-				return nil
-			}
-			md, err := txn.ParseValue(r.Value)
-			if md.State == txn.PrepareCommit || md.State == txn.CompleteCommit {
-				committed[id] = md
-			}
-			return err
+		if s.txnLogs[l.Index] == nil {
+			s.txnLogs[l.Index] = newReplay(l, &txnLog{stale: l.Stale, ids: map[string]decision{}})
 		}
-		if err := s.replay(ctx, l, apply, func(int64, bool) {}); err != nil {
+		r := s.txnLogs[l.Index]
+		if err := r.run(ctx, s.archive); err != nil {
 			return nil, fmt.Errorf("cannot read %s: %w", txn.Topic, err)
 		}
-		for _, md := range committed {
-			all[md.Producer.ID] = decision{md, l.Stale}
+		all.lost.add(txn.Topic, l.Index, r.lost)
+		for _, id := range slices.Sorted(maps.Keys(r.state.ids)) {
+			d := r.state.ids[id]
+			if d.State == txn.PrepareCommit || d.State == txn.CompleteCommit {
+				all.outcomes[d.Producer.ID] = d
+			}
+			if d.stale {
+				all.outdated[l.Index] = append(all.outdated[l.Index], id)
+			}
 		}
 	}
+	maps.DeleteFunc(s.txnLogs, func(_ int32, r *replay[*txnLog]) bool { return len(r.lost) > 0 })
+	all.loaded = time.Now()
 	return all, nil
+}
+
+// txnLog is the coordinatorState of a partition of txn.Topic.
+type txnLog struct {
+	stale bool
+	ids   map[string]decision
+}
+
+func (t *txnLog) apply(_ record.Batch, r record.Record) error {
+	id, known, err := txn.ParseKey(r.Key)
+	if !known {
+		return err
+	}
+	if r.Value == nil {
+		delete(t.ids, id)
+		return nil
+	}
+	md, err := txn.ParseValue(r.Value)
+	t.ids[id] = decision{md, t.stale}
+	return err
+}
+
+func (*txnLog) end(int64, bool) {}
+
+func (t *txnLog) skip() {
+	for id, d := range t.ids {
+		t.ids[id] = decision{d.Metadata, true}
+	}
 }
 
 // commits reports whether the transaction that a producer has open at the end of a topic's log was committed. It must

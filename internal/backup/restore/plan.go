@@ -55,11 +55,33 @@ func (m *Manager) Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*
 	resp := &adminv1.RestoreTopicResponse{SourceReplicationFactor: cmd.ReplicationFactor, Excluded: logs[0].Excluded}
 	resp.Warnings = append(warnings, staleWarnings(logs)...)
 	if req.GetOffsets() {
-		if resp.Offsets, err = s.committedOffsets(ctx, c, t); err != nil {
+		if err := addOffsets(ctx, resp, s, c, req); err != nil {
 			return nil, nil, clientError(err)
 		}
 	}
 	return cmd, resp, nil
+}
+
+// addOffsets adds the committed offsets of the topic's groups to a response.
+func addOffsets(ctx context.Context, resp *adminv1.RestoreTopicResponse, s *source, c *contents, req *adminv1.RestoreTopicRequest) error {
+	offsets, lost, err := s.committedOffsets(ctx, c, req.GetTopic())
+	if err != nil {
+		return err
+	}
+	resp.Offsets = offsets
+	if len(lost.ranges) == 0 {
+		return nil
+	}
+	var ranges []string
+	for _, r := range merged(lost.ranges) {
+		ranges = append(ranges, fmt.Sprintf("%d to %d of %s-%d", r.start, r.end-1, r.topic, r.partition))
+	}
+	loss := fmt.Sprintf("groups may get earlier offsets or none, because offsets %s are lost", strings.Join(ranges, ", "))
+	if !req.GetAllowLostOffsets() {
+		return metadata.Errorf(metadata.CodeInvalidRequest, "%s (%s); replace the objects, or add --allow-lost-offsets", loss, lost)
+	}
+	resp.Warnings = append(resp.Warnings, loss)
+	return nil
 }
 
 // search returns the newest of the requested points that contains the topic, and warnings about that choice.
@@ -128,7 +150,7 @@ func firstWith(ctx context.Context, a *archive.Archive, points []metadata.Backup
 func openIfContains(ctx context.Context, a *archive.Archive, p metadata.BackupPoint, topic string) (*source, error) {
 	if _, err := a.Root(ctx, p); errors.Is(err, objectstore.ErrNotFound) {
 		return nil, nil
-	} else if err != nil {
+	} else if err != nil && !errors.Is(err, point.ErrCorrupt) { // a restore needs nothing from the root but its key
 		return nil, err
 	}
 	s := newSource(a, p)

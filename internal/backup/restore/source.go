@@ -2,12 +2,10 @@ package restore
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // source is a restore point. The partitions that are restored from it share what it has loaded.
@@ -15,8 +13,10 @@ type source struct {
 	archive *archive.Archive
 	name    metadata.BackupPoint
 
-	contents *lazy[*contents]
-	outcomes *lazy[outcomes]
+	contents     *lazy[*contents]
+	transactions *lazy[*transactions]
+	// txnLogs has the partitions of txn.Topic that loadTransactions has started to read, by index.
+	txnLogs map[int32]*replay[*txnLog]
 }
 
 // contents is the index of a point with its decoded metadata.
@@ -26,8 +26,9 @@ type contents struct {
 }
 
 func newSource(a *archive.Archive, name metadata.BackupPoint) *source {
-	s := &source{archive: a, name: name}
-	s.contents, s.outcomes = newLazy(s.loadContents), newLazy(s.loadOutcomes)
+	s := &source{archive: a, name: name, txnLogs: map[int32]*replay[*txnLog]{}}
+	s.contents, s.transactions = newLazy(s.loadContents), newLazy(s.loadTransactions)
+	s.transactions.expired = (*transactions).expired
 	return s
 }
 
@@ -64,37 +65,24 @@ func (c *contents) coordinatorLogs(topic string) []*point.Log {
 	return c.logs(topic)
 }
 
-// maxCoordinatorBatch bounds the decompressed size of a batch of an internal topic.
-const maxCoordinatorBatch = 256 << 20
-
-// replay passes the records of an internal topic's log to data, and its transaction markers to marker.
-func (s *source) replay(
-	ctx context.Context, l *point.Log, data func(record.Batch, record.Record) error, marker func(producerID int64, commit bool),
-) error {
-	for b, err := range s.archive.Batches(ctx, l, l.Start) {
-		if err != nil {
-			return err
-		}
-		m, decided, err := b.Marker()
-		switch {
-		case decided:
-			marker(b.ProducerID(), m.Commit)
-		case !b.IsControl():
-			err = b.Walk(maxCoordinatorBatch, func(r record.Record) error { return data(b, r) })
-		}
-		if err != nil {
-			return fmt.Errorf("partition %d, offset %d: %w", l.Index, b.BaseOffset(), err)
+// staleTopics returns the names of the topics that have a partition with an earlier state.
+func (c *contents) staleTopics() map[string]bool {
+	names := map[string]bool{}
+	for _, l := range c.Logs {
+		if t := c.image.TopicByID(l.Topic); t != nil && l.Stale {
+			names[t.Name] = true
 		}
 	}
-	return nil
+	return names
 }
 
 // lazy loads a value when it is first needed. After an error, the next caller tries again.
 type lazy[T any] struct {
-	load   func(context.Context) (T, error)
-	turn   chan struct{} // a lock that a canceled caller stops waiting for
-	value  T
-	loaded bool
+	load    func(context.Context) (T, error)
+	expired func(T) bool  // may be nil
+	turn    chan struct{} // a lock that a canceled caller stops waiting for
+	value   T
+	loaded  bool
 }
 
 func newLazy[T any](load func(context.Context) (T, error)) *lazy[T] {
@@ -108,7 +96,7 @@ func (l *lazy[T]) get(ctx context.Context) (value T, err error) {
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()
 	}
-	if !l.loaded {
+	if !l.loaded || l.expired != nil && l.expired(l.value) {
 		l.value, err = l.load(ctx)
 		l.loaded = err == nil
 	}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ const (
 	stateQueued      = "queued"
 	stateTier        = "restoring tiered records"
 	stateDownloading = "downloading"
+	stateSurvey      = "searching for lost records"
 	stateTopics      = "waiting for the other topics"
 	stateReplicas    = "waiting for replicas"
 	stateComplete    = "waiting for the other partitions"
@@ -42,6 +44,40 @@ func (j *job) current() progress {
 	return j.progress
 }
 
+// failure returns why the last attempt has failed, and the lost ranges for which it needs the operator's consent.
+func (j *job) failure() (lost []lostRange, err error) {
+	err = j.current().err
+	if loss, isLoss := errors.AsType[*lossError](err); isLoss {
+		lost = j.m.consents.missing(j.id, loss.ranges)
+		if len(lost) == 0 {
+			return nil, nil
+		}
+	}
+	return lost, err
+}
+
+func setFailure(p *adminv1.PartitionRestore, lost []lostRange, err error) {
+	if err != nil {
+		p.Error = strings.ToValidUTF8(err.Error(), "?")
+	}
+	for _, r := range lost {
+		p.Lost = append(p.Lost, r.message())
+	}
+}
+
+// describeCopy returns the state of an open partition whose tiered records are still in the source.
+func (m *Manager) describeCopy(id manifest.Partition, leader int32) *adminv1.PartitionRestore {
+	status := &adminv1.PartitionRestore{Partition: id.Index, Leader: leader}
+	if m.o.Tier == nil {
+		return status
+	}
+	loss := ownLosses(m.o.Tier.CopyLosses(id))
+	if lost := m.consents.missing(id, loss.ranges); len(lost) > 0 {
+		setFailure(status, lost, loss)
+	}
+	return status
+}
+
 // fail records why an attempt has failed. It logs only the first of consecutive failures.
 func (j *job) fail(err error) {
 	if j.current().err == nil {
@@ -61,17 +97,21 @@ func (m *Manager) Describe(t *metadata.Topic) *adminv1.TopicRestore {
 	if !r.Active() {
 		status.FinishedMs, status.RetentionResumesMs = r.Finished, r.PausedUntil(m.o.Pause())
 	}
+	cluster := m.o.Cluster.Image().ClusterID()
 	for _, p := range t.Partitions {
+		id := manifest.Partition{Topic: t.ID, Index: p.Index}
 		if !p.Restoring {
+			if r.WholeCluster && p.Tier().Borrows(cluster) {
+				status.Copying = append(status.Copying, m.describeCopy(id, p.Leader))
+			}
 			continue
 		}
 		pending := &adminv1.PartitionRestore{Partition: p.Index, Leader: p.Leader}
-		if j := jobs[manifest.Partition{Topic: t.ID, Index: p.Index}]; j != nil && j.epoch == p.LeaderEpoch {
+		if j := jobs[id]; j != nil && j.epoch == p.LeaderEpoch {
 			now := j.current()
 			pending.State, pending.Start, pending.End, pending.Position = now.state, now.start, now.end, now.position
-			if now.err != nil {
-				pending.Error = strings.ToValidUTF8(now.err.Error(), "?")
-			}
+			lost, err := j.failure()
+			setFailure(pending, lost, err)
 		}
 		status.Pending = append(status.Pending, pending)
 	}
@@ -81,7 +121,7 @@ func (m *Manager) Describe(t *metadata.Topic) *adminv1.TopicRestore {
 // Problems implements problem.Source.
 func (m *Manager) Problems() (problems []problem.Problem) {
 	for _, j := range *m.jobs.Load() {
-		err := j.current().err
+		lost, err := j.failure()
 		if err == nil {
 			// Applications must not start during a cluster restore, but one topic is no reason to stop a rolling restart.
 			problems = append(problems, problem.Problem{
@@ -91,10 +131,15 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Backup, Topic: j.topic, Partition: j.id.Index, Detail: "(" + err.Error() + ")"}
-		if p.Warning = !archive.IsFault(err); p.Warning {
-			p.Message = "cannot be restored at the moment; the leader is retrying"
-		} else {
+		switch {
+		case len(lost) > 0:
+			p.Message = "cannot be restored, because objects are missing or corrupt; replace the objects, or continue " +
+				"without their records with 'chronik-server backup skip-lost'"
+		case archive.IsFault(err):
 			p.Message = "cannot be restored, because objects are missing or corrupt; replace the objects, or delete the topic"
+		default:
+			// A cluster must not look healthy while its partitions are closed.
+			p.Message, p.Warning = "cannot be restored at the moment; the leader is retrying", !j.restore.WholeCluster
 		}
 		problems = append(problems, p)
 	}

@@ -43,6 +43,7 @@ type Point struct {
 
 // Load selects a point and reads its index.
 func Load(ctx context.Context, o Options) (*Point, error) {
+	o.Store = patient{o.Store, o.Logger}
 	selector, err := point.ParseSelector(o.Point)
 	if err != nil {
 		return nil, fmt.Errorf("invalid restore.point: %w", err)
@@ -115,8 +116,11 @@ func selectCluster(ctx context.Context, o Options) (string, error) {
 }
 
 func (p *Point) read(ctx context.Context, a *archive.Archive) (err error) {
-	root, err := a.Root(ctx, p.name) // it may have a newer format than the index
-	if err != nil {
+	// The root may have a newer format than the index. A restore can do without the rest of its content.
+	root, err := a.Root(ctx, p.name)
+	if errors.Is(err, point.ErrCorrupt) {
+		p.log.Warn("ignoring the corrupt summary of the restore point", "error", err)
+	} else if err != nil {
 		return err
 	}
 	p.enableBackups = root.Writer != nil && root.Writer.Scheduled

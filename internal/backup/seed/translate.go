@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/controller"
@@ -180,7 +181,9 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 	if !topic.Tiered() { // a stale log may still have a pointer, whose records the leader then downloads
 		return nil
 	}
-	if err := t.requireStore(); err != nil {
+	// Without any store, as in a rehearsal, the brokers read the tiered records from the source.
+	hasStore := func(b *clusterv1.RestoreOffer_Broker) bool { return b.GetStore() != "" }
+	if err := t.requireStore(); err != nil && slices.ContainsFunc(t.brokers, hasStore) {
 		return fmt.Errorf("it is tiered, but %w", err)
 	}
 	pointer := l.Tier

@@ -3,6 +3,7 @@ package seed
 import (
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
@@ -39,6 +40,24 @@ func TestAnUntieredTopicGetsNoPointer(t *testing.T) {
 	seed := seedOf(t, metadata.Partition{}, &point.Log{Topic: topicID, End: 5, Tier: pointer, Stale: true})
 	if got := seed.Partition(topicID, 0).Tier(); !got.Empty() {
 		t.Errorf("the partition has the pointer %+v", got)
+	}
+}
+
+func TestATieredTopicNeedsAStoreOnAllBrokersOrNone(t *testing.T) {
+	image, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.TopicRecord(topicID, "t"), metadata.ConfigRecord("t", map[string]string{"remote.storage.enable": "true"}),
+		metadata.PartitionRecord(topicID, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, ISR: []int32{1}}),
+	})
+	from := &Point{
+		name: metadata.BackupPoint{Cluster: "source", ID: 1}, index: &point.Index{Logs: []*point.Log{{Topic: topicID}}},
+		image: image, log: slog.New(slog.DiscardHandler),
+	}
+	if _, err := from.Seed([]*clusterv1.RestoreOffer_Broker{{Id: 1}, {Id: 2}}); err != nil {
+		t.Errorf("without a store: %v", err)
+	}
+	_, err := from.Seed([]*clusterv1.RestoreOffer_Broker{{Id: 1, Store: "s3://own"}, {Id: 2}})
+	if err == nil || !strings.Contains(err.Error(), "set remote.storage.url") {
+		t.Errorf("with a store on one broker: %v", err)
 	}
 }
 

@@ -103,7 +103,9 @@ func (c *client) topicTruncate() *cobra.Command {
 		Use:   "truncate NAME...",
 		Short: "Delete the oldest records of topics",
 		Long: "Deletes the records before an offset or a time. Newer records keep their offsets, and the committed offsets of\n" +
-			"groups do not change.",
+			"groups do not change.\n\n" +
+			"If the restore of a partition has stopped at lost records, and --before is an offset after all of them, the\n" +
+			"restore first continues without them.",
 		Example: "  chronik-server topic truncate orders --before 1000 -p 0 --dry-run\n" +
 			"  chronik-server topic truncate orders --before @-24h\n" +
 			"  chronik-server topic truncate orders --before end --yes",
@@ -123,6 +125,14 @@ func (c *client) topicTruncate() *cobra.Command {
 			return err
 		}
 		return c.Run(cmd, true, func(ctx context.Context) error { // a person may think about the answer
+			if stalled := c.stalledBelow(ctx, names, partitions, spec); len(stalled) > 0 {
+				if dryRun {
+					return c.Print(truncationResult(stalledTruncations(stalled, spec.N), "would be deleted"))
+				}
+				if err := c.finishRestores(ctx, stalled, yes); err != nil {
+					return err
+				}
+			}
 			plan, err := c.planTruncation(ctx, names, partitions, spec)
 			if err != nil {
 				return err

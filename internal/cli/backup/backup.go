@@ -22,7 +22,8 @@ func Command(g *command.Globals) *cobra.Command {
 			"the property restore.from.",
 	}
 	c := &client{command.NewClient(g, cmd)}
-	return command.WithSubcommands(cmd, c.create(), c.list(), c.status(), c.verify(), c.keep(), c.release(), c.delete(), c.deleteCluster(), c.restore())
+	return command.WithSubcommands(cmd,
+		c.create(), c.list(), c.status(), c.verify(), c.keep(), c.release(), c.delete(), c.deleteCluster(), c.restore(), c.skipLost())
 }
 
 // formatTime returns a time in a form that --point accepts.

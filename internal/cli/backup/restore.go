@@ -59,6 +59,7 @@ func (c *client) restore() *cobra.Command {
 	command.TextVar(flags, &req.Point, "point", "", "id|time", "the point, or the last one up to a time (default: the last complete point that has the topic)")
 	command.TextVar(flags, &req.Cluster, "from", "", "cluster-id", "the cluster that wrote the point, in this cluster's store (default: this cluster)")
 	flags.BoolVar(&req.Offsets, "offsets", false, "also restore the committed offsets of groups that have no members")
+	flags.BoolVar(&req.AllowLostOffsets, "allow-lost-offsets", false, "with --offsets, use the last intact offsets if objects of the coordinators are missing or corrupt")
 	flags.BoolVar(&req.AllowPartial, "allow-partial", false, "permit a partial point, which has an earlier state of some partitions")
 	flags.BoolVar(&noWait, "no-wait", false, "return as soon as the topic is created")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -67,6 +68,9 @@ func (c *client) restore() *cobra.Command {
 		}
 		if _, err := point.ParseSelector(req.GetPoint()); err != nil {
 			return command.Usagef("--point: %v", err)
+		}
+		if req.GetAllowLostOffsets() && !req.GetOffsets() {
+			return command.Usagef("--allow-lost-offsets needs --offsets")
 		}
 		req.Topic, c.Alters = args[0], true
 		return c.Run(cmd, true, func(ctx context.Context) error {
@@ -121,7 +125,7 @@ func (c *client) await(ctx context.Context, state *adminv1.TopicRestore) (*admin
 		if err != nil {
 			r.Errors = append(r.Errors, ops.ErrorText(err, ""))
 		}
-		progress.Explain(r.Errors...)
+		progress.Explain(r.failures()...)
 		progress.Update("%s", r.state())
 	})
 	const continues = "the restore continues, and 'chronik-server backup status' shows its progress"

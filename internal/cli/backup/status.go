@@ -132,7 +132,7 @@ func (s *status) table(t *command.Table) {
 		t.Row(r.Topic, r.ClusterID, r.Point, r.state())
 	}
 	for _, r := range s.Restores {
-		for _, line := range r.Errors {
+		for _, line := range r.failures() {
 			t.Line("%s", line)
 		}
 	}

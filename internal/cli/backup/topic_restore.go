@@ -7,34 +7,38 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/restores"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // topicRestore is the state of one restored topic.
 type topicRestore struct {
-	Topic            string     `json:"topic"`
-	ClusterID        string     `json:"clusterId"` // of the source
-	Point            int64      `json:"point"`
-	PointTime        time.Time  `json:"pointTime"`
-	Finished         bool       `json:"finished"`
-	Partitions       int32      `json:"partitions"`
-	OpenPartitions   int32      `json:"openPartitions"`
-	OffsetsLeft      int64      `json:"offsetsLeft"`      // in the partitions whose leaders have reported
-	RetentionResumes *time.Time `json:"retentionResumes"` // nil until the restore has finished
-	Errors           []string   `json:"errors"`
+	Topic            string      `json:"topic"`
+	ClusterID        string      `json:"clusterId"` // of the source
+	Point            int64       `json:"point"`
+	PointTime        time.Time   `json:"pointTime"`
+	Finished         bool        `json:"finished"`
+	Partitions       int32       `json:"partitions"`
+	OpenPartitions   int32       `json:"openPartitions"`
+	OffsetsLeft      int64       `json:"offsetsLeft"`      // in the partitions whose leaders have reported
+	RetentionResumes *time.Time  `json:"retentionResumes"` // nil until the restore has finished
+	Errors           []string    `json:"errors"`
+	Lost             []lostRange `json:"lost"` // at which partitions have stopped
+	// CopyingPartitions counts the open partitions whose tiered records are still in the source.
+	CopyingPartitions int `json:"copyingPartitions"`
 }
 
 func newTopicRestore(t *adminv1.TopicRestore) topicRestore {
 	r := topicRestore{
 		Topic: t.GetTopic(), ClusterID: t.GetCluster(), Point: t.GetPointId(), PointTime: time.UnixMilli(t.GetPointTimeMs()).UTC(),
 		Finished: t.GetFinishedMs() > 0, Partitions: t.GetPartitions(), OpenPartitions: t.GetPartitions() - int32(len(t.GetPending())),
-		Errors: []string{},
+		Errors: []string{}, Lost: lostRanges(restores.StalledIn(t)), CopyingPartitions: len(t.GetCopying()),
 	}
 	if r.Finished {
 		r.RetentionResumes = new(time.UnixMilli(t.GetRetentionResumesMs()).UTC())
 	}
 	affected := map[string][]string{} // by error; the partitions of a topic usually share their objects
-	for _, p := range t.GetPending() {
+	for _, p := range slices.Concat(t.GetPending(), t.GetCopying()) {
 		r.OffsetsLeft += max(0, p.GetEnd()-max(p.GetPosition(), p.GetStart()))
 		cause := p.GetError()
 		if p.GetLeader() < 0 {
@@ -50,7 +54,22 @@ func newTopicRestore(t *adminv1.TopicRestore) topicRestore {
 	return r
 }
 
+// failures returns the lines that explain why the restore has stopped.
+func (r topicRestore) failures() []string {
+	lines := slices.Clone(r.Errors)
+	for _, l := range r.Lost {
+		lines = append(lines, l.String())
+	}
+	if len(r.Lost) > 0 {
+		lines = append(lines, skipAdvice)
+	}
+	return lines
+}
+
 func (r topicRestore) state() string {
+	if r.Finished && r.CopyingPartitions > 0 {
+		return "restored; the source still has the tiered records of " + ops.Plural(r.CopyingPartitions, "partition")
+	}
 	if r.Finished {
 		return "restored; retention is paused until " + formatTime(*r.RetentionResumes)
 	}

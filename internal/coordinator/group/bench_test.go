@@ -86,7 +86,7 @@ func BenchmarkLoad(b *testing.B) {
 	var log []coordinator.Record
 	for i := range 100_000 {
 		c := Committed{TopicPartition: TopicPartition{"topic", int32(i / 1000 % 20)}, Offset: int64(i), ExpireMillis: -1}
-		log = append(log, offsetRecord(fmt.Sprint("group-", i%1000), c))
+		log = append(log, OffsetRecord(fmt.Sprint("group-", i%1000), c))
 	}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -57,7 +57,7 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 			return reject(id, m.refuseOffset(now, id), reply)
 		}
 		size += c.bytes()
-		res.Records = append(res.Records, offsetRecord(id, c))
+		res.Records = append(res.Records, OffsetRecord(id, c))
 	}
 	return res
 }
@@ -112,7 +112,7 @@ func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32
 	for _, id := range m.sorted() {
 		for _, c := range m.groups[id].sortedOffsets(beyond) {
 			c.Offset, c.LeaderEpoch = limit(&c)
-			rec := offsetRecord(id, c)
+			rec := OffsetRecord(id, c)
 			if size += coordinator.Size([]coordinator.Record{rec}); m.full(size) {
 				return res
 			}

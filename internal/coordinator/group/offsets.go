@@ -47,7 +47,7 @@ func (m *Machine) commit(now coordinator.Now, req CommitRequest, res *coordinato
 			continue
 		}
 		size += c.bytes()
-		rec := offsetRecord(req.Group, c)
+		rec := OffsetRecord(req.Group, c)
 		rec.Transaction = req.Transaction
 		res.Records = append(res.Records, rec)
 	}

@@ -233,8 +233,8 @@ func groupKey(group string) []byte {
 	return k.AppendTo(nil)
 }
 
-// offsetRecord is the record of a committed offset. Only version 1 of the value has an expiry time.
-func offsetRecord(group string, c Committed) coordinator.Record {
+// OffsetRecord is the record of a committed offset. Only version 1 of the value has an expiry time.
+func OffsetRecord(group string, c Committed) coordinator.Record {
 	v := kmsg.OffsetCommitValue{
 		Version: offsetValue, Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata,
 		CommitTimestamp: c.CommitMillis, TopicID: c.TopicID,

@@ -30,7 +30,7 @@ func TestGoldenRecords(t *testing.T) {
 	}{
 		{
 			"offset, value version 4",
-			offsetRecord("g", Committed{
+			OffsetRecord("g", Committed{
 				TopicPartition: TopicPartition{"t", 3}, TopicID: [16]byte{0xaa, 15: 0xbb}, Offset: 42, LeaderEpoch: 7,
 				Metadata: "m", CommitMillis: 1_700_000_000_000, ExpireMillis: -1,
 			}),
@@ -39,13 +39,13 @@ func TestGoldenRecords(t *testing.T) {
 		},
 		{
 			"offset, value version 4, topic id not known",
-			offsetRecord("g", Committed{TopicPartition: TopicPartition{"t", 3}, Offset: 42, LeaderEpoch: -1, CommitMillis: 1, ExpireMillis: -1}),
+			OffsetRecord("g", Committed{TopicPartition: TopicPartition{"t", 3}, Offset: 42, LeaderEpoch: -1, CommitMillis: 1, ExpireMillis: -1}),
 			"0001 0001 67 0001 74 00000003",
 			"0004 000000000000002a ffffffff 01 0000000000000001 00",
 		},
 		{
 			"offset that expires, value version 1",
-			offsetRecord("g", Committed{TopicPartition: TopicPartition{"t", 3}, Offset: 42, LeaderEpoch: 7, Metadata: "m", CommitMillis: 1, ExpireMillis: 2}),
+			OffsetRecord("g", Committed{TopicPartition: TopicPartition{"t", 3}, Offset: 42, LeaderEpoch: 7, Metadata: "m", CommitMillis: 1, ExpireMillis: 2}),
 			"0001 0001 67 0001 74 00000003",
 			"0001 000000000000002a 0001 6d 0000000000000001 0000000000000002",
 		},
@@ -162,7 +162,7 @@ func TestJavaLength(t *testing.T) {
 // FuzzApply applies arbitrary records and then lets the machine serve. It does not panic, and applies the same records to the same state.
 func FuzzApply(f *testing.F) {
 	for _, r := range []coordinator.Record{
-		offsetRecord("g", Committed{TopicPartition: TopicPartition{"t", 3}, Metadata: "m"}),
+		OffsetRecord("g", Committed{TopicPartition: TopicPartition{"t", 3}, Metadata: "m"}),
 		groupRecord("g", Metadata{ProtocolType: "consumer", Protocol: "r", Leader: "m", Members: []MetadataMember{{ID: "m"}, {ID: "n"}}}),
 		groupRecord("g", Metadata{ProtocolType: "consumer", AwaitsSync: true, Members: []MetadataMember{{ID: "m"}}}),
 	} {

@@ -64,7 +64,7 @@ func (m *Machine) tombstones(now coordinator.Now, idle time.Duration, maxBytes i
 		if more = size >= maxBytes; more {
 			break
 		}
-		records = append(records, tombstone(e.id))
+		records = append(records, Tombstone(e.id))
 		size += coordinator.Size(records[len(records)-1:])
 	}
 	m.o.Usage.expired.Add(float64(len(records)))

@@ -95,7 +95,8 @@ func parseValue(b []byte) (md Metadata, err error) {
 	return md, nil
 }
 
-func tombstone(id string) coordinator.Record {
+// Tombstone returns the record that deletes a transactional id.
+func Tombstone(id string) coordinator.Record {
 	k := kmsg.TxnMetadataKey{Version: keyVersion, TransactionalID: id}
 	return coordinator.Record{Key: k.AppendTo(nil)}
 }
@@ -122,7 +123,7 @@ func (md *Metadata) Record(id string) coordinator.Record {
 	if md.SetBackMillis != 0 {
 		v.UnknownTags.Set(tagSetBack, binary.BigEndian.AppendUint64(nil, uint64(md.SetBackMillis)))
 	}
-	r := tombstone(id)
+	r := Tombstone(id)
 	r.Value = v.AppendTo(make([]byte, 0, 128))
 	return r
 }

@@ -36,8 +36,8 @@ func Start(ctx context.Context, cl *kgo.Client, req *adminv1.RestoreTopicRequest
 	return resp.GetRestoreTopic(), err
 }
 
-// Describe returns the topics that are being restored, or whose retention is still paused. The progress of a
-// partition is missing if its leader does not respond.
+// Describe returns the topics that are being restored or copied, or whose retention is still paused. The progress
+// of a partition is missing if its leader does not respond.
 func Describe(ctx context.Context, cl *kgo.Client) ([]*adminv1.TopicRestore, error) {
 	req := &adminv1.Request{Operation: &adminv1.Request_DescribeRestores{DescribeRestores: &adminv1.DescribeRestoresRequest{}}}
 	resp, err := envelope.Call(ctx, cl, req)
@@ -51,11 +51,13 @@ func Describe(ctx context.Context, cl *kgo.Client) ([]*adminv1.TopicRestore, err
 	topics := resp.GetDescribeRestores().GetTopics()
 	led := map[int32]map[partition]**adminv1.PartitionRestore{} // the entries that each leader replaces
 	for _, t := range topics {
-		for i, p := range t.GetPending() {
-			if led[p.GetLeader()] == nil {
-				led[p.GetLeader()] = map[partition]**adminv1.PartitionRestore{}
+		for _, list := range [][]*adminv1.PartitionRestore{t.GetPending(), t.GetCopying()} {
+			for i, p := range list {
+				if led[p.GetLeader()] == nil {
+					led[p.GetLeader()] = map[partition]**adminv1.PartitionRestore{}
+				}
+				led[p.GetLeader()][partition{string(t.GetTopicId()), p.GetPartition()}] = &list[i]
 			}
-			led[p.GetLeader()][partition{string(t.GetTopicId()), p.GetPartition()}] = &t.Pending[i]
 		}
 	}
 	delete(led, -1)
@@ -66,7 +68,7 @@ func Describe(ctx context.Context, cl *kgo.Client) ([]*adminv1.TopicRestore, err
 		requests.Go(func() {
 			resp, _ := envelope.Call(ctx, cl.Broker(int(leader)), req)
 			for _, t := range resp.GetDescribeRestores().GetTopics() {
-				for _, p := range t.GetPending() {
+				for _, p := range slices.Concat(t.GetPending(), t.GetCopying()) {
 					if entry := entries[partition{string(t.GetTopicId()), p.GetPartition()}]; entry != nil {
 						*entry = p
 					}

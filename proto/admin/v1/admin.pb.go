@@ -42,6 +42,7 @@ type Request struct {
 	//	*Request_DeleteBackup
 	//	*Request_RestoreTopic
 	//	*Request_DescribeRestores
+	//	*Request_SkipLost
 	//	*Request_KeepBackup
 	//	*Request_ReleaseBackup
 	//	*Request_DeleteClusterBackups
@@ -182,6 +183,15 @@ func (x *Request) GetDescribeRestores() *DescribeRestoresRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*Request_DescribeRestores); ok {
 			return x.DescribeRestores
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetSkipLost() *SkipLostRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_SkipLost); ok {
+			return x.SkipLost
 		}
 	}
 	return nil
@@ -348,6 +358,10 @@ type Request_DescribeRestores struct {
 	DescribeRestores *DescribeRestoresRequest `protobuf:"bytes,74,opt,name=describe_restores,json=describeRestores,proto3,oneof"`
 }
 
+type Request_SkipLost struct {
+	SkipLost *SkipLostRequest `protobuf:"bytes,79,opt,name=skip_lost,json=skipLost,proto3,oneof"`
+}
+
 type Request_KeepBackup struct {
 	KeepBackup *KeepBackupRequest `protobuf:"bytes,80,opt,name=keep_backup,json=keepBackup,proto3,oneof"`
 }
@@ -419,6 +433,8 @@ func (*Request_DeleteBackup) isRequest_Operation() {}
 func (*Request_RestoreTopic) isRequest_Operation() {}
 
 func (*Request_DescribeRestores) isRequest_Operation() {}
+
+func (*Request_SkipLost) isRequest_Operation() {}
 
 func (*Request_KeepBackup) isRequest_Operation() {}
 
@@ -1269,7 +1285,7 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xc3\x0e\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\x85\x0f\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
@@ -1281,7 +1297,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
 	"\rdelete_backup\x18H \x01(\v2%.chronik.admin.v1.DeleteBackupRequestH\x00R\fdeleteBackup\x12L\n" +
 	"\rrestore_topic\x18I \x01(\v2%.chronik.admin.v1.RestoreTopicRequestH\x00R\frestoreTopic\x12X\n" +
-	"\x11describe_restores\x18J \x01(\v2).chronik.admin.v1.DescribeRestoresRequestH\x00R\x10describeRestores\x12F\n" +
+	"\x11describe_restores\x18J \x01(\v2).chronik.admin.v1.DescribeRestoresRequestH\x00R\x10describeRestores\x12@\n" +
+	"\tskip_lost\x18O \x01(\v2!.chronik.admin.v1.SkipLostRequestH\x00R\bskipLost\x12F\n" +
 	"\vkeep_backup\x18P \x01(\v2#.chronik.admin.v1.KeepBackupRequestH\x00R\n" +
 	"keepBackup\x12O\n" +
 	"\x0erelease_backup\x18Q \x01(\v2&.chronik.admin.v1.ReleaseBackupRequestH\x00R\rreleaseBackup\x12e\n" +
@@ -1394,31 +1411,32 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*DeleteBackupRequest)(nil),          // 14: chronik.admin.v1.DeleteBackupRequest
 	(*RestoreTopicRequest)(nil),          // 15: chronik.admin.v1.RestoreTopicRequest
 	(*DescribeRestoresRequest)(nil),      // 16: chronik.admin.v1.DescribeRestoresRequest
-	(*KeepBackupRequest)(nil),            // 17: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),         // 18: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),  // 19: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),          // 20: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),           // 21: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),          // 22: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),          // 23: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),       // 24: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),      // 25: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),         // 26: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),          // 27: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),         // 28: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),            // 29: chronik.admin.v1.ReadSourceRequest
-	(*RestoreTopicResponse)(nil),         // 30: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),     // 31: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),         // 32: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),         // 33: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),          // 34: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil), // 35: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),         // 36: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),      // 37: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),     // 38: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),        // 39: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),        // 40: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),           // 41: chronik.admin.v1.ReadSourceResponse
+	(*SkipLostRequest)(nil),              // 17: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),            // 18: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),         // 19: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),  // 20: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),          // 21: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),           // 22: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),          // 23: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),          // 24: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),       // 25: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),      // 26: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),         // 27: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),          // 28: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),         // 29: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),            // 30: chronik.admin.v1.ReadSourceRequest
+	(*RestoreTopicResponse)(nil),         // 31: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),     // 32: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),         // 33: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),         // 34: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),          // 35: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil), // 36: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),         // 37: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),      // 38: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),     // 39: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),        // 40: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),        // 41: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),           // 42: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -1431,43 +1449,44 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	14, // 7: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
 	15, // 8: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
 	16, // 9: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	17, // 10: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	18, // 11: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	19, // 12: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	20, // 13: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	21, // 14: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	22, // 15: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	23, // 16: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	24, // 17: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	25, // 18: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	26, // 19: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	27, // 20: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	28, // 21: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	29, // 22: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	3,  // 23: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 24: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	30, // 25: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	31, // 26: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	10, // 27: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	32, // 28: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	33, // 29: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	34, // 30: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	35, // 31: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	36, // 32: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	37, // 33: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	38, // 34: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	39, // 35: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	40, // 36: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	41, // 37: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	5,  // 38: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 39: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 40: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 41: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	41, // [41:42] is the sub-list for method output_type
-	40, // [40:41] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	17, // 10: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	18, // 11: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	19, // 12: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	20, // 13: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	21, // 14: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	22, // 15: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	23, // 16: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	24, // 17: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	25, // 18: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	26, // 19: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	27, // 20: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	28, // 21: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	29, // 22: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	30, // 23: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	3,  // 24: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 25: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	31, // 26: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	32, // 27: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	10, // 28: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	33, // 29: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	34, // 30: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	35, // 31: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	36, // 32: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	37, // 33: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	38, // 34: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	39, // 35: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	40, // 36: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	41, // 37: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	42, // 38: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	5,  // 39: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 40: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 41: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 42: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	42, // [42:43] is the sub-list for method output_type
+	41, // [41:42] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1489,6 +1508,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_DeleteBackup)(nil),
 		(*Request_RestoreTopic)(nil),
 		(*Request_DescribeRestores)(nil),
+		(*Request_SkipLost)(nil),
 		(*Request_KeepBackup)(nil),
 		(*Request_ReleaseBackup)(nil),
 		(*Request_DeleteClusterBackups)(nil),

@@ -38,9 +38,11 @@ type RestoreTopicRequest struct {
 	Cluster      string `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	AllowPartial bool   `protobuf:"varint,6,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"`
 	// Requests the committed offsets in the point. The client commits them.
-	Offsets       bool `protobuf:"varint,7,opt,name=offsets,proto3" json:"offsets,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Offsets bool `protobuf:"varint,7,opt,name=offsets,proto3" json:"offsets,omitempty"`
+	// Permits offsets from coordinator logs with missing or corrupt objects. Groups may then get earlier offsets, or none.
+	AllowLostOffsets bool `protobuf:"varint,8,opt,name=allow_lost_offsets,json=allowLostOffsets,proto3" json:"allow_lost_offsets,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RestoreTopicRequest) Reset() {
@@ -118,6 +120,13 @@ func (x *RestoreTopicRequest) GetAllowPartial() bool {
 func (x *RestoreTopicRequest) GetOffsets() bool {
 	if x != nil {
 		return x.Offsets
+	}
+	return false
+}
+
+func (x *RestoreTopicRequest) GetAllowLostOffsets() bool {
+	if x != nil {
+		return x.AllowLostOffsets
 	}
 	return false
 }
@@ -218,7 +227,7 @@ func (x *RestoreTopicResponse) GetWarnings() []string {
 	return nil
 }
 
-// DescribeRestoresRequest requests the topics that are being restored, or whose retention is still paused.
+// DescribeRestoresRequest requests the topics that are being restored or copied, or whose retention is still paused.
 type DescribeRestoresRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -315,8 +324,10 @@ type TopicRestore struct {
 	// Both are 0 until the last partition opens.
 	FinishedMs         int64 `protobuf:"varint,9,opt,name=finished_ms,json=finishedMs,proto3" json:"finished_ms,omitempty"`
 	RetentionResumesMs int64 `protobuf:"varint,10,opt,name=retention_resumes_ms,json=retentionResumesMs,proto3" json:"retention_resumes_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The open partitions of a cluster restore whose tiered records are still in the source.
+	Copying       []*PartitionRestore `protobuf:"bytes,11,rep,name=copying,proto3" json:"copying,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicRestore) Reset() {
@@ -419,6 +430,13 @@ func (x *TopicRestore) GetRetentionResumesMs() int64 {
 	return 0
 }
 
+func (x *TopicRestore) GetCopying() []*PartitionRestore {
+	if x != nil {
+		return x.Copying
+	}
+	return nil
+}
+
 type PartitionRestore struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Partition int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
@@ -431,7 +449,9 @@ type PartitionRestore struct {
 	// What the leader is doing or waiting for.
 	State string `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
 	// Why the last attempt failed. It names the missing or corrupt objects. The leader keeps retrying.
-	Error         string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
+	// The ranges at which the leader has stopped. It continues when they are readable, or after a SkipLostRequest.
+	Lost          []*LostRange `protobuf:"bytes,8,rep,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -515,6 +535,130 @@ func (x *PartitionRestore) GetError() string {
 	return ""
 }
 
+func (x *PartitionRestore) GetLost() []*LostRange {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+// LostRange is a half-open range of offsets in a restore point whose objects are missing or corrupt.
+type LostRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for the partition's own records. Otherwise, these name the partition of __transaction_state that may have
+	// had the outcome of a transaction that is open in the partition.
+	Topic         string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     int32  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Start         int64  `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
+	End           int64  `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LostRange) Reset() {
+	*x = LostRange{}
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LostRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LostRange) ProtoMessage() {}
+
+func (x *LostRange) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
+func (*LostRange) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *LostRange) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *LostRange) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *LostRange) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *LostRange) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+// SkipLostRequest lets the restores of partitions that the receiving node leads continue without lost ranges. The node
+// keeps this consent in memory, so another leader reports the ranges that it has yet to pass again. It has no result.
+type SkipLostRequest struct {
+	state         protoimpl.MessageState       `protogen:"open.v1"`
+	Partitions    []*SkipLostRequest_Partition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SkipLostRequest) Reset() {
+	*x = SkipLostRequest{}
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SkipLostRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SkipLostRequest) ProtoMessage() {}
+
+func (x *SkipLostRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SkipLostRequest.ProtoReflect.Descriptor instead.
+func (*SkipLostRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SkipLostRequest) GetPartitions() []*SkipLostRequest_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
 type RestoreTopicResponse_Offset struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Bytes, because a group id or metadata need not be valid UTF-8.
@@ -529,7 +673,7 @@ type RestoreTopicResponse_Offset struct {
 
 func (x *RestoreTopicResponse_Offset) Reset() {
 	*x = RestoreTopicResponse_Offset{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +685,7 @@ func (x *RestoreTopicResponse_Offset) String() string {
 func (*RestoreTopicResponse_Offset) ProtoMessage() {}
 
 func (x *RestoreTopicResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,11 +736,71 @@ func (x *RestoreTopicResponse_Offset) GetMetadata() []byte {
 	return nil
 }
 
+type SkipLostRequest_Partition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Ranges        []*LostRange           `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SkipLostRequest_Partition) Reset() {
+	*x = SkipLostRequest_Partition{}
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SkipLostRequest_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SkipLostRequest_Partition) ProtoMessage() {}
+
+func (x *SkipLostRequest_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SkipLostRequest_Partition.ProtoReflect.Descriptor instead.
+func (*SkipLostRequest_Partition) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{7, 0}
+}
+
+func (x *SkipLostRequest_Partition) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *SkipLostRequest_Partition) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *SkipLostRequest_Partition) GetRanges() []*LostRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
 var File_chronik_admin_v1_restore_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/admin/v1/restore.proto\x12\x10chronik.admin.v1\"\xd4\x01\n" +
+	"\x1echronik/admin/v1/restore.proto\x12\x10chronik.admin.v1\"\x82\x02\n" +
 	"\x13RestoreTopicRequest\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\x12\x14\n" +
@@ -605,7 +809,8 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\x05point\x18\x04 \x01(\tR\x05point\x12\x18\n" +
 	"\acluster\x18\x05 \x01(\tR\acluster\x12#\n" +
 	"\rallow_partial\x18\x06 \x01(\bR\fallowPartial\x12\x18\n" +
-	"\aoffsets\x18\a \x01(\bR\aoffsets\"\xf7\x03\n" +
+	"\aoffsets\x18\a \x01(\bR\aoffsets\x12,\n" +
+	"\x12allow_lost_offsets\x18\b \x01(\bR\x10allowLostOffsets\"\xf7\x03\n" +
 	"\x14RestoreTopicResponse\x128\n" +
 	"\arestore\x18\x01 \x01(\v2\x1e.chronik.admin.v1.TopicRestoreR\arestore\x12-\n" +
 	"\x12replication_factor\x18\x02 \x01(\x05R\x11replicationFactor\x12:\n" +
@@ -622,7 +827,7 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"\x19\n" +
 	"\x17DescribeRestoresRequest\"R\n" +
 	"\x18DescribeRestoresResponse\x126\n" +
-	"\x06topics\x18\x01 \x03(\v2\x1e.chronik.admin.v1.TopicRestoreR\x06topics\"\xee\x02\n" +
+	"\x06topics\x18\x01 \x03(\v2\x1e.chronik.admin.v1.TopicRestoreR\x06topics\"\xac\x03\n" +
 	"\fTopicRestore\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x18\n" +
@@ -637,7 +842,8 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\vfinished_ms\x18\t \x01(\x03R\n" +
 	"finishedMs\x120\n" +
 	"\x14retention_resumes_ms\x18\n" +
-	" \x01(\x03R\x12retentionResumesMs\"\xb8\x01\n" +
+	" \x01(\x03R\x12retentionResumesMs\x12<\n" +
+	"\acopying\x18\v \x03(\v2\".chronik.admin.v1.PartitionRestoreR\acopying\"\xe9\x01\n" +
 	"\x10PartitionRestore\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x11R\x06leader\x12\x14\n" +
@@ -645,7 +851,21 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\x03end\x18\x04 \x01(\x03R\x03end\x12\x1a\n" +
 	"\bposition\x18\x05 \x01(\x03R\bposition\x12\x14\n" +
 	"\x05state\x18\x06 \x01(\tR\x05state\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05errorB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
+	"\x05error\x18\a \x01(\tR\x05error\x12/\n" +
+	"\x04lost\x18\b \x03(\v2\x1b.chronik.admin.v1.LostRangeR\x04lost\"g\n" +
+	"\tLostRange\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x14\n" +
+	"\x05start\x18\x03 \x01(\x03R\x05start\x12\x10\n" +
+	"\x03end\x18\x04 \x01(\x03R\x03end\"\xd9\x01\n" +
+	"\x0fSkipLostRequest\x12K\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2+.chronik.admin.v1.SkipLostRequest.PartitionR\n" +
+	"partitions\x1ay\n" +
+	"\tPartition\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x123\n" +
+	"\x06ranges\x18\x03 \x03(\v2\x1b.chronik.admin.v1.LostRangeR\x06rangesB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
 var (
 	file_chronik_admin_v1_restore_proto_rawDescOnce sync.Once
@@ -659,7 +879,7 @@ func file_chronik_admin_v1_restore_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_restore_proto_rawDescData
 }
 
-var file_chronik_admin_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_chronik_admin_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_chronik_admin_v1_restore_proto_goTypes = []any{
 	(*RestoreTopicRequest)(nil),         // 0: chronik.admin.v1.RestoreTopicRequest
 	(*RestoreTopicResponse)(nil),        // 1: chronik.admin.v1.RestoreTopicResponse
@@ -667,18 +887,25 @@ var file_chronik_admin_v1_restore_proto_goTypes = []any{
 	(*DescribeRestoresResponse)(nil),    // 3: chronik.admin.v1.DescribeRestoresResponse
 	(*TopicRestore)(nil),                // 4: chronik.admin.v1.TopicRestore
 	(*PartitionRestore)(nil),            // 5: chronik.admin.v1.PartitionRestore
-	(*RestoreTopicResponse_Offset)(nil), // 6: chronik.admin.v1.RestoreTopicResponse.Offset
+	(*LostRange)(nil),                   // 6: chronik.admin.v1.LostRange
+	(*SkipLostRequest)(nil),             // 7: chronik.admin.v1.SkipLostRequest
+	(*RestoreTopicResponse_Offset)(nil), // 8: chronik.admin.v1.RestoreTopicResponse.Offset
+	(*SkipLostRequest_Partition)(nil),   // 9: chronik.admin.v1.SkipLostRequest.Partition
 }
 var file_chronik_admin_v1_restore_proto_depIdxs = []int32{
 	4, // 0: chronik.admin.v1.RestoreTopicResponse.restore:type_name -> chronik.admin.v1.TopicRestore
-	6, // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
+	8, // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
 	4, // 2: chronik.admin.v1.DescribeRestoresResponse.topics:type_name -> chronik.admin.v1.TopicRestore
 	5, // 3: chronik.admin.v1.TopicRestore.pending:type_name -> chronik.admin.v1.PartitionRestore
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	5, // 4: chronik.admin.v1.TopicRestore.copying:type_name -> chronik.admin.v1.PartitionRestore
+	6, // 5: chronik.admin.v1.PartitionRestore.lost:type_name -> chronik.admin.v1.LostRange
+	9, // 6: chronik.admin.v1.SkipLostRequest.partitions:type_name -> chronik.admin.v1.SkipLostRequest.Partition
+	6, // 7: chronik.admin.v1.SkipLostRequest.Partition.ranges:type_name -> chronik.admin.v1.LostRange
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_restore_proto_init() }
@@ -692,7 +919,7 @@ func file_chronik_admin_v1_restore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_restore_proto_rawDesc), len(file_chronik_admin_v1_restore_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -404,10 +404,17 @@ func TestARejectedTopicRestoreChangesNothing(t *testing.T) {
 			testcluster.Must(t, objectstore.PutBytes(t.Context(), backups, key, withNewerFormat(intact)))
 			rejects(&restoreRequest{Topic: "t", NewName: "new"}, point.ErrNewer.Error())
 			testcluster.Must(t, objectstore.PutBytes(t.Context(), backups, key, intact[:len(intact)-1]))
+			if key == point.RootKey(newest) { // it stays corrupt, which does not keep the last restore from using the point
+				continue
+			}
 			rejects(&restoreRequest{Topic: "t", NewName: "new"}, key)
 			testcluster.Must(t, objectstore.PutBytes(t.Context(), backups, key, intact))
 		}
 		c.wantKeys("t", 0, "a")
+		if got := c.restoreTopic(&restoreRequest{Topic: "t", NewName: "new"}).GetRestore().GetPointId(); got != newest.ID {
+			t.Errorf("the restore has used point %d instead of %d", got, newest.ID)
+		}
+		c.wantKeys("new", 0, "a")
 
 		c = start(t, setup{})
 		c.CreateTopic("t", 1, 1)

@@ -1,0 +1,71 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/ops/restores"
+	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// A partition whose restore has stopped at lost records is closed, so it cannot be truncated. If the truncation gives
+// up all of them anyway, topic truncate first lets the restore finish without them.
+
+// stalledBelow returns the closed partitions among the selected ones that have lost only records below an offset.
+func (c *client) stalledBelow(ctx context.Context, names []string, partitions []int32, spec ops.OffsetSpec) []restores.Stalled {
+	if spec.Kind != ops.AtOffset {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	topics, _ := restores.Describe(ctx, c.Kafka) // the broker may be Kafka, or the user may lack DESCRIBE on the cluster
+	kept := func(r *adminv1.LostRange) bool { return r.GetTopic() != "" || r.GetEnd() > spec.N }
+	return slices.DeleteFunc(restores.StalledIn(topics...), func(s restores.Stalled) bool {
+		selected := slices.Contains(names, s.Topic.GetTopic()) && (len(partitions) == 0 || slices.Contains(partitions, s.GetPartition()))
+		closed := slices.Contains(s.Topic.GetPending(), s.PartitionRestore)
+		return !selected || !closed || spec.N > s.GetEnd() || slices.ContainsFunc(s.GetLost(), kept)
+	})
+}
+
+func stalledTruncations(stalled []restores.Stalled, before int64) (plan []topicops.Truncation) {
+	for _, s := range stalled {
+		plan = append(plan, topicops.Truncation{Topic: s.Topic.GetTopic(), Partition: s.GetPartition(), Start: s.GetStart(), NewStart: before})
+	}
+	return plan
+}
+
+// finishRestores skips the lost records of partitions, and waits until they are open.
+func (c *client) finishRestores(ctx context.Context, stalled []restores.Stalled, yes bool) error {
+	if !yes {
+		question := fmt.Sprintf("the restore of %s has stopped at lost records that this truncation deletes; continue it without them?",
+			ops.Plural(len(stalled), "partition"))
+		if err := c.Confirm(ctx, question); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if err := restores.SkipLost(ctx, c.Kafka, stalled); err != nil {
+		return err
+	}
+	for ops.Sleep(ctx, 250*time.Millisecond) == nil {
+		topics, err := restores.Describe(ctx, c.Kafka)
+		if err == nil && !slices.ContainsFunc(stalled, func(s restores.Stalled) bool { return isClosed(topics, s) }) {
+			return nil
+		}
+	}
+	return errors.New("the restore continues without the lost records, but nothing is truncated yet; " +
+		"run this command again when 'chronik-server backup status' shows that the topic is restored")
+}
+
+func isClosed(topics []*adminv1.TopicRestore, s restores.Stalled) bool {
+	same := func(p *adminv1.PartitionRestore) bool { return p.GetPartition() == s.GetPartition() }
+	return slices.ContainsFunc(topics, func(t *adminv1.TopicRestore) bool {
+		return t.GetTopic() == s.Topic.GetTopic() && slices.ContainsFunc(t.GetPending(), same)
+	})
+}

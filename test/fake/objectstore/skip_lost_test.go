@@ -1,0 +1,254 @@
+package objectstore
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/ops/restores"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// stopped is the newest point of a cluster that no longer runs.
+type stopped struct {
+	t       *testing.T
+	store   *store
+	cluster string
+	archive *archive.Archive
+	index   *point.Index
+	image   *metadata.Image
+}
+
+// stop writes a last point, and kills the cluster.
+func (c *cluster) stop(backups *store) *stopped {
+	c.backUp()
+	img := c.Image()
+	s := &stopped{t: c.T, store: backups, cluster: img.ClusterID(), archive: archive.New(backups, img.ClusterID()), image: img}
+	var err error
+	s.index, err = s.archive.Load(c.Ctx, img.Backup().Complete)
+	c.Must(err)
+	c.Kill()
+	return s
+}
+
+func (s *stopped) log(topic string, partition int32) *point.Log {
+	return s.index.Log(s.image.TopicByName(topic).ID, partition)
+}
+
+// extent returns the extent of a partition that has an offset.
+func (s *stopped) extent(topic string, partition int32, offset int64) archive.Range {
+	return s.archive.Ranges(s.log(topic, partition), offset)[0]
+}
+
+func (s *stopped) tiered(topic string) archive.Tiered {
+	tiered, err := s.archive.Tiered(s.t.Context(), s.log(topic, 0))
+	testcluster.Must(s.t, err)
+	return tiered
+}
+
+// remove deletes objects until undo is called.
+func (s *stopped) remove(keys ...string) (undo func()) {
+	intact := map[string][]byte{}
+	for _, key := range keys {
+		content, err := objectstore.ReadAll(s.t.Context(), s.store, key, point.MaxSize)
+		testcluster.Must(s.t, errors.Join(err, s.store.Delete(s.t.Context(), key)))
+		intact[key] = content
+	}
+	return func() {
+		for key, content := range intact {
+			testcluster.Must(s.t, objectstore.PutBytes(s.t.Context(), s.store, key, content))
+		}
+	}
+}
+
+// corrupt changes a byte near the start of a range until undo is called.
+func (s *stopped) corrupt(r archive.Range) (undo func()) {
+	flip := func() {
+		content, err := objectstore.ReadAll(s.t.Context(), s.store, r.Key, point.MaxSize)
+		testcluster.Must(s.t, err)
+		content[r.Pos+20] ^= 1
+		testcluster.Must(s.t, objectstore.PutBytes(s.t.Context(), s.store, r.Key, content))
+	}
+	flip()
+	return flip
+}
+
+func (s *stopped) restoreCluster() *cluster {
+	return start(s.t, setup{store: newStore("own"), from: s.store})
+}
+
+func (s *stopped) restoreTopic(name string) *cluster {
+	c := start(s.t, setup{store: s.store})
+	c.startRestore(&restoreRequest{Topic: name, Cluster: s.cluster})
+	return c
+}
+
+// skipLost waits until the restores have stopped at exactly the wanted ranges, checks that they stay there, and skips them.
+func (c *cluster) skipLost(want ...string) {
+	c.T.Helper()
+	var stalled []restores.Stalled
+	check := func() error {
+		topics, err := restores.Describe(c.Ctx, c.Kafka)
+		stalled = restores.StalledIn(topics...)
+		var got []string
+		for _, s := range stalled {
+			for _, r := range s.GetLost() {
+				got = append(got, strings.TrimSpace(fmt.Sprintf("%s: %d to %d %s", s.Topic.GetTopic(), r.GetStart(), r.GetEnd()-1, r.GetTopic())))
+			}
+		}
+		if err != nil || !slices.Equal(got, want) {
+			return fmt.Errorf("they are %q: %v, %v", got, topics, err)
+		}
+		return nil
+	}
+	wait.For(c.T, fmt.Sprintf("the lost ranges %q", want), check)
+	time.Sleep(time.Second) // several attempts
+	c.Must(check())
+	if text := c.problems(stalled[0].GetLeader()); !strings.Contains(text, "backup skip-lost") {
+		c.T.Errorf("the problems do not name the remedy: %s", text)
+	}
+	c.Must(restores.SkipLost(c.Ctx, c.Kafka, stalled))
+}
+
+func TestARestoreRecoversAllOtherRecords(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups := newStore("backups")
+		source := start(t, setup{store: backups})
+		keys := source.createTiered("t", 1) // offsets 0 and 1 are tiered
+		for _, key := range []string{"a", "b"} {
+			source.backUp()
+			source.Produce("t", 0, key)
+			keys = append(keys, key)
+		}
+		s := source.stop(backups)
+		tiered := s.tiered("t")
+		root := archive.Range{Key: tiered.Keys[0]}
+		for name, c := range map[string]struct {
+			damage   func() (undo func())
+			from, to int // the lost offsets
+		}{
+			"no extent":             {func() func() { return s.remove(s.extent("t", 0, 3).Key) }, 3, 4},
+			"corrupt last extent":   {func() func() { return s.corrupt(s.extent("t", 0, 4)) }, 4, 5},
+			"no tiered object":      {func() func() { return s.remove(tiered.Ranges[0].Key) }, 0, 1},
+			"corrupt tiered object": {func() func() { return s.corrupt(tiered.Ranges[1]) }, 1, 2},
+			"corrupt manifest":      {func() func() { return s.corrupt(root) }, 0, 0},
+			"no tiered prefix":      {func() func() { return s.remove(root.Key, tiered.Ranges[0].Key, tiered.Ranges[1].Key) }, 0, 2},
+		} {
+			t.Log(name)
+			undo := c.damage()
+			for _, restore := range []func() *cluster{s.restoreCluster, func() *cluster { return s.restoreTopic("t") }} {
+				restored := restore()
+				if c.from < c.to {
+					restored.skipLost(fmt.Sprintf("t: %d to %d", c.from, c.to-1))
+				}
+				restored.Produce("t", 0, "new")
+				restored.AwaitImage("the copy of the history", func(img *metadata.Image) bool { return !img.NeedsRestoreSource() })
+				restored.wantKeys("t", 0, slices.Concat(keys[:c.from], keys[c.to:], []string{"new"})...)
+				if start, end := restored.offsets("t", 0); start != 0 || end != 6 {
+					t.Errorf("%s: the offsets are %d to %d", name, start, end)
+				}
+				restored.Kill()
+			}
+			undo()
+		}
+	})
+}
+
+func TestALostMarkerCommitsNothing(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups := newStore("backups")
+		source := start(t, setup{store: backups})
+		source.CreateTopic("t", 1, 1)
+		first, second := source.begin("first"), source.begin("second")
+		source.ProduceWith(first, "t", 0, "aborted")
+		source.ProduceWith(second, "t", 0, "spans the gap")
+		source.backUp()
+		source.Must(first.EndTransaction(source.Ctx, kgo.TryAbort))
+		wait.For(t, "the marker at offset 2", func() error {
+			ends, err := source.Admin.ListEndOffsets(source.Ctx, "t")
+			if end, _ := ends.Lookup("t", 0); end.Offset != 3 {
+				return fmt.Errorf("the end is %d, %v", end.Offset, err)
+			}
+			return nil
+		})
+		source.backUp()
+		source.Produce("t", 0, "in the way of the second marker")
+		source.Produce("t", 0, "plain")
+		source.Must(first.BeginTransaction())
+		source.ProduceWith(first, "t", 0, "committed")
+		source.Must(errors.Join(first.EndTransaction(source.Ctx, kgo.TryCommit), second.EndTransaction(source.Ctx, kgo.TryCommit)))
+		source.offsets("t", 0)
+		source.commitOffset("g", "t", 2)
+		s := source.stop(backups)
+
+		s.corrupt(s.extent("t", 0, 2))
+		c := start(t, setup{from: backups, Options: testcluster.Options{Nodes: 3}})
+		c.skipLost("t: 2 to 2")
+		c.skipLost("t: 3 to 3")
+		c.awaitRestored()
+		c.wantKeys("t", 0, "plain", "committed")
+		member := c.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
+		if records := member.PollFetches(c.Ctx).Records(); len(records) == 0 || string(records[0].Key) != "plain" {
+			t.Errorf("a group with an offset in the gap continues with %v", records)
+		}
+	})
+}
+
+func TestCoordinatorsOpenWithoutLostRecords(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups := newStore("backups")
+		source := start(t, setup{store: backups})
+		source.CreateTopic("t", 1, 1)
+		source.Produce("t", 0, "a", "b")
+		source.commitOffset("g", "t", 1)
+		producer := source.begin("id")
+		_, _, err := producer.ProducerID(source.Ctx)
+		source.Must(err)
+		source.backUp()
+		source.commitOffset("g", "t", 2)
+		source.ProduceWith(producer, "t", 0, "the coordinator does not know of this transaction")
+		s := source.stop(backups)
+
+		last := func(topic, key string) (r archive.Range, offsets string) {
+			partition := coordinator.PartitionFor(key, 2)
+			r = s.extent(topic, partition, s.log(topic, partition).End-1)
+			return r, fmt.Sprintf("%d to %d", r.Start, r.End-1)
+		}
+		commit, lostCommit := last(metadata.OffsetsTopic, "g")
+		state, lostState := last(metadata.TransactionStateTopic, "id")
+		s.corrupt(commit)
+		s.corrupt(state)
+
+		c := s.restoreCluster()
+		c.skipLost("__consumer_offsets: "+lostCommit, "__transaction_state: "+lostState, "t: "+lostState+" __transaction_state")
+		c.wantCommitted("g", "t", 1)
+		again := c.begin("id")
+		c.ProduceWith(again, "t", 0, "new")
+		c.Must(again.EndTransaction(c.Ctx, kgo.TryCommit))
+		c.wantKeys("t", 0, "a", "b", "new")
+		if id, _, err := again.ProducerID(c.Ctx); err != nil || id < s.image.NextProducerID() {
+			t.Errorf("the producer continues with ID %d, whose latest epoch is lost: %v", id, err)
+		}
+
+		c = start(t, setup{store: backups})
+		req := &restoreRequest{Topic: "t", Cluster: s.cluster, Offsets: true}
+		if _, err := c.tryRestore(c.Kafka, req); err == nil || !strings.Contains(err.Error(), lostCommit+" of __consumer_offsets") {
+			t.Errorf("without consent, the error is %v", err)
+		}
+		req.AllowLostOffsets = true
+		wantOffsets(t, c.startRestore(req), "g=1")
+		c.skipLost("t: " + lostState + " __transaction_state")
+		c.wantKeys("t", 0, "a", "b")
+	})
+}
