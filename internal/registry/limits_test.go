@@ -25,7 +25,7 @@ func TestBadInputIsRejected(t *testing.T) {
 	}))
 	defer web.Close()
 	dir := t.TempDir()
-	for name, valid := range map[string]string{"a.json": "{}", "a.proto": `syntax = "proto3";`} {
+	for name, valid := range map[string]string{"a.json": "{}", "a.proto": `syntax = "proto3"; message A {}`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(valid), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestBadInputIsRejected(t *testing.T) {
 		register("a", `{"$ref":"`+web.URL+`"}`, isJSON):                                            42201,
 		register("a", `{"$ref":"file://`+filepath.ToSlash(dir)+`/a.json"}`, isJSON):                42201,
 		register("a", `{"$ref":"a.json"}`, isJSON):                                                 42201,
-		register("a", `syntax = "proto3"; import "a.proto";`, isProtobuf):                          42201,
+		register("a", `syntax = "proto3"; import "a.proto"; message M { A a = 1; }`, isProtobuf):   42201,
 	} {
 		r.want(request, code)
 	}

@@ -39,7 +39,8 @@ func (c *call) submissionTo(subject string) (*schemas.Submission, error) {
 	}
 	return &schemas.Submission{
 		Subject: subject, Content: body.Content, Normalize: c.flag("normalize"), Version: body.Version, Guard: c.guard,
-		ID: max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied,
+		FirstLevel: c.o.RequireLevel("placeholders in Protobuf schemas") != nil,
+		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied,
 	}, nil
 }
 

@@ -88,7 +88,7 @@ func TestReferencesReachNoFileAndNoServer(t *testing.T) {
 	defer server.Close()
 	dir := t.TempDir()
 	t.Chdir(dir)
-	if err := errors.Join(os.WriteFile("a.json", []byte("{}"), 0o600), os.WriteFile("a.proto", []byte(proto3), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile("a.json", []byte("{}"), 0o600), os.WriteFile("a.proto", []byte(proto3+"message A {}"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	for _, place := range []string{"", "./", filepath.ToSlash(dir) + "/", "file://" + filepath.ToSlash(dir) + "/", server.URL + "/"} {
@@ -97,7 +97,7 @@ func TestReferencesReachNoFileAndNoServer(t *testing.T) {
 			`{"$id":"` + place + `b.json","not":{"$ref":"a.json"}}`:                           JSON,
 			`{` + modern + `,"$dynamicRef":"` + place + `a.json"}`:                            JSON,
 			`{"$ref":"#/definitions/a","definitions":{"a":{"$ref":"` + place + `a.json#/"}}}`: JSON,
-			proto3 + `import "` + place + `a.proto";`:                                         Protobuf,
+			proto3 + `import "` + place + `a.proto"; message M { A a = 1; }`:                  Protobuf,
 		} {
 			if _, err := Parse(kind, text, nil); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "reference") {
 				t.Errorf("%s: %v", text, err)

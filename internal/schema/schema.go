@@ -117,6 +117,18 @@ func (s *Schema) AvroIdentity(inline bool) string {
 	return ""
 }
 
+// Protobuf returns the compiled file of a Protobuf schema, and nil for the other formats.
+func (s *Schema) Protobuf() *protobuf.Schema {
+	p, _ := s.parsed.(*protobuf.Schema)
+	return p
+}
+
+// Reprints reports whether a Protobuf schema is what a registry may store for another one, which it has received as sent.
+func (s *Schema) Reprints(other *Schema, sent string) bool {
+	ours, theirs := s.Protobuf(), other.Protobuf()
+	return ours != nil && theirs != nil && protobuf.NewWriter(theirs, sent, false).Fit(ours) != protobuf.Unfit
+}
+
 // Format returns the schema as the API's parameter "format" selects it. "serialized" is the base64 descriptor of a
 // Protobuf schema, and "resolved" is an Avro schema with its references inlined. Anything else yields Text.
 func (s *Schema) Format(format string) string {

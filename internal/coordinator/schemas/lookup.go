@@ -24,6 +24,8 @@ type Submission struct {
 	Version int32
 	// Guard sees the versions that the schema references directly.
 	Guard Guard
+	// FirstLevel means that the cluster may have nodes whose lookups do not know the placeholders of Protobuf texts.
+	FirstLevel bool
 
 	// An ID makes the submission an import. The other fields are optional, and apply only to imports.
 	ID      int32
@@ -44,6 +46,9 @@ type candidate struct {
 	loose bool
 	// identity makes an Avro candidate match the schemas that Confluent considers equal. It is empty for an exact search.
 	identity string
+	// search is set for Protobuf, except in an import. step selects its criterion.
+	search *protobufSearch
+	step   searchStep
 }
 
 // compile parses a submission. The filter selects the versions that it may reference.
@@ -95,6 +100,9 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 		}
 	}
 	c.Text = c.parsed.Text()
+	if c.Type == schema.Protobuf {
+		return s.chooseProtobufText(c, sub, dependencies)
+	}
 	return nil
 }
 
@@ -135,7 +143,7 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 			candidates = append(candidates, completed)
 		}
 	}
-	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub.Metadata.property(versionProperty), candidates...)
+	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub.Metadata.property(versionProperty), withSteps(candidates, equivalentReferences)...)
 	if v == nil && err == nil {
 		err = ErrNotFound
 	}
@@ -181,6 +189,9 @@ func (s *State) findFirst(ctx context.Context, versions []*Version, wanted strin
 }
 
 func (s *State) sameSchema(c *candidate, stored *Schema) bool {
+	if c.search != nil {
+		return c.search.matches(c, stored)
+	}
 	if c.identity != "" {
 		return s.equalAvro(c, stored)
 	}

@@ -88,7 +88,14 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if c.DefaultMetadata != nil || c.OverrideMetadata != nil || c.DefaultRuleSet != nil || c.OverrideRuleSet != nil {
 		candidates = candidates[1:] // a version from before these settings lacks their rules
 	}
-	return s.find(ctx, versions, sub.Metadata.property(versionProperty), candidates...)
+	if sent.normalized && sent.search != nil && sent.search.writer.HidesOrder() {
+		candidates = withLoose(candidates) // a file that was registered without normalization has the order
+	}
+	v, err := s.find(ctx, versions, sub.Metadata.property(versionProperty), withSteps(candidates, doubtful)...)
+	if v != nil && sub.Version <= 0 && s.supersedes(sent, v) {
+		return nil, nil
+	}
+	return v, err
 }
 
 func (s *State) nextVersion(subject string) (int32, error) {

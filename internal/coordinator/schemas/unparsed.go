@@ -95,7 +95,7 @@ func (s *State) Matches(stored *Schema, t schema.Type, text string) bool {
 	}
 	ours, errOurs := s.Parse(stored, nil)
 	theirs, errTheirs := s.Parse(other, nil)
-	return errOurs == nil && errTheirs == nil && ours.Normalized() == theirs.Normalized()
+	return errOurs == nil && errTheirs == nil && (ours.Normalized() == theirs.Normalized() || ours.Reprints(theirs, text))
 }
 
 // Assigned reports whether an ID has a schema, or had one that was deleted permanently.

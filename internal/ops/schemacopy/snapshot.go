@@ -166,7 +166,7 @@ func sameContent(from *snapshot, a subjects.Entry, to *snapshot, b subjects.Entr
 	}
 	parsedA, errA := from.parse(a)
 	parsedB, errB := to.parse(b)
-	return errA == nil && errB == nil && parsedA.Text() == parsedB.Text()
+	return errA == nil && errB == nil && (parsedA.Text() == parsedB.Text() || parsedB.Reprints(parsedA, a.Text))
 }
 
 func sameJSON(a, b json.RawMessage) bool {

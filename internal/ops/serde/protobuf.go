@@ -28,7 +28,7 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 	if chosen == nil {
 		return fmt.Errorf("the schema has no message %s", cmp.Or(message, "type"))
 	}
-	d := protoDecoder{protoReader{file, linker.ResolverFromFile(file)}, chosen}
+	d := protoDecoder{protoReader{file, linker.ResolverFromFile(file.Result)}, chosen}
 	s.Format = Protobuf
 	s.decode = func(payload []byte, framed bool) (Payload, error) {
 		if !framed {
@@ -47,9 +47,9 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 }
 
 // findMessage returns the message with a full or package-relative name, the first one for "", or else nil.
-func findMessage(file linker.File, name string) protoreflect.MessageDescriptor {
+func findMessage(file *protobuf.File, name string) protoreflect.MessageDescriptor {
 	if name == "" {
-		first, _, _ := protobuf.Indexes(nil).Find(file)
+		first, _, _ := file.Find(nil)
 		return first
 	}
 	found := cmp.Or(file.FindDescriptorByName(protoreflect.FullName(name)),
@@ -66,21 +66,21 @@ type protoDecoder struct {
 
 // decodeIndexed decodes the message that indexes select. If they have two readings, the data decides.
 func (d protoDecoder) decodeIndexed(payload []byte, index protobuf.Indexes) (Payload, error) {
-	usual, normalized, err := index.Find(d.file)
+	usual, second, err := d.file.Find(index)
 	if err != nil {
 		return Payload{}, err
 	}
-	if normalized == nil {
+	if second == nil {
 		return d.decode(payload, usual)
 	}
 	p, err := d.decode(payload, usual)
-	other, otherErr := d.decode(payload, normalized)
+	other, otherErr := d.decode(payload, second)
 	otherFits := otherErr == nil && other.Warning == nil
 	switch {
 	case err != nil, otherFits && p.Warning != nil:
 		return other, otherErr
 	case otherFits:
-		p.Warning = fmt.Errorf("message index %v was read as %s, but can also mean %s", index, usual.FullName(), normalized.FullName())
+		p.Warning = fmt.Errorf("message index %v was read as %s, but can also mean %s", index, usual.FullName(), second.FullName())
 	}
 	return p, nil
 }

@@ -2,13 +2,10 @@ package serde
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -25,7 +22,7 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 	if descriptor == nil || descriptor.IsMapEntry() {
 		return nil, ops.Invalidf("the schema has no message %s", cmp.Or(message, "type"))
 	}
-	reader := protoReader{file, linker.ResolverFromFile(file)}
+	reader := protoReader{file, linker.ResolverFromFile(file.Result)}
 	return func(to, document []byte) ([]byte, error) {
 		m, err := reader.read(document, descriptor)
 		if err != nil {
@@ -35,22 +32,6 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 			return nil, fmt.Errorf("its %s is %s, but %s is selected", typeMember, m.Descriptor().FullName(), descriptor.FullName())
 		}
 		// Equal keys must have equal bytes, or they would go to different partitions.
-		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(to, messageIndexes(m.Descriptor())...), m)
+		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(file.AppendIndexes(to, m.Descriptor()), m)
 	}, nil
-}
-
-// messageIndexes returns the counted path to a message. A single zero stands for the first message.
-func messageIndexes(m protoreflect.Descriptor) []byte {
-	var path []int
-	for ; m.Parent() != nil; m = m.Parent() {
-		path = append(path, m.Index())
-	}
-	if slices.Equal(path, []int{0}) {
-		return []byte{0}
-	}
-	encoded := binary.AppendVarint(nil, int64(len(path)))
-	for _, index := range slices.Backward(path) {
-		encoded = binary.AppendVarint(encoded, int64(index))
-	}
-	return encoded
 }

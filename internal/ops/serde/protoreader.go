@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
 // confluentDecimal is the message that appears in JSON as a number.
@@ -19,7 +20,7 @@ const confluentDecimal = "confluent.type.Decimal"
 
 // protoReader reads what protoWriter writes: Protobuf's JSON mapping, with numbers for decimals and an optional typeMember.
 type protoReader struct {
-	file  linker.File
+	file  *protobuf.File
 	types linker.Resolver
 }
 

@@ -36,7 +36,7 @@ func (c *comparer) messages(readers, writers protoreflect.MessageDescriptors) bo
 	}
 	ok := c.Spend(readers.Len() + writers.Len())
 	for i := range writers.Len() {
-		if writer := writers.Get(i); !writer.IsMapEntry() {
+		if writer := writers.Get(i); isRecordType(writer) {
 			ok = c.At(string(writer.Name()), func() bool {
 				if reader := byName[writer.Name()]; reader != nil {
 					return c.message(reader, writer)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
-	"github.com/bufbuild/protocompile/reporter"
+	"github.com/bufbuild/protocompile/parser"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
@@ -23,11 +23,9 @@ import (
 	_ "google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// Compile compiles a file to decode its messages, and reads its imports with a function. Unlike Parse, it ignores custom
-// options, which other registries store without their declarations.
-func Compile(name, text string, read func(name string) (string, error)) (linker.File, error) {
-	c := compiler{read: read, lax: true, imported: map[string]linker.File{}}
-	return c.compile(name, text)
+// Compile compiles a file to encode and decode its messages, and reads its imports with a function.
+func Compile(name, text string, read func(name string) (string, error)) (*File, error) {
+	return newCompiler(read, true).compile(name, text)
 }
 
 // Imports returns a function that reads imports from the dependencies of a schema.
@@ -46,30 +44,46 @@ func Imports(dependencies []input.Dependency) func(name string) (string, error) 
 // module's root package builds descriptors when it is initialized, which would delay the start of every node.
 type compiler struct {
 	read     func(name string) (string, error)
-	lax      bool
+	lenient  bool // accepts what only Confluent's parser accepts
 	symbols  linker.Symbols
 	imported map[string]linker.File // nil while the file is being compiled
+	missing  map[string]error       // the imports that a lenient compiler has replaced with empty files
 }
 
-func (c *compiler) compile(name, source string) (_ linker.Result, err error) {
+func newCompiler(read func(name string) (string, error), lenient bool) *compiler {
+	return &compiler{read: read, lenient: lenient, imported: map[string]linker.File{}, missing: map[string]error{}}
+}
+
+func (c *compiler) compile(name, source string) (_ *File, err error) {
 	defer func() { // as protocompile.Compiler does: a registry's schemas are untrusted input
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("cannot compile %s: %v", name, cause)
 		}
 	}()
-	handler := reporter.NewHandler(nil)
-	parsed, err := c.parse(name, source, handler)
+	parsed, err := c.parse(name, source)
 	if err != nil {
 		return nil, err
 	}
+	linked, err := c.link(parsed)
+	if err != nil {
+		return nil, err
+	}
+	return &File{Result: linked, skipsEntries: strings.HasPrefix(source, skipsEntriesComment)}, nil
+}
+
+func (c *compiler) link(parsed parser.Result) (linker.Result, error) {
 	var imports linker.Files
 	for _, dependency := range parsed.FileDescriptorProto().GetDependency() {
 		file, err := c.load(dependency)
 		if err != nil {
-			return nil, fmt.Errorf("cannot import %.200s: %w", dependency, err)
+			return nil, importError(dependency, err)
 		}
 		imports = append(imports, file)
 	}
+	if c.lenient {
+		return c.linkLeniently(parsed, imports)
+	}
+	handler := c.handler()
 	linked, err := linker.Link(parsed, imports, &c.symbols, handler)
 	if err == nil {
 		_, err = options.InterpretOptions(linked, handler)
@@ -78,6 +92,10 @@ func (c *compiler) compile(name, source string) (_ linker.Result, err error) {
 		err = linked.ValidateOptions(handler, &c.symbols)
 	}
 	return linked, err
+}
+
+func importError(name string, err error) error {
+	return fmt.Errorf("cannot import %.200s: %w", name, err)
 }
 
 func (c *compiler) load(name string) (linker.File, error) {
@@ -94,13 +112,16 @@ func (c *compiler) load(name string) (linker.File, error) {
 		source, err = text, nil
 	}
 	if err != nil {
-		return nil, err
+		if !c.lenient || name == fileName || len(c.missing) == maxMissingImports {
+			return nil, err
+		}
+		source, c.missing[name] = `syntax = "proto3";`, err
 	}
 	c.imported[name] = nil
 	file, err := c.compile(name, source)
 	if err != nil {
 		return nil, err
 	}
-	c.imported[name] = file
-	return file, nil
+	c.imported[name] = file.Result
+	return file.Result, nil
 }

@@ -24,7 +24,7 @@ const (
 
 // format prints a file. The printer orders elements by their source locations, so format supplies locations that depend only
 // on the descriptor. Elements without one keep the order of the descriptor.
-func format(file linker.Result, sorted bool) (_ string, err error) {
+func format(file *File, sorted bool) (_ string, err error) {
 	defer func() { // the printer panics on descriptors that no compiler produces
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("%v", cause)
@@ -36,8 +36,11 @@ func format(file linker.Result, sorted bool) (_ string, err error) {
 	}
 	o.types(nil, fileMessages, file.Messages(), fileEnums, file.Enums())
 	var text boundedText
+	if file.skipsEntries {
+		text.text.WriteString(skipsEntriesComment)
+	}
 	printer := protoprint.Printer{Compact: true, ForceFullyQualifiedNames: true, OmitComments: protoprint.CommentsAll}
-	err = printer.PrintProtoFile(orderedFile{file, o}, &text)
+	err = printer.PrintProtoFile(orderedFile{file.Result, o}, &text)
 	return trimExtensionDots(text.String()), err
 }
 

@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
@@ -43,13 +45,19 @@ func (x Indexes) String() string {
 	return fmt.Sprint(path)
 }
 
-// Find returns the message that the indexes select. Most serializers count the entry types of map fields as nested messages,
-// but Java's skips them in a normalized schema. If both readings lead to a message and differ, other is the second.
-func (x Indexes) Find(file protoreflect.FileDescriptor) (usual, other protoreflect.MessageDescriptor, _ error) {
-	if len(x) == 0 && file.Messages().Len() > 0 {
-		return file.Messages().Get(0), nil, nil
+// File is a compiled file whose messages records select by index.
+type File struct {
+	linker.Result
+	skipsEntries bool // its text starts with skipsEntriesComment
+}
+
+// Find returns the message that indexes select. If the file is ambiguous, writers may have counted its map entries or not. If
+// both readings lead to a message and differ, other is the less likely one.
+func (f *File) Find(x Indexes) (usual, other protoreflect.MessageDescriptor, _ error) {
+	if len(x) == 0 && f.Messages().Len() > 0 {
+		return f.Messages().Get(0), nil, nil
 	}
-	usual, other = x.follow(file, true), x.follow(file, false)
+	usual, other = x.follow(f, !f.skipsEntries), x.follow(f, f.skipsEntries)
 	switch {
 	case usual == nil && other == nil:
 		return nil, nil, fmt.Errorf("the schema has no message at index %s", x.String())
@@ -57,6 +65,35 @@ func (x Indexes) Find(file protoreflect.FileDescriptor) (usual, other protorefle
 		return other, nil, nil
 	}
 	return usual, other, nil
+}
+
+// AppendIndexes appends the counted list of indexes that selects a message. A single zero stands for the first message.
+func (f *File) AppendIndexes(to []byte, m protoreflect.MessageDescriptor) []byte {
+	var path []int
+	for d := protoreflect.Descriptor(m); d.Parent() != nil; d = d.Parent() {
+		path = append(path, position(d, !f.skipsEntries))
+	}
+	if slices.Equal(path, []int{0}) {
+		return append(to, 0)
+	}
+	to = binary.AppendVarint(to, int64(len(path)))
+	for _, index := range slices.Backward(path) {
+		to = binary.AppendVarint(to, int64(index))
+	}
+	return to
+}
+
+// position returns the index of a message among its siblings.
+func position(m protoreflect.Descriptor, countMapEntries bool) int {
+	index := m.Index()
+	if parent, nested := m.Parent().(message); nested && !countMapEntries {
+		for i := range m.Index() {
+			if parent.Messages().Get(i).IsMapEntry() {
+				index--
+			}
+		}
+	}
+	return index
 }
 
 func (x Indexes) follow(file protoreflect.FileDescriptor, countMapEntries bool) (m protoreflect.MessageDescriptor) {
@@ -68,7 +105,7 @@ func (x Indexes) follow(file protoreflect.FileDescriptor, countMapEntries bool) 
 				i++
 			}
 		}
-		if i < 0 || i >= list.Len() || list.Get(i).IsMapEntry() {
+		if i < 0 || i >= list.Len() || !isRecordType(list.Get(i)) {
 			return nil
 		}
 		m = list.Get(i)
@@ -79,7 +116,7 @@ func (x Indexes) follow(file protoreflect.FileDescriptor, countMapEntries bool) 
 
 // MessageName returns the full name of the message that indexes select.
 func (s *Schema) MessageName(indexes Indexes) (string, error) {
-	m, _, err := indexes.Find(s.file)
+	m, _, err := s.file.Find(indexes)
 	if err != nil {
 		return "", err
 	}

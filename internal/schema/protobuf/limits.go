@@ -16,6 +16,8 @@ const (
 	maxName = 1000
 	// maxMembers bounds the fields of a message and the values of an enum, because the compiler searches them linearly.
 	maxMembers = 10_000
+	// maxMissingImports bounds the imports without a reference, because the compiler searches all imports for each name.
+	maxMissingImports = 100
 )
 
 var errNesting = input.Exceeded("the schema is nested more than %d levels deep", maxNesting)

@@ -3,12 +3,14 @@ package protobuf
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"sync"
 
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
@@ -18,18 +20,19 @@ const fileName = "default"
 
 // Schema is a compiled .proto file.
 type Schema struct {
-	file    linker.Result
-	text    string
-	layouts func() layouts
+	file     *File
+	text     string
+	compiler *compiler // has finished
+	layouts  func() layouts
 }
 
 // Parse compiles a file, which is text or a FileDescriptorProto in base64. Imports from google/protobuf, google/type and
-// confluent need no dependency.
+// confluent need no dependency, and neither do those that declare only options.
 func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
-	s, err := compileAndPrint(text, dependencies)
+	s, err := compileAndPrint(text, Imports(dependencies))
 	if err == nil && s.text != text {
 		// The canonical text is what is stored, so everything derives from it. This also validates a descriptor.
-		s, err = compileAndPrint(s.text, dependencies)
+		s, err = compileAndPrint(s.text, Imports(dependencies))
 	}
 	if err != nil {
 		return nil, err
@@ -38,23 +41,30 @@ func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
 	return s, nil
 }
 
-func compileAndPrint(text string, dependencies []input.Dependency) (*Schema, error) {
-	c := compiler{read: Imports(dependencies), imported: map[string]linker.File{}}
+func compileAndPrint(text string, read func(name string) (string, error)) (*Schema, error) {
+	c := newCompiler(read, false)
 	file, err := c.compile(fileName, text)
+	if err != nil && !errors.Is(err, input.ErrLimit) {
+		c = newCompiler(read, true)
+		file, err = c.compile(fileName, text)
+	}
 	if err != nil {
 		return nil, err
 	}
 	if text, err = format(file, false); err != nil {
 		return nil, fmt.Errorf("cannot format the schema: %w", err)
 	}
-	return &Schema{file: file, text: text}, nil
+	return &Schema{file: file, text: text, compiler: c}, nil
 }
 
+// Irregular reports whether the schema or an import breaks a rule of protoc that Confluent does not enforce.
+func (s *Schema) Irregular() bool { return s.compiler.lenient }
+
 // File returns the descriptor of the schema.
-func (s *Schema) File() protoreflect.FileDescriptor { return s.file }
+func (s *Schema) File() protoreflect.FileDescriptor { return s.file.Result }
 
 // Types returns a resolver for the types that the schema declares or imports.
-func (s *Schema) Types() linker.Resolver { return linker.ResolverFromFile(s.file) }
+func (s *Schema) Types() linker.Resolver { return linker.ResolverFromFile(s.file.Result) }
 
 // Text returns the schema without comments and with full type names. A file and its descriptor have the same text. Messages
 // keep their order, because records select them by index.
@@ -69,8 +79,23 @@ func (s *Schema) Normalized() string {
 	return text
 }
 
-// Serialized returns the FileDescriptorProto in base64.
+// Serialized returns the FileDescriptorProto in base64. It lacks the imports and options that a client could not resolve.
 func (s *Schema) Serialized() string {
-	data, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(s.file.FileDescriptorProto()) // proto2 has no invalid strings
-	return base64.StdEncoding.EncodeToString(data)
+	file := s.descriptor()
+	dropImports(file, s.compiler.missing)
+	eachOptions(file, func(options protoreflect.Message) { options.Clear(uninterpretedField(options)) })
+	if s.file.skipsEntries {
+		eachPart(file, moveEntriesLast)
+	}
+	return base64.StdEncoding.EncodeToString(marshal(file))
+}
+
+// descriptor returns a copy that the caller may change.
+func (s *Schema) descriptor() *descriptorpb.FileDescriptorProto {
+	return proto.CloneOf(s.file.FileDescriptorProto())
+}
+
+func marshal(file *descriptorpb.FileDescriptorProto) []byte {
+	data, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(file) // proto2 has no invalid strings
+	return data
 }

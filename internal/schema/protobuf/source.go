@@ -16,20 +16,23 @@ import (
 
 // parse parses a file in any form that clients send: as a base64 descriptor, or as text that protoc may reject for its
 // explicit map entries and for Confluent's options without their import.
-func (c *compiler) parse(name, source string, handler *reporter.Handler) (parser.Result, error) {
-	if serialized, err := base64.StdEncoding.DecodeString(strings.TrimSpace(source)); err == nil {
+func (c *compiler) parse(name, source string) (parser.Result, error) {
+	if serialized, ok := asDescriptor(source); ok {
 		return parseDescriptor(name, serialized)
 	}
 	if err := checkText(source); err != nil {
 		return nil, err
 	}
-	tree, err := parser.Parse(name, strings.NewReader(source), handler)
+	if c.lenient {
+		source = escapeHyphens(source)
+	}
+	tree, err := parser.Parse(name, strings.NewReader(source), reporter.NewHandler(nil))
 	if err != nil {
 		return nil, err
 	}
 	entries := takeMapEntryOptions(tree)
-	parsed, err := parser.ResultFromAST(tree, false, handler)
-	if err != nil {
+	parsed, err := parser.ResultFromAST(tree, false, c.handler())
+	if fatal(err) {
 		return nil, err
 	}
 	file, needsMeta := parsed.FileDescriptorProto(), false
@@ -37,7 +40,8 @@ func (c *compiler) parse(name, source string, handler *reporter.Handler) (parser
 		return nil, err
 	}
 	// Validation builds the full name of every element, so it follows the check of their length.
-	if parsed, err = parser.ResultFromAST(tree, true, handler); err != nil {
+	parsed, err = parser.ResultFromAST(tree, true, c.handler())
+	if fatal(err) {
 		return nil, err
 	}
 	file = parsed.FileDescriptorProto()
@@ -50,11 +54,17 @@ func (c *compiler) parse(name, source string, handler *reporter.Handler) (parser
 		case *descriptorpb.UninterpretedOption_NamePart:
 			option, ok := strings.CutPrefix(strings.TrimPrefix(part.GetNamePart(), "."), "confluent.")
 			needsMeta = needsMeta || ok && strings.HasSuffix(option, "_meta")
-		}
-		if c.lax {
-			dropCustomOptions(m)
+		case *descriptorpb.UninterpretedOption:
+			if c.lenient && part.AggregateValue != nil {
+				part.AggregateValue = new(literalFields(tree, parsed.OptionNode(part).GetValue()))
+			}
 		}
 	})
+	if c.lenient {
+		if err := restoreHyphens(file); err != nil {
+			return nil, err
+		}
+	}
 	if needsMeta = needsMeta && file.GetPackage() != "confluent" && !slices.Contains(file.GetDependency(), metaFile); needsMeta {
 		file.Dependency = append(file.Dependency, metaFile)
 	}
@@ -62,6 +72,11 @@ func (c *compiler) parse(name, source string, handler *reporter.Handler) (parser
 		return parser.ResultWithoutAST(file), nil
 	}
 	return parsed, nil
+}
+
+func asDescriptor(source string) (serialized []byte, ok bool) {
+	serialized, err := base64.StdEncoding.DecodeString(strings.TrimSpace(source))
+	return serialized, err == nil
 }
 
 func parseDescriptor(name string, serialized []byte) (parser.Result, error) {
@@ -114,28 +129,12 @@ func takeMapEntryOptions(tree *ast.FileNode) map[ast.Node]bool {
 	return entries
 }
 
-// dropCustomOptions removes options such as (confluent.field_meta), which do not affect decoding.
-func dropCustomOptions(m protoreflect.Message) {
-	field := m.Descriptor().Fields().ByName("uninterpreted_option")
-	if field == nil {
-		return
-	}
-	list, kept := m.Mutable(field).List(), 0
-	for i := range list.Len() {
-		if option := list.Get(i).Message().Interface().(*descriptorpb.UninterpretedOption); !option.GetName()[0].GetIsExtension() {
-			list.Set(kept, list.Get(i))
-			kept++
-		}
-	}
-	list.Truncate(kept)
-}
-
 // eachMessage visits a part of a descriptor, and then all parts within it.
 func eachMessage(m protoreflect.Message, visit func(protoreflect.Message)) {
 	visit(m)
 	for field, value := range m.Range {
 		switch {
-		case field.Message() == nil:
+		case field.Message() == nil, field.IsExtension(): // the value of a custom option is no part
 		case field.IsList():
 			for i := range value.List().Len() {
 				eachMessage(value.List().Get(i).Message(), visit)
@@ -144,4 +143,13 @@ func eachMessage(m protoreflect.Message, visit func(protoreflect.Message)) {
 			eachMessage(value.Message(), visit)
 		}
 	}
+}
+
+// eachPart visits the parts of a file that have one type, each before those within it.
+func eachPart[T proto.Message](file *descriptorpb.FileDescriptorProto, visit func(T)) {
+	eachMessage(file.ProtoReflect(), func(m protoreflect.Message) {
+		if part, ok := m.Interface().(T); ok {
+			visit(part)
+		}
+	})
 }

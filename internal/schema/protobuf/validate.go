@@ -16,7 +16,7 @@ var errTooDeep = input.Exceeded("the data is nested more than %d levels deep", m
 // Validate returns an error unless data is a message of the type that indexes select. Fields that the type does not declare
 // are valid, as in every Protobuf parser. A declared field with another wire type is not, because parsers would lose it.
 func (s *Schema) Validate(indexes Indexes, data []byte) error {
-	usual, other, err := indexes.Find(s.file)
+	usual, other, err := s.file.Find(indexes)
 	if err != nil {
 		return err
 	}

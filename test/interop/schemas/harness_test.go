@@ -1,6 +1,7 @@
 // Package schemas tests the schema registry with third-party serializers and clients, against real nodes.
 //
 // TEST_SOURCE_REGISTRY names another, empty registry for TestCopy to fill and to copy from.
+// TEST_PROTOBUF_PROGRAM names a further program that answers the requests of indexes_test.go, such as a Java client.
 package schemas
 
 import (

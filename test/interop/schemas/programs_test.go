@@ -55,7 +55,6 @@ type request struct {
 type response struct {
 	Value trip
 	Data  []byte
-	Error string
 }
 
 // program is the serializer and deserializer of one library.
@@ -68,8 +67,8 @@ func startPrograms(t *testing.T) []program {
 	return []program{{"python", startPython(t)}, {"go", confluentGo}, {"kafkajs", startKafkaJS(t)}}
 }
 
-// converse starts a process that reads requests and writes responses, as lines of JSON.
-func converse(t *testing.T, cmd *exec.Cmd) func(request) (response, error) {
+// converse starts a process that reads requests and writes responses, as lines of JSON. A failure has the member "error".
+func converse[Request, Response any](t *testing.T, cmd *exec.Cmd) func(Request) (Response, error) {
 	requests, responses := json.NewEncoder(must(cmd.StdinPipe())), json.NewDecoder(must(cmd.StdoutPipe()))
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
@@ -79,9 +78,12 @@ func converse(t *testing.T, cmd *exec.Cmd) func(request) (response, error) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	return func(r request) (got response, err error) {
-		if err = cmp.Or(requests.Encode(r), responses.Decode(&got)); got.Error != "" {
-			err = errors.New(got.Error)
+	return func(r Request) (got Response, err error) {
+		var line json.RawMessage
+		var failure struct{ Error string }
+		err = cmp.Or(requests.Encode(r), responses.Decode(&line), json.Unmarshal(line, &got), json.Unmarshal(line, &failure))
+		if failure.Error != "" {
+			err = errors.New(failure.Error)
 		}
 		return got, err
 	}
@@ -102,7 +104,7 @@ func installOnce(t *testing.T, file string, install func(dir string)) string {
 
 func startPython(t *testing.T) func(request) (response, error) {
 	cmd := must(python.Command(t.Context(), "python/requirements.txt", "python/serializer.py"))
-	return converse(t, cmd)
+	return converse[request, response](t, cmd)
 }
 
 // kafkaJS returns a command that runs beside the script and its packages.
@@ -122,7 +124,7 @@ func kafkaJS(t *testing.T, name string, args ...string) *exec.Cmd {
 }
 
 func startKafkaJS(t *testing.T) func(request) (response, error) {
-	return converse(t, kafkaJS(t, "node", "serializer.js"))
+	return converse[request, response](t, kafkaJS(t, "node", "serializer.js"))
 }
 
 // test/interop/clients checks the types of the Python program.

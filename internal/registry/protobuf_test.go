@@ -1,0 +1,119 @@
+package registry
+
+import (
+	"strings"
+	"testing"
+)
+
+const (
+	typeProtobuf = `"schemaType":"PROTOBUF"`
+
+	orderEvents = `message Paid { int64 paid_cents = 1; } message Refunded { int64 refunded_cents = 1; }`
+	orderSource = `syntax = "proto3"; package shop; message Order { map<string, string> labels = 1; ` + orderEvents + ` }`
+	orderOfJava = `syntax = "proto3"; package shop; message Order { repeated .shop.Order.LabelsEntry labels = 1;
+		message LabelsEntry { option map_entry = true; string key = 1; string value = 2; } ` + orderEvents + ` }`
+	cartSource = `syntax = "proto3"; import "order.proto"; message Cart { shop.Order order = 1; }`
+
+	printedEvents  = "  message Paid {\n    int64 paid_cents = 1;\n  }\n  message Refunded {\n    int64 refunded_cents = 1;\n  }\n"
+	orderHeader    = "syntax = \"proto3\";\npackage shop;\nmessage Order {\n"
+	labelsField    = "  map<string, string> labels = 1;\n"
+	ambiguousOrder = orderHeader + labelsField + printedEvents + "}\n"
+	resolvedOrder  = orderHeader + "  message MapEntryPlaceholder0 {\n  }\n" + printedEvents + labelsField + "}\n"
+)
+
+func lookUpProtobuf(subject, text string, members ...string) string {
+	return "POST /subjects/" + subject + " " + body(text, append(members, typeProtobuf)...)
+}
+
+func orderReference(version string) string {
+	return `"references":[{"name":"order.proto","subject":"order.proto","version":` + version + `}]`
+}
+
+func TestProtobufIndexesAfterAMap(t *testing.T) {
+	script(t,
+		register("a", orderSource, typeProtobuf), body(resolvedOrder, `"id":1`),
+		register("a", orderOfJava, typeProtobuf), `{"id":1,"version":1}`,
+		register("a", resolvedOrder, typeProtobuf), `{"id":1,"version":1}`,
+		lookUpProtobuf("a", orderOfJava), `{"id":1}`,
+		// Java's serializer would write the index of the placeholder.
+		lookUpProtobuf("a?normalize=true", orderOfJava), 40403,
+		"POST /subjects/a/versions?normalize=true "+body(orderOfJava, typeProtobuf), `{"id":2,"version":2}`,
+		lookUpProtobuf("a?normalize=true", orderOfJava), `{"id":2}`,
+		lookUpProtobuf("a", orderOfJava), `{"id":1}`,
+	)
+}
+
+func TestImportedProtobufIDsKeepTheirIndexes(t *testing.T) {
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a", orderSource, typeProtobuf, `"id":1`), body("// Map entries have no index.\n"+ambiguousOrder),
+		register("a", orderOfJava, typeProtobuf, `"id":2`), body(resolvedOrder),
+		register("a", orderOfJava, typeProtobuf, `"id":2`), `{"version":2}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		register("a", orderSource, typeProtobuf), `{"id":1}`,
+		register("a", orderOfJava, typeProtobuf), `{"id":2}`,
+		lookUpProtobuf("a", orderSource), `{"id":1}`,
+		lookUpProtobuf("a", orderOfJava), `{"id":2}`,
+		lookUpProtobuf("a?normalize=true", orderOfJava), `{"id":1}`,
+	)
+}
+
+// serializedBy040 is the descriptor that release 0.4.0 serves for ambiguousOrder.
+const serializedBy040 = "CgdkZWZhdWx0EgRzaG9wIs0BCgVPcmRlchIvCgZsYWJlbHMYASADKAsyFy5zaG9wLk9yZGVyLkxhYmVsc0VudHJ5UgZsYWJlbHMaOQoLTGFiZW" +
+	"xzRW50cnkSEAoDa2V5GAEgASgJUgNrZXkSFAoFdmFsdWUYAiABKAlSBXZhbHVlOgI4ARolCgRQYWlkEh0KCnBhaWRfY2VudHMYASABKANSCXBh" +
+	"aWRDZW50cxoxCghSZWZ1bmRlZBIlCg5yZWZ1bmRlZF9jZW50cxgBIAEoA1INcmVmdW5kZWRDZW50c2IGcHJvdG8z"
+
+// newRigOfRelease040 has the records that release 0.4.0 wrote for orderOfJava and cartSource.
+func newRigOfRelease040(t *testing.T) *rig {
+	r := newRig(t)
+	for key, value := range map[string]string{
+		"schema/1/": body(ambiguousOrder, `"guid":"3b6401e1-574b-d1f2-fb7e-341a2e1992dc"`, typeProtobuf),
+		"schema/2/": body("syntax = \"proto3\";\nimport \"order.proto\";\nmessage Cart {\n  .shop.Order order = 1;\n}\n",
+			`"guid":"b962c35a-e92e-7084-60da-506d63d0539c"`, typeProtobuf, orderReference("1")),
+		"counter/0/":            `{"lastId":2}`,
+		"version/1/order.proto": `{"id":1,"ts":1798545054251}`,
+		"version/1/carts":       `{"id":2,"ts":1798545054265}`,
+	} {
+		r.store.records[key] = []byte(value)
+	}
+	r.store.load(t)
+	return r
+}
+
+func TestProtobufSchemasOfRelease040KeepTheirIDs(t *testing.T) {
+	r := newRigOfRelease040(t)
+	unchanged := body(ambiguousOrder, `"id":1`, `"guid":"3b6401e1-574b-d1f2-fb7e-341a2e1992dc"`)
+	r.want("GET /schemas/ids/1", unchanged)
+	r.want("GET /schemas/ids/1?format=serialized", body(serializedBy040))
+	r.want(lookUpProtobuf("order.proto", orderOfJava), unchanged)
+	r.want(lookUpProtobuf("order.proto?normalize=true", orderOfJava), unchanged)
+	r.want(register("order.proto", orderSource, typeProtobuf), unchanged)
+	r.want(register("order.proto", orderOfJava, typeProtobuf, `"id":1`), unchanged) // a copy is repeated
+
+	r.want(`PUT /mode/order.proto {"mode":"READONLY"}`, `{}`)
+	r.want(register("order.proto", orderOfJava, typeProtobuf), unchanged)
+	r.want(`DELETE /mode/order.proto`, `{}`)
+
+	r.want(register("order.proto", orderOfJava, typeProtobuf), body(resolvedOrder, `"id":3`, `"version":2`))
+	r.want(lookUpProtobuf("order.proto", orderOfJava), `{"id":3}`)
+	r.want(lookUpProtobuf("carts", cartSource, orderReference("2")), `{"id":2}`)
+	r.want("GET /schemas/ids/1", unchanged)
+}
+
+func TestAnEarlierProtobufVersionIsNotSuperseded(t *testing.T) {
+	r := newRigOfRelease040(t)
+	r.want(register("order.proto", orderOfJava+" message Other {}", typeProtobuf), `{"version":2}`)
+	r.want(register("order.proto", orderOfJava, typeProtobuf), `{"id":1,"version":1}`)
+}
+
+func TestProtobufTextsSuitRelease040UntilTheUpgradeEnds(t *testing.T) {
+	r := newRigOfRelease040(t)
+	r.mixed = true
+	irregular := strings.Replace(orderSource, "labels = 1", "labels = 1 [(undeclared) = 1]", 1)
+	r.want(register("order.proto", orderOfJava, typeProtobuf), `{"id":1}`)
+	r.want(register("a", orderOfJava, typeProtobuf), `{"id":1}`)
+	r.want(register("b", irregular, typeProtobuf), 42205)
+	r.mixed = false
+	r.want(register("b", irregular, typeProtobuf), `{"id":3}`)
+	r.want(lookUpProtobuf("b", irregular), `{"id":3}`)
+}

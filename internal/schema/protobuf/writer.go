@@ -1,0 +1,219 @@
+package protobuf
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// form is how a client has spelled a schema.
+type form int
+
+const (
+	sourceText     form = iota // has map<> fields where the author has put them
+	goText                     // has map<> fields before all nested messages, wherever the author has put them
+	declaredText               // declares its map entries, as Java does
+	descriptorForm             // as Python sends it
+)
+
+var (
+	declaresEntry = regexp.MustCompile(`\boption\s+map_entry\s*=`)
+	// Go's serializer prints no comments, and an empty line between any two statements.
+	notPrintedByGo = regexp.MustCompile(`;\r?\n?[ \t]*[^\s}]|(?m)^\s*/[/*]`)
+)
+
+func formOf(sent string) form {
+	_, isDescriptor := asDescriptor(sent)
+	switch {
+	case isDescriptor:
+		return descriptorForm
+	case declaresEntry.MatchString(sent):
+		return declaredText
+	case notPrintedByGo.MatchString(sent):
+		return sourceText
+	}
+	return goText
+}
+
+// ImportedText returns the text to store for an ID of another registry, which has served the schema as sent. Readers resolve the
+// same indexes as they did there. Confluent's descriptor of a map<> field has the entry last, and Chronik's has it in place.
+func (s *Schema) ImportedText(sent string) (string, error) {
+	switch form := formOf(sent); {
+	case !s.Ambiguous() || s.file.skipsEntries || sent == s.text:
+		return s.text, nil
+	case form == declaredText || form == descriptorForm:
+		return s.rearranged(s.descriptor(), addPlaceholders, false)
+	}
+	return skipsEntriesComment + s.text, nil
+}
+
+// Writer is a client that registers or looks up a schema, and then writes message indexes.
+type Writer struct {
+	schema        *Schema
+	form          form
+	countsEntries bool
+	indexes       numbering
+	statements    int
+	// The results of declarations. Confluent drops the custom options of a descriptor, so there can be two.
+	declarations [][]byte
+}
+
+// NewWriter describes the client that has sent a text. s is the result of parsing it, and of normalizing it if that applies.
+// normalizes means that the client itself has requested normalization.
+func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
+	w := &Writer{schema: s, form: formOf(sent), statements: countStatements(s.text)}
+	// A tool that prints a stored text again may move its map fields, but keeps the placeholders.
+	reprinted := w.sendsMapFields() && strings.Contains(s.text, "message "+placeholderPrefix)
+	w.countsEntries = !reprinted && !s.file.skipsEntries && (w.form != declaredText || !normalizes)
+	w.indexes = s.numbering(w.countsEntries)
+	w.declarations = [][]byte{declarations(s.descriptor())}
+	if w.form == descriptorForm {
+		file := s.descriptor()
+		dropCustomOptions(file)
+		w.declarations = append(w.declarations, declarations(file))
+	}
+	return w
+}
+
+func (w *Writer) sendsMapFields() bool { return w.form == sourceText || w.form == goText }
+
+// Text returns the text to store, in which all clients resolve the writer's indexes. A text with map<> fields does not prove
+// how its writers count. It stays ambiguous if it follows an ambiguous version, whose writers and readers must have agreed, or
+// if Java serializers that normalize are likely to look it up. latest is nil for a new subject.
+func (w *Writer) Text(latest *Schema, normalized bool) (string, error) {
+	s := w.schema
+	switch {
+	case !s.Ambiguous() || s.file.skipsEntries:
+		return s.text, nil
+	case !w.countsEntries:
+		return s.rearranged(s.descriptor(), moveEntriesLast, w.form == declaredText)
+	case w.sendsMapFields() && latest != nil && latest.Ambiguous():
+		return format(&File{Result: s.file.Result, skipsEntries: latest.file.skipsEntries}, false)
+	case w.form == sourceText && normalized:
+		return s.text, nil
+	}
+	file := s.descriptor()
+	if w.HidesOrder() && latest != nil && !latest.file.skipsEntries && latest.file.Package() == s.file.Package() {
+		inheritOrder(file.MessageType, latest.file.FileDescriptorProto().GetMessageType())
+	}
+	return s.rearranged(file, addPlaceholders, false)
+}
+
+// HidesOrder reports whether the writer may have moved map fields before nested messages. Only a stored schema can then have
+// the order that its indexes follow.
+func (w *Writer) HidesOrder() bool {
+	return w.form == goText && w.countsEntries && w.schema.Ambiguous()
+}
+
+// Fit is how well a stored schema serves a writer. A higher value is better.
+type Fit int
+
+const (
+	// Unfit means other declarations, or that all readers would resolve an index as another message.
+	Unfit Fit = iota
+	// Doubtful means that the stored text is ambiguous, and that Writer.Text would serve more readers.
+	Doubtful
+	// Resolves means that all readers resolve the writer's indexes.
+	Resolves
+	// AsSent means that the stored text is ambiguous, but is what this writer has always used.
+	AsSent
+)
+
+// MayFit is false only if Fit would be Unfit for a canonical text. It is far cheaper than parsing that text.
+func (w *Writer) MayFit(stored string) bool { return countStatements(stored) == w.statements }
+
+// countStatements counts the statements of a canonical text, except its options.
+func countStatements(text string) (n int) {
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if strings.HasSuffix(line, ";") && !strings.HasPrefix(line, "option ") && !strings.HasPrefix(line, "}") && !strings.HasPrefix(line, "rpc ") {
+			n++
+		}
+	}
+	return n
+}
+
+// Fit compares the writer's schema with a stored one.
+func (w *Writer) Fit(stored *Schema) Fit {
+	theirs := declarations(stored.descriptor())
+	if !slices.ContainsFunc(w.declarations, func(own []byte) bool { return bytes.Equal(own, theirs) }) {
+		return Unfit
+	}
+	counted := stored.numbering(true)
+	switch ambiguous := stored.Ambiguous(); {
+	case ambiguous && (!w.countsEntries || w.sendsMapFields() && maps.Equal(w.indexes, counted)):
+		return AsSent
+	case ambiguous:
+		return Doubtful
+	case maps.Equal(w.indexes, counted):
+		return Resolves
+	case w.HidesOrder() && !stored.file.skipsEntries:
+		return Resolves
+	}
+	return Unfit
+}
+
+// SameDeclarations reports whether two schemas differ at most in their message indexes and in the order that declarations ignores.
+func (s *Schema) SameDeclarations(other *Schema) bool {
+	return bytes.Equal(declarations(s.descriptor()), declarations(other.descriptor()))
+}
+
+// declarations encodes a file without what clients and registries change as they print it: the places of map entries, oneofs
+// and public imports, and the placeholders.
+func declarations(file *descriptorpb.FileDescriptorProto) []byte {
+	var plain, public []string
+	for i, name := range file.Dependency {
+		if slices.Contains(file.PublicDependency, int32(i)) {
+			public = append(public, "public "+name)
+		} else {
+			plain = append(plain, name)
+		}
+	}
+	file.Dependency, file.PublicDependency = append(plain, public...), nil
+	eachPart(file, func(m *descriptorpb.DescriptorProto) {
+		m.NestedType = slices.DeleteFunc(m.NestedType, isPlaceholder)
+		slices.SortStableFunc(m.NestedType, func(a, b *descriptorpb.DescriptorProto) int { return cmp.Compare(entryRank(a), entryRank(b)) })
+		slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(oneofRank(a), oneofRank(b)) })
+	})
+	return marshal(file)
+}
+
+func entryRank(m *descriptorpb.DescriptorProto) string {
+	if !isEntry(m) {
+		return ""
+	}
+	return m.GetName()
+}
+
+func oneofRank(f *descriptorpb.FieldDescriptorProto) int32 {
+	if f.OneofIndex == nil || f.GetProto3Optional() {
+		return -1
+	}
+	return f.GetOneofIndex()
+}
+
+// dropCustomOptions removes the options that are declared outside of descriptor.proto, except Confluent's.
+func dropCustomOptions(file *descriptorpb.FileDescriptorProto) {
+	eachMessage(file.ProtoReflect(), func(part protoreflect.Message) {
+		field := part.Descriptor().Fields().ByName("options")
+		if field == nil || !part.Has(field) {
+			return
+		}
+		options := part.Mutable(field).Message()
+		for option := range options.Range {
+			if option.IsExtension() && option.ParentFile().Path() != metaFile {
+				options.Clear(option)
+			}
+		}
+		if proto.Size(options.Interface()) == 0 {
+			part.Clear(field)
+		}
+	})
+}

@@ -1,0 +1,147 @@
+package protobuf
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/schema/input"
+)
+
+// The spellings of one file. The first message nested in Order is a map's entry.
+const (
+	events   = `message Paid { int64 paid = 1; } message Refunded { int64 refunded = 1; }`
+	asSource = proto3 + `message Order { map<string, string> labels = 1; ` + events + ` }`
+	asJava   = proto3 + `message Order { repeated .Order.LabelsEntry labels = 1; message LabelsEntry ` + entryBody + events + ` }`
+	asGo     = "syntax = \"proto3\";\n\nmessage Order {\n  map<string, string> labels = 1;\n\n" +
+		"  message Paid {\n    int64 paid = 1;\n  }\n\n  message Refunded {\n    int64 refunded = 1;\n  }\n}\n"
+
+	mapLast = proto3 + `message Order { ` + events + ` map<string, string> labels = 1; }`
+)
+
+// indexesOfPaid returns the index at which each kind of reader finds Order.Paid in a stored text.
+func indexesOfPaid(t *testing.T, text string) string {
+	t.Helper()
+	s := mustParse(t, text)
+	if s.Text() != text || strings.Contains(text, "map_entry") {
+		t.Errorf("the stored text is not canonical:\n%s", text)
+	}
+	before, _, _ := strings.Cut(text, "message Paid")
+	declared, serialized := len(regexp.MustCompile(`\bmessage `).FindAllString(before, -1))-1, -1
+	for i, m := range served(t, s).GetMessageType()[0].GetNestedType() {
+		if m.GetName() == "Paid" {
+			serialized = i
+		}
+	}
+	paid := s.File().Messages().Get(0).Messages().ByName("Paid")
+	produced, _, _ := SplitIndexes(s.file.AppendIndexes(nil, paid))
+	if name, err := s.MessageName(produced); name != "Order.Paid" {
+		t.Errorf("%v selects %s, %v in\n%s", produced, name, err, text)
+	}
+	return fmt.Sprintf("Java %d, Go %d, descriptor %d, produce %v", declared, paid.Index(), serialized, produced)
+}
+
+const (
+	allCount      = "Java 1, Go 1, descriptor 1, produce [0 1]"
+	allSkip       = "Java 0, Go 0, descriptor 0, produce [0 0]"
+	asInConfluent = "Java 0, Go 1, descriptor 0, produce [0 0]"
+	onlyJavaSkips = "Java 0, Go 1, descriptor 1, produce [0 1]"
+)
+
+func textToStore(t *testing.T, sent string, normalizes bool, latest *Schema) string {
+	t.Helper()
+	text, err := NewWriter(mustParse(t, sent), sent, normalizes).Text(latest, normalizes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func importedText(t *testing.T, sent string) string {
+	t.Helper()
+	text, err := mustParse(t, sent).ImportedText(sent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func TestReadersResolveTheIndexesOfWriters(t *testing.T) {
+	asPython, ambiguous := mustParse(t, asSource).Serialized(), mustParse(t, asSource)
+	const reprinted = proto3 + `message Order { map<string, string> labels = 1; message MapEntryPlaceholder0 {} ` + events + ` }`
+	for name, c := range map[string]struct{ stored, want string }{
+		"a file":                                {textToStore(t, asSource, false, nil), allCount},
+		"Java":                                  {textToStore(t, asJava, false, nil), allCount},
+		"Python":                                {textToStore(t, asPython, false, nil), allCount},
+		"Go":                                    {textToStore(t, asGo, false, nil), allCount},
+		"Java normalizes":                       {textToStore(t, asJava, true, nil), allSkip},
+		"Python normalizes":                     {textToStore(t, asPython, true, nil), allCount},
+		"Go normalizes":                         {textToStore(t, asGo, true, nil), allCount},
+		"a normalized file":                     {textToStore(t, asSource, true, nil), onlyJavaSkips},
+		"the map is last":                       {textToStore(t, mapLast, false, nil), allSkip},
+		"a stored text, printed again":          {textToStore(t, reprinted, false, nil), allCount},
+		"Go after an ambiguous version":         {textToStore(t, asGo, false, ambiguous), onlyJavaSkips},
+		"Go after an import":                    {textToStore(t, asGo, false, mustParse(t, importedText(t, asGo))), asInConfluent},
+		"Go after a version with the map last":  {textToStore(t, asGo, false, mustParse(t, mapLast)), allSkip},
+		"Go after a version with the map first": {textToStore(t, asGo, false, mustParse(t, textToStore(t, asJava, false, nil))), allCount},
+		"Java after an ambiguous version":       {textToStore(t, asJava, false, ambiguous), allCount},
+		"imported with an entry":                {importedText(t, asJava), allCount},
+		"imported with a map":                   {importedText(t, asSource), asInConfluent},
+		"imported twice":                        {importedText(t, importedText(t, asSource)), asInConfluent},
+		"imported from Chronik":                 {importedText(t, ambiguous.Text()), onlyJavaSkips},
+	} {
+		if got := indexesOfPaid(t, c.stored); got != c.want {
+			t.Errorf("%s: got %s, want %s in\n%s", name, got, c.want, c.stored)
+		}
+	}
+}
+
+func TestPlaceholdersAreNoMessages(t *testing.T) {
+	stored, plain := mustParse(t, textToStore(t, asJava, false, nil)), mustParse(t, mapLast)
+	if err := stored.Validate(Indexes{0, 0}, nil); err == nil {
+		t.Error("a record of the placeholder is valid")
+	}
+	comparison := input.NewComparison(t.Context(), "new", "old")
+	plain.Compare(stored, comparison)
+	if conflicts, err := comparison.Result(); len(conflicts) > 0 || err != nil {
+		t.Errorf("removing a placeholder: %q, %v", conflicts, err)
+	}
+}
+
+func TestFit(t *testing.T) {
+	const (
+		oneofFirst = proto3 + `message M { oneof o { int32 a = 1; } int32 b = 2; }`
+		oneofLast  = proto3 + `message M { int32 b = 2; oneof o { int32 a = 1; } }`
+		declares   = proto3 + importsDescriptor + `extend google.protobuf.MessageOptions { M m = 5000; } `
+		annotated  = declares + `message M { option (m) = { a: "long enough to be printed on more lines than one" }; string a = 1; }`
+		bare       = declares + `message M { string a = 1; }`
+	)
+	counted, skipped := textToStore(t, asJava, false, nil), textToStore(t, asJava, true, nil)
+	for name, c := range map[string]struct {
+		sent       string
+		normalizes bool
+		stored     string
+		want       Fit
+	}{
+		"Java finds the file":                      {asJava, false, counted, Resolves},
+		"Java would skip the placeholder":          {asJava, true, counted, Unfit},
+		"Java would count a skipped entry":         {asJava, false, skipped, Unfit},
+		"Go would count a skipped entry":           {asGo, false, skipped, Unfit},
+		"Go has moved the map":                     {asGo, false, mapLast, Resolves},
+		"the author has moved the map":             {asSource, false, mapLast, Unfit},
+		"Java finds an ambiguous text":             {asJava, false, asSource, Doubtful},
+		"Java normalizes and finds an import":      {asJava, true, importedText(t, asSource), AsSent},
+		"Go finds an import":                       {asGo, false, importedText(t, asGo), AsSent},
+		"Confluent has moved the oneof":            {oneofFirst, false, oneofLast, Resolves},
+		"Confluent has dropped an option":          {mustParse(t, annotated).Serialized(), false, bare, Resolves},
+		"Confluent keeps the options of a text":    {annotated, false, bare, Unfit},
+		"another field":                            {oneofFirst, false, strings.Replace(oneofLast, "b = 2", "b = 3", 1), Unfit},
+		"the same fields in an order of their own": {proto3 + `message M { int32 a = 1; int32 b = 2; }`, false, proto3 + `message M { int32 b = 2; int32 a = 1; }`, Unfit},
+	} {
+		w, stored := NewWriter(mustParse(t, c.sent), c.sent, c.normalizes), mustParse(t, c.stored)
+		if got := w.Fit(stored); got != c.want || got != Unfit && !w.MayFit(stored.Text()) {
+			t.Errorf("%s: got %d and MayFit %v, want %d", name, got, w.MayFit(stored.Text()), c.want)
+		}
+	}
+}
