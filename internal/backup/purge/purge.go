@@ -77,7 +77,7 @@ func New(ctx context.Context, o Options) (*Plan, error) {
 	return p, p.findObstacles(ctx)
 }
 
-// add ignores the keys that Chronik has not written.
+// add ignores keys of other forms, because another remote.storage.url may end in the cluster's ID.
 func (p *Plan) add(info objectstore.Info) {
 	key, cluster, usage := info.Key, p.o.Cluster, &p.Backup
 	identified, isIdentity := tier.ParseOwnerKey(key)
@@ -88,11 +88,12 @@ func (p *Plan) add(info objectstore.Info) {
 		p.others[identified] = true
 		return
 	}
-	if !isIdentity && !strings.HasPrefix(key, manifest.ClusterPrefix(cluster)) {
+	name, isBelow := strings.CutPrefix(key, manifest.ClusterPrefix(cluster))
+	if !isIdentity && !isBelow {
 		return
 	}
 	root, isRoot := point.ParseRootKey(cluster, key)
-	_, _, _, isTiered := manifest.ParseKey(cluster, key)
+	_, _, _, isTiered := manifest.ParseKey(cluster, strings.TrimSuffix(key, ".corrupt"))
 	switch {
 	case isIdentity:
 		p.identity = append(p.identity, key)
@@ -100,7 +101,7 @@ func (p *Plan) add(info objectstore.Info) {
 		p.roots, p.points = append(p.roots, key), append(p.points, root)
 	case isTiered:
 		p.contents, usage = append(p.contents, key), &p.Tiered
-	case strings.HasPrefix(key, manifest.ClusterPrefix(cluster)+"backup/"):
+	case strings.HasPrefix(name, "backup/"), strings.HasPrefix(name, "brokers/"):
 		p.contents = append(p.contents, key)
 	default:
 		return

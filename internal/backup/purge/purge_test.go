@@ -80,8 +80,9 @@ func TestObstacles(t *testing.T) {
 }
 
 func TestAnInterruptedDeletionContinues(t *testing.T) {
-	others := []string{point.ClusterKey("dead2"), "dead/notes.txt", ownerKey("dead2", 1)}
-	store := storeWith(t, map[string]string{others[0]: "", others[1]: "", others[2]: "{}"})
+	others := []string{point.ClusterKey("dead2"), "dead/" + ownerKey("nested", 1), ownerKey("dead2", 1)}
+	corrupt := manifest.Partition{}.Key(metadata.ObjectName{Cluster: "dead"}, manifest.KindData) + ".corrupt"
+	store := storeWith(t, map[string]string{others[0]: "", others[1]: "", others[2]: "{}", corrupt: "", "dead/brokers/1": ""})
 	keys := func() (keys []string) {
 		for info, err := range store.List(t.Context(), "") {
 			if err != nil {
@@ -103,7 +104,7 @@ func TestAnInterruptedDeletionContinues(t *testing.T) {
 	}
 	heal()
 	p := plan(t, store, Options{InactiveFor: time.Hour})
-	if p.Obstacles != nil || p.Tiered != (Usage{1, int64(len("records"))}) {
+	if p.Obstacles != nil || p.Tiered != (Usage{2, int64(len("records"))}) {
 		t.Errorf("the second plan is %+v", p)
 	}
 	if err := p.Execute(t.Context()); err != nil || !slices.Equal(keys(), others) {

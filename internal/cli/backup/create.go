@@ -51,7 +51,8 @@ func (c *client) createPoint(ctx context.Context, keep bool) error {
 	}
 	if keep {
 		if err := backups.Keep(ctx, c.Kafka, p.ID); err != nil {
-			return fmt.Errorf("restore point %d was created, but will expire unless 'chronik-server backup keep %d' succeeds: %w", p.ID, p.ID, err)
+			c.Warn(fmt.Sprintf("restore point %d was created, but will expire unless 'chronik-server backup keep %d' succeeds", p.ID, p.ID))
+			return err
 		}
 		p.Kept = true
 	}
