@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
@@ -45,7 +46,7 @@ func newLeader(store objectstore.Store) *leader {
 		metadata.PartitionRecord(id, &metadata.Partition{Leader: 1, LeaderEpoch: 5, Replicas: []int32{1}, ISR: []int32{1}}),
 	})
 	m := New(Options{
-		NodeID: 1, Store: store, Cluster: &localCluster{img}, Registerer: prometheus.NewRegistry(),
+		NodeID: 1, Store: store, Cluster: &localCluster{img}, Clock: clock.Wall{}, Registerer: prometheus.NewRegistry(),
 		Settings: func() config.Tiering { return config.Tiering{} },
 	})
 	m.owned.Store(true)
