@@ -367,7 +367,15 @@ func TestALossWithoutACopyNamesItsOffsets(t *testing.T) {
 					t.Errorf("point %d is complete in spite of the loss", got.ID)
 				}
 				w.set("remote.storage.scrub.bytes.per.second", "0")
+				w.nextPoint(true)
 				w.Kill()
+				restored := start(t, setup{store: newStore("own"), from: w.store, Options: testcluster.Options{
+					Properties: map[string]string{"restore.allow.partial": "true"},
+				}})
+				restored.skipLost(fmt.Sprintf("%s: %d to %d", ledgerTopic, test.start, test.end-1))
+				restored.wantKeys(ledgerTopic, 0, slices.Concat(l.keys[:test.start], l.keys[test.end:])...)
+				restored.Kill()
+
 				w.StartAll()
 				awaitReports()
 
