@@ -89,16 +89,6 @@ func enableVersioning(t *testing.T, o objectstore.Options) {
 	must(t, client.EnableVersioning(t.Context(), bucket))
 }
 
-func storeEnv(o objectstore.Options) (env []string) {
-	for name, value := range map[string]string{
-		"URL": o.URL, "ENDPOINT_URL": o.Endpoint, "REGION": o.Region, "TRUSTSTORE_LOCATION": o.CAFile,
-		"ACCESS_KEY_ID": o.AccessKeyID, "SECRET_KEY": o.SecretKey,
-	} {
-		env = append(env, "CHRONIK_REMOTE_STORAGE_"+name+"="+value)
-	}
-	return env
-}
-
 func verify(t *testing.T, o objectstore.Options) ([]byte, error) {
 	bin, err := proctest.Binary()
 	must(t, err)
