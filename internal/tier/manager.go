@@ -76,7 +76,9 @@ type Manager struct {
 	marked   atomic.Bool                                    // the store had this broker's marker at the last check
 	auditAll atomic.Bool                                    // the store may have lost any object
 
-	scheduleNow, checkNow, evictNow, auditNow              chan struct{} // capacity 1
+	scheduleNow, checkNow, evictNow, auditNow chan struct{} // capacity 1
+	// claiming has capacity 1. It is a lock that a canceled caller stops waiting for.
+	claiming                                               chan struct{}
 	ownerFailure, sweepFailure, evictFailure, auditFailure failure
 }
 
@@ -84,7 +86,7 @@ type Manager struct {
 func New(o Options) *Manager {
 	m := &Manager{
 		o: o, ledger: newLedger(), scheduleNow: make(chan struct{}, 1), checkNow: make(chan struct{}, 1),
-		evictNow: make(chan struct{}, 1), auditNow: make(chan struct{}, 1),
+		evictNow: make(chan struct{}, 1), auditNow: make(chan struct{}, 1), claiming: make(chan struct{}, 1),
 	}
 	m.leaders.Store(&map[manifest.Partition]*leader{})
 	m.metrics = newMetrics(m)

@@ -74,7 +74,7 @@ func (m *Manager) putAddresses(ctx context.Context, key string, img *metadata.Im
 		return err
 	}
 	err = m.put(ctx, key, content)
-	if errors.Is(err, objectstore.ErrLocked) { // a concurrent check was first, and the bucket denies overwrites
+	if errors.Is(err, objectstore.ErrLocked) { // another broker was first, and the bucket denies overwrites
 		return nil
 	}
 	return err
@@ -159,6 +159,12 @@ func (m *Manager) runOwnerChecks(ctx context.Context) {
 
 // claim returns nil if this cluster owns the store, with a token that is newer than a sequence number.
 func (m *Manager) claim(ctx context.Context, after int64) error {
+	select { // a concurrent claim would write the same owner object
+	case m.claiming <- struct{}{}:
+		defer func() { <-m.claiming }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if err := m.registerStore(ctx); err != nil {

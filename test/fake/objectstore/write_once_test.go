@@ -22,9 +22,7 @@ type writeOnce struct {
 
 func (s *writeOnce) Put(ctx context.Context, key string, src io.ReaderAt, size int64) error {
 	if _, err := objectstore.ReadAll(ctx, s.Store, key, 1<<30); err == nil {
-		if !strings.Contains(key, "/owner/") { // concurrent checks may both find that a new token lacks its object
-			s.overwrites.Add(1)
-		}
+		s.overwrites.Add(1)
 		return objectstore.ErrLocked
 	}
 	return s.Store.Put(ctx, key, src, size)
