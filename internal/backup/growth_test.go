@@ -278,7 +278,7 @@ func TestBackupsContinueAndWarnAboveTheMemoryLimit(t *testing.T) {
 
 func TestMeasureCatalog(t *testing.T) {
 	if os.Getenv("TEST_BACKUP_GROWTH") == "" {
-		t.Skip("set TEST_BACKUP_GROWTH=1 to write 2,000 points of 3,000 partitions, which needs 3 GB of disk space")
+		t.Skip("set TEST_BACKUP_GROWTH=1 to write 2,000 points of 3,000 partitions, which needs about 3 GB of disk space")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	inUse := func() int64 {

@@ -78,7 +78,7 @@ func (j *job) corrections(ctx context.Context, c *contents, topic string, l *poi
 	switch {
 	case !j.restore.WholeCluster || !j.internal:
 		return nil, nil
-	case topic == group.Topic && j.source.name.Partial:
+	case topic == group.Topic && len(c.staleTopics()) > 0: // in a complete point, they are excluded topics
 		return j.loweredOffsets(ctx, c, l)
 	case topic == txn.Topic && (l.Stale || j.skipped):
 		return j.outdatedProducers(ctx, l)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
@@ -203,19 +204,32 @@ func TestAnOfflinePartitionKeepsItsPreviousStateInPartialPoints(t *testing.T) {
 
 func TestAnOfflineExcludedPartitionLeavesPointsComplete(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
-		w := startWriter(t, 3)
+		w := startWriter(t, 3, "backup.enable=false")
 		w.CreateTopic("orders", 1, 3)
 		w.CreateTopic("scratch", 1, 1, "backup.exclude=true")
 		w.Produce("scratch", 0, "a", "b")
-		w.nextPoint(false)
+		w.backUp()
+		w.Produce("scratch", 0, "c")
+		var consumed kadm.Offsets
+		consumed.AddOffset("scratch", 0, 3, -1)
+		w.Must(w.Admin.CommitAllOffsets(w.Ctx, "readers", consumed))
 		w.Node(w.Image().TopicByName("scratch").Partitions[0].Leader).Kill()
 		w.Produce("orders", 0, "later")
 		w.AwaitImage("an offline partition", func(img *metadata.Image) bool { return img.TopicByName("scratch").Partitions[0].Leader < 0 })
 
+		w.set("backup.enable", "true")
 		p := w.nextPoint(false)
 		w.wantOffsets(p, "orders", 0, 0)
 		if l := w.log(p, "scratch", 0); !l.Excluded || !l.Stale || l.Start != 2 || l.End != 2 {
 			t.Errorf("the excluded partition has %+v", l)
+		}
+
+		r := start(t, setup{from: w.store})
+		r.awaitRestored()
+		offsets, err := r.Admin.FetchOffsets(r.Ctx, "readers")
+		r.Must(err)
+		if o, _ := offsets.Lookup("scratch", 0); o.At != 2 {
+			t.Errorf("the group is at offset %d of a partition that ends at 2", o.At)
 		}
 	})
 }
