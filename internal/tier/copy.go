@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -141,7 +141,7 @@ func (c *objectCopy) download(ctx context.Context, m *Manager) error {
 		err = c.verify()
 	}
 	switch {
-	case errors.Is(err, objectstore.ErrNotFound), errors.Is(err, objectstore.ErrTruncated), errors.Is(err, object.ErrCorrupt):
+	case isFault(err):
 		c.lose(o.Start, o.End, err)
 	case err != nil:
 		return fmt.Errorf("object %s: %w", c.key, err)
@@ -245,7 +245,7 @@ func (c *objectCopy) replacementFor(chunk object.Chunk) (batches []record.Batch)
 			}
 		}
 	}
-	slices.SortFunc(batches, func(a, b record.Batch) int { return int(a.BaseOffset() - b.BaseOffset()) })
+	slices.SortFunc(batches, func(a, b record.Batch) int { return cmp.Compare(a.BaseOffset(), b.BaseOffset()) })
 	if n := len(batches); n == 0 || batches[n-1].LastOffset() < chunk.End-1 {
 		batches = append(batches, record.NewEmpty(chunk.End-1))
 	}

@@ -146,31 +146,12 @@ func (v *view) storedBatch(ctx context.Context, root *manifest.Root, offset int6
 		if err != nil {
 			return nil, err
 		}
-		err = v.m.request(ctx, opGet, func(ctx context.Context) (err error) {
-			src := objectReader{ctx, v.m.o.Store, v.id.Key(o.Name, manifest.KindData)}
-			batch, err = readBatch(src, o.Size, offset)
-			return err
-		})
+		batch, err = readBatch(storedObject{ctx, v.m, v.id.Key(o.Name, manifest.KindData)}, o.Size, offset)
 		if err != nil || batch != nil {
 			return batch, err
 		}
 	}
 	return nil, nil
-}
-
-// objectReader sends one request for each read.
-type objectReader struct {
-	ctx   context.Context
-	store objectstore.Store
-	key   string
-}
-
-// ReadAt implements io.ReaderAt.
-func (r objectReader) ReadAt(p []byte, off int64) (int, error) {
-	if err := objectstore.ReadAt(r.ctx, r.store, r.key, p, off); err != nil {
-		return 0, err
-	}
-	return len(p), nil
 }
 
 func readBatch(src io.ReaderAt, size, offset int64) (record.Batch, error) {

@@ -104,6 +104,7 @@ func rclone(t *testing.T, o objectstore.Options, args ...string) {
 	cmd.Env = []string{"HOME=" + t.TempDir()}
 	for name, value := range map[string]string{
 		"TYPE": "s3", "PROVIDER": "Minio", "ENDPOINT": o.Endpoint, "ACCESS_KEY_ID": o.AccessKeyID, "SECRET_ACCESS_KEY": o.SecretKey,
+		"SERVER_SIDE_ENCRYPTION": "aws:kms", "SSE_KMS_KEY_ID": o.EncryptionKey,
 	} {
 		cmd.Env = append(cmd.Env, "RCLONE_CONFIG_STORE_"+name+"="+value)
 	}
