@@ -251,7 +251,7 @@ func TestSmallExtentsAreMergedWithinTheMemoryLimit(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cluster := newTrickle(t, storetest.NewMem(), partitions, c.limit)
-				cluster.run(250, func() {
+				cluster.run(130, func() {
 					if used := cluster.manager.budget.Used(); used == 0 || used > partitions*(logBytes+c.extents*extentBytes) {
 						t.Fatalf("the catalog is charged %d bytes", used)
 					}

@@ -232,7 +232,9 @@ func TestCoordinatorsOpenLast(t *testing.T) {
 func (c *cluster) wantCommitted(group, topic string, want int64) {
 	c.T.Helper()
 	wait.For(c.T, "a committed offset", func() error {
-		offsets, err := c.Admin.FetchOffsets(c.Ctx, group)
+		k := c.NewClient() // an older client may keep a dead broker as the group's coordinator
+		defer k.Close()
+		offsets, err := kadm.NewClient(k).FetchOffsets(c.Ctx, group)
 		got, found := offsets.Lookup(topic, 0)
 		if errors.Is(err, kerr.GroupIDNotFound) || err == nil && !found {
 			got.Offset, err = kadm.Offset{At: -1}, nil
