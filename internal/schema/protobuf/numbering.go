@@ -137,7 +137,7 @@ func indexesByName(messages []*descriptorpb.DescriptorProto) map[string]int {
 // rearranged returns the canonical text of a copy of the descriptor, after a change to the nested messages of each message.
 func (s *Schema) rearranged(file *descriptorpb.FileDescriptorProto, change func(*descriptorpb.DescriptorProto), skipsEntries bool) (string, error) {
 	eachPart(file, change)
-	linked, err := newCompiler(s.compiler.read, s.Irregular()).link(parser.ResultWithoutAST(file))
+	linked, err := newCompiler(s.read, s.lenient).link(parser.ResultWithoutAST(file))
 	if err != nil {
 		return "", err
 	}

@@ -20,10 +20,14 @@ const fileName = "default"
 
 // Schema is a compiled .proto file.
 type Schema struct {
-	file     *File
-	text     string
-	compiler *compiler // has finished
-	layouts  func() layouts
+	file    *File
+	text    string
+	layouts func() layouts
+
+	// How the file was compiled; see compiler.
+	read    func(name string) (string, error)
+	lenient bool
+	missing map[string]error
 }
 
 // Parse compiles a file, which is text or a FileDescriptorProto in base64. Imports from google/protobuf, google/type and
@@ -54,11 +58,11 @@ func compileAndPrint(text string, read func(name string) (string, error)) (*Sche
 	if text, err = format(file, false); err != nil {
 		return nil, fmt.Errorf("cannot format the schema: %w", err)
 	}
-	return &Schema{file: file, text: text, compiler: c}, nil
+	return &Schema{file: file, text: text, read: read, lenient: c.lenient, missing: c.missing}, nil
 }
 
 // Irregular reports whether the schema or an import breaks a rule of protoc that Confluent does not enforce.
-func (s *Schema) Irregular() bool { return s.compiler.lenient }
+func (s *Schema) Irregular() bool { return s.lenient }
 
 // File returns the descriptor of the schema.
 func (s *Schema) File() protoreflect.FileDescriptor { return s.file.Result }
@@ -82,7 +86,7 @@ func (s *Schema) Normalized() string {
 // Serialized returns the FileDescriptorProto in base64. It lacks the imports and options that a client could not resolve.
 func (s *Schema) Serialized() string {
 	file := s.descriptor()
-	dropImports(file, s.compiler.missing)
+	dropImports(file, s.missing)
 	eachOptions(file, func(options protoreflect.Message) { options.Clear(uninterpretedField(options)) })
 	if s.file.skipsEntries {
 		eachPart(file, moveEntriesLast)
