@@ -70,12 +70,6 @@ func (p *Partition) ReadOnly() bool {
 	return p.mirror.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN
 }
 
-// Copying reports whether the log takes the batches of another log with their leader epochs. Its leader then starts no
-// epoch in it.
-func (p *Partition) Copying() bool {
-	return p.Restoring || p.ReadOnly() && p.mirror.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_SEALING
-}
-
 // MirrorRecord returns the record that adds or replaces a mirror.
 func MirrorRecord(m *clusterv1.Mirror) *Record {
 	return &Record{Kind: &metadatav1.Record_Mirror{Mirror: m}}

@@ -22,7 +22,7 @@ const copyPoll = time.Second
 // Restoring reports whether the partition is being restored in a leader epoch.
 func (p *Partition) Restoring(epoch int32) bool {
 	v := p.view.Load()
-	return v.restoring && v.epoch == epoch
+	return v.access == metadata.AccessFilling && v.epoch == epoch
 }
 
 // Copy appends copied batches during one leader epoch. It belongs to one goroutine.
@@ -32,18 +32,23 @@ type Copy struct {
 	epoch     int32
 }
 
+// newCopyLocked returns nil if the log is not open, or if a fetch response from the previous leader is still changing it.
+func (p *Partition) newCopyLocked(epoch int32) *Copy {
+	if p.log == nil || p.applyingFetch {
+		return nil
+	}
+	return &Copy{partition: p, log: p.log, epoch: epoch}
+}
+
 // BeginCopy prepares the leader of a restoring partition for copied batches, and lets its followers fetch. A
 // log that has no copied batches yet is first reset to start.End, and inherits the producer state in start, if
 // any.
 func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Prefix) (*Copy, error) {
-	c := &Copy{partition: p, epoch: epoch}
+	var c *Copy
 	var begun bool
-	err := c.poll(ctx, func() bool {
-		c.log, begun = p.log, p.copyBegun
-		if c.log == nil {
-			return false
-		}
-		return !p.applyingFetch // a fetch response from the previous leader may still be changing the log
+	err := p.awaitCopy(ctx, epoch, func() bool {
+		c, begun = p.newCopyLocked(epoch), p.copyBegun
+		return c != nil
 	})
 	if err != nil {
 		return nil, err
@@ -58,7 +63,7 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 			return nil, cut[0].Err
 		}
 	}
-	err = c.poll(ctx, func() bool {
+	err = p.awaitCopy(ctx, epoch, func() bool {
 		if !p.copyBegun {
 			p.copyBegun = true
 			p.manager.mark(p)
@@ -69,14 +74,13 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 	return c, err
 }
 
-// poll waits until done returns true. It calls done with the partition's mutex held, and fails if the
-// leadership or the restore ends first.
-func (c *Copy) poll(ctx context.Context, done func() bool) error {
-	p := c.partition
+// awaitCopy waits until done returns true. It calls done with the partition's mutex held, and fails if the
+// leadership ends or the partition opens for writes first.
+func (p *Partition) awaitCopy(ctx context.Context, epoch int32, done func() bool) error {
 	check := func() (bool, error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if w := &p.want; w.deleted || w.leader != p.manager.opts.NodeID || w.epoch != c.epoch || !w.state.Restoring {
+		if w := &p.want; w.deleted || w.leader != p.manager.opts.NodeID || w.epoch != epoch || w.state.Access().AcceptsWrites() {
 			return false, ErrNotLeader
 		}
 		return p.failed == nil && done(), p.failed
@@ -134,7 +138,9 @@ func bridged(batches []record.Batch, next int64, epoch int32) []record.Batch {
 }
 
 // AwaitReplicas waits until Replicated returns true.
-func (c *Copy) AwaitReplicas(ctx context.Context) error { return c.poll(ctx, c.replicatedLocked) }
+func (c *Copy) AwaitReplicas(ctx context.Context) error {
+	return c.partition.awaitCopy(ctx, c.epoch, c.replicatedLocked)
+}
 
 // Replicated reports whether the ISR has its minimum size, and each member has flushed the whole log. The high watermark
 // does not prove that: it starts at the log start, which followers may not have reached.

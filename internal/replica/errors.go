@@ -19,6 +19,8 @@ var (
 	ErrNotLeader = errors.New("replica: not the leader of the partition")
 	// ErrRestoring is the ErrNotLeader of a leader that is restoring its log from a backup.
 	ErrRestoring = fmt.Errorf("%w: it is being restored from a backup", ErrNotLeader)
+	// ErrTruncating is the ErrNotLeader of a leader whose replicas are truncating their logs for a failback.
+	ErrTruncating = fmt.Errorf("%w: it is being truncated for a failback", ErrNotLeader)
 	// ErrFencedLeaderEpoch means that the caller's leader epoch is older than the partition's.
 	ErrFencedLeaderEpoch = errors.New("replica: the leader epoch is older than the partition's current epoch")
 	// ErrUnknownLeaderEpoch means that the caller's leader epoch is newer than the one in this broker's image.

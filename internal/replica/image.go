@@ -141,8 +141,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		return
 	}
 	p.lead, p.copyBegun, p.truncated = nil, false, false
-	v.leader, v.epoch, v.phase = w.leader, w.epoch, part.Mirror().GetPhase()
-	v.restoring = part.Restoring || v.phase == phaseTruncating
+	v.leader, v.epoch, v.access = w.leader, w.epoch, part.Access()
 	switch {
 	case p.failed != nil && v.shared && w.leader != metadata.NoLeader && w.leader != p.manager.opts.NodeID:
 		v.err, v.log = ErrNotLeader, nil // redirects clients to the new leader

@@ -17,16 +17,9 @@ var (
 	ErrCutover = errors.New("the mirrored topic accepts writes when its cutover is complete")
 )
 
-const (
-	phaseOpen       = clusterv1.MirrorPhase_MIRROR_PHASE_OPEN
-	phaseCopying    = clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
-	phaseSealing    = clusterv1.MirrorPhase_MIRROR_PHASE_SEALING
-	phaseTruncating = clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING
-)
-
 // writable is view.check for a request that changes the log.
 func (p *Partition) writable(v *view, epoch int32) error {
-	if err := v.check(epoch); err != nil || v.phase == phaseOpen {
+	if err := v.check(epoch); err != nil || v.access.AcceptsWrites() {
 		return err
 	}
 	t := p.manager.img.Load().TopicByID(p.TopicID)
@@ -47,10 +40,11 @@ func (p *Partition) Mirror(epoch int32) (*Copy, error) {
 	if err := v.check(epoch); err != nil {
 		return nil, err
 	}
-	if v.phase == phaseOpen || p.lead == nil || p.applyingFetch {
+	c := p.newCopyLocked(epoch)
+	if c == nil || v.access.AcceptsWrites() || p.lead == nil {
 		return nil, ErrNotLeader
 	}
-	return &Copy{partition: p, log: v.log, epoch: epoch}, nil
+	return c, nil
 }
 
 // CopyState describes the log of a Copy.
@@ -114,7 +108,7 @@ func (c *Copy) WriteMarker(m Marker, nowMillis int64) error {
 	if err := v.check(c.epoch); err != nil {
 		return err
 	}
-	if v.phase != phaseSealing {
+	if v.access != metadata.AccessSealing {
 		return fmt.Errorf("%w: a marker needs a leader epoch of this cluster", ErrMirrored)
 	}
 	var n Notifications
@@ -153,7 +147,7 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 		p.mu.Lock()
 		w, log, done := p.want, p.log, p.truncated || p.failed != nil
 		p.mu.Unlock()
-		if w.state.Mirror().GetPhase() == phaseTruncating && !w.state.Restoring && !w.deleted && log != nil && !done {
+		if w.state.Access() == metadata.AccessTruncating && !w.deleted && log != nil && !done {
 			log.Follow(w.epoch) // ends the appends of earlier epochs
 			cuts, of = append(cuts, failbackCut(log, &w)), append(of, p)
 		}

@@ -62,7 +62,7 @@ func (p *Partition) PurgeOffset() (int64, error) {
 func (p *Partition) EpochAt(offset int64) int32 {
 	v := p.view.Load()
 	if v.log != nil {
-		if epoch := v.log.EpochAt(offset); epoch >= 0 || v.phase == phaseCopying {
+		if epoch := v.log.EpochAt(offset); epoch >= 0 || v.access == metadata.AccessReadOnly {
 			return epoch
 		}
 	}
@@ -72,7 +72,7 @@ func (p *Partition) EpochAt(offset int64) int32 {
 // NextEpoch returns the leader epoch that clients may pair with the latest offset. That is the current one, except in a
 // mirrored partition: clients compare positions by epoch first, and would regard its next records as older.
 func (p *Partition) NextEpoch(current int32, latest int64) int32 {
-	if p.view.Load().phase == phaseCopying {
+	if p.view.Load().access == metadata.AccessReadOnly {
 		return p.EpochAt(latest)
 	}
 	return current

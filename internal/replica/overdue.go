@@ -15,7 +15,7 @@ const overdueMargin = 5 * time.Minute
 // explain its age. Either it hangs, or its coordinator cannot write the marker. It blocks read_committed consumers.
 func (p *Partition) OverdueTransaction() (storage.OpenTransaction, bool) {
 	v := p.view.Load()
-	if v.err != nil || v.restoring {
+	if v.err != nil || !v.access.ServesReads() {
 		return storage.OpenTransaction{}, false
 	}
 	t, open := v.log.OldestTransaction()
@@ -53,7 +53,7 @@ func (tm transactionMetrics) Collect(c chan<- prometheus.Metric) {
 	var oldest time.Duration
 	for _, p := range tm.manager.all() {
 		v := p.view.Load()
-		if v.err != nil || v.restoring {
+		if v.err != nil || !v.access.ServesReads() {
 			continue
 		}
 		hw, stable := p.watermarks(v.log)

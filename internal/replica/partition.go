@@ -71,10 +71,7 @@ type view struct {
 	offline bool  // the log cannot be used
 	moving  bool  // being reassigned: the next leader may have only the records below the high watermark
 	topic   *config.Topic
-
-	// restoring and phase change only with the leader epoch.
-	restoring bool // only followers are served
-	phase     clusterv1.MirrorPhase
+	access  metadata.Access // changes only with the leader epoch
 }
 
 // acksOneWaitsForISR reports whether acks=1 waits for the high watermark, because another replica is about to
@@ -111,8 +108,8 @@ func (p *Partition) Config() *config.Topic { return p.view.Load().topic }
 // leaderLog returns the partition's log, or why appends and reads cannot use it.
 func (p *Partition) leaderLog() (*storage.Log, error) {
 	v := p.view.Load()
-	if v.err == nil && v.restoring {
-		return nil, ErrRestoring
+	if v.err == nil && !v.access.ServesReads() {
+		return nil, v.closed()
 	}
 	return v.log, v.err
 }
@@ -141,11 +138,11 @@ func (p *Partition) LeaderEpoch() (leader, epoch int32) {
 // HighWatermark returns the offset below which consumers may read.
 func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 
-// Opening reports whether the partition's log is being prepared for a new leadership. A restore does not count,
-// because it takes too long to wait for.
+// Opening reports whether the partition's log is being prepared for a new leadership. A partition that serves no
+// reads does not count, because that lasts too long to wait for.
 func (p *Partition) Opening() bool {
 	v := p.view.Load()
-	return v.err == ErrOpening && !v.restoring
+	return v.err == ErrOpening && v.access.ServesReads()
 }
 
 // WaitOpen waits until the partition has left the opening state, so that it is usable or has an error. If ctx
@@ -221,13 +218,21 @@ func (p *Partition) Unreadable() error {
 // check returns why a request with this leader epoch, or -1 for none, cannot be served.
 func (v *view) check(epoch int32) error {
 	err := v.leads(epoch)
-	if err == nil && v.restoring {
-		return ErrRestoring
+	if err == nil && !v.access.ServesReads() {
+		return v.closed()
 	}
 	return err
 }
 
-// leads is like check, but also succeeds during a restore. It serves followers and the restore itself.
+// closed returns the error of a partition that serves no reads.
+func (v *view) closed() error {
+	if v.access == metadata.AccessTruncating {
+		return ErrTruncating
+	}
+	return ErrRestoring
+}
+
+// leads is like check, but ignores the access. It serves followers and a Copy.
 func (v *view) leads(epoch int32) error {
 	switch {
 	case v.err == ErrOpening:

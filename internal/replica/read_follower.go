@@ -53,7 +53,7 @@ func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 	v := p.view.Load()
 	res := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
 	switch err := v.check(q.LeaderEpoch); {
-	case v.err != ErrNotLeader || v.log == nil || v.removed || v.restoring || v.leader == metadata.NoLeader:
+	case v.err != ErrNotLeader || v.log == nil || v.removed || !v.access.ServesReads() || v.leader == metadata.NoLeader:
 		return res, ErrNotLeader
 	case err != ErrNotLeader:
 		return res, err // the epochs differ

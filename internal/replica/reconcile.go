@@ -212,7 +212,7 @@ func (m *Manager) reconcile(p *Partition) {
 	log.SetReplicated(len(w.state.Replicas) > 1)
 	log.SetProducerBarrier(storage.ProducerBarrier(w.state.Barrier))
 	log.SetOwnEpoch(w.state.Mirror().GetOwnEpoch())
-	if w.leader != m.opts.NodeID || w.state.Copying() { // copied batches keep their epochs, like a follower's
+	if w.leader != m.opts.NodeID || w.state.Access().KeepsForeignEpochs() { // copied batches keep their epochs, like a follower's
 		log.Follow(w.epoch)
 	} else if err := beginEpoch(log, &w); err != nil {
 		m.opts.Logger.Error("cannot become partition leader: the log rejected the leader epoch",
@@ -220,7 +220,7 @@ func (m *Manager) reconcile(p *Partition) {
 		p.fail(err)
 		return
 	}
-	if w.state.Mirror().GetPhase() == phaseTruncating && !w.state.Restoring {
+	if w.state.Access() == metadata.AccessTruncating {
 		m.truncateForFailback(p)
 		if !p.Truncated(w.epoch) {
 			return // it has failed, or is queued again
@@ -269,7 +269,7 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 		p.hw.Store(max(log.LocalStart(), min(max(p.hw.Load(), w.state.Tier().End), log.End())))
 		log.SetRetentionBound(p.hw.Load())
 		epochStart := log.End()
-		if epochs := log.Epochs(); !w.state.Copying() { // the last epoch is this leader's
+		if epochs := log.Epochs(); !w.state.Access().KeepsForeignEpochs() { // the last epoch is this leader's
 			epochStart = epochs[len(epochs)-1].Start
 		}
 		p.lead = lead(w.leader, p.want.state, p.want.minISR, epochStart, time.Now())

@@ -63,7 +63,7 @@ func (p *Partition) aligned(log *storage.Log, w *want) bool {
 	case w.leader != p.manager.opts.NodeID || p.lead != nil:
 		p.alignment = nil
 		return true
-	case w.state.Restoring:
+	case w.state.Access() == metadata.AccessFilling:
 		return p.copyBegun
 	case a != nil && a.epoch == w.epoch:
 		return a.done
