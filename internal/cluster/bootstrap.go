@@ -115,8 +115,7 @@ type bootstrap struct {
 	silent        map[int32]error            // the last error of each peer that does not
 	met           []metadata.InitialVoter    // fixed when all initial voters have responded; nil until then
 
-	restore     RestorePoint // nil until it is loaded
-	restoreWait string       // what a restore waits for, or ""
+	seedWait string // what a Seeder waits for, or ""
 }
 
 func newBootstrap(o *Options) *bootstrap {
@@ -163,10 +162,7 @@ func (b *bootstrap) decision() (initialVoters []metadata.InitialVoter, err error
 		if !slices.Equal(h.GetFounders(), b.initialVoters) {
 			return nil, b.disagree(h)
 		}
-		if err := b.checkBothImport(h); err != nil {
-			return nil, err
-		}
-		if err := b.checkSameRestore(h); err != nil {
+		if err := b.checkSources(h); err != nil {
 			return nil, err
 		}
 		if h.GetPresetClusterId() != b.opts.ClusterID {

@@ -87,7 +87,7 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 	req := &clusterv1.RegisterRequest{
 		NodeId: c.opts.NodeID, Incarnation: c.opts.Incarnation[:], ClusterId: id.ClusterID, Generation: id.Generation,
 		Rack: b.Rack, Cordoned: b.Cordoned, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.opts.RaftAddr, BootId: b.BootID,
-		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.opts.Kafka,
+		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.hello().GetKafka(),
 		Store: b.Store, StoreError: metadata.Clip(b.StoreError), Registry: b.Registry,
 	}
 	for i, incarnation := range b.Interrupted {

@@ -55,10 +55,7 @@ type Cluster struct {
 
 	foreign foreignPeers
 
-	seeds        *seeds
-	kafkaCallers sync.Map // node id to its *clusterv1.Hello
-
-	restoreCallers sync.Map // node id to its *clusterv1.RestoreOffer_Broker
+	seeds *seeds
 
 	location  atomic.Pointer[location] // nil before locate, and if the node has no Raft port
 	relocated chan struct{}            // signals that location must be saved
@@ -116,9 +113,9 @@ func New(o Options) (*Cluster, error) {
 	c.peers = rpc.NewPeers(rpc.PeersOptions{Network: o.Network, Book: c.book, Logger: o.Logger, Metrics: c.callMetrics, Security: o.Security, OnGone: c.onGone})
 	c.seeds = &seeds{cluster: c}
 	if o.Identity.ClusterID == "" {
-		c.seeds.image.Store(o.Seed)
+		c.seeds.image.Store(o.Proposal)
 	}
-	c.opts.Seed = nil // do not retain it: it can be large
+	c.opts.Proposal = nil // do not retain it: it can be large
 	c.ctl = c.newLoop()
 	c.balancer = c.newBalancer()
 	c.lifecycle = newLifecycle(c)

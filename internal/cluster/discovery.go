@@ -68,14 +68,12 @@ func (c *Cluster) discover(ctx context.Context) (initialVoters []metadata.Initia
 		obstacle := c.obstacle(unknown)
 		if obstacle == "" && listening == nil {
 			initialVoters, err := b.decision()
-			if initialVoters != nil && c.opts.Restore != nil {
+			if initialVoters != nil {
 				c.metInitialVoters.Store(&b.met) // the other initial voters need it even if this node fails
-				err = c.seedFromBackup(ctx, b)
-				if err == nil && b.restoreWait != "" {
+				err = c.chooseSeed(ctx, b)
+				if err == nil && b.seedWait != "" {
 					initialVoters, listening = nil, time.After(joinRetry)
 				}
-			} else if initialVoters != nil {
-				err = c.chooseSeed(ctx, b)
 			}
 			if (err != nil || initialVoters != nil) && !c.retrySeed(err) {
 				return initialVoters, "", err
@@ -91,7 +89,7 @@ func (c *Cluster) discover(ctx context.Context) (initialVoters []metadata.Initia
 				return nil, "", s.err
 			case s.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER:
 				initialVoters, err := b.meetMember(s.hello)
-				if initialVoters != nil && (c.opts.Kafka != nil || s.hello.GetHasSeed()) {
+				if initialVoters != nil {
 					err = c.seeds.adopt(ctx, s.hello)
 				}
 				if !c.retrySeed(err) {
@@ -142,8 +140,8 @@ func (c *Cluster) logDiscovery(b *bootstrap, obstacle string, waited time.Durati
 	switch {
 	case obstacle != "":
 		c.log.Warn("not bootstrapping a new cluster", append(about, "reason", obstacle)...)
-	case b.restoreWait != "":
-		c.log.Info("waiting to restore the cluster", append(about, "waiting_for", b.restoreWait)...)
+	case b.seedWait != "":
+		c.log.Info("waiting for the cluster's initial metadata", append(about, "waiting_for", b.seedWait)...)
 	case b.unlisted():
 		c.log.Info("waiting for the peers to bootstrap the cluster, which this node then joins", about...)
 	default:

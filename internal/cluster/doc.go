@@ -33,7 +33,7 @@
 //   - A process that runs on a copy of a data directory does not displace the live node, and a copy of a
 //     cluster does not contact the original (duplicate.go, location.go, fork.go).
 //   - The voters change one at a time, and no change takes the healthy majority away (voting.go).
-//   - No broker registers until the initial metadata of an imported cluster is complete (seed.go).
+//   - No broker registers until the initial metadata of a seeded cluster is complete (seed.go).
 //   - A removed node cannot register again (leave.go).
 //
 // # State and ownership

@@ -18,17 +18,17 @@ func (c *Cluster) hello() *clusterv1.Hello {
 		ProtocolMin: rpc.ProtocolMin, ProtocolMax: rpc.ProtocolMax, NodeId: c.opts.NodeID, DirectoryId: c.opts.DirectoryID[:],
 		Incarnation: c.opts.Incarnation[:], Founders: c.opts.initialVoters(), State: clusterv1.NodeState_NODE_STATE_PRISTINE,
 		RaftAddress: c.opts.RaftAddr, Version: c.opts.Version, Starting: c.member.current.Load() == nil, Authorizer: c.opts.Authorizer,
-		PresetClusterId: c.opts.ClusterID, Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.opts.Kafka,
+		PresetClusterId: c.opts.ClusterID, Roles: clusterv1.Roles(c.opts.Roles),
 	}
 	if id := c.id.Load(); id != nil {
 		h.State, h.ClusterId, h.Generation = clusterv1.NodeState_NODE_STATE_MEMBER, id.networkID, id.Generation
 		h.FoundingSet, h.HasSeed = encodeInitialVoters(id.InitialVoters), !id.Joined && c.seeds.image.Load() != nil
-		return h
-	}
-	if met := c.metInitialVoters.Load(); met != nil {
+	} else if met := c.metInitialVoters.Load(); met != nil {
 		h.FoundingSet = encodeInitialVoters(*met)
 	}
-	h.Restore = c.restoreOffer()
+	for _, seeder := range c.opts.Seeders {
+		seeder.Offer(h)
+	}
 	return h
 }
 

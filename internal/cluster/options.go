@@ -87,12 +87,10 @@ type Options struct {
 	JoinAwaitAll bool
 	// ClusterID, if set, is the id of the cluster that this node bootstraps or joins.
 	ClusterID string
-	// Kafka describes the imported data directory until this node has registered once. Otherwise it is nil.
-	Kafka *clusterv1.KafkaData
-	// Seed is this node's copy of Kafka's metadata. It must be set with Kafka.
-	Seed *metadata.Image
-	// Restore is set if a cluster that this node bootstraps must be restored from a backup.
-	Restore *Restore
+	// Seeders supply the metadata with which a cluster that this node bootstraps starts.
+	Seeders []Seeder
+	// Proposal is the seed that the other initial voters may fetch from this node, if any.
+	Proposal *metadata.Image
 	// ReplaceDisk is set if this node was a member and has lost its disk. Such a node never bootstraps.
 	ReplaceDisk bool
 	// ReplaceDiskAuto lets the node replace a lost disk if it finds a cluster, and bootstrap if it finds none.

@@ -2,9 +2,11 @@ package cluster
 
 import "github.com/chronik-stream/chronik/internal/problem"
 
-// Problems implements problem.Source. Only the controller reports problems, except for a stale import.
+// Problems implements problem.Source. Only the controller reports problems, except for those of a Seeder.
 func (c *Cluster) Problems() (problems []problem.Problem) {
-	problems = append(c.rejectedCallers(), c.awaitedBrokers()...)
+	for _, seeder := range c.opts.Seeders {
+		problems = append(problems, seeder.Problems(c.Image(), c.ctl.Image())...)
+	}
 	if change := c.pendingVoterChange(); change != "" {
 		problems = append(problems, problem.VoterChange(change))
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -30,14 +31,15 @@ func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.
 	}
 	s.cluster.checkGeneration(h)
 	s.cluster.learnAddress(h)
-	s.cluster.noteRestoreCaller(h)
-	answer := s.cluster.hello()
-	answer.KafkaRejection = s.cluster.checkKafkaCaller(h)
-	answer.Removed, answer.ReplacedBy = s.cluster.removed(h)
-	for _, b := range s.cluster.Image().Brokers() {
-		answer.Members = append(answer.Members, &clusterv1.PeerAddress{NodeId: b.ID, RaftAddress: b.RaftAddr})
+	response := s.cluster.hello()
+	for _, seeder := range s.cluster.opts.Seeders {
+		seeder.Respond(h, response, cmp.Or(s.cluster.ClusterID(), s.cluster.opts.ClusterID), s.cluster.Image())
 	}
-	return answer, nil
+	response.Removed, response.ReplacedBy = s.cluster.removed(h)
+	for _, b := range s.cluster.Image().Brokers() {
+		response.Members = append(response.Members, &clusterv1.PeerAddress{NodeId: b.ID, RaftAddress: b.RaftAddr})
+	}
+	return response, nil
 }
 
 // CurrentIndex returns the commit index that this node knows. If the request contains an index, it first waits

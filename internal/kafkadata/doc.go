@@ -12,7 +12,7 @@
 //  1. Each node checks and converts its directory, and translates its copy of Kafka's metadata into an image
 //     (node/kafka_import.go, kafkadata/translate/metadata.go).
 //  2. The initial voters choose the newest image. Each stores it as the seed before it bootstraps
-//     (cluster/kafka_import.go, cluster/seed.go).
+//     (kafkadata/seed/seeder.go, cluster/seed.go).
 //  3. The controller loads the seed over several entries, and accepts no command until the last. A new
 //     controller resumes (controller/loop/seed.go).
 //  4. Each broker replaces its fenced stand-in. If Kafka crashed there, it leaves the ISRs

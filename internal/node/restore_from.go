@@ -13,20 +13,22 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// offerRestore makes a cluster that this node bootstraps start from a backup, if restore.from is set.
+// offerRestore adds the Seeder that restores a backup into a cluster that this node bootstraps, if restore.from is set.
 func (n *Node) offerRestore(o *cluster.Options) {
+	seeder := &seed.Seeder{NodeID: n.cfg.NodeID}
+	o.Seeders = append(o.Seeders, seeder)
 	r := n.cfg.Restore
 	if r.Source.URL == "" {
 		return
 	}
-	o.Restore = &cluster.Restore{Source: r.String(), Brokers: int(r.Brokers), Load: n.loadRestorePoint}
+	seeder.Source, seeder.Brokers, seeder.Load = r.String(), int(r.Brokers), n.loadRestorePoint
 	if n.roles() != metadata.ControllerOnly {
 		store, _ := n.registeredStore()
-		o.Restore.Broker = &clusterv1.RestoreOffer_Broker{Id: n.cfg.NodeID, Rack: n.cfg.Rack, Store: store}
+		seeder.Broker = &clusterv1.RestoreOffer_Broker{Id: n.cfg.NodeID, Rack: n.cfg.Rack, Store: store}
 	}
 }
 
-func (n *Node) loadRestorePoint(ctx context.Context) (cluster.RestorePoint, error) {
+func (n *Node) loadRestorePoint(ctx context.Context) (*seed.Point, error) {
 	store, release, err := n.openStore(n.cfg.Restore.Source, n.env.RestoreStore)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )

@@ -14,7 +14,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // Partition is this broker's replica of one partition.

@@ -26,7 +26,7 @@ var kafkaMetadataMutants = []mutant{
 		Bug:   "a broker with newer metadata than the controllers converts its directory",
 		Tests: tests{"test/fake/migration": "TestBrokerWithNewerMetadata"},
 		Edits: []edit{{
-			File: "internal/cluster/kafka_import.go",
+			File: "internal/cluster/approval.go",
 			Old:  `if !o.joins() {`,
 			New:  `if MUTATED || !o.joins() {`,
 		}},

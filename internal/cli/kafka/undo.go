@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
-	"github.com/chronik-stream/chronik/internal/node"
+	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -47,7 +47,7 @@ func undoCommand(g *command.Globals) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return undo(g, node.KafkaDirs(cfg), accept, format)
+		return undo(g, seed.Dirs(cfg), accept, format)
 	}
 	return cmd
 }
