@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // requests are the calls of "backup create" that wait for the coordinator on this node.
@@ -32,10 +33,7 @@ func (q *requests) await(ctx context.Context) (metadata.BackupPoint, error) {
 		return metadata.BackupPoint{}, errNotCoordinator
 	}
 	defer q.leave()
-	select {
-	case q.added <- struct{}{}:
-	default:
-	}
+	chans.Signal(q.added)
 	select {
 	case <-r.done:
 		return r.point, r.err

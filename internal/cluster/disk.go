@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
@@ -45,7 +46,7 @@ func (l *lateWrites) add(w *raftstore.LateWrite) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.latest = w
-	signal(l.token)
+	chans.Signal(l.token)
 }
 
 // current returns the late write that has not returned yet; nil if there is none.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
@@ -24,7 +25,7 @@ func (n *node) flip() {
 	defer i.mu.Unlock()
 	i.latest = bad
 	i.digests[bad.Index()%digestRing] = digests{bad.Index(), bad.Digest(), bad.ShardDigests()}
-	signal(i.wake)
+	chans.Signal(i.wake)
 }
 
 // The node whose image differs from the majority's stops, leader or follower, and reports the

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
@@ -87,7 +88,7 @@ func (i *images) publish(from, img *metadata.Image, delta *metadata.Delta) {
 		i.pendingSince = time.Now()
 	}
 	i.latest = img
-	signal(i.wake)
+	chans.Signal(i.wake)
 }
 
 // pendingFor returns how long the latest image has waited for its delivery.
@@ -105,7 +106,7 @@ func (i *images) startDelivery() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.delivering = true
-	signal(i.wake)
+	chans.Signal(i.wake)
 }
 
 // run is the publisher. For each image, in index order, it calls onImage and then, once delivery has started,

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -139,7 +140,7 @@ func (l *lifecycle) setWant(w clusterv1.Want) {
 		return // a controlled shutdown cannot be canceled
 	}
 	l.want.Store(int32(w))
-	signal(l.wake)
+	chans.Signal(l.wake)
 }
 
 // run maintains a session with the current leader, from the registration until ctx is done. It then sends a

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/rpc"
 )
@@ -51,7 +52,7 @@ func (c *Cluster) locate(ctx context.Context) error {
 			}
 		}
 		if len(foreign) == 0 {
-			signal(c.relocated)
+			chans.Signal(c.relocated)
 		} else {
 			// This must be durable before the node registers its new address. Afterward, a restart could no
 			// longer detect the move.
@@ -130,6 +131,6 @@ func (c *Cluster) noteMemberAt(e rpc.Endpoint) {
 	if l != nil && slices.Contains(l.Excluded, e) && c.location.CompareAndSwap(l, &location{ClusterID: l.ClusterID, RaftAddr: l.RaftAddr}) {
 		c.log.Info("peer is at its stored address; using stored addresses again", "node", c.opts.NodeID, "peer", e.Node)
 		c.book.SetExcluded(nil)
-		signal(c.relocated)
+		chans.Signal(c.relocated)
 	}
 }

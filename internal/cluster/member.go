@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 )
@@ -175,7 +176,7 @@ func (m *member) start() (*instance, error) {
 	inst.ctx, inst.stop = context.WithCancel(context.Background())
 	inst.fsm.onEntry = func() {
 		if inst.fsm.bytes.Load() >= m.opts.Limits.SnapshotBytes {
-			signal(inst.snapshotDue)
+			chans.Signal(inst.snapshotDue)
 		}
 	}
 	var err error

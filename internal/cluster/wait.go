@@ -7,15 +7,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
-// signal sends a token on a channel of capacity 1 without blocking. If a token is already pending, its receiver
-// will see this change too.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // longestRetry bounds the pause between attempts of a call that keeps failing.
 const longestRetry = 250 * time.Millisecond
 

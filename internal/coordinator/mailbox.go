@@ -1,6 +1,10 @@
 package coordinator
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
+)
 
 // mailbox is the bounded queue of a shard. It is a slice, which takes memory only while events wait. A channel would always
 // have its full capacity, and of the many shards of a broker nearly all are idle.
@@ -76,8 +80,5 @@ func (b *mailbox[M]) state() (changed <-chan struct{}, closed error) {
 }
 
 func (b *mailbox[M]) signal() {
-	select {
-	case b.ready <- struct{}{}:
-	default:
-	}
+	chans.Signal(b.ready)
 }

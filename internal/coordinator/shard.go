@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
@@ -163,7 +164,7 @@ func (s *shard[M]) run(ctx context.Context) {
 		}
 		s.fail(err, closed)
 		s.logFailure(err, retry)
-		if !sleep(ctx, retry) {
+		if clock.Sleep(ctx, retry) != nil {
 			s.mail.close(ErrNotCoordinator)
 			return
 		}
@@ -552,17 +553,5 @@ func (s *shard[M]) now() Now {
 func release(replies []Reply, err error) {
 	for _, reply := range replies {
 		reply(err)
-	}
-}
-
-// sleep waits for d; false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

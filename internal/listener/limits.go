@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -54,10 +55,7 @@ func (n *Limits) connections(listener string) int {
 // changed wakes the accept loops that wait for a connection to close or for new limits.
 func (l *Listener) changed() {
 	for _, p := range l.ports {
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
+		chans.Signal(p.wake)
 	}
 }
 

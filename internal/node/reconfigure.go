@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // reconfigurer applies the broker properties that are changed at run time. Code that reads the live configuration follows
@@ -51,10 +52,7 @@ func (r *reconfigurer) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if !settings && !d.ClientQuotas && !guard {
 		return
 	}
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
+	chans.Signal(r.changed)
 }
 
 // set applies the settings of the image to the live configuration.
@@ -78,10 +76,7 @@ func (r *reconfigurer) set(img *metadata.Image, own string, nodes int) {
 	n.replicas.Reconfigure()
 	n.replicas.SetLinger(n.live.Config().LogFlushLinger)
 	n.cluster.SetNewNodes(n.live.Config().NewNodes())
-	select {
-	case n.certificates <- struct{}{}:
-	default:
-	}
+	chans.Signal(n.certificates)
 	if first {
 		for _, v := range n.live.Overruled() {
 			n.log.Warn("static property is overridden by the cluster's configuration",

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -52,10 +53,7 @@ func (r *registrationNotes) noteAtStart(change func(*datadir.Registration)) erro
 		return err
 	}
 	r.log.Warn("cannot record broker registration: disk full; retrying when there is space", "error", err)
-	select {
-	case r.refused <- struct{}{}:
-	default:
-	}
+	chans.Signal(r.refused)
 	return nil
 }
 

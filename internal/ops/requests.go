@@ -34,16 +34,6 @@ func AllowPartial(err error, _ string) error {
 // IgnoreFailures is the Partial that always continues.
 func IgnoreFailures(error, string) error { return nil }
 
-// Sleep waits for d, or returns the error of ctx if that is done first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // DescribeTopic returns the metadata of one topic, or kerr.UnknownTopicOrPartition.
 func DescribeTopic(ctx context.Context, cl *kgo.Client, name string) (kadm.TopicDetail, error) {
 	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, name)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -68,7 +69,7 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 		if !p.copyBegun {
 			p.copyBegun = true
 			p.manager.mark(p)
-			signal(p.manager.wake)
+			chans.Signal(p.manager.wake)
 		}
 		return p.lead != nil
 	})

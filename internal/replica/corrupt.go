@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // Package repair fixes corrupt ranges without involving the controller. This file handles the two outcomes that
@@ -22,7 +23,7 @@ func (p *Partition) Recopy(cause error) {
 // Reopen has the manager examine the partition's log again, after a repair of its files.
 func (p *Partition) Reopen() {
 	p.manager.mark(p)
-	signal(p.manager.wake)
+	chans.Signal(p.manager.wake)
 }
 
 // spareLocked reports whether writes continue without this replica, according to this broker's image. The controller

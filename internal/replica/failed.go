@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -81,7 +82,7 @@ func (m *Manager) enqueueFailed(p *Partition) {
 	m.mu.Lock()
 	m.failed[p] = struct{}{}
 	m.mu.Unlock()
-	signal(m.failedWake)
+	chans.Signal(m.failedWake)
 }
 
 // reportFailed is the goroutine of Run that reports failed logs to the controller. It repeats a report that was

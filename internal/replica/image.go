@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
@@ -14,8 +15,8 @@ import (
 func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if joinersChanged(m.img.Swap(img), img) {
 		m.rescan.Store(true)
-		signal(m.isrWake)
-		signal(m.failedWake) // another replica may now be able to take over from a failed log
+		chans.Signal(m.isrWake)
+		chans.Signal(m.failedWake) // another replica may now be able to take over from a failed log
 	}
 	n := new(Notifications)
 	for _, td := range d.Topics() {
@@ -41,7 +42,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 		m.Reconfigure() // the default of min.insync.replicas may have changed
 	}
 	m.starts.signal()
-	signal(m.wake)
+	chans.Signal(m.wake)
 }
 
 // resolve returns the settings of a topic.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // This file proposes ISR changes to the controller. One request is in flight at a time, and it carries the
@@ -61,7 +62,7 @@ func (p *Partition) changeISRLocked(m *moment, keep bool) {
 	p.manager.mu.Lock()
 	p.manager.isrChanges = append(p.manager.isrChanges, c)
 	p.manager.mu.Unlock()
-	signal(p.manager.isrWake)
+	chans.Signal(p.manager.isrWake)
 }
 
 // changeISRs sends the queued changes and scans for lagging followers, until ctx ends.

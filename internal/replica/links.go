@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
@@ -84,7 +85,7 @@ func (m *Manager) watchLinks(ctx context.Context) {
 		m.reportLinks(img, silent)
 		if len(silent) > 0 || len(before) > 0 {
 			m.rescan.Store(true)
-			signal(m.isrWake)
+			chans.Signal(m.isrWake)
 		}
 		if slices.ContainsFunc(silent, func(id int32) bool { return !slices.Contains(before, id) }) {
 			m.redirectReaders()

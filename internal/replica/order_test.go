@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -65,7 +66,7 @@ func TestAFollowerDoesNotWaitForOtherLogs(t *testing.T) {
 				followed := make(chan struct{}, 1)
 				b.follow = func(p *Partition, epoch int32) {
 					if p.Topic == "z" && epoch == 1 {
-						signal(followed)
+						chans.Signal(followed)
 					}
 				}
 				var others []*Partition

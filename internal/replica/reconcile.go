@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
@@ -26,14 +27,6 @@ func (m *Manager) markBusyLocked() {
 	if m.done == nil {
 		m.done = make(chan struct{})
 		m.busy.Store(true)
-	}
-}
-
-// signal wakes the receiver of a channel of capacity 1. It does not block.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 
@@ -370,7 +363,7 @@ func (m *Manager) enqueueNew(p *Partition, w *want) {
 	m.mu.Lock()
 	m.unreported[p] = struct{}{}
 	m.mu.Unlock()
-	signal(m.reportWake)
+	chans.Signal(m.reportWake)
 }
 
 // lost logs that the log of a partition is missing, and returns the error for it.

@@ -1,6 +1,9 @@
 package replica
 
-import "github.com/chronik-stream/chronik/internal/metadata"
+import (
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
+)
 
 // Reconfigure resolves every topic's settings again after this broker's defaults have changed. It must be
 // called by the goroutine that calls OnImage.
@@ -17,5 +20,5 @@ func (m *Manager) Reconfigure() {
 			m.reconfigure(t, m.resolve(t))
 		}
 	}
-	signal(m.wake)
+	chans.Signal(m.wake)
 }

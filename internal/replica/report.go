@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // reportPause is how long the reporter waits before it tries again.
@@ -25,7 +27,7 @@ func (m *Manager) reporter(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(reportPause):
-			signal(m.reportWake)
+			chans.Signal(m.reportWake)
 		}
 	}
 }

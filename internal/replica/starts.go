@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -25,7 +26,7 @@ func (m *Manager) followStart(p *Partition, at leaderStart) {
 	m.mu.Lock()
 	m.trims[p] = at
 	m.mu.Unlock()
-	signal(m.trimWake)
+	chans.Signal(m.trimWake)
 }
 
 // followStarts is the goroutine of Run that raises the starts of the queued partitions.
@@ -43,7 +44,7 @@ func (m *Manager) followStarts(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(trimPause):
-			signal(m.trimWake)
+			chans.Signal(m.trimWake)
 		}
 	}
 }

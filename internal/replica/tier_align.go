@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -74,7 +75,7 @@ func (p *Partition) aligned(log *storage.Log, w *want) bool {
 		return true
 	}
 	p.alignment = &alignment{epoch: w.epoch}
-	signal(p.manager.alignWake)
+	chans.Signal(p.manager.alignWake)
 	return false
 }
 
@@ -119,7 +120,7 @@ func (p *Partition) tryAlignment(ctx context.Context) error {
 	p.mu.Unlock()
 	if err == nil {
 		p.manager.mark(p)
-		signal(p.manager.wake)
+		chans.Signal(p.manager.wake)
 	} else if first && ctx.Err() == nil {
 		p.manager.opts.Logger.Error("cannot align the leader's log with the object store; the partition is unavailable",
 			"topic", p.Topic, "partition", p.Index, "error", err, "retry_in", alignPause)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -91,14 +92,6 @@ func newFetcher(all *Fetchers, from source) *fetcher {
 	}
 }
 
-// signal wakes the receiver of a channel of capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 func (f *fetcher) listLocked(p *followed) {
 	if !p.listed {
 		p.listed = true
@@ -125,8 +118,8 @@ func (f *fetcher) add(p *replica.Partition, epoch int32, early bool) {
 	}
 	part.epoch, part.early, part.held, part.corrupt, part.pause = epoch, early, false, false, 0
 	f.listLocked(part)
-	signal(f.wake)
-	signal(f.news)
+	chans.Signal(f.wake)
+	chans.Signal(f.news)
 }
 
 func (f *fetcher) drop(p *replica.Partition) {
@@ -141,7 +134,7 @@ func (f *fetcher) drop(p *replica.Partition) {
 			f.all.streams.Add(-1)
 		}
 		f.listLocked(part)
-		signal(f.wake)
+		chans.Signal(f.wake)
 	}
 }
 
@@ -153,9 +146,9 @@ func (f *fetcher) standBy(on bool) {
 		return
 	}
 	f.standby = on
-	signal(f.wake)
+	chans.Signal(f.wake)
 	if on {
-		signal(f.news)
+		chans.Signal(f.news)
 	}
 }
 
@@ -430,7 +423,7 @@ func (f *fetcher) listNew(p *replica.Partition) {
 	if part := f.parts[p]; part != nil {
 		f.listLocked(part)
 		if !f.applying {
-			signal(f.wake)
+			chans.Signal(f.wake)
 		}
 	}
 }
@@ -482,7 +475,7 @@ func (f *fetcher) release(p *followed) {
 		f.listLocked(p)
 	}
 	if !f.applying {
-		signal(f.wake)
+		chans.Signal(f.wake)
 	}
 }
 

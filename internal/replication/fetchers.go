@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -118,7 +119,7 @@ func (f *Fetchers) openLocked(leader int32) {
 		if leader != metadata.NoLeader && f.sources[from] == nil {
 			f.sources[from] = newFetcher(f, from)
 			f.waiting = append(f.waiting, f.sources[from])
-			signal(f.start)
+			chans.Signal(f.start)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
@@ -100,7 +101,7 @@ func (s *stream) Wake() {
 	ready := s.ready
 	s.mu.Unlock()
 	if ready {
-		signal(s.wake)
+		chans.Signal(s.wake)
 	}
 }
 
@@ -142,7 +143,7 @@ func (s *stream) read() error {
 		due, woken := s.ready && len(s.due) > 0, s.woken
 		s.mu.Unlock()
 		if due && (woken || !s.leader.opts.Replicas.WakeWithRound(s)) {
-			signal(s.wake)
+			chans.Signal(s.wake)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
@@ -84,7 +85,7 @@ func (f *fetcher) take(ctx context.Context, a *response) {
 		f.cutting.Go(func() {
 			f.apply(&cuts, func() {})
 			f.all.endCut(cuts.partitions)
-			signal(f.wake)
+			chans.Signal(f.wake)
 		})
 	}
 	f.all.received.Add(float64(a.bytes))

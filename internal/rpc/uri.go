@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
@@ -22,10 +23,7 @@ func (b *Book) RequireURI(id int32) {
 	}
 	b.named = slices.Insert(b.named, at, id)
 	b.hostsVersion.Add(1)
-	select {
-	case b.namedChanged <- struct{}{}:
-	default:
-	}
+	chans.Signal(b.namedChanged)
 }
 
 // Named returns the nodes whose certificates must have their URIs.

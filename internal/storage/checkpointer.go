@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // checkpointer maintains the recovery points. Once per second, it visits the logs that have changed. It writes
@@ -51,10 +53,7 @@ func (c *checkpointer) enqueueAll(logs []*Log) {
 }
 
 func (c *checkpointer) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(c.wake)
 }
 
 // run does a pass after each change of a log, until ctx ends. The pause between two passes grows with the size of the file.

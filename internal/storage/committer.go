@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // A log with write caching requests a flush once it has this many bytes that no flush has started on, or has
@@ -159,10 +161,7 @@ func (d *Directory) StartRound() {
 }
 
 func (c *committer) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(c.wake)
 }
 
 // run does rounds until ctx ends.

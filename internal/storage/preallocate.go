@@ -5,6 +5,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 const (
@@ -79,10 +81,7 @@ func (p *preallocator) forget(s *logSegment) {
 }
 
 func (p *preallocator) signalPressure() {
-	select {
-	case p.pressure <- struct{}{}:
-	default:
-	}
+	chans.Signal(p.pressure)
 }
 
 func (p *preallocator) snapshot() map[*logSegment]grant {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -50,10 +51,7 @@ func (r *remover) plan(due ...removal) {
 	r.mu.Lock()
 	r.due = append(r.due, due...)
 	r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(r.wake)
 }
 
 // take returns the removals that are due, and the time until the next one. On a full disk, all deleted files
@@ -166,10 +164,7 @@ func (d *Directory) runReserve(ctx context.Context) { d.reserve.Run(ctx, d.freeS
 func (d *Directory) freeSpace() {
 	d.remover.add(0, false)
 	d.preallocator.signalPressure()
-	select {
-	case d.retainNow <- struct{}{}:
-	default:
-	}
+	chans.Signal(d.retainNow)
 }
 
 // replaceFile replaces a file, with the space of the reserve if the disk is full.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
@@ -23,13 +24,13 @@ const (
 
 // runScrub verifies all logs, round after round, until ctx ends.
 func (d *Directory) runScrub(ctx context.Context) {
-	if !sleep(ctx, probeAfter) {
+	if clock.Sleep(ctx, probeAfter) != nil {
 		return
 	}
 	for _, l := range d.Logs() {
 		l.probe(ctx)
 	}
-	for pause := scrubAfter; sleep(ctx, pause); {
+	for pause := scrubAfter; clock.Sleep(ctx, pause) == nil; {
 		began, logs := time.Now(), d.Logs()
 		first := rand.IntN(len(logs) + 1) // random, because the process may exit before it completes any round
 		for i := range logs {
@@ -49,7 +50,7 @@ func (l *Log) probe(ctx context.Context) {
 		began := time.Now()
 		slice, _ := l.ReadVerified(s.base-1, s.base, 1, true) // the read records what it finds
 		slice.Release()
-		if !sleep(ctx, scrubShare*time.Since(began)) {
+		if clock.Sleep(ctx, scrubShare*time.Since(began)) != nil {
 			return
 		}
 	}
@@ -72,16 +73,6 @@ func (l *Log) scrub(ctx context.Context) {
 		}
 		s.Release()
 		from = s.Next
-		sleep(ctx, max(scrubPause, scrubShare*time.Since(began)))
-	}
-}
-
-// sleep waits for d, and reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
+		_ = clock.Sleep(ctx, max(scrubPause, scrubShare*time.Since(began)))
 	}
 }

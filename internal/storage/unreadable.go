@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 )
 
@@ -89,10 +90,7 @@ func (c *readChecks) enqueue(l *Log) {
 	c.mu.Lock()
 	c.logs[l] = struct{}{}
 	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(c.wake)
 }
 
 // logError reports a log whose records cannot be read, subject to a rate limit.

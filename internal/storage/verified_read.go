@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
@@ -78,7 +79,7 @@ func (t *trust) until(from int64) int64 {
 
 // runAging periodically marks old writes as needing verification, until ctx ends.
 func (d *Directory) runAging(ctx context.Context) {
-	for sleep(ctx, trustPeriod) {
+	for clock.Sleep(ctx, trustPeriod) == nil {
 		for _, l := range d.Logs() {
 			l.health.trust.age(l.End())
 		}

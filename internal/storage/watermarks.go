@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // watermarksName is Kafka's file of high watermarks; docs/development/formats/replication-offset-checkpoint.md.
@@ -44,10 +46,7 @@ func (w *watermarks) changed() {
 	if w.due.Load() || w.due.Swap(true) {
 		return
 	}
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(w.wake)
 }
 
 // run writes the file some time after a change, until ctx ends. Directory.Close writes it for the last time.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -55,7 +56,7 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 			return false, err
 		}
 	}
-	defer signal(m.checkNow)
+	defer chans.Signal(m.checkNow)
 	if err := m.delete(ctx, disputeKey(img)); err != nil { // a copy that still runs writes it again
 		return true, fmt.Errorf("the object store was adopted, but deletions remain stopped: %w; run the command again, "+
 			"after the bucket's retention lock has expired if it has one", err)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -24,7 +25,7 @@ const auditWorkers = 4
 // Suspect requests an audit of a partition. If key is not empty, the audit reads that data object. It does not block.
 func (m *Manager) Suspect(id manifest.Partition, key string) {
 	if m.ledger.suspect(id, key) {
-		signal(m.auditNow)
+		chans.Signal(m.auditNow)
 	}
 }
 
@@ -122,7 +123,7 @@ func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string
 	m.ledger.record(r, remaining, m.checkInterval())
 	if l := (*m.leaders.Load())[r.id]; l != nil && len(remaining) > 0 {
 		l.mendDue.Store(true)
-		signal(m.scheduleNow)
+		chans.Signal(m.scheduleNow)
 	}
 	return cmp.Or(err, unread)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -114,12 +115,12 @@ func (m *Manager) Run(ctx context.Context) error {
 // OnImage implements metadata.Subscriber.
 func (m *Manager) OnImage(_ *metadata.Image, d *metadata.Delta) {
 	if d.Cluster || len(d.Brokers()) > 0 {
-		signal(m.checkNow)
+		chans.Signal(m.checkNow)
 	}
 }
 
 // OnEviction is the callback for storage.Directory.OnEviction.
-func (m *Manager) OnEviction() { signal(m.evictNow) }
+func (m *Manager) OnEviction() { chans.Signal(m.evictNow) }
 
 // RaiseStart implements replica.Tier.
 func (m *Manager) RaiseStart(ctx context.Context, p *replica.Partition, leaderEpoch int32, offset int64) error {
@@ -186,11 +187,4 @@ func (m *Manager) submit(ctx context.Context, cmd *clusterv1.Command) error {
 func (m *Manager) currentImage(ctx context.Context) (*metadata.Image, error) {
 	err := m.o.Cluster.Sync(ctx)
 	return m.o.Cluster.Image(), interrupted(err)
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

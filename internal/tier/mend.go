@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
@@ -71,7 +72,7 @@ func (v *view) mend(ctx context.Context) (worked bool, err error) {
 	v.described = nil
 	v.m.o.Logger.Info("rebuilt the manifest from the objects in the store", "topic", v.topic, "partition", v.id.Index)
 	v.m.ledger.retry(v.id, nil)
-	signal(v.m.auditNow)
+	chans.Signal(v.m.auditNow)
 	return true, nil
 }
 

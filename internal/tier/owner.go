@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -145,7 +146,7 @@ func (m *Manager) runOwnerChecks(ctx context.Context) {
 				pause = min(pause, m.ownerFailure.backoff(m.o.Settings()))
 			} else if !m.owned.Swap(true) {
 				m.o.Logger.Info("object store is ready", "store", m.o.Location)
-				signal(m.scheduleNow)
+				chans.Signal(m.scheduleNow)
 			}
 		}
 		select {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -70,7 +71,7 @@ func (m *Manager) SkipLost(t *metadata.Topic, partition int32, ranges []*adminv1
 	id := manifest.Partition{Topic: t.ID, Index: partition}
 	m.consents.add(id, accepted)
 	if j := (*m.jobs.Load())[id]; j != nil {
-		signal(j.wake)
+		chans.Signal(j.wake)
 	}
 	return nil
 }

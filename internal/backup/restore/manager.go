@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/tier"
@@ -70,16 +71,9 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	for _, changed := range d.Topics() {
 		if t := img.TopicByID(changed.ID); t == nil || t.Restore != nil {
 			m.announced.Store(img.Index())
-			signal(m.wake)
+			chans.Signal(m.wake)
 			return
 		}
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/restores"
 	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -53,7 +54,7 @@ func (c *client) finishRestores(ctx context.Context, stalled []restores.Stalled,
 	if err := restores.SkipLost(ctx, c.Kafka, stalled); err != nil {
 		return err
 	}
-	for ops.Sleep(ctx, 250*time.Millisecond) == nil {
+	for clock.Sleep(ctx, 250*time.Millisecond) == nil {
 		topics, err := restores.Describe(ctx, c.Kafka)
 		if err == nil && !slices.ContainsFunc(stalled, func(s restores.Stalled) bool { return isClosed(topics, s) }) {
 			return nil

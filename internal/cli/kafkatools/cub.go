@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 const retryPause = 250 * time.Millisecond
@@ -62,7 +62,7 @@ func (t *tool) awaitBrokers(ctx context.Context, want int) error {
 		if found >= want {
 			return nil
 		}
-		if ops.Sleep(ctx, retryPause) != nil {
+		if clock.Sleep(ctx, retryPause) != nil {
 			return fmt.Errorf("found %d of %d brokers within %v; check 'chronik-server cluster status'", found, want, t.Timeout)
 		}
 	}
@@ -89,7 +89,7 @@ func awaitRegistry(ctx context.Context, addr, seconds string) error {
 			}
 			err = fmt.Errorf("status %s", resp.Status)
 		}
-		if ops.Sleep(ctx, retryPause) != nil {
+		if clock.Sleep(ctx, retryPause) != nil {
 			return fmt.Errorf("the schema registry at %s is not ready after %ds: %w", addr, limit, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -135,7 +136,7 @@ func (c *client) await(ctx context.Context, name string, topics []string, observ
 			progress.Explain(reasons...)
 			explainAt = time.Now().Add(reasonInterval)
 		}
-		if err := ops.Sleep(ctx, pollInterval); err != nil {
+		if err := clock.Sleep(ctx, pollInterval); err != nil {
 			return m, c.unfinished(ctx, reasons)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/console"
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 const defaultListen = "127.0.0.1:8080"
@@ -117,7 +118,7 @@ func (o *options) run(cmd *cobra.Command) error {
 		}
 	case console.Anonymous: // a service may start before its cluster
 		go func() {
-			for handler.Connect(cmd.Context()) != nil && ops.Sleep(cmd.Context(), 5*time.Second) == nil {
+			for handler.Connect(cmd.Context()) != nil && clock.Sleep(cmd.Context(), 5*time.Second) == nil {
 			}
 		}()
 	}

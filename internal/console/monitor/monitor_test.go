@@ -9,15 +9,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 func TestReadersWaitOnlyAfterAnInvalidation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var state atomic.Int64
 		p := newPoller(func(ctx context.Context, _ *int64) (*int64, error) {
-			return new(state.Load()), ops.Sleep(ctx, time.Second)
+			return new(state.Load()), clock.Sleep(ctx, time.Second)
 		}, time.Minute)
 		go p.run(t.Context())
 		expect := func(want int64) {

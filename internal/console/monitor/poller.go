@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 const (
@@ -41,7 +43,7 @@ func newPoller[T any](sample func(context.Context, *T) (*T, error), timeout time
 
 // Get returns the latest sample, or why it has failed. It waits only for the first sample and after an invalidation.
 func (p *Poller[T]) Get(ctx context.Context) (*T, error) {
-	signal(p.read)
+	chans.Signal(p.read)
 	p.mu.Lock()
 	o := p.current
 	p.mu.Unlock()
@@ -57,14 +59,7 @@ func (p *Poller[T]) invalidate() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.current = p.next
-	signal(p.stale)
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	chans.Signal(p.stale)
 }
 
 func (p *Poller[T]) run(ctx context.Context) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
@@ -33,7 +34,7 @@ func (l *Loop) absent(img *metadata.Image) map[int32]bool {
 	for id := range list {
 		a.epochs[id] = img.Broker(id).Epoch
 	}
-	signal(a.wake)
+	chans.Signal(a.wake)
 	return list
 }
 

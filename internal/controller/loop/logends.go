@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -110,7 +111,7 @@ func (l *logEnds) find(of controller.Inquiry) (map[int32]controller.LogEnd, bool
 		return maps.Clone(q.ends), true
 	}
 	q.notified, l.missed = false, true
-	signal(l.wake)
+	chans.Signal(l.wake)
 	return nil, false
 }
 
@@ -125,7 +126,7 @@ func (l *logEnds) hold(j *job) bool {
 		return false
 	}
 	l.held = append(l.held, j)
-	signal(l.wake) // the replicas may have reported meanwhile
+	chans.Signal(l.wake) // the replicas may have reported meanwhile
 	return true
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
@@ -93,7 +94,7 @@ func (l *Loop) Begin(log Log, term uint64) {
 		return
 	}
 	l.lead, l.startImage = &leadership{log, term}, nil
-	signal(l.changed)
+	chans.Signal(l.changed)
 }
 
 // End ends the leadership of a log, whatever its term. Waiting commands are rejected immediately, so that their

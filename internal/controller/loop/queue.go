@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -83,7 +84,7 @@ func (q *queue) put(cmd *clusterv1.Command) (*job, error) {
 	if named {
 		q.byRequest[key] = j
 	}
-	signal(q.wake)
+	chans.Signal(q.wake)
 	return j, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -69,7 +70,7 @@ func (l *Loop) request(ctx context.Context, add func(done chan error)) (term uin
 	}
 	add(done)
 	l.mu.Unlock()
-	signal(l.changed)
+	chans.Signal(l.changed)
 	select {
 	case err := <-done:
 		return lead.term, err
@@ -119,13 +120,4 @@ func (l *Loop) Healthy(maxLag time.Duration) (nodes []int32) {
 		}
 	}
 	return nodes
-}
-
-// signal notifies the receiver of a channel of capacity 1 without blocking. A pending signal covers this one
-// too.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

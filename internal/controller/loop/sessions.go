@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -99,7 +100,7 @@ func (s *sessions) begin(lead *leadership, img *metadata.Image) {
 		}
 		s.byBroker[b.ID] = sess
 	}
-	signal(s.began)
+	chans.Signal(s.began)
 }
 
 // gone expires the session of a process that has exited, and fences its broker.

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
 	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/schema"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -103,10 +104,7 @@ func (s *Schemas) OnImage(img *metadata.Image, d *metadata.Delta) {
 	s.Coordinator.OnImage(img, d)
 	s.follow(img)
 	if b := img.Broker(s.o.NodeID); s.settings.Listens && b != nil && !b.Registry {
-		select {
-		case s.unannounced <- struct{}{}:
-		default:
-		}
+		chans.Signal(s.unannounced)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -111,7 +112,7 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.stored.GetProgress() == nil {
-		signal(p.m.reportWake)
+		chans.Signal(p.m.reportWake)
 	}
 	p.fetched, p.trouble = sent, trouble{}
 	return nil
@@ -123,7 +124,7 @@ func (p *partition) append(batches []record.Batch) error {
 		p.mu.Lock()
 		p.raise = max(batches[i].LeaderEpoch(), p.sourceEpoch)
 		p.mu.Unlock()
-		signal(p.m.reportWake)
+		chans.Signal(p.m.reportWake)
 		batches = batches[:i]
 	}
 	if len(batches) == 0 {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/quota"
 )
@@ -23,7 +24,7 @@ func (q *queue) add(partitions ...*partition) {
 	q.mu.Lock()
 	q.list = append(q.list, partitions...)
 	q.mu.Unlock()
-	signal(q.wake)
+	chans.Signal(q.wake)
 }
 
 func (q *queue) take() (list []*partition) {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -77,14 +78,6 @@ func New(o Options) *Manager {
 	return m
 }
 
-// signal wakes the receiver of a channel of capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // OnImage implements metadata.Subscriber.
 func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	changed := d.Mirrors
@@ -96,7 +89,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	}
 	if changed {
 		m.announced.Store(img.Index())
-		signal(m.wake)
+		chans.Signal(m.wake)
 	}
 }
 
@@ -173,7 +166,7 @@ func (m *Manager) updatePartitions(img *metadata.Image) {
 	for _, l := range m.links {
 		l.add(added[l]...) // also wakes it for resumed partitions
 	}
-	signal(m.reportWake)
+	chans.Signal(m.reportWake)
 }
 
 // Status describes the partitions of a mirror that this broker leads, before they are open.

@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -149,7 +150,7 @@ func (p *partition) fail(err error) {
 	case now.Sub(t.lossSince) >= lossPatience:
 		p.stop = fmt.Sprintf("partition %d: %s", p.index, loss)
 		p.m.o.Logger.Error("stopping mirrored topic", "mirror", p.mirror, "topic", p.name, "reason", p.stop)
-		signal(p.m.reportWake)
+		chans.Signal(p.m.reportWake)
 	}
 }
 

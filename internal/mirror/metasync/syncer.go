@@ -20,6 +20,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -79,14 +80,7 @@ func (s *Syncer) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if d.Mirrors || d.Controller || len(img.Mirrors()) > 0 && slices.ContainsFunc(d.Topics(), func(td *metadata.TopicDelta) bool {
 		return origin(before.TopicByID(td.ID)) != origin(img.TopicByID(td.ID))
 	}) {
-		signal(s.changed)
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		chans.Signal(s.changed)
 	}
 }
 
@@ -122,7 +116,7 @@ func (s *Syncer) reconcile(ctx context.Context, running *sync.WaitGroup) {
 	defer s.mu.Unlock()
 	for name, w := range s.workers {
 		if w.term == term && img.Mirror(name).GetSourceClusterId() == w.clusterID {
-			signal(w.wake)
+			chans.Signal(w.wake)
 			continue
 		}
 		w.stop()

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -144,7 +145,7 @@ func Create(ctx context.Context, cl kmsg.Requestor, waiting func(*adminv1.Backup
 			}
 		}
 		waiting(status)
-		if err := ops.Sleep(ctx, createPause); err != nil {
+		if err := clock.Sleep(ctx, createPause); err != nil {
 			return nil, err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 const (
@@ -178,7 +179,7 @@ func (r *Reader) fetchRetrying(ctx context.Context, partition int32, at int64) (
 		if err == nil || errors.Is(err, errDeleted) || isCode && !code.Retriable || time.Now().After(deadline) {
 			return records, next, err
 		}
-		if err := ops.Sleep(ctx, retryPause); err != nil {
+		if err := clock.Sleep(ctx, retryPause); err != nil {
 			return nil, 0, err
 		}
 		if err := r.findLeaders(ctx, r.topic.Load().Topic); errors.Is(err, kerr.UnknownTopicOrPartition) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 const (
@@ -220,7 +221,7 @@ func (s *Search) Follow(ctx context.Context, partitions []int32, after []Range) 
 		for _, r := range after {
 			next[r.Partition] = r.End
 		}
-		err := ops.Sleep(ctx, followEvery)
+		err := clock.Sleep(ctx, followEvery)
 		if err == nil {
 			after, _, err = s.Reader.Ranges(ctx, partitions, ops.OffsetSpec{Kind: ops.AtStart}, ops.OffsetSpec{Kind: ops.AtEnd})
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -50,7 +50,7 @@ type topicMetadata struct {
 func (f *Fetcher) Fetch(ctx context.Context, cl *kgo.Client, l Log, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
 	for age := metadataAge; ; age = retryPause {
 		result, err := f.fetchOnce(ctx, cl, l, age, offset, readCommitted)
-		if !kerr.IsRetriable(err) || errors.Is(err, kerr.UnknownTopicOrPartition) || ops.Sleep(ctx, retryPause) != nil {
+		if !kerr.IsRetriable(err) || errors.Is(err, kerr.UnknownTopicOrPartition) || clock.Sleep(ctx, retryPause) != nil {
 			return result, err
 		}
 	}

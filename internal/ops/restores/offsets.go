@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -39,7 +39,7 @@ func CommitOffsets(ctx context.Context, cl *kgo.Client, started *adminv1.Restore
 	for _, g := range groups {
 		commits.Go(func() error {
 			// The coordinator may not know the new topic yet.
-			for g.Err = g.commit(ctx, cl, started.GetRestore()); kerr.IsRetriable(g.Err) && ops.Sleep(ctx, pollEvery) == nil; {
+			for g.Err = g.commit(ctx, cl, started.GetRestore()); kerr.IsRetriable(g.Err) && clock.Sleep(ctx, pollEvery) == nil; {
 				g.Err = g.commit(ctx, cl, started.GetRestore())
 			}
 			return nil

@@ -84,7 +84,7 @@ func Describe(ctx context.Context, cl *kgo.Client) ([]*adminv1.TopicRestore, err
 // the error that keeps it from being current.
 func Wait(ctx context.Context, cl *kgo.Client, t *adminv1.TopicRestore, progress func(*adminv1.TopicRestore, error)) (*adminv1.TopicRestore, error) {
 	for missing := 0; t.GetFinishedMs() == 0; {
-		if err := ops.Sleep(ctx, pollEvery); err != nil {
+		if err := clock.Sleep(ctx, pollEvery); err != nil {
 			return nil, err
 		}
 		current, err := poll(ctx, cl, t)

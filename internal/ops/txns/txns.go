@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 // Open describes the open transactions, the oldest first. With an error, the list may be incomplete.
@@ -69,7 +69,7 @@ func Fence(ctx context.Context, cl *kgo.Client, t kadm.DescribedTransaction) err
 		if !errors.Is(err, kerr.ConcurrentTransactions) { // the markers are still being written
 			return err
 		}
-		if err := ops.Sleep(ctx, 50*time.Millisecond); err != nil {
+		if err := clock.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 // ErrHung says that the disk does not answer.
@@ -235,10 +237,7 @@ func (w *Watch) begin(kind callKind, name *string) *place {
 // rouse ends the rest of Run.
 func (w *Watch) rouse() {
 	if w.resting.Load() {
-		select {
-		case w.called <- struct{}{}:
-		default:
-		}
+		chans.Signal(w.called)
 	}
 }
 

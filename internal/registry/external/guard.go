@@ -20,6 +20,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
@@ -220,10 +221,7 @@ func (g *Guard) watched(img *metadata.Image) *metadata.Topic {
 func (g *Guard) OnImage(img *metadata.Image, _ *metadata.Delta) {
 	g.image.Store(img)
 	if g.watched(img) != nil {
-		select {
-		case g.wake <- struct{}{}:
-		default:
-		}
+		chans.Signal(g.wake)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -78,10 +79,7 @@ func New(o Options) *Repairer {
 
 // Wake is the callback for storage.DirectoryOptions.OnCorruption.
 func (r *Repairer) Wake() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(r.wake)
 }
 
 // Run repairs logs until ctx ends. The replica manager must be open.

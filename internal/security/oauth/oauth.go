@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -145,10 +146,7 @@ func (c *Checker) newer(fetches int) <-chan struct{} {
 		return c.running
 	}
 	c.asked, c.pending = time.Now(), true
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(c.wake)
 	return c.next
 }
 

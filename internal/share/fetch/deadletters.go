@@ -29,7 +29,7 @@ func (p *partition) writeDeadLetters() {
 		}
 		if err != nil && p.live() {
 			p.warn("cannot write dead letters; retrying", err)
-			sleep(p.ctx, clock.Backoff(time.Since(progress), retryPause, maxLetterPause))
+			_ = clock.Sleep(p.ctx, clock.Backoff(time.Since(progress), retryPause, maxLetterPause))
 			p.confirm() // the group may have been reset or deleted meanwhile
 		}
 	}

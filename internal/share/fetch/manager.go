@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
@@ -176,16 +177,5 @@ type signal chan struct{}
 func newSignal() signal { return make(signal, 1) }
 
 func (s signal) notify() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	chans.Signal(s)
 }

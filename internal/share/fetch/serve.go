@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
@@ -44,7 +45,7 @@ func (m *Manager) Serve(conn *Conn, q *Request, respond func(Response)) {
 	case errors.Is(err, ErrSessionLimit):
 		wait := min(q.Fetch.MaxWait, maxLimitWait)
 		m.spawn(func() {
-			sleep(m.ctx, wait)
+			_ = clock.Sleep(m.ctx, wait)
 			respond(Response{Err: err})
 		})
 	case err != nil:

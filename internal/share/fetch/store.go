@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
@@ -25,7 +26,7 @@ func (p *partition) run() {
 		err := errors.Join(p.writeState(), p.readState())
 		p.settle(err)
 		if err != nil {
-			sleep(p.ctx, retryPause)
+			_ = clock.Sleep(p.ctx, retryPause)
 			continue
 		}
 		select {

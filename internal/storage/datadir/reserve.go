@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -148,10 +149,7 @@ func (r *Reserve) ReportFull() {
 }
 
 func (r *Reserve) signal() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(r.wake)
 }
 
 // ReportFreed notifies Run that there may be room again.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
 const (
@@ -152,10 +154,7 @@ func (c *Files) vacateLocked(f *File) {
 }
 
 func (c *Files) signalFreed() {
-	select {
-	case c.freed <- struct{}{}:
-	default:
-	}
+	chans.Signal(c.freed)
 }
 
 // evictAll deletes the files that match. It calls match under the lock.

@@ -1,0 +1,11 @@
+// Package chans has the channel operations that many goroutine loops share.
+package chans
+
+// Signal wakes the receiver of a channel of capacity 1. It does not block: if a signal is pending, the receiver has yet
+// to run, and will see this change too.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
