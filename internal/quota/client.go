@@ -3,6 +3,8 @@ package quota
 import (
 	"math"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/rate"
 )
 
 // Client has the quotas of one client. A nil Client has none. Its methods may be called from any goroutine.
@@ -16,7 +18,7 @@ type Client struct {
 // limit is one quota. Without an account there is no quota.
 type limit struct {
 	rate    float64 // a second
-	account *account
+	account *rate.Bucket
 }
 
 // limit returns the current quota, which may have changed since the Client was made.
@@ -57,11 +59,11 @@ func (c *Client) charge(k Kind, n float64, force bool) (time.Duration, bool) {
 	if l.account == nil {
 		return 0, true
 	}
-	span, most := c.q.span(k), longestWait
+	span, most := c.q.span(k), rate.LongestWait
 	if k == Request { // one long request must not throttle the client for the next hour
 		most = 2 * span
 	}
-	return l.account.charge(time.Since(c.q.began), span, most, l.rate, n, force)
+	return l.account.Charge(time.Since(c.q.began), span, most, l.rate, n, force)
 }
 
 // Left returns how much the client may use at once, and how much more with each second. left is negative if the client has
@@ -71,7 +73,7 @@ func (c *Client) Left(k Kind) (left, rate float64, limited bool) {
 	if l.account == nil {
 		return 0, 0, false
 	}
-	return l.account.left(time.Since(c.q.began), c.q.span(k), l.rate), l.rate, true
+	return l.account.Left(time.Since(c.q.began), c.q.span(k), l.rate), l.rate, true
 }
 
 // Most returns how much a client that was idle may use at once.

@@ -33,6 +33,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/rate"
 )
 
 // Kind is the kind of usage that a quota bounds.
@@ -72,7 +73,7 @@ type Quotas struct {
 	set   atomic.Pointer[table]
 
 	mu       sync.Mutex
-	accounts map[accountKey]*account
+	accounts map[accountKey]*rate.Bucket
 	swept    time.Time
 }
 
@@ -94,7 +95,7 @@ func New(o Options) *Quotas {
 	setDefault(&o.Window, time.Second)
 	setDefault(&o.MutationWindows, 11)
 	setDefault(&o.MutationWindow, time.Second)
-	return &Quotas{o: o, began: time.Now(), accounts: map[accountKey]*account{}}
+	return &Quotas{o: o, began: time.Now(), accounts: map[accountKey]*rate.Bucket{}}
 }
 
 func setDefault[T int | time.Duration](p *T, v T) {
@@ -209,14 +210,14 @@ func short(name string) string {
 	return string(digest[:])
 }
 
-func (q *Quotas) accountLocked(key accountKey) *account {
+func (q *Quotas) accountLocked(key accountKey) *rate.Bucket {
 	a := q.accounts[key]
 	if a == nil && len(q.accounts) >= maxAccounts {
 		key = accountKey{kind: key.kind, other: true}
 		a = q.accounts[key]
 	}
 	if a == nil {
-		a = &account{}
+		a = &rate.Bucket{}
 		q.accounts[key] = a
 	}
 	return a
@@ -235,7 +236,7 @@ func (q *Quotas) sweepLocked() {
 		q.set.CompareAndSwap(t, &again)
 	}
 	for key, a := range q.accounts {
-		if a.idle(now.Sub(q.began)) {
+		if a.Full(now.Sub(q.began)) {
 			delete(q.accounts, key)
 		}
 	}

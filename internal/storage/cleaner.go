@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/rate"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
@@ -43,11 +44,11 @@ func (o CleanerOptions) withDefaults() CleanerOptions {
 // only costs work. One that is too high would leave old records of a key in the log, and they would reappear
 // when the key's tombstone is purged.
 type cleaner struct {
-	dir      *Directory
-	opts     CleanerOptions // fixed for the duration of a pass
-	throttle throttle
-	watch    *clockWatch // if nil, the clock is trusted
-	points   *offsetFile
+	dir    *Directory
+	opts   CleanerOptions // fixed for the duration of a pass
+	pacer  rate.Pacer
+	watch  *clockWatch // if nil, the clock is trusted
+	points *offsetFile
 }
 
 // cleanPointsName is Kafka's file of clean points; docs/development/formats/compaction.md.
@@ -57,7 +58,7 @@ func newCleaner(d *Directory, o CleanerOptions) cleaner {
 	o = o.withDefaults()
 	d.cleanerOptions.Store(&o)
 	points := newOffsetFile(d, cleanPointsName, func(l *Log) int64 { return l.cleaning.point.Load() })
-	return cleaner{dir: d, opts: o, throttle: throttle{rate: o.BytesPerSecond}, points: points}
+	return cleaner{dir: d, opts: o, points: points}
 }
 
 // SetCleaner changes the options of the cleaner from the next pass on. Disabled cannot be changed.
@@ -71,7 +72,6 @@ func (c *cleaner) applyOptions() {
 	disabled := c.opts.Disabled
 	c.opts = *c.dir.cleanerOptions.Load()
 	c.opts.Disabled = disabled
-	c.throttle.rate = c.opts.BytesPerSecond
 }
 
 // run cleans until ctx ends.
@@ -212,35 +212,4 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	c.dir.logger.Info("compacted log", "log", l.id.String(), "cleaned_to", r.pass.End(), "target", p.to, "bytes_before", r.read, "bytes_after", r.wrote,
 		"records_removed", r.removed, "took", time.Since(began).Round(time.Millisecond))
 	return nil
-}
-
-// throttle bounds the cleaner's I/O.
-type throttle struct {
-	rate  float64 // bytes per second; 0 means no limit
-	began time.Time
-	bytes float64 // bytes since began
-}
-
-// take accounts for n bytes and waits until they are allowed. An unused allowance is not saved up.
-func (t *throttle) take(ctx context.Context, n int) error {
-	if t.rate <= 0 {
-		return ctx.Err()
-	}
-	now := time.Now()
-	if now.Sub(t.began).Seconds()*t.rate > t.bytes {
-		t.began, t.bytes = now, 0
-	}
-	t.bytes += float64(n)
-	ahead := time.Duration(t.bytes/t.rate*float64(time.Second)) - now.Sub(t.began)
-	if ahead < time.Millisecond {
-		return ctx.Err()
-	}
-	timer := time.NewTimer(ahead)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

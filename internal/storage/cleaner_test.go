@@ -720,32 +720,6 @@ func TestOffsetFile(t *testing.T) {
 	}
 }
 
-func TestThrottle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		slow := throttle{rate: 1000}
-		began := time.Now()
-		for range 10 {
-			if err := slow.take(t.Context(), 500); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if took := time.Since(began); took < 4900*time.Millisecond || took > 5100*time.Millisecond {
-			t.Errorf("5000 bytes at 1000 a second took %v", took)
-		}
-		time.Sleep(time.Hour) // an unused allowance is lost
-		began = time.Now()
-		_ = slow.take(t.Context(), 1000)
-		if took := time.Since(began); took < 900*time.Millisecond {
-			t.Errorf("1000 bytes at 1000 a second took %v", took)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		if err := slow.take(ctx, 1_000_000); !errors.Is(err, context.Canceled) {
-			t.Error(err)
-		}
-	})
-}
-
 // A jump of the wall clock does not take away tombstones whose time has not come: the cleaner waits until the clock has stood for a while.
 func TestCleaningAndClockJumps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -174,7 +174,7 @@ func (r *cleaning) eachBatch(s *logSegment, visit func(b record.Batch, last bool
 		if r.changed() {
 			return errLogChanged
 		}
-		if err := r.throttle.take(r.ctx, len(b)); err != nil {
+		if err := r.pacer.Pay(r.ctx, len(b), r.opts.BytesPerSecond); err != nil {
 			return err
 		}
 		r.unread = size - v.Pos()
@@ -295,7 +295,7 @@ func (r *cleaning) flush(f io.WriterAt, at *int64) error {
 	if len(r.out) == 0 {
 		return nil
 	}
-	if err := r.throttle.take(r.ctx, len(r.out)); err != nil {
+	if err := r.pacer.Pay(r.ctx, len(r.out), r.opts.BytesPerSecond); err != nil {
 		return err
 	}
 	if _, err := f.WriteAt(r.out, *at); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/rate"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -65,7 +66,7 @@ type Options struct {
 type Manager struct {
 	o       Options
 	metrics *metrics
-	quota   quota
+	quota   rate.Pacer
 	ledger  *ledger
 	backups Backups      // may be nil
 	consent Consent      // may be nil

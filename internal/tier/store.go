@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
-	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
@@ -40,7 +37,7 @@ func (m *Manager) delete(ctx context.Context, key string) error {
 
 // Admit waits until the copy quota allows an upload, and returns an error if the cluster does not own the store.
 func (m *Manager) Admit(ctx context.Context, size int64) error {
-	if err := m.quota.take(ctx, size, func() int64 { return m.o.Settings().CopyBytesPerSecond }); err != nil {
+	if err := m.quota.Admit(ctx, size, func() int64 { return m.o.Settings().CopyBytesPerSecond }); err != nil {
 		return err
 	}
 	if !m.Owned() {
@@ -125,36 +122,4 @@ func (m *Manager) pages(ctx context.Context, id manifest.Partition) func(manifes
 	return func(p manifest.Page) ([]manifest.Object, error) {
 		return load(ctx, m, id.Key(p.Name, manifest.KindPage), manifest.DecodePage)
 	}
-}
-
-// quota paces uploads. An upload starts when the earlier ones are paid for, so that an object of any size passes.
-type quota struct {
-	mu   sync.Mutex
-	debt float64 // in bytes
-	at   time.Time
-}
-
-func (q *quota) take(ctx context.Context, size int64, rate func() int64) error {
-	for {
-		pause := q.tryTake(float64(size), float64(rate()))
-		if pause == 0 {
-			return nil
-		}
-		if err := clock.Sleep(ctx, pause); err != nil {
-			return err
-		}
-	}
-}
-
-// tryTake returns 0, or the pause before the next try. That is at most a second, because the rate may change.
-func (q *quota) tryTake(size, rate float64) time.Duration {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	now := time.Now()
-	q.debt, q.at = max(q.debt-now.Sub(q.at).Seconds()*rate, 0), now
-	pause := time.Duration(min(q.debt/rate, 1) * float64(time.Second))
-	if pause == 0 {
-		q.debt += size
-	}
-	return pause
 }
