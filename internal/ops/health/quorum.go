@@ -96,7 +96,7 @@ func (s *Status) judgeQuorum() {
 		s.reported = append(s.reported, problem.VoterChange(s.voterChange))
 	}
 	if s.QuorumRackAtRisk != "" {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("the metadata quorum would not survive the loss of rack %s; if this persists, "+
+		s.warn(fmt.Sprintf("the metadata quorum would not survive the loss of rack %s; if this persists, "+
 			"check raft.voters, start the nodes of the other racks, and run 'chronik-server cluster upgrade'", s.QuorumRackAtRisk))
 	}
 }

@@ -49,9 +49,9 @@ func (s *Status) collectReports(ctx context.Context, cl *kgo.Client, source *kgo
 		switch {
 		case errs[i] == nil || n.Fenced:
 		case errors.Is(errs[i], context.DeadlineExceeded):
-			s.Problems = append(s.Problems, fmt.Sprintf("node %d did not report its health within %s; check its process and its log", n.ID, patience))
+			s.fail(fmt.Sprintf("node %d did not report its health within %s; check its process and its log", n.ID, patience))
 		default:
-			s.Problems = append(s.Problems, fmt.Sprintf("node %d did not report its health: %s", n.ID, ops.ErrorText(errs[i], "")))
+			s.fail(fmt.Sprintf("node %d did not report its health: %s", n.ID, ops.ErrorText(errs[i], "")))
 		}
 		if reports[i].logs != nil {
 			s.addLogs(reports[i].logs)
@@ -131,16 +131,5 @@ func (s *Status) judgeReports() {
 	slices.SortStableFunc(s.reported, func(a, b problem.Problem) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), compareTopics(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	failures, warnings := problem.Summarize(slices.Concat(s.linkProblems(), s.overdueProblems(), s.stuckQueueProblems(), s.reported))
-	s.Problems, s.Warnings = append(s.Problems, failures...), append(s.Warnings, warnings...)
-}
-
-// TolerateRemote turns the problems of the object store and of mirrors into warnings. Replicas restart and catch up
-// without either, and a rolling restart is a remedy for wrong credentials, so these problems must not stop one.
-func (s *Status) TolerateRemote() {
-	remote := slices.DeleteFunc(slices.Clone(s.reported), func(p problem.Problem) bool { return p.Kind != problem.ObjectStore && p.Kind != problem.Mirror })
-	failures, _ := problem.Summarize(remote)
-	s.Problems = slices.DeleteFunc(s.Problems, func(line string) bool { return slices.Contains(failures, line) })
-	s.Warnings = append(s.Warnings, failures...)
-	s.Healthy = len(s.Problems) == 0
+	s.found = slices.Concat(s.found, s.linkProblems(), s.overdueProblems(), s.stuckQueueProblems(), s.reported)
 }

@@ -63,6 +63,7 @@ type Status struct {
 	voterChange string                                   // that is due
 	led         map[int32][]kmsg.ListOffsetsRequestTopic // the partitions that each node leads
 	lagging     []lagging
+	found       []problem.Problem // the source of Problems and Warnings
 	reported    []problem.Problem // by single nodes
 	disks       []string          // that are slow or nearly full
 	shared      []string          // addresses that two nodes advertise
@@ -96,7 +97,7 @@ type Dialer interface {
 
 // CheckOver is Check with the dialer that tries the advertised addresses.
 func CheckOver(ctx context.Context, d Dialer, cl *kgo.Client, brokers []*kgo.Broker, patience time.Duration) (*Status, error) {
-	s := &Status{Leader: -1, Term: -1, Committed: -1, Problems: []string{}, Warnings: []string{}, Nodes: []Node{}, Leaderless: []string{}, Offline: []string{}, Unreadable: []string{}, Unclean: []string{}}
+	s := &Status{Leader: -1, Term: -1, Committed: -1, Nodes: []Node{}, Leaderless: []string{}, Offline: []string{}, Unreadable: []string{}, Unclean: []string{}}
 	s.Overdue, s.StuckQueues = []OverdueTransaction{}, []wire.StuckQueue{}
 	var failed error
 	var source *kgo.Broker
@@ -132,11 +133,11 @@ func (s *Status) ask(ctx context.Context, b *kgo.Broker, patience time.Duration)
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if err := s.quorum(limited, b); limited.Err() != nil && ctx.Err() == nil {
-		s.Problems = append(s.Problems, "the metadata quorum has no leader: a majority of the voters must be running")
+		s.fail("the metadata quorum has no leader: a majority of the voters must be running")
 	} else if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return err // it is not the cluster that is unwell
 	} else if err != nil {
-		s.Problems = append(s.Problems, "the metadata quorum does not respond: "+ops.ErrorText(err, ""))
+		s.fail("the metadata quorum does not respond: " + ops.ErrorText(err, ""))
 	}
 	s.replicas(limited, b)
 	return nil
@@ -280,37 +281,38 @@ func (s *Status) dial(ctx context.Context, d Dialer) {
 
 // judge lists the problems.
 func (s *Status) judge() {
-	if s.Leader < 0 && len(s.Problems) == 0 {
-		s.Problems = append(s.Problems, "the metadata quorum has no leader: a majority of the voters must be running")
+	if s.Leader < 0 && len(s.found) == 0 {
+		s.fail("the metadata quorum has no leader: a majority of the voters must be running")
 	}
-	s.Problems = append(append(s.Problems, s.shared...), s.disks...)
+	s.fail(s.shared...)
+	s.fail(s.disks...)
 	var fenced []int32
 	for _, n := range s.Nodes {
 		switch {
 		case n.Fenced:
 			fenced = append(fenced, n.ID)
 		case n.Unreached != "":
-			s.Problems = append(s.Problems, fmt.Sprintf("node %d is unreachable from here at its advertised address %s: %s", n.ID, n.Addr, n.Unreached))
+			s.fail(fmt.Sprintf("node %d is unreachable from here at its advertised address %s: %s", n.ID, n.Addr, n.Unreached))
 		}
 	}
 	if len(fenced) > 0 {
-		s.Problems = append(s.Problems, fmt.Sprintf("not serving: node %s; start it or check its log", ops.IDs(fenced)))
+		s.fail(fmt.Sprintf("not serving: node %s; start it or check its log", ops.IDs(fenced)))
 	}
 	s.judgeQuorum()
 	s.judgeReports()
 	if len(s.Leaderless) > 0 {
-		s.Problems = append(s.Problems, ops.Plural(len(s.Leaderless), "partition")+" without a leader: "+somePartitions(s.Leaderless))
-		s.Problems = append(s.Problems, Advice(s.waiting)...)
+		s.fail(ops.Plural(len(s.Leaderless), "partition") + " without a leader: " + somePartitions(s.Leaderless))
+		s.fail(Advice(s.waiting)...)
 	}
 	if len(s.BelowMinISR) > 0 {
-		s.Problems = append(s.Problems, ops.Plural(len(s.BelowMinISR), "partition")+" below min.insync.replicas, rejecting writes with acks=all: "+somePartitions(s.BelowMinISR))
+		s.fail(ops.Plural(len(s.BelowMinISR), "partition") + " below min.insync.replicas, rejecting writes with acks=all: " + somePartitions(s.BelowMinISR))
 	}
 	if len(s.UnderReplicated) > 0 {
-		s.Problems = append(s.Problems, ops.Plural(len(s.UnderReplicated), "partition")+" under-replicated: "+somePartitions(s.UnderReplicated))
+		s.fail(ops.Plural(len(s.UnderReplicated), "partition") + " under-replicated: " + somePartitions(s.UnderReplicated))
 	}
 	if len(s.AtRackRisk) > 0 {
-		s.Warnings = append(s.Warnings, ops.Plural(len(s.AtRackRisk), "partition")+
-			" would not survive the loss of one rack; 'chronik-server cluster balance' spreads the replicas: "+somePartitions(s.AtRackRisk))
+		s.warn(ops.Plural(len(s.AtRackRisk), "partition") +
+			" would not survive the loss of one rack; 'chronik-server cluster balance' spreads the replicas: " + somePartitions(s.AtRackRisk))
 	}
-	s.Healthy = len(s.Problems) == 0
+	s.render()
 }
