@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 func parseForm(w http.ResponseWriter, r *http.Request, limit int64) error {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferTimeout))
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	if r.ParseForm() != nil { // its error may quote a password
-		return ops.Invalidf("the form is malformed or larger than %s", ops.FormatBytes(limit))
+		return ops.Invalidf("the form is malformed or larger than %s", text.FormatBytes(limit))
 	}
 	return nil
 }

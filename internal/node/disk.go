@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -98,18 +99,18 @@ func (d *diskSpace) check() {
 	}
 	if free >= least {
 		if d.lacking {
-			d.log.Info("disk has enough free space again", "data_dir", d.path, "free", bytesText(free), "total", bytesText(total))
+			d.log.Info("disk has enough free space again", "data_dir", d.path, "free", text.FormatBytes(int64(free)), "total", text.FormatBytes(int64(total)))
 		}
 		d.lacking, d.loggedAt = false, time.Time{}
 		d.state.Store(new(error))
 		return
 	}
-	lack := fmt.Errorf("the disk of %s has %s free of %s; %s", d.path, bytesText(free), bytesText(total), whenFull)
+	lack := fmt.Errorf("the disk of %s has %s free of %s; %s", d.path, text.FormatBytes(int64(free)), text.FormatBytes(int64(total)), whenFull)
 	d.state.Store(&lack)
 	d.lacking = true
 	if time.Since(d.loggedAt) >= diskLogEvery { // at once when the lack is new
 		d.loggedAt = time.Now()
-		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", bytesText(free), "total", bytesText(total), "advice", whenFull)
+		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", text.FormatBytes(int64(free)), "total", text.FormatBytes(int64(total)), "advice", whenFull)
 	}
 }
 
@@ -127,7 +128,7 @@ func (d *diskSpace) checkInodes() {
 // refusal is what clients and leaders are told whose records are refused.
 func (d *diskSpace) refusal(free, total uint64) error {
 	return fmt.Errorf("the disk of node %d is nearly full, with %s free of %s; writes are rejected until you delete topics or add space: %w",
-		d.node, bytesText(free), bytesText(total), syscall.ENOSPC)
+		d.node, text.FormatBytes(int64(free)), text.FormatBytes(int64(total)), syscall.ENOSPC)
 }
 
 // storage returns the state that the heartbeats report.
@@ -150,17 +151,4 @@ func (d *diskSpace) err() error {
 		return fmt.Errorf("the disk of %s is full, and produce requests are rejected; %s", d.path, relief)
 	}
 	return *d.state.Load()
-}
-
-// bytesText formats a number of bytes.
-func bytesText(n uint64) string {
-	for _, u := range []struct {
-		name string
-		size uint64
-	}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}} {
-		if n >= u.size {
-			return fmt.Sprintf("%.1f %s", float64(n)/float64(u.size), u.name)
-		}
-	}
-	return fmt.Sprintf("%d bytes", n)
 }

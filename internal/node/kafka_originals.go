@@ -11,7 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/problem"
 )
 
@@ -81,7 +81,7 @@ func (k *kafkaOriginals) check() string {
 		return fmt.Sprintf("node %d cannot measure Kafka's original files: %v", k.node, err)
 	}
 	return fmt.Sprintf("node %d keeps %s of Kafka's original files, which retention cannot free, and needs %s of them only for an undo; "+
-		"remove them with 'chronik-server kafka finish'", k.node, ops.FormatBytes(space.Total), ops.FormatBytes(space.Held))
+		"remove them with 'chronik-server kafka finish'", k.node, text.FormatBytes(space.Total), text.FormatBytes(space.Held))
 }
 
 // Problems implements problem.Source.

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -239,7 +240,7 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 			if n < 0 {
 				return "-"
 			}
-			return ops.FormatBytes(n)
+			return text.FormatBytes(n)
 		}
 		t.Head("NODE", "DIRECTORY", "PARTITIONS", "SIZE", "FREE", "OF", "STATE")
 		for _, d := range dirs {
@@ -250,7 +251,7 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 			case d.Total > 0 && d.Usable >= 0 && uint64(d.Usable) < datadir.ReserveSize(uint64(d.Total)):
 				state = "full"
 			}
-			t.Row(d.Node, d.Dir, len(d.Partitions), ops.FormatBytes(d.Size), volume(d.Usable), volume(d.Total), state)
+			t.Row(d.Node, d.Dir, len(d.Partitions), text.FormatBytes(d.Size), volume(d.Usable), volume(d.Total), state)
 		}
 		if !partitions {
 			return
@@ -259,7 +260,7 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 		t.Head("NODE", "TOPIC", "PARTITION", "SIZE", "LAG")
 		for _, d := range dirs {
 			for _, p := range d.Partitions {
-				t.Row(d.Node, p.Topic, p.Partition, ops.FormatBytes(p.Size), p.OffsetLag)
+				t.Row(d.Node, p.Topic, p.Partition, text.FormatBytes(p.Size), p.OffsetLag)
 			}
 		}
 	}}

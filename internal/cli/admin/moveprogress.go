@@ -85,10 +85,10 @@ func (b *progressBar) line() string {
 	}
 	filled := int(share * barWidth)
 	line := fmt.Sprintf("[%s%s] %s of %s", strings.Repeat("#", filled), strings.Repeat(".", barWidth-filled),
-		ops.FormatBytes(last.copied), ops.FormatBytes(total))
+		text.FormatBytes(last.copied), text.FormatBytes(total))
 	if last.copied > first.copied {
 		rate := float64(last.copied-first.copied) / last.at.Sub(first.at).Seconds()
-		line += fmt.Sprintf(", %s/s", ops.FormatBytes(int64(rate)))
+		line += fmt.Sprintf(", %s/s", text.FormatBytes(int64(rate)))
 		if left := float64(b.work.GetBytes()) / rate; left < (1000 * time.Hour).Seconds() {
 			line += fmt.Sprintf(", %v left", time.Duration(left+0.5)*time.Second)
 		}
@@ -127,12 +127,12 @@ func describeWork(work *clusterv1.BalanceStatus_Work) string {
 		return "planning"
 	}
 	return fmt.Sprintf("%s to go, %d in progress, %s to copy",
-		ops.Plural(work.GetPartitions(), "partition"), work.GetInProgress(), ops.FormatBytes(work.GetBytes()))
+		ops.Plural(work.GetPartitions(), "partition"), work.GetInProgress(), text.FormatBytes(work.GetBytes()))
 }
 
 func describeRate(rate int64) string {
 	if rate == 0 {
 		return "copy rate: adapts to each node's disk (replica.copy.rate=0)"
 	}
-	return fmt.Sprintf("copy rate: at most %s/s per node (replica.copy.rate=%d)", ops.FormatBytes(rate), rate)
+	return fmt.Sprintf("copy rate: at most %s/s per node (replica.copy.rate=%d)", text.FormatBytes(rate), rate)
 }

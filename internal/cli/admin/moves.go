@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -95,7 +96,7 @@ func (c *client) confirmMoves(ctx context.Context, f moveFlags, job moveJob, pla
 	case job.permanent:
 		return c.Confirm(ctx, "A removed node can only rejoin with an empty data directory. Continue?")
 	case plan.Copies > 0 && c.AtTerminal() && c.ErrIsTerminal():
-		return c.Confirm(ctx, fmt.Sprintf("Copy %s?", ops.FormatBytes(plan.Bytes)))
+		return c.Confirm(ctx, fmt.Sprintf("Copy %s?", text.FormatBytes(plan.Bytes)))
 	}
 	return nil
 }
@@ -203,7 +204,7 @@ func (p *movePlan) table(t *command.Table) {
 	if p.DryRun && len(p.Moves) > 0 {
 		t.Head("TOPIC", "PARTITION", "REPLICAS", "NEW REPLICAS", "TO COPY", "REASON")
 		for _, m := range p.Moves {
-			t.Row(m.Topic, m.Partition, ops.IDs(m.Replicas), ops.IDs(m.To), ops.FormatBytes(m.Bytes), m.Reason)
+			t.Row(m.Topic, m.Partition, ops.IDs(m.Replicas), ops.IDs(m.To), text.FormatBytes(m.Bytes), m.Reason)
 		}
 		if more := int(p.Partitions) - len(p.Moves); more > 0 {
 			t.Line("and %d more", more)
@@ -219,7 +220,7 @@ func (p *movePlan) table(t *command.Table) {
 	t.Head("NODE", "STATE", "REPLICAS", "LEADERS", "SIZE", "RACK")
 	for _, n := range p.Nodes {
 		t.Row(n.ID, n.State, arrow(n.Before.Replicas, n.After.Replicas), arrow(n.Before.Leaders, n.After.Leaders),
-			arrow(ops.FormatBytes(n.Before.Bytes), ops.FormatBytes(n.After.Bytes)), command.OrDash(n.Rack))
+			arrow(text.FormatBytes(n.Before.Bytes), text.FormatBytes(n.After.Bytes)), command.OrDash(n.Rack))
 	}
 	for _, note := range p.Notes {
 		t.Line("note: %s", note)
@@ -227,7 +228,7 @@ func (p *movePlan) table(t *command.Table) {
 	if p.Partitions == 0 {
 		t.Line("no partition needs to move")
 	} else {
-		t.Line("%s to reassign, %s to copy (%s)", ops.Plural(p.Partitions, "partition"), ops.Plural(p.Copies, "replica"), ops.FormatBytes(p.Bytes))
+		t.Line("%s to reassign, %s to copy (%s)", ops.Plural(p.Partitions, "partition"), ops.Plural(p.Copies, "replica"), text.FormatBytes(p.Bytes))
 	}
 	if p.DryRun {
 		t.Line("dry run: nothing was changed")

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -104,7 +105,7 @@ func nodeListResult(s *clusterv1.BalanceStatus) command.Result {
 			if n == nil {
 				return "-"
 			}
-			return ops.FormatBytes(*n)
+			return text.FormatBytes(*n)
 		}
 		t.Head("NODE", "STATE", "RUNNING", "REPLICAS", "LEADERS", "SIZE", "FREE", "RACK")
 		for _, n := range list.Nodes {

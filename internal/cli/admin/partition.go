@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // PartitionCommand makes the command for the replicas and leaders of partitions.
@@ -106,7 +107,7 @@ func movingResult(list []health.Move) command.Result {
 		for _, p := range list {
 			copied := "-"
 			if p.Copied != nil {
-				copied = ops.FormatBytes(*p.Copied) + " of " + ops.FormatBytes(*p.Size)
+				copied = text.FormatBytes(*p.Copied) + " of " + text.FormatBytes(*p.Size)
 			}
 			t.Row(p.Topic, p.Partition, ops.IDs(p.Replicas), command.OrDash(ops.IDs(p.ISR)), command.OrDash(ops.IDs(p.Adding)),
 				command.OrDash(ops.IDs(p.Removing)), copied, command.OrDash(p.WaitsFor))

@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/ops/configops"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // TopicCommand makes the command for topics.
@@ -272,7 +273,7 @@ func tierCells(u *topicops.TierUsage) []any {
 	if u == nil {
 		return []any{"-", "-", "-", "-"}
 	}
-	return []any{u.LocalStart, ops.FormatBytes(u.LocalBytes), ops.FormatBytes(u.RemoteBytes), ops.FormatBytes(u.LagBytes)}
+	return []any{u.LocalStart, text.FormatBytes(u.LocalBytes), text.FormatBytes(u.RemoteBytes), text.FormatBytes(u.LagBytes)}
 }
 
 func topicTable(t *command.Table, list []topicDescription) {

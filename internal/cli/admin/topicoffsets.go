@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 func (c *client) topicOps() topicops.Client {
@@ -72,7 +73,7 @@ func offsetsResult(list []topicops.Offsets, timed bool) command.Result {
 		for _, o := range list {
 			size := "-"
 			if o.Size != nil {
-				size = ops.FormatBytes(*o.Size)
+				size = text.FormatBytes(*o.Size)
 			}
 			cells := []any{o.Topic, o.Partition, orUnknown(o.Start), orUnknown(o.End), orUnknown(o.Records), size}
 			if timed {

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -39,7 +39,7 @@ func (c *client) createPoint(ctx context.Context, keep bool) error {
 	progress := c.NewProgress()
 	p, err := backups.Create(ctx, c.Kafka, func(s *adminv1.BackupStatusResponse) {
 		if progress.Explain(s.GetError()); s.GetBacklogBytes() > 0 {
-			progress.Update("%s left to upload", ops.FormatBytes(s.GetBacklogBytes()))
+			progress.Update("%s left to upload", text.FormatBytes(s.GetBacklogBytes()))
 		}
 	})
 	progress.Erase()

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -118,8 +119,8 @@ func (p *purged) summary() string {
 	if p.KeptPoints > 0 {
 		points += fmt.Sprintf(", %d of them kept", p.KeptPoints)
 	}
-	return fmt.Sprintf("%s (%s), and %s (%s)", points, ops.FormatBytes(p.BackupBytes),
-		ops.Plural(p.TieredObjects, "tiered object"), ops.FormatBytes(p.TieredBytes))
+	return fmt.Sprintf("%s (%s), and %s (%s)", points, text.FormatBytes(p.BackupBytes),
+		ops.Plural(p.TieredObjects, "tiered object"), text.FormatBytes(p.TieredBytes))
 }
 
 func (c *client) printPurged(p *purged) error {

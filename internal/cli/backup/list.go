@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 func (c *client) list() *cobra.Command {
@@ -101,7 +102,7 @@ func (c *client) printListing(l backups.Listing) error {
 				t.Row(p.ID, formatTime(p.Time), "unreadable", "-", "-", "-", p.Error)
 				continue
 			}
-			t.Row(p.ID, formatTime(p.Time), state(p.Point), p.Topics, p.Partitions, ops.FormatBytes(p.Bytes), note(p))
+			t.Row(p.ID, formatTime(p.Time), state(p.Point), p.Topics, p.Partitions, text.FormatBytes(p.Bytes), note(p))
 		}
 		if older := l.Total - len(l.Points); older > 0 {
 			t.Line("and %s", ops.Plural(older, "older point"))

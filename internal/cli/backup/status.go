@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/backups"
 	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/ops/restores"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -119,7 +119,7 @@ func (s *status) table(t *command.Table) {
 		t.Line("newest partial point: %d at %s", p.ID, formatTime(p.Time))
 	}
 	if s.Enabled && s.BacklogBytes != nil {
-		t.Line("backlog: %s, coordinated by node %d", ops.FormatBytes(*s.BacklogBytes), s.Coordinator)
+		t.Line("backlog: %s, coordinated by node %d", text.FormatBytes(*s.BacklogBytes), s.Coordinator)
 	}
 	if s.RestoredFrom != nil {
 		s.RestoredFrom.table(t, s)

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // verification is the result of backup verify.
@@ -70,7 +71,7 @@ func (c *client) verifyPoint(ctx context.Context, s storedPoints, selector point
 	}
 	p, progress := candidates[0], c.NewProgress()
 	report, err := s.Verify(ctx, p, func(done, total int64) {
-		progress.Update("verified %s of %s", ops.FormatBytes(done), ops.FormatBytes(total))
+		progress.Update("verified %s of %s", text.FormatBytes(done), text.FormatBytes(total))
 	})
 	progress.Erase()
 	if err != nil {
@@ -107,7 +108,7 @@ func partitionNames(partitions []archive.Partition) []string {
 func (v *verification) table(t *command.Table) {
 	name := fmt.Sprintf("%s restore point %d of cluster %s (%s)", state(v.Point), v.Point.ID, v.ClusterID, formatTime(v.Point.Time))
 	if v.Intact {
-		t.Line("%s is intact: %s in %s", name, ops.FormatBytes(v.Bytes), ops.Plural(v.Objects, "object"))
+		t.Line("%s is intact: %s in %s", name, text.FormatBytes(v.Bytes), ops.Plural(v.Objects, "object"))
 	} else {
 		t.Line("%s has %s:", name, ops.Plural(len(v.Faults), "missing or corrupt object"))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -112,7 +113,7 @@ func settingsLines(t *command.Table, s mirrors.Settings) {
 	copied := map[bool]string{true: "copied", false: "not copied"}
 	rate := "none"
 	if s.MaxBytesPerSecond > 0 {
-		rate = ops.FormatBytes(s.MaxBytesPerSecond) + "/s on each broker"
+		rate = text.FormatBytes(s.MaxBytesPerSecond) + "/s on each broker"
 	}
 	t.Line("ACLs: %s; quotas: %s; rate limit: %s", copied[s.ACLs], copied[s.Quotas], rate)
 }

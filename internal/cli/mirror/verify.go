@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/ops/mirrors/verify"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // maxResponse is the client library's maximum. A mirror copies batches of any size.
@@ -38,7 +39,7 @@ func (c *client) verify() *cobra.Command {
 			progress := c.NewProgress()
 			o.Timeout, o.AllTopics = c.Timeout, len(args) == 1
 			o.Progress = func(r *verify.Report) {
-				progress.Update("compared %d of %s, %s", r.Topics, ops.Plural(len(m.Topics), "topic"), ops.FormatBytes(r.Bytes))
+				progress.Update("compared %d of %s, %s", r.Topics, ops.Plural(len(m.Topics), "topic"), text.FormatBytes(r.Bytes))
 			}
 			r, err := verify.Run(ctx, c.Kafka, m, o)
 			if progress.Erase(); err != nil {
@@ -67,6 +68,6 @@ func verifyTable(t *command.Table, r *verify.Report) {
 	if len(r.Differences) > 0 {
 		verdict = ops.Plural(len(r.Differences), "difference")
 	}
-	records := fmt.Sprintf("%s of the source's records", ops.FormatBytes(r.Bytes))
+	records := fmt.Sprintf("%s of the source's records", text.FormatBytes(r.Bytes))
 	t.Line("compared %s, %s, %s and %s: %s", ops.Plural(r.Topics, "topic"), ops.Plural(r.Partitions, "partition"), ops.Plural(r.Groups, "group"), records, verdict)
 }

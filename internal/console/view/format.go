@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // numeric adapts a format to any number or pointer to one. Nil and negative numbers are unknown.
@@ -56,7 +56,7 @@ func rounded(n float64) string {
 	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', 1, 64), ".0")
 }
 
-func size(n float64) string { return ops.FormatBytes(int64(n)) }
+func size(n float64) string { return text.FormatBytes(int64(n)) }
 
 // Seconds formats a duration in the largest unit that fits.
 func Seconds(s float64) string {
