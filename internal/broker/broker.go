@@ -40,6 +40,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/chronik-stream/chronik/internal/broker/envelope"
 	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
@@ -48,7 +49,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
-	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/sasl"
@@ -57,7 +57,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/share/sharelag"
 	"github.com/chronik-stream/chronik/internal/telemetry"
-	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -148,16 +147,8 @@ type Options struct {
 
 	// Unclean describes the leader elections that may have lost records. It may be nil.
 	Unclean func() []string
-	// Tier is nil without an object store.
-	Tier *tier.Manager
-	// Restores is nil on a dedicated controller.
-	Restores Restores
-	Backups  Backups
-	Mirrors  Mirrors
-	// Problems returns the health problems that this node detects.
-	Problems func() []problem.Problem
-	// ProblemsOf returns the health problems that any node detects.
-	ProblemsOf func(ctx context.Context, node int32) ([]problem.Problem, error)
+	// Envelope serves the operations that Kafka's protocol lacks.
+	Envelope envelope.Server
 
 	Settings Settings
 }

@@ -1,54 +1,19 @@
 package broker
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/problem"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/wire"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
-
-// envelopeOperation is an operation that Kafka's protocol lacks. Its handler may block until c.ctx ends.
-type envelopeOperation struct {
-	needs  acl.Operation // on the cluster
-	handle func(*Broker, *call, *adminv1.Request) (*adminv1.Response, error)
-}
-
-// envelopeOperations has a row for each field of adminv1.Request.
-var envelopeOperations = map[string]envelopeOperation{
-	"list_problems": {acl.Describe, (*Broker).listProblems},
-	"describe_tier": {acl.Describe, (*Broker).describeTier},
-	"adopt_store":   {acl.Alter, (*Broker).adoptStore},
-	"finish_import": {acl.Alter, (*Broker).finishImport},
-
-	"restore_topic":     {acl.Alter, (*Broker).restoreTopic},
-	"skip_lost":         {acl.Alter, (*Broker).skipLost},
-	"describe_restores": {acl.Describe, (*Broker).describeRestores},
-	"backup_status":     {acl.Describe, (*Broker).backupStatus},
-	"list_backups":      {acl.Describe, (*Broker).listBackups},
-	"create_backup":     {acl.Alter, (*Broker).createBackup},
-	"delete_backup":     {acl.Alter, (*Broker).deleteBackup},
-	"keep_backup":       {acl.Alter, (*Broker).keepBackup},
-	"release_backup":    {acl.Alter, (*Broker).releaseBackup},
-
-	"delete_cluster_backups": {acl.Alter, (*Broker).deleteClusterBackups},
-
-	"create_mirror":     {acl.Alter, (*Broker).createMirror},
-	"alter_mirror":      {acl.Alter, (*Broker).alterMirror},
-	"delete_mirror":     {acl.Alter, (*Broker).deleteMirror},
-	"change_mirror":     {acl.Alter, (*Broker).changeMirror},
-	"reverse_mirror":    {acl.Alter, (*Broker).reverseMirror},
-	"resync_mirror":     {acl.Alter, (*Broker).resyncMirror},
-	"describe_mirrors":  {acl.Describe, (*Broker).describeMirrors},
-	"describe_cutovers": {acl.Describe, (*Broker).describeCutovers},
-	"inspect_source":    {acl.Describe, (*Broker).inspectSource},
-	"read_source":       {acl.Describe, (*Broker).readSource},
-}
 
 // serveEnvelope serves the envelope of a request, if it has one. It fails only if it cannot encode the response.
 func (b *Broker) serveEnvelope(c *call, request, response *kmsg.Tags) error {
@@ -67,41 +32,45 @@ func (b *Broker) runOperation(c *call, tags *kmsg.Tags) (*adminv1.Response, erro
 	if _, err := wire.Message(tags, wire.TagEnvelope, req); err != nil {
 		return nil, metadata.Errorf(codeInvalidRequest, "the envelope is malformed: %v", err)
 	}
-	op, known := envelopeOperations[wire.OperationName(req)]
-	if !known {
-		return nil, metadata.Errorf(codeUnsupportedVersion, "this node does not support the operation; upgrade it")
+	resp, err := b.opts.Envelope.Serve(c.ctx, envelopeCall{call: c, awaitedBefore: c.remote}, req)
+	if failed, ok := errors.AsType[submitError](err); ok {
+		err = metadata.Errorf(submitCode(failed.error), "%s", err)
 	}
-	if err := c.session.authorizeCluster(op.needs); err != nil {
-		return nil, err
-	}
-	return op.handle(b, c, req)
+	return resp, err
 }
 
-// listProblems returns a node's problems. One that the client may not see is anonymized and not omitted, so that
-// the cluster does not appear healthy.
-func (b *Broker) listProblems(c *call, req *adminv1.Request) (*adminv1.Response, error) {
-	problems, err := b.requestedProblems(c, req.GetListProblems())
+// envelopeCall implements envelope.Call.
+type envelopeCall struct {
+	call          *call
+	awaitedBefore time.Duration
+}
+
+// submitError marks an error of Submit, for which an unknown cause means that the controller did not respond.
+type submitError struct{ error }
+
+func (e submitError) Unwrap() error { return e.error }
+
+func (e envelopeCall) Authorize(op acl.Operation, on acl.ResourceType, name string) error {
+	return e.call.session.authorize(op, on, name)
+}
+
+func (e envelopeCall) Allowed(op acl.Operation, on acl.ResourceType, name string) bool {
+	return e.call.session.allowed(op, on, name)
+}
+
+func (e envelopeCall) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
+	answer, err := e.call.submit(ctx, cmd)
 	if err != nil {
-		return nil, err
+		return answer, submitError{err}
 	}
-	hidden := func(on acl.ResourceType, name string) bool {
-		return name != "" && !c.session.allowed(acl.Describe, on, name)
-	}
-	list := &adminv1.ListProblemsResponse{}
-	for _, p := range problems {
-		if hidden(acl.Topic, p.Topic) || hidden(acl.Group, p.Group) {
-			p = problem.Problem{Kind: p.Kind, Warning: p.Warning, Message: "the health check \"" + string(p.Kind) +
-				"\" reports a topic or group on which you lack DESCRIBE permission"}
-		}
-		list.Problems = append(list.Problems, wire.EncodeProblem(p))
-	}
-	return &adminv1.Response{Result: &adminv1.Response_ListProblems{ListProblems: list}}, nil
+	return answer, nil
 }
 
-func (b *Broker) requestedProblems(c *call, req *adminv1.ListProblemsRequest) ([]problem.Problem, error) {
-	if req.NodeId == nil {
-		return b.opts.Problems(), nil
+func (e envelopeCall) Audit(action, name string, err error, details ...string) {
+	if err == nil || code(err) == metadata.CodeRequestTimedOut || code(err) == metadata.CodeUnknownServerError {
+		e.call.session.auditCallback(change{action: action, name: name, op: acl.Alter, on: acl.Cluster, more: details})(err)
 	}
-	defer c.awaited(time.Now())
-	return b.opts.ProblemsOf(c.ctx, req.GetNodeId())
 }
+
+// Awaited replaces the waiting time that Submit has recorded, because that lies within the operation's.
+func (e envelopeCall) Awaited(began time.Time) { e.call.remote = e.awaitedBefore + time.Since(began) }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/broker/envelope"
 	"github.com/chronik-stream/chronik/internal/wire"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -55,8 +56,8 @@ Tag %d of DescribeCluster is the envelope for new status and operations. It hold
 | operation | permissions |
 |---|---|
 `, wire.TagEnvelope)
-	for _, name := range slices.Sorted(maps.Keys(envelopeOperations)) {
-		fmt.Fprintf(&b, "| %s | %s cluster |\n", name, envelopeOperations[name].needs)
+	for _, name := range slices.Sorted(maps.Keys(envelope.Operations)) {
+		fmt.Fprintf(&b, "| %s | %s cluster |\n", name, envelope.Operations[name].Needs)
 	}
 	b.WriteString("\nThe other tags need the permissions of their API. Integers are big-endian.\n\n| API | tag | content |\n|---|---|---|\n")
 	for _, t := range releasedTags {
@@ -95,8 +96,8 @@ func TestPrivateTagsAreListed(t *testing.T) {
 func TestEveryEnvelopeOperationHasAnACL(t *testing.T) {
 	fields := (&adminv1.Request{}).ProtoReflect().Descriptor().Oneofs().ByName("operation").Fields()
 	for i := range fields.Len() {
-		if name := string(fields.Get(i).Name()); envelopeOperations[name].needs == 0 {
-			t.Errorf("%s has no ACL in envelopeOperations", name)
+		if name := string(fields.Get(i).Name()); envelope.Operations[name].Needs == 0 {
+			t.Errorf("%s has no ACL in envelope.Operations", name)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/broker"
+	"github.com/chronik-stream/chronik/internal/broker/envelope"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
@@ -271,12 +272,6 @@ func (n *Node) brokerOptions() broker.Options {
 		Loggers:        n.loggers,
 		Audit:          n.audit,
 		Unclean:        n.unclean.texts,
-		Problems:       n.problems,
-		ProblemsOf:     n.cluster.ProblemsOf,
-		Tier:           n.tier,
-		Restores:       n.brokerRestores(),
-		Backups:        n.backup,
-		Mirrors:        n.mirrorService,
 		Validator:      n.validator,
 
 		TxnCoordinator: n.txns,
@@ -284,6 +279,12 @@ func (n *Node) brokerOptions() broker.Options {
 		Shares:         n.shares,
 		StuckQueues:    n.deadLetters.Stuck,
 		Transactions:   n.txns,
+
+		Envelope: envelope.Server{
+			NodeID: c.NodeID, Image: n.cluster.Image, Clock: n.env.Clock,
+			Problems: n.problems, ProblemsOf: n.cluster.ProblemsOf,
+			Tier: n.tier, Restores: n.brokerRestores(), Backups: n.backup, Mirrors: n.mirrorService,
+		},
 
 		Settings: broker.Settings{
 			AutoCreateTopics:         c.AutoCreateTopics,

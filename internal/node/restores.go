@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/restore"
-	"github.com/chronik-stream/chronik/internal/broker"
+	"github.com/chronik-stream/chronik/internal/broker/envelope"
 )
 
 // buildRestores creates the part that restores partitions, unless the node is a dedicated controller.
@@ -26,7 +26,7 @@ func (n *Node) buildRestores() {
 func (n *Node) restorePause() time.Duration { return n.live.Config().Backup.RestorePause }
 
 // brokerRestores returns a nil interface on a dedicated controller.
-func (n *Node) brokerRestores() broker.Restores {
+func (n *Node) brokerRestores() envelope.Restores {
 	if n.restores == nil {
 		return nil
 	}

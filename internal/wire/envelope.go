@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"time"
+
 	"github.com/chronik-stream/chronik/internal/problem"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -32,4 +34,18 @@ func DecodeProblem(p *adminv1.Problem) problem.Problem {
 		Kind: problem.Kind(p.GetKind()), Warning: p.GetWarning(), Topic: p.GetTopic(), Partition: p.GetPartition(),
 		Group: string(p.GetGroup()), Message: string(p.GetMessage()), Detail: string(p.GetDetail()),
 	}
+}
+
+// OperationTimeout returns the timeout_ms of a request's operation, or 0 if it has none.
+func OperationTimeout(req *adminv1.Request) time.Duration {
+	m := req.ProtoReflect()
+	field := m.WhichOneof(m.Descriptor().Oneofs().ByName("operation"))
+	if field == nil {
+		return 0
+	}
+	timed, ok := m.Get(field).Message().Interface().(interface{ GetTimeoutMs() int32 })
+	if !ok {
+		return 0
+	}
+	return time.Duration(max(timed.GetTimeoutMs(), 0)) * time.Millisecond
 }

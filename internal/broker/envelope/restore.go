@@ -1,4 +1,4 @@
-package broker
+package envelope
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -26,47 +25,43 @@ type Restores interface {
 }
 
 // restoreTopic responds when the topic exists. Its leaders download the records afterward.
-func (b *Broker) restoreTopic(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+func (s *Server) restoreTopic(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	r := req.GetRestoreTopic()
 	// Under another name, the records would escape the ACLs of the original one.
-	if err := c.session.authorize(acl.Read, acl.Topic, r.GetTopic()); err != nil {
+	if err := c.Authorize(acl.Read, acl.Topic, r.GetTopic()); err != nil {
 		return nil, err
 	}
-	if err := c.session.authorizeCreation(cmp.Or(r.GetNewName(), r.GetTopic())); err != nil {
+	if err := c.authorizeCreation(cmp.Or(r.GetNewName(), r.GetTopic())); err != nil {
 		return nil, err
 	}
-	if b.opts.Restores == nil {
-		return nil, metadata.Errorf(codeInvalidRequest, "node %d is a dedicated controller; send the request to a broker", b.opts.NodeID)
+	if s.Restores == nil {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "node %d is a dedicated controller; send the request to a broker", s.NodeID)
 	}
-	ctx, cancel := c.withTimeout(r.GetTimeoutMs())
-	defer cancel()
-	began := time.Now()
-	cmd, result, err := b.opts.Restores.Plan(ctx, r)
-	c.awaited(began)
+	cmd, result, err := s.Restores.Plan(c.ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_RestoreTopic{RestoreTopic: cmd}})
+	decision, err := c.Submit(c.ctx, &clusterv1.Command{Kind: &clusterv1.Command_RestoreTopic{RestoreTopic: cmd}})
 	if err != nil {
-		return nil, metadata.Errorf(submitCode(err), "%s", err)
+		return nil, err
 	}
-	t := b.ctl.Image().TopicByName(cmd.GetName())
-	for _, created := range answer.GetCreateTopics().GetTopics() {
+	t := s.Image().TopicByName(cmd.GetName())
+	for _, created := range decision.GetCreateTopics().GetTopics() {
 		if t != nil && bytes.Equal(t.ID[:], created.GetTopicId()) {
-			result.Restore, result.ReplicationFactor = b.opts.Restores.Describe(t), created.GetReplicationFactor()
-			omitDeniedGroups(c.session, result)
+			result.Restore, result.ReplicationFactor = s.Restores.Describe(t), created.GetReplicationFactor()
+			omitDeniedGroups(c, result)
 			return &adminv1.Response{Result: &adminv1.Response_RestoreTopic{RestoreTopic: result}}, nil
 		}
 	}
-	return nil, metadata.Errorf(codeUnknownServerError, "topic %s was created, but is missing from the metadata of broker %d; run 'chronik-server backup status'",
-		cmd.GetName(), b.opts.NodeID)
+	return nil, metadata.Errorf(metadata.CodeUnknownServerError, "topic %s was created, but is missing from the metadata of broker %d; run 'chronik-server backup status'",
+		cmd.GetName(), s.NodeID)
 }
 
-func omitDeniedGroups(s *session, result *adminv1.RestoreTopicResponse) {
+func omitDeniedGroups(c *call, result *adminv1.RestoreTopicResponse) {
 	denied := map[string]bool{}
 	result.Offsets = slices.DeleteFunc(result.Offsets, func(o *adminv1.RestoreTopicResponse_Offset) bool {
 		group := string(o.GetGroup())
-		if !s.allowed(acl.Read, acl.Group, group) {
+		if !c.Allowed(acl.Read, acl.Group, group) {
 			denied[group] = true
 		}
 		return denied[group]
@@ -75,13 +70,13 @@ func omitDeniedGroups(s *session, result *adminv1.RestoreTopicResponse) {
 }
 
 // describeRestores returns the topics that are being restored or copied, or whose retention is still paused.
-func (b *Broker) describeRestores(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
-	result, now := &adminv1.DescribeRestoresResponse{}, b.opts.Clock.NowMillis()
-	for t := range b.ctl.Image().Topics() {
-		if t.Restore == nil || b.opts.Restores == nil || !c.session.allowed(acl.Describe, acl.Topic, t.Name) {
+func (s *Server) describeRestores(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
+	result, now := &adminv1.DescribeRestoresResponse{}, s.Clock.NowMillis()
+	for t := range s.Image().Topics() {
+		if t.Restore == nil || s.Restores == nil || !c.Allowed(acl.Describe, acl.Topic, t.Name) {
 			continue
 		}
-		status := b.opts.Restores.Describe(t)
+		status := s.Restores.Describe(t)
 		if t.Restore.Active() || len(status.GetCopying()) > 0 || now < status.GetRetentionResumesMs() {
 			result.Topics = append(result.Topics, status)
 		}
@@ -91,22 +86,20 @@ func (b *Broker) describeRestores(c *call, _ *adminv1.Request) (*adminv1.Respons
 }
 
 // skipLost records the operator's consent to the loss of records. It stops at the first partition that it rejects.
-func (b *Broker) skipLost(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+func (s *Server) skipLost(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	for _, p := range req.GetSkipLost().GetPartitions() {
 		var t *metadata.Topic
 		if id := p.GetTopicId(); len(id) == len(metadata.ID{}) {
-			t = b.ctl.Image().TopicByID(metadata.ID(id))
+			t = s.Image().TopicByID(metadata.ID(id))
 		}
-		if t == nil || t.Restore == nil || b.opts.Restores == nil || !c.session.allowed(acl.Describe, acl.Topic, t.Name) {
-			return nil, metadata.Errorf(codeInvalidRequest, "node %d is not restoring the topic; run the command again", b.opts.NodeID)
+		if t == nil || t.Restore == nil || s.Restores == nil || !c.Allowed(acl.Describe, acl.Topic, t.Name) {
+			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "node %d is not restoring the topic; run the command again", s.NodeID)
 		}
-		if err := b.opts.Restores.SkipLost(t, p.GetPartition(), p.GetRanges()); err != nil {
+		if err := s.Restores.SkipLost(t, p.GetPartition(), p.GetRanges()); err != nil {
 			return nil, err
 		}
 		for _, r := range p.GetRanges() {
-			c.session.auditCallback(change{action: "skip lost records", name: t.Name, op: acl.Alter, on: acl.Cluster, more: []string{
-				"partition", fmt.Sprint(p.GetPartition()), "offsets", describeLost(r),
-			}})(nil)
+			c.Audit("skip lost records", t.Name, nil, "partition", fmt.Sprint(p.GetPartition()), "offsets", describeLost(r))
 		}
 	}
 	return &adminv1.Response{}, nil

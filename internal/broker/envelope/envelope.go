@@ -1,0 +1,137 @@
+// Package envelope serves the operations that Kafka's protocol lacks. Their requests and responses travel in a tagged
+// field of DescribeCluster.
+package envelope
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/tier"
+	"github.com/chronik-stream/chronik/internal/wire"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Call is the client's side of one request.
+type Call interface {
+	// Authorize returns an error, and records the denial, unless the client has a permission.
+	Authorize(op acl.Operation, on acl.ResourceType, name string) error
+	// Allowed is like Authorize, but records nothing. It is for resources that the client did not request by name.
+	Allowed(op acl.Operation, on acl.ResourceType, name string) bool
+	// Submit sends a command to the controller on the client's behalf, and audits it. A rejection is an error.
+	Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error)
+	// Audit records a change that needs ALTER on the cluster and is no command, unless err is a definite rejection.
+	// details has alternating keys and values.
+	Audit(action, name string, err error, details ...string)
+	// Awaited excludes the time since began from the client's request quota.
+	Awaited(began time.Time)
+}
+
+// Server has the components that the operations use.
+type Server struct {
+	NodeID int32
+	Image  func() *metadata.Image
+	Clock  clock.Clock
+	// Tier is nil without an object store.
+	Tier *tier.Manager
+	// Restores is nil on a dedicated controller.
+	Restores Restores
+	Backups  Backups
+	Mirrors  Mirrors
+	// Problems returns the health problems that this node detects.
+	Problems func() []problem.Problem
+	// ProblemsOf returns the health problems that any node detects.
+	ProblemsOf func(ctx context.Context, node int32) ([]problem.Problem, error)
+}
+
+// Operation is a row of Operations.
+type Operation struct {
+	Needs acl.Operation // on the cluster
+	// handle may block until the call's context ends.
+	handle  func(*Server, *call, *adminv1.Request) (*adminv1.Response, error)
+	timeout time.Duration // applies if the request has none
+	local   bool          // it computes instead of waiting, so its time counts toward the request quota
+}
+
+// Operations has a row for each field of adminv1.Request.
+var Operations = map[string]Operation{
+	"list_problems": {Needs: acl.Describe, handle: (*Server).listProblems, local: true},
+	"describe_tier": {Needs: acl.Describe, handle: (*Server).describeTier, local: true},
+	"adopt_store":   {Needs: acl.Alter, handle: (*Server).adoptStore},
+	"finish_import": {Needs: acl.Alter, handle: (*Server).finishImport},
+
+	"restore_topic":     {Needs: acl.Alter, handle: (*Server).restoreTopic},
+	"skip_lost":         {Needs: acl.Alter, handle: (*Server).skipLost, local: true},
+	"describe_restores": {Needs: acl.Describe, handle: (*Server).describeRestores, local: true},
+	"backup_status":     {Needs: acl.Describe, handle: (*Server).backupStatus},
+	"list_backups":      {Needs: acl.Describe, handle: (*Server).listBackups},
+	"create_backup":     {Needs: acl.Alter, handle: (*Server).createBackup},
+	"delete_backup":     {Needs: acl.Alter, handle: (*Server).deleteBackup},
+	"keep_backup":       {Needs: acl.Alter, handle: (*Server).keepBackup},
+	"release_backup":    {Needs: acl.Alter, handle: (*Server).releaseBackup},
+
+	"delete_cluster_backups": {Needs: acl.Alter, handle: (*Server).deleteClusterBackups},
+
+	"create_mirror":     {Needs: acl.Alter, handle: (*Server).createMirror, timeout: mirrorTimeout},
+	"alter_mirror":      {Needs: acl.Alter, handle: (*Server).alterMirror, timeout: mirrorTimeout},
+	"delete_mirror":     {Needs: acl.Alter, handle: (*Server).deleteMirror, timeout: mirrorTimeout},
+	"change_mirror":     {Needs: acl.Alter, handle: (*Server).changeMirror, timeout: mirrorTimeout},
+	"reverse_mirror":    {Needs: acl.Alter, handle: (*Server).reverseMirror, timeout: mirrorTimeout},
+	"resync_mirror":     {Needs: acl.Alter, handle: (*Server).resyncMirror, timeout: mirrorTimeout},
+	"describe_mirrors":  {Needs: acl.Describe, handle: (*Server).describeMirrors, timeout: mirrorTimeout},
+	"describe_cutovers": {Needs: acl.Describe, handle: (*Server).describeCutovers, timeout: mirrorTimeout},
+	"inspect_source":    {Needs: acl.Describe, handle: (*Server).inspectSource, timeout: mirrorTimeout},
+	"read_source":       {Needs: acl.Describe, handle: (*Server).readSource, timeout: mirrorTimeout},
+}
+
+// Serve authorizes and runs the operation of a request.
+func (s *Server) Serve(ctx context.Context, c Call, req *adminv1.Request) (*adminv1.Response, error) {
+	op, known := Operations[wire.OperationName(req)]
+	if !known {
+		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "this node does not support the operation; upgrade it")
+	}
+	if err := c.Authorize(op.Needs, acl.Cluster, acl.ClusterName); err != nil {
+		return nil, err
+	}
+	if timeout := cmp.Or(wire.OperationTimeout(req), op.timeout); timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	if !op.local {
+		defer c.Awaited(time.Now())
+	}
+	return op.handle(s, &call{Call: c, ctx: ctx}, req)
+}
+
+// call is a Call with its deadline.
+type call struct {
+	Call
+	ctx context.Context
+}
+
+// submitAll stops at the first command that fails.
+func (c *call) submitAll(commands ...*clusterv1.Command) error {
+	for _, cmd := range commands {
+		if _, err := c.Submit(c.ctx, cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *call) authorizeCreation(topic string) error {
+	if c.Allowed(acl.Create, acl.Cluster, acl.ClusterName) {
+		return nil
+	}
+	return c.Authorize(acl.Create, acl.Topic, topic)
+}
+
+func (c *call) hidesTopic(name string) bool { return !c.Allowed(acl.Describe, acl.Topic, name) }
+
+func (c *call) hidesGroup(name []byte) bool { return !c.Allowed(acl.Describe, acl.Group, string(name)) }

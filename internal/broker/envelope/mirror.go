@@ -1,0 +1,182 @@
+package envelope
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// Mirrors describes mirrors and their sources, and plans the changes that depend on a source. The Server authorizes
+// the requests, and submits and audits the commands. Each context has a deadline.
+type Mirrors interface {
+	PlanCreate(ctx context.Context, req *adminv1.CreateMirrorRequest) (*clusterv1.Command, *adminv1.CreateMirrorResponse, error)
+	PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
+	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
+	Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error)
+	Cutovers(ctx context.Context, sourceID string) (*adminv1.DescribeCutoversResponse, error)
+	Inspect(ctx context.Context, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error)
+	Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*adminv1.ReadSourceResponse, error)
+}
+
+const codeTopicAuthorizationFailed int16 = 29
+
+// mirrorTimeout is below the 10 seconds that clients commonly wait.
+const mirrorTimeout = 8 * time.Second
+
+func (s *Server) createMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetCreateMirror()
+	cmd, result, err := s.Mirrors.PlanCreate(c.ctx, r)
+	if err == nil && !r.GetValidateOnly() {
+		err = c.submitAll(cmd)
+	}
+	if err != nil {
+		return nil, err
+	}
+	result.Topics, result.Conflicts = slices.DeleteFunc(result.Topics, c.hidesTopic), slices.DeleteFunc(result.Conflicts, c.hidesTopic)
+	return &adminv1.Response{Result: &adminv1.Response_CreateMirror{CreateMirror: result}}, nil
+}
+
+func (s *Server) alterMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetAlterMirror()
+	return &adminv1.Response{}, c.submitAll(&clusterv1.Command{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{Mirror: r.GetMirror()}}})
+}
+
+func (s *Server) deleteMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetDeleteMirror()
+	return &adminv1.Response{}, c.submitAll(&clusterv1.Command{Kind: &clusterv1.Command_DeleteMirror{DeleteMirror: &clusterv1.DeleteMirror{Name: r.GetMirror()}}})
+}
+
+func (s *Server) changeMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetChangeMirror()
+	change := &clusterv1.ChangeMirror{Mirror: r.GetMirror(), Action: r.GetAction(), Topics: r.GetTopics(), NowMs: s.Clock.NowMillis()}
+	return &adminv1.Response{}, c.submitAll(&clusterv1.Command{Kind: &clusterv1.Command_ChangeMirror{ChangeMirror: change}})
+}
+
+func (s *Server) resyncMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetResyncMirror()
+	if err := c.Authorize(acl.Describe, acl.Topic, r.GetTopic()); err != nil {
+		return nil, err
+	}
+	cmd, err := s.Mirrors.PlanResync(c.ctx, r)
+	if err == nil && r.GetAccept() {
+		err = c.submitAll(cmd)
+	}
+	return &adminv1.Response{}, err
+}
+
+func (s *Server) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetReverseMirror()
+	for _, name := range r.GetTopics() {
+		if err := c.Authorize(acl.Describe, acl.Topic, name); err != nil {
+			return nil, err
+		}
+	}
+	commands, result, err := s.Mirrors.PlanReverse(c.ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	// A topic that the preview omits must not be truncated.
+	if slices.ContainsFunc(result.Topics, func(t *adminv1.ReverseMirrorResponse_Topic) bool { return c.hidesTopic(t.GetName()) }) {
+		return nil, metadata.Errorf(codeTopicAuthorizationFailed, "the failback includes a topic on which you lack DESCRIBE permission; name the topics to reverse")
+	}
+	result.Reversed = slices.DeleteFunc(result.Reversed, c.hidesTopic)
+	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
+	if r.GetAccept() {
+		err = c.submitAll(commands...)
+	}
+	return &adminv1.Response{Result: &adminv1.Response_ReverseMirror{ReverseMirror: result}}, err
+}
+
+func (s *Server) describeMirrors(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	list, err := s.Mirrors.Describe(c.ctx, req.GetDescribeMirrors().GetMirror())
+	for _, d := range list {
+		omitHiddenOfMirror(c, d)
+	}
+	return &adminv1.Response{Result: &adminv1.Response_DescribeMirrors{DescribeMirrors: &adminv1.DescribeMirrorsResponse{Mirrors: list}}}, err
+}
+
+func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
+	d.Topics = slices.DeleteFunc(d.Topics, func(t *adminv1.MirroredTopic) bool {
+		if !c.hidesTopic(t.GetName()) {
+			return false
+		}
+		d.HiddenTopics++
+		if slices.ContainsFunc(t.GetPartitions(), func(p *adminv1.MirroredPartition) bool {
+			return p.GetState().GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN
+		}) {
+			d.HiddenReadOnly++
+		}
+		return true
+	})
+	if d.Sync == nil {
+		return
+	}
+	// The status may be shared. A hidden note keeps its kind, so that a blocked promotion still shows a cause.
+	visible := &mirrorv1.SyncStatus{SyncedMs: d.Sync.GetSyncedMs()}
+	for _, n := range d.Sync.GetNotes() {
+		if hidden := n.GetTopic() != "" && c.hidesTopic(n.GetTopic()); hidden || len(n.GetGroup()) > 0 && c.hidesGroup(n.GetGroup()) {
+			anonymous := &mirrorv1.SyncStatus_Note{Kind: n.GetKind(), Message: []byte("a topic or group on which you lack DESCRIBE permission")}
+			if !hidden {
+				anonymous.Topic = n.GetTopic()
+			}
+			n = anonymous
+		}
+		visible.Notes = append(visible.Notes, n)
+	}
+	d.Sync = visible
+}
+
+func (s *Server) describeCutovers(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	result, err := s.Mirrors.Cutovers(c.ctx, req.GetDescribeCutovers().GetSourceClusterId())
+	if err != nil {
+		return nil, err
+	}
+	result.Topics = slices.DeleteFunc(result.Topics, func(t *adminv1.MirroredTopic) bool { return c.hidesTopic(t.GetName()) })
+	return &adminv1.Response{Result: &adminv1.Response_DescribeCutovers{DescribeCutovers: result}}, nil
+}
+
+func (s *Server) inspectSource(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetInspectSource()
+	for _, name := range r.GetTopics() {
+		if err := c.Authorize(acl.DescribeConfigs, acl.Topic, name); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range r.GetGroups() {
+		if err := c.Authorize(acl.Describe, acl.Group, string(name)); err != nil {
+			return nil, err
+		}
+	}
+	result, err := s.Mirrors.Inspect(c.ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	result.Topics = slices.DeleteFunc(result.Topics, func(t *adminv1.InspectSourceResponse_Topic) bool { return c.hidesTopic(t.GetName()) })
+	result.Groups = slices.DeleteFunc(result.Groups, func(g *adminv1.InspectSourceResponse_Group) bool { return c.hidesGroup(g.GetName()) })
+	for _, g := range result.Groups {
+		g.Offsets = slices.DeleteFunc(g.Offsets, func(o *adminv1.InspectSourceResponse_Offset) bool { return c.hidesTopic(o.GetTopic()) })
+	}
+	return &adminv1.Response{Result: &adminv1.Response_InspectSource{InspectSource: result}}, nil
+}
+
+func (s *Server) readSource(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetReadSource()
+	if err := c.Authorize(acl.Read, acl.Topic, r.GetTopic()); err != nil {
+		return nil, err
+	}
+	// After the cutover, the source may have records that this cluster's readers were never meant to get.
+	if t := s.Image().TopicByName(r.GetTopic()); t == nil || !t.Mirroring() {
+		if err := c.Authorize(acl.Alter, acl.Cluster, acl.ClusterName); err != nil {
+			return nil, err
+		}
+	}
+	result, err := s.Mirrors.Read(c.ctx, r)
+	return &adminv1.Response{Result: &adminv1.Response_ReadSource{ReadSource: result}}, err
+}
