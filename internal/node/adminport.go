@@ -28,12 +28,12 @@ func local(addr string) bool {
 // warnOfAdminPort says what strangers can do at the admin port.
 func (n *Node) warnOfAdminPort() {
 	switch {
-	case local(n.admin.Addr()):
-	case n.rights == nil:
-		n.log.Warn("admin port serves metrics and profiles without authorization", "admin", n.admin.Addr(),
+	case local(n.net.admin.Addr()):
+	case n.authorization == nil:
+		n.log.Warn("admin port serves metrics and profiles without authorization", "admin", n.net.admin.Addr(),
 			"advice", "keep it on a private network, or set authorizer.class.name")
 	case !n.cfg.PortProtocol(config.AdminListener).TLS():
-		n.log.Warn("admin port receives passwords in plaintext", "admin", n.admin.Addr(),
+		n.log.Warn("admin port receives passwords in plaintext", "admin", n.net.admin.Addr(),
 			"advice", "add ADMIN:SSL to listener.security.protocol.map, or keep the port on a private network")
 	}
 }
@@ -43,7 +43,7 @@ var errStarting = errors.New("the node is starting and has not loaded its users 
 
 // admit implements admin.Options.Admit: with an authorizer, clients from other machines must be users who may describe the cluster, and super users to take profiles.
 func (n *Node) admit(r *http.Request, profiles bool) error {
-	if n.rights == nil || local(n.admin.Addr()) {
+	if n.authorization == nil || local(n.net.admin.Addr()) {
 		return nil
 	}
 	who := audit.Who{Listener: config.AdminListener}
@@ -54,13 +54,13 @@ func (n *Node) admit(r *http.Request, profiles bool) error {
 	subject := acl.Subject{Principal: "User:" + who.User}
 	subject.Address, _ = netip.ParseAddr(who.Address)
 	if profiles {
-		if slices.Contains(n.rights.SuperUsers, subject.Principal) {
+		if slices.Contains(n.authorization.SuperUsers, subject.Principal) {
 			return nil
 		}
 		n.broker.Refused(who, acl.All, acl.Cluster, acl.ClusterName, "profiles are for super users")
 		return fmt.Errorf("%w: only super.users may read profiles", admin.ErrForbidden)
 	}
-	allowed, rule := n.rights.Authorizer(n.cluster.Image().ACLs()).Explain(subject, acl.Describe, acl.Cluster, acl.ClusterName)
+	allowed, rule := n.authorization.Authorizer(n.cluster.Image().ACLs()).Explain(subject, acl.Describe, acl.Cluster, acl.ClusterName)
 	if !allowed {
 		n.broker.Refused(who, acl.Describe, acl.Cluster, acl.ClusterName, rule)
 		return fmt.Errorf("%w: DESCRIBE permission on the cluster is required", admin.ErrForbidden)

@@ -34,7 +34,7 @@ func TestAdminPortAsksWho(t *testing.T) {
 		"authorizer.class.name", config.StandardAuthorizer, "super.users", "User:root",
 		"plain.sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required user_root="way in" user_ada="b" user_prometheus="c";`)
 	log := logOf(t, cfg, func(n *Node) {
-		_, port, _ := net.SplitHostPort(n.admin.Addr())
+		_, port, _ := net.SplitHostPort(n.net.admin.Addr())
 		get := func(path, user, password string, own ...certstest.Issued) (int, string) {
 			t.Helper()
 			transport := &http.Transport{TLSClientConfig: ca.Trust(own...), DisableKeepAlives: true}
@@ -125,7 +125,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 		log := logOf(t, cfg, func(n *Node) {
 			began := time.Now()
 			for range 200 {
-				c, err := net.Dial("tcp", n.admin.Addr())
+				c, err := net.Dial("tcp", n.net.admin.Addr())
 				if err != nil {
 					t.Error(err)
 					return

@@ -32,7 +32,7 @@ func (n *Node) secure(l config.Listener) (*certs.Keeper, error) {
 	if err != nil {
 		return nil, blamed(n.cfg, &l, err)
 	}
-	n.secured = append(n.secured, securedPort{l, keeper})
+	n.net.secured = append(n.net.secured, securedPort{l, keeper})
 	return keeper, nil
 }
 
@@ -50,9 +50,9 @@ func (n *Node) loadCertificates() error {
 		if err != nil {
 			return err
 		}
-		n.adminTLS = keeper.Server
+		n.net.adminTLS = keeper.Server
 	}
-	for _, p := range n.ports {
+	for _, p := range n.net.ports {
 		if !p.Protocol.TLS() {
 			continue
 		}
@@ -70,8 +70,8 @@ func (n *Node) loadCertificates() error {
 		}
 		p.endpoint.User = func(s *tls.ConnectionState) (string, error) { return userOf(rules, s) }
 	}
-	if len(n.secured) > 0 {
-		n.env.Registry.MustRegister(newCertificateMetrics(n.secured))
+	if len(n.net.secured) > 0 {
+		n.env.Registry.MustRegister(newCertificateMetrics(n.net.secured))
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func wrongHost(c *tls.Config, host string) error {
 }
 
 func (n *Node) keepers() (list []*certs.Keeper) {
-	for _, p := range n.secured {
+	for _, p := range n.net.secured {
 		list = append(list, p.Keeper)
 	}
 	return list
@@ -193,14 +193,14 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 	if err := c.Live.CheckBroker(d); err != nil {
 		return err
 	}
-	if len(c.n.secured) == 0 {
+	if len(c.n.net.secured) == 0 {
 		return nil
 	}
 	next, err := c.With(d)
 	if err != nil {
 		return err
 	}
-	for _, p := range c.n.secured {
+	for _, p := range c.n.net.secured {
 		s := tlsSettings(next, &p.Listener)
 		if fmt.Sprint(s) == fmt.Sprint(tlsSettings(c.Config(), &p.Listener)) {
 			continue
@@ -218,8 +218,8 @@ func (n *Node) dialBroker(ctx context.Context, at *metadata.Listener) (net.Conn,
 	if p.SASL() {
 		return nil, errors.New("this node cannot authenticate to other brokers with SASL")
 	}
-	own := slices.DeleteFunc(slices.Clone(n.secured), func(p securedPort) bool {
-		return !slices.ContainsFunc(n.ports, func(c *clientPort) bool { return c.Name == p.Name })
+	own := slices.DeleteFunc(slices.Clone(n.net.secured), func(p securedPort) bool {
+		return !slices.ContainsFunc(n.net.ports, func(c *clientPort) bool { return c.Name == p.Name })
 	})
 	i := max(0, slices.IndexFunc(own, func(p securedPort) bool { return p.Name == at.Name }))
 	if p.TLS() && len(own) == 0 {

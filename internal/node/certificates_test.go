@@ -46,12 +46,12 @@ func TestTLS(t *testing.T) {
 	if err := runUntilReady(t, cfg, func(n *Node) {
 		for i, trust := range []*tls.Config{ca.Trust(), ca.Trust(ca.Client("ada"))} {
 			cl, err := kgo.NewClient(
-				kgo.SeedBrokers(n.ports[i].bound.Addr().String()), kgo.DialTLSConfig(trust), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"), kgo.ConsumeTopics("t"),
+				kgo.SeedBrokers(n.net.ports[i].bound.Addr().String()), kgo.DialTLSConfig(trust), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"), kgo.ConsumeTopics("t"),
 			)
 			if err != nil {
 				t.Fatal(err)
 			}
-			want := strings.Repeat(n.ports[i].Name, 100_000)
+			want := strings.Repeat(n.net.ports[i].Name, 100_000)
 			if err := cl.ProduceSync(t.Context(), kgo.StringRecord(want)).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
@@ -62,7 +62,7 @@ func TestTLS(t *testing.T) {
 				}
 				for _, r := range fetched.Records() {
 					if got == i && string(r.Value) != want {
-						t.Errorf("%s: a record of %d bytes, want %d", n.ports[i].Name, len(r.Value), len(want))
+						t.Errorf("%s: a record of %d bytes, want %d", n.net.ports[i].Name, len(r.Value), len(want))
 					}
 					got++
 				}
@@ -70,7 +70,7 @@ func TestTLS(t *testing.T) {
 			cl.Close()
 		}
 		handshake := func(port int, c *tls.Config) (serial string, err error) {
-			conn, err := tls.Dial("tcp", n.ports[port].bound.Addr().String(), c)
+			conn, err := tls.Dial("tcp", n.net.ports[port].bound.Addr().String(), c)
 			if err != nil {
 				return "", err
 			}
@@ -193,7 +193,7 @@ func TestRightsOfCertificates(t *testing.T) {
 	)
 	if err := runUntilReady(t, cfg, func(n *Node) {
 		ask := func(own certstest.Issued, req kmsg.Request) kmsg.Response {
-			cl, err := kgo.NewClient(kgo.SeedBrokers(n.ports[0].bound.Addr().String()), kgo.DialTLSConfig(ca.Trust(own)))
+			cl, err := kgo.NewClient(kgo.SeedBrokers(n.net.ports[0].bound.Addr().String()), kgo.DialTLSConfig(ca.Trust(own)))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -22,13 +22,13 @@ func (n *Node) logFailed(l *storage.Log, err error) {
 			return
 		}
 	}
-	n.storageErr.Store(&err)
-	n.parts.fail("storage", fmt.Errorf("every log in %s has failed; the last error was: %w", n.dir.path, err))
+	n.life.storageErr.Store(&err)
+	n.life.parts.fail("storage", fmt.Errorf("every log in %s has failed; the last error was: %w", n.dir.path, err))
 }
 
 // storageError returns why the data directory has failed; nil if it works.
 func (n *Node) storageError() error {
-	if err := n.storageErr.Load(); err != nil {
+	if err := n.life.storageErr.Load(); err != nil {
 		return *err
 	}
 	return nil
@@ -45,7 +45,7 @@ func (n *Node) slow() bool { return n.watch.Latency() >= slowFlush }
 func (n *Node) health() cluster.Health {
 	h := cluster.Health{Storage: n.disk.storage(), Flush: n.watch.Latency()}
 	switch {
-	case n.storageErr.Load() != nil:
+	case n.life.storageErr.Load() != nil:
 		h.Storage = clusterv1.Storage_STORAGE_FAILED
 		h.FailedDirectories = [][16]byte{n.dir.id}
 	case h.Flush >= slowFlush && h.Storage == clusterv1.Storage_STORAGE_OK: // a lack of space counts in any case, slowness only where others are better off
@@ -58,7 +58,7 @@ func (n *Node) health() cluster.Health {
 // down.
 func (n *Node) readiness() []admin.Check {
 	checks := []admin.Check{{Name: "start", Run: func(context.Context) error {
-		if p := n.phase.Load(); *p != "" {
+		if p := n.life.phase.Load(); *p != "" {
 			return fmt.Errorf("waiting until %s", *p)
 		}
 		return nil

@@ -20,7 +20,7 @@ func TestHostNameVerificationOnTheRaftPort(t *testing.T) {
 		cfg := settings(t, "raft.addr", "127.0.0.1:0", "listener.security.protocol.map", "RAFT:SSL", "ssl.endpoint.identification.algorithm", algorithm,
 			"ssl.keystore.location", write(t, filepath.Join(dir, "node.pem"), own.Key, own.Cert), "ssl.truststore.location", write(t, filepath.Join(dir, "ca.pem"), ca.PEM))
 		log := logOf(t, cfg, func(n *Node) {
-			if n.raft.ChecksHost() != checks {
+			if n.net.raft.ChecksHost() != checks {
 				t.Errorf("%s: verification is not %t", algorithm, checks)
 			}
 		})

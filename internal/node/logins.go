@@ -59,8 +59,8 @@ const tokenTimeout = 10 * time.Second
 
 // checkToken returns what checks the token of a client, nil if its listener knows no identity provider.
 func (n *Node) checkToken(c *listener.Client) func(string) (user string, ends int64, err error) {
-	i := slices.IndexFunc(n.ports, func(p *clientPort) bool { return p.endpoint == c.Endpoint() })
-	if i < 0 || n.ports[i].tokens == nil {
+	i := slices.IndexFunc(n.net.ports, func(p *clientPort) bool { return p.endpoint == c.Endpoint() })
+	if i < 0 || n.net.ports[i].tokens == nil {
 		return nil
 	}
 	return func(token string) (string, int64, error) {
@@ -68,7 +68,7 @@ func (n *Node) checkToken(c *listener.Client) func(string) (user string, ends in
 		defer done()
 		ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 		defer cancel()
-		t, err := n.ports[i].tokens.Check(ctx, token, func(work func()) error { return n.broker.InTurn(ctx, c.Host(), work) })
+		t, err := n.net.ports[i].tokens.Check(ctx, token, func(work func()) error { return n.broker.InTurn(ctx, c.Host(), work) })
 		if errors.Is(err, oauth.ErrUndecided) {
 			c.Close(err) // without an answer, so that the client tries again: many give up for good when they are refused
 		}

@@ -28,7 +28,7 @@ import (
 // client connects to the n-th listener, and logs in if m is not nil.
 func (n *Node) client(t *testing.T, port int, m sasl.Mechanism) *kgo.Client {
 	t.Helper()
-	opts := []kgo.Opt{kgo.SeedBrokers(n.ports[port].bound.Addr().String()), kgo.RequestRetries(0)}
+	opts := []kgo.Opt{kgo.SeedBrokers(n.net.ports[port].bound.Addr().String()), kgo.RequestRetries(0)}
 	if m != nil {
 		opts = append(opts, kgo.SASL(m))
 	}

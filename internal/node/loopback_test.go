@@ -21,10 +21,10 @@ func TestLocalhostIsBothAddresses(t *testing.T) {
 	for _, bind := range []string{"127.0.0.1", "::1", "localhost"} {
 		cfg := settings(t, "bind.addr", bind, "admin.addr", net.JoinHostPort(bind, "0"))
 		if err := runUntilReady(t, cfg, func(n *Node) {
-			if n.advertised.Host != "localhost" {
-				t.Errorf("clients are told %s", n.advertised.Host)
+			if n.net.advertised.Host != "localhost" {
+				t.Errorf("clients are told %s", n.net.advertised.Host)
 			}
-			for _, addr := range []string{n.KafkaAddr(), n.admin.Addr()} {
+			for _, addr := range []string{n.KafkaAddr(), n.net.admin.Addr()} {
 				_, port, _ := net.SplitHostPort(addr)
 				for _, host := range []string{"127.0.0.1", "::1"} {
 					c, err := net.DialTimeout("tcp", net.JoinHostPort(host, port), 10*time.Second)

@@ -33,42 +33,24 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/admin"
-	"github.com/chronik-stream/chronik/internal/admin/exporter"
-	"github.com/chronik-stream/chronik/internal/backup"
-	"github.com/chronik-stream/chronik/internal/backup/restore"
-	"github.com/chronik-stream/chronik/internal/backup/source"
 	"github.com/chronik-stream/chronik/internal/broker"
-	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	mirrorfetch "github.com/chronik-stream/chronik/internal/mirror/fetch"
-	"github.com/chronik-stream/chronik/internal/mirror/metasync"
-	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
-	mirrorservice "github.com/chronik-stream/chronik/internal/mirror/service"
-	mirrorsource "github.com/chronik-stream/chronik/internal/mirror/source"
-	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/quota"
-	"github.com/chronik-stream/chronik/internal/registry/external"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"
 	"github.com/chronik-stream/chronik/internal/replication/repair"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
-	"github.com/chronik-stream/chronik/internal/security/certs"
-	"github.com/chronik-stream/chronik/internal/share/deadletter"
-	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
-	"github.com/chronik-stream/chronik/internal/telemetry"
-	"github.com/chronik-stream/chronik/internal/tier"
-	"github.com/chronik-stream/chronik/internal/tier/remote"
 )
 
 // drainTimeout bounds how long a stop waits until the other brokers know of it, closeTimeout
@@ -88,72 +70,56 @@ type Node struct {
 	log     *slog.Logger
 	loggers *logging.Loggers
 	audit   *audit.Log
+	life    lifecycle
 
-	ports      []*clientPort   // in the order of the configuration
-	secured    []securedPort   // those of all ports with TLS
-	raft       *rpc.Security   // of the Raft port; nil: it is plaintext
-	advertised config.Endpoint // of the listener for brokers
-	raftHost   string          // by which other nodes reach the Raft port
-	admin      *admin.Server
-	adminTLS   func() *tls.Config // nil: plaintext
+	net           network
+	authorization *acl.Settings               // nil without an authorizer
+	users         []*metadata.ScramCredential // initial.users
+	memory        *memory.Account             // of the memory that clients make this node hold
+	quotas        *quota.Quotas               // of clients
 
-	dir      *dataDirectory
-	notes    *registrationNotes
-	disk     *diskSpace
-	watch    *vfs.Watch
-	memory   *memory.Account // of the memory that clients make this node hold
-	quotas   *quota.Quotas   // of clients
-	rights   *acl.Settings   // nil if everybody may do everything
-	storage  *storage.Directory
+	dir   *dataDirectory
+	notes *registrationNotes
+	disk  *diskSpace
+	watch *vfs.Watch
+
 	cluster  *cluster.Cluster
+	unclean  *uncleanElections
+	storage  *storage.Directory
 	replicas *replica.Manager
 	fetchers *replication.Fetchers
 	repairer *repair.Repairer
 	groups   *binding.Groups
 	txns     *binding.Transactions
 	broker   *broker.Broker
-	exporter *exporter.Exporter
 	listener *listener.Listener
 
-	backup *backup.Manager
-	store  objectstore.Store // nil without tiered storage
-	tier   *tier.Manager     // likewise
-	remote *remote.Reader    // likewise
+	stores   objectStores
+	mirrors  mirroring
+	shares   shareGroups
+	registry schemaRegistry
+}
 
-	archive       *source.Store // store and the source of a cluster restore; nil on a dedicated controller
-	mirrorFetch   *mirrorfetch.Manager
-	restores      *restore.Manager // likewise
-	releaseStores []func()
+// network has the node's ports and their TLS settings.
+type network struct {
+	ports        []*clientPort   // in the order of the configuration
+	secured      []securedPort   // those of all ports with TLS
+	certificates chan struct{}   // has a token when properties have changed, so that keys and certificates are read again
+	advertised   config.Endpoint // of the listener for brokers
+	raft         *rpc.Security   // of the Raft port; nil: it is plaintext
+	raftHost     string          // by which other nodes reach the Raft port
+	admin        *admin.Server
+	adminTLS     func() *tls.Config // nil: plaintext
+}
 
-	mirrorSources *mirrorsource.Sources
-	mirrorSync    *metasync.Syncer
-	mirrorStatus  *mirrorrpc.Gatherer
-	mirrorService *mirrorservice.Service
-
-	schemas         *binding.Schemas
-	externalSchemas *external.Guard
-	validator       *validation.Validator
-	registry        registryPorts
-
-	shareState  *binding.ShareState
-	deadLetters *deadletter.Writer
-	shares      *fetch.Manager
-	telemetry   *telemetry.Receiver  // nil without a collector
-	forwarder   *telemetry.Forwarder // nil without a collector
-
-	certificates chan struct{} // has a token when properties have changed, so that keys and certificates are read at once
-	reconfigurer *reconfigurer
-	users        []*metadata.ScramCredential // initial.users
-	unclean      *uncleanElections
-	originals    *kafkaOriginals
-
+// lifecycle is the state of one run of a node.
+type lifecycle struct {
 	incarnation [16]byte // drawn at the start
-
-	parts *parts
-	phase atomic.Pointer[string] // the step of the start that is in progress; "" when the node is ready
-	epoch int64                  // the broker epoch of this run, 0 before it is registered
-
-	storageErr atomic.Pointer[error] // why the data directory has failed
+	components  []component
+	parts       *parts
+	phase       atomic.Pointer[string] // the step of the start that is in progress; "" when the node is ready
+	epoch       int64                  // the broker epoch of this run, 0 before it is registered
+	storageErr  atomic.Pointer[error]  // why the data directory has failed
 }
 
 // Run runs a node until ctx ends or a part of it fails. It returns nil after a clean stop, when every goroutine that it
@@ -184,9 +150,12 @@ func Run(ctx context.Context, cfg *config.Config, env Env) error {
 
 func run(ctx context.Context, cfg *config.Config, env Env, watch *vfs.Watch) error {
 	n := &Node{
-		watch: watch,
-		cfg:   cfg, live: config.NewLive(cfg), env: env, log: env.Logger, loggers: logging.Of(env.Logger),
-		incarnation: newID(), unclean: &uncleanElections{clock: env.Clock}, certificates: make(chan struct{}, 1), parts: newParts(), disk: newDiskSpace(env.FS, cfg.DataDir, cfg.NodeID, env.Logger), quotas: newQuotas(cfg), rights: cfg.Rights(),
+		cfg: cfg, live: config.NewLive(cfg), env: env, log: env.Logger, loggers: logging.Of(env.Logger),
+		life:          lifecycle{incarnation: newID(), parts: newParts()},
+		net:           network{certificates: make(chan struct{}, 1)},
+		authorization: cfg.Rights(), quotas: newQuotas(cfg),
+		disk: newDiskSpace(env.FS, cfg.DataDir, cfg.NodeID, env.Logger), watch: watch,
+		unclean: &uncleanElections{clock: env.Clock},
 	}
 	n.audit = audit.New(n.loggers.Logger("audit").With(auditLog))
 	n.setPhase("the ports are bound")
@@ -213,7 +182,7 @@ func (n *Node) bind(ctx context.Context) (err error) {
 	if err := n.loadCertificates(); err != nil {
 		return err
 	}
-	if n.admin, err = admin.New(n.adminOptions(ctx)); err != nil {
+	if n.net.admin, err = admin.New(n.adminOptions(ctx)); err != nil {
 		return bindError("admin", n.cfg.AdminAddr, "--admin-addr", "--admin-addr", err)
 	}
 	n.advertise(ctx)
@@ -242,80 +211,11 @@ func (n *Node) bind(ctx context.Context) (err error) {
 	return n.removeCleanMarker()
 }
 
-// build makes the parts that need the data directory. None of them runs yet.
-func (n *Node) build(ctx context.Context) (err error) {
-	if n.replicas, err = replica.New(n.replicaOptions()); err != nil {
-		return err
-	}
-	n.replicas.SetLinger(n.cfg.LogFlushLinger)
-	n.memory = clientMemory(n.cfg.QueuedMaxRequestBytes, n.cfg.MemoryLimit)
-	if n.storage, err = storage.OpenDirectory(n.storageOptions()); err != nil {
-		return err
-	}
-	n.disk.setSpace, n.disk.reclaim = n.storage.SetSpace, n.storage.Reclaim
-	n.replicate()
-	n.mirrorSources = n.newMirrorSources()
-	if err := n.buildTier(); err != nil {
-		return err
-	}
-	n.buildRestores()
-	n.buildBackup()
-	n.buildMirrorFetch()
-	if n.users, err = n.initialUsers(); err != nil {
-		return err
-	}
-	n.shareState, n.deadLetters = n.newShareStores()
-	n.shares = n.newShares()
-	if err := n.buildTelemetry(); err != nil {
-		return err
-	}
-	n.buildRegistry()
-	n.validator = validation.New(n.schemas, n.loggers.Logger("registry"), n.env.Registry)
-	n.groups = n.newGroups()
-	n.txns = n.newTransactions()
-	n.buildMirrorSync()
-	n.buildMirrorService()
-	if n.broker, err = broker.New(n.brokerOptions()); err != nil {
-		return err
-	}
-	options, err := n.listenerOptions(ctx)
-	if err != nil {
-		return err
-	}
-	var ports []listener.Port
-	for _, p := range n.ports {
-		ports = append(ports, listener.Port{Listener: p.early, Endpoint: p.endpoint})
-	}
-	if n.listener, err = listener.New(options, ports...); err != nil {
-		return err
-	}
-	n.exporter = n.newExporter()
-	n.env.Registry.MustRegister(newDiskMetric(n.cluster.Image))
-	// The order matters: a partition is opened with the current settings, and must be led by this node before its group
-	// coordinator loads it.
-	n.reconfigurer = newReconfigurer(n)
-	n.cluster.Subscribe(n.broker) // first: it knows the users before clients come, and deleted ones go without a wait for the others
-	n.cluster.Subscribe(n.reconfigurer)
-	n.cluster.Subscribe(n.quotas)
-	n.cluster.Subscribe(n.replicas)
-	n.cluster.Subscribe(n.fetchers)
-	n.cluster.Subscribe(n.shareState)
-	n.cluster.Subscribe(n.groups)
-	n.cluster.Subscribe(n.txns)
-	n.cluster.Subscribe(n.schemas)
-	n.cluster.Subscribe(n.externalSchemas)
-	n.cluster.Subscribe(n.unclean)
-	n.originals = n.newKafkaOriginals()
-	n.cluster.Subscribe(n.originals)
-	n.cluster.Subscribe(&addressWatch{log: n.log})
-	return nil
-}
-
 // release closes everything that bind has opened, if the node never ran.
 func (n *Node) release() {
 	n.closePorts()
-	if n.admin != nil {
-		n.admin.Close()
+	if n.net.admin != nil {
+		n.net.admin.Close()
 	}
 	if n.cluster != nil {
 		n.cluster.Close()
@@ -328,45 +228,29 @@ func (n *Node) release() {
 func (n *Node) run(ctx context.Context) error {
 	n.logPorts()
 	n.logRaftPort()
-	if n.admin.FellBack() {
-		n.log.Warn("admin port is in use; using another port", "requested", n.cfg.AdminAddr, "admin", n.admin.Addr())
+	if n.net.admin.FellBack() {
+		n.log.Warn("admin port is in use; using another port", "requested", n.cfg.AdminAddr, "admin", n.net.admin.Addr())
 	} else {
 		level := slog.LevelInfo // a cluster member may wait long for its peers before it logs "ready"
 		if n.cfg.Mode() == config.Standalone {
 			level = slog.LevelDebug
 		}
-		n.log.Log(ctx, level, "admin server started", "admin", n.admin.Addr())
+		n.log.Log(ctx, level, "admin server started", "admin", n.net.admin.Addr())
 	}
 	n.warnOfAdminPort()
 	if list := n.cfg.WithoutEffect(); len(list) > 0 {
 		n.log.Warn("some configured properties have no effect", "properties", strings.Join(list, ", "),
 			"advice", "run 'chronik-server config validate', or see docs/reference/configuration.md")
 	}
-	n.parts.start("audit", n.audit.Run)
-	n.parts.start("admin", n.admin.Run)
-	n.parts.start("disk space", n.disk.Run)
-	n.parts.start("registration recorder", n.notes.Run)
-	for _, p := range n.ports {
-		n.parts.start("kafka port", p.early.Run)
-		if p.tokens != nil {
-			n.parts.start("OAuth key refresh", p.tokens.Run)
-		}
-	}
-	if keepers := n.keepers(); len(keepers) > 0 {
-		n.parts.start("certificates", func(ctx context.Context) error { return certs.Run(ctx, keepers, n.certificates) })
-	}
-	if n.forwarder != nil {
-		n.parts.start("telemetry", n.forwarder.Run)
-	}
-	n.parts.start("cluster", n.cluster.Run)
-	n.startRegistry()
+	n.logRegistryPorts()
+	n.startComponents(bound)
 
 	err := n.start(ctx)
 	if err == nil {
 		select {
 		case <-ctx.Done():
-		case <-n.parts.failed:
-			err = n.parts.err
+		case <-n.life.parts.failed:
+			err = n.life.parts.err
 		}
 	}
 	stopped := make(chan error, 1)
@@ -387,8 +271,8 @@ func (n *Node) start(parent context.Context) error {
 	defer cancel(nil)
 	go func() { // ends the start when a part fails
 		select {
-		case <-n.parts.failed:
-			cancel(n.parts.err)
+		case <-n.life.parts.failed:
+			cancel(n.life.parts.err)
 		case <-ctx.Done():
 		}
 	}()
@@ -401,8 +285,8 @@ func (n *Node) start(parent context.Context) error {
 		return context.Cause(ctx)
 	case errors.Is(err, cluster.ErrStopped):
 		// The cluster part has ended by itself, and its error says why.
-		<-n.parts.failed
-		return n.parts.err
+		<-n.life.parts.failed
+		return n.life.parts.err
 	default:
 		return err
 	}
@@ -415,22 +299,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 		return fmt.Errorf("recover the logs in %s: %w", n.dir.path, err)
 	}
 	n.replicas.Open(n.storage)
-	n.parts.start("storage", n.storage.Run)
-	n.parts.start("replication", n.fetchers.Run)
-	if n.remote != nil {
-		n.parts.start("remote reads", n.remote.Run)
-	}
-	n.parts.start("replicas", n.replicas.Run)
-	n.parts.start("repair", n.repairer.Run)
-	n.parts.start("mirror sources", n.mirrorSources.Run)
-	n.parts.start("share state", n.shareState.Run)
-	n.parts.start("dead letters", n.deadLetters.Run)
-	n.parts.start("share delivery", n.shares.Run)
-	n.parts.start("groups", n.groups.Run)
-	n.parts.start("transactions", n.txns.Run)
-	n.parts.start("schemas", n.schemas.Run)
-	n.parts.start("external schemas", n.externalSchemas.Run)
-	n.parts.start("schema validation", n.validator.Run)
+	n.startComponents(recovered)
 
 	n.setPhase("the controller accepts the broker's registration")
 	if err := n.notes.registering(); err != nil {
@@ -446,7 +315,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	if err := n.checkAdministrators(); err != nil {
 		return err
 	}
-	n.epoch = epoch
+	n.life.epoch = epoch
 	n.setPhase("the partitions are reconciled with the metadata")
 	if err := n.replicas.SetStraysAside(n.cluster.Image()); err != nil {
 		return err
@@ -454,26 +323,16 @@ func (n *Node) startSteps(ctx context.Context) error {
 	if err := n.replicas.Wait(ctx); err != nil {
 		return err
 	}
-	n.parts.start("reconfigure", n.reconfigurer.Run)
-	n.parts.start("Kafka originals", n.originals.Run)
+	n.startComponents(reconciled)
 	n.cluster.Serve()
 	n.setPhase("the controller unfences the broker")
 	if err := n.cluster.AwaitReady(ctx); err != nil {
 		return err
 	}
-	if n.tier != nil {
-		n.parts.start("tiered storage", n.tier.Run)
-		n.parts.start("backup", n.backup.Run)
-	}
-	if n.restores != nil {
-		n.parts.start("restores", n.restores.Run)
-	}
-	n.parts.start("mirrored partitions", n.mirrorFetch.Run)
-	n.parts.start("mirror metadata", n.mirrorSync.Run)
-	n.parts.start("kafka", n.listener.Run) // not earlier: the metadata for clients would lack this broker
+	n.startComponents(unfenced)
 	close(n.registry.ready)
 	n.setPhase("")
-	n.log.Info("ready", "node", n.cfg.NodeID, "kafka", n.advertised.Addr(), "admin", n.admin.Addr(), "cluster_id", n.cluster.ClusterID(),
+	n.log.Info("ready", "node", n.cfg.NodeID, "kafka", n.net.advertised.Addr(), "admin", n.net.admin.Addr(), "cluster_id", n.cluster.ClusterID(),
 		"broker_epoch", epoch, "took", time.Since(began).Round(time.Millisecond))
 	if n.env.Ready != nil {
 		n.env.Ready(n)
@@ -486,7 +345,7 @@ func (n *Node) stop(clean bool) error {
 	n.setPhase("the node has shut down")
 	var errs []error
 	var noted sync.WaitGroup
-	if clean && n.epoch > 0 {
+	if clean && n.life.epoch > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		err := n.notes.stopping(&noted)
 		if err == nil {
@@ -498,10 +357,9 @@ func (n *Node) stop(clean bool) error {
 		cancel()
 	}
 	n.broker.Close()
-	n.exporter.Close()
-	n.mirrorService.Close()
+	n.interruptComponents()
 	n.storage.EndSearches()
-	errs = append(errs, n.parts.stopAbove("cluster"))
+	errs = append(errs, n.life.parts.stopAbove("cluster"))
 
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
@@ -510,17 +368,17 @@ func (n *Node) stop(clean bool) error {
 	if errors.Is(err, storage.ErrNotRecovered) {
 		err, clean = nil, false // the start was cancelled before it had changed anything
 	}
-	errs = append(errs, err, n.parts.stopAbove("admin"))
-	if clean && n.epoch > 0 && errors.Join(errs...) == nil {
-		errs = append(errs, n.disk.reserve.Room(func() error { return datadir.WriteCleanShutdown(n.dir.fs, n.dir.path, n.epoch) }))
+	errs = append(errs, err, n.life.parts.stopAbove("admin"))
+	if clean && n.life.epoch > 0 && errors.Join(errs...) == nil {
+		errs = append(errs, n.disk.reserve.Room(func() error { return datadir.WriteCleanShutdown(n.dir.fs, n.dir.path, n.life.epoch) }))
 	}
-	errs = append(errs, n.parts.stopAbove(""), n.dir.lock.Close())
+	errs = append(errs, n.life.parts.stopAbove(""), n.dir.lock.Close())
 	n.closePorts() // the listener has closed them, unless that never ran
 	return errors.Join(errs...)
 }
 
 func (n *Node) closePorts() {
-	for _, p := range n.ports {
+	for _, p := range n.net.ports {
 		p.bound.Close()
 	}
 	for _, l := range n.registry.listeners {
@@ -528,7 +386,7 @@ func (n *Node) closePorts() {
 	}
 }
 
-func (n *Node) setPhase(s string) { n.phase.Store(&s) }
+func (n *Node) setPhase(s string) { n.life.phase.Store(&s) }
 
 // registration describes this node for its registration as a broker.
 func (n *Node) registration() cluster.Broker {
@@ -552,7 +410,7 @@ func (n *Node) registration() cluster.Broker {
 }
 
 // KafkaAddr is the address that the first listener for clients is bound to.
-func (n *Node) KafkaAddr() string { return n.ports[0].bound.Addr().String() }
+func (n *Node) KafkaAddr() string { return n.net.ports[0].bound.Addr().String() }
 
 // Image is the newest metadata of this node.
 func (n *Node) Image() *metadata.Image { return n.cluster.Image() }

@@ -66,7 +66,7 @@ func TestStartStopAndTheMarkerOfACleanStop(t *testing.T) {
 	cfg := settings(t)
 	for life := range 3 {
 		epoch := int64(0)
-		if err := runUntilReady(t, cfg, func(n *Node) { epoch = n.epoch }); err != nil {
+		if err := runUntilReady(t, cfg, func(n *Node) { epoch = n.life.epoch }); err != nil {
 			t.Fatalf("life %d: %v", life, err)
 		}
 		marked, clean, err := datadir.LoadCleanShutdown(vfs.OS{}, cfg.DataDir)
@@ -95,7 +95,7 @@ func TestZeroIsNotTheDefault(t *testing.T) {
 func TestReadyIsWhatReadyzSays(t *testing.T) {
 	defer http.DefaultClient.CloseIdleConnections()
 	if err := runUntilReady(t, settings(t), func(n *Node) {
-		resp, err := http.Get("http://" + n.admin.Addr() + "/readyz")
+		resp, err := http.Get("http://" + n.net.admin.Addr() + "/readyz")
 		if err != nil {
 			t.Error(err)
 			return

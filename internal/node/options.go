@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/telemetry"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -40,13 +41,13 @@ func (n *Node) configuredClusterOptions() cluster.Options {
 	c := n.cfg
 	o := cluster.Options{
 		NodeID:      c.NodeID,
-		Incarnation: n.incarnation,
+		Incarnation: n.life.incarnation,
 		RaftListen:  c.RaftListenAddr(),
 		Network:     n.env.Network,
-		Security:    n.raft,
+		Security:    n.net.raft,
 		NewNodes:    c.NewNodes(),
 		Version:     n.env.Version,
-		Authorizer:  n.rights.Digest(),
+		Authorizer:  n.authorization.Digest(),
 		FS:          n.env.FS,
 		Path:        filepath.Join(c.DataDir, metadataLog),
 		OpenStores:  n.env.Stores,
@@ -102,7 +103,7 @@ func (n *Node) configuredClusterOptions() cluster.Options {
 		o.Limits.Imbalance = -1
 	}
 	if o.RaftListen != "" {
-		o.RaftAddr = net.JoinHostPort(n.raftHost, strconv.Itoa(int(c.RaftPort())))
+		o.RaftAddr = net.JoinHostPort(n.net.raftHost, strconv.Itoa(int(c.RaftPort())))
 	}
 	o.Listed, o.Join, o.JoinAwaitAll, o.ClusterID = c.Listed(), c.Join, c.JoinAwaitAll, c.ClusterID
 	o.Roles, o.Voters = n.roles(), func() int { return int(n.live.Config().RaftVoters) }
@@ -245,12 +246,12 @@ func (n *Node) newGroups() *binding.Groups {
 		OffsetsRetentionCheck: c.OffsetsRetentionCheck,
 		MemberBytes:           memberMemory(n.memory, c.MemoryLimit),
 		Config:                n.live.Config,
-		Authorizer:            n.rights,
-		ShareState:            n.shareState,
+		Authorizer:            n.authorization,
+		ShareState:            n.shares.state,
 	})
 }
 
-func (n *Node) brokerOptions() broker.Options {
+func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 	c := n.cfg
 	return broker.Options{
 		NodeID:         c.NodeID,
@@ -265,25 +266,25 @@ func (n *Node) brokerOptions() broker.Options {
 		Registerer:     n.env.Registry,
 		Memory:         n.memory,
 		Quotas:         n.quotas,
-		Telemetry:      n.telemetry,
+		Telemetry:      clientMetrics,
 		Authentication: n.logins,
-		Authorizer:     n.rights,
+		Authorizer:     n.authorization,
 		Configs:        liveConfigs{n.live, n},
 		Loggers:        n.loggers,
 		Audit:          n.audit,
 		Unclean:        n.unclean.texts,
-		Validator:      n.validator,
+		Validator:      n.registry.validator,
 
 		TxnCoordinator: n.txns,
-		ShareState:     n.shareState,
-		Shares:         n.shares,
-		StuckQueues:    n.deadLetters.Stuck,
+		ShareState:     n.shares.state,
+		Shares:         n.shares.delivery,
+		StuckQueues:    n.shares.deadLetters.Stuck,
 		Transactions:   n.txns,
 
 		Envelope: envelope.Server{
 			NodeID: c.NodeID, Image: n.cluster.Image, Clock: n.env.Clock,
 			Problems: n.problems, ProblemsOf: n.cluster.ProblemsOf,
-			Tier: n.tier, Restores: n.brokerRestores(), Backups: n.backup, Mirrors: n.mirrorService,
+			Tier: n.stores.tier, Restores: n.brokerRestores(), Backups: n.stores.backup, Mirrors: n.mirrors.service,
 		},
 
 		Settings: broker.Settings{
@@ -436,7 +437,7 @@ func (n *Node) adminOptions(ctx context.Context) admin.Options {
 		CaughtUp:   n.caughtUp(),
 		Status:     n.status,
 		Gatherer:   n.env.Registry,
-		TLS:        n.adminTLS,
+		TLS:        n.net.adminTLS,
 		Admit:      n.admit,
 		Logger:     n.loggers.Logger("admin"),
 	}

@@ -39,7 +39,7 @@ func (n *Node) bindClients(ctx context.Context) error {
 			}
 			return bindError("Kafka", l.Addr(), host, port, err)
 		}
-		n.ports = append(n.ports, &clientPort{Listener: l, bound: bound, early: listener.NewEarly(bound), endpoint: n.endpoint(&l), tokens: tokens})
+		n.net.ports = append(n.net.ports, &clientPort{Listener: l, bound: bound, early: listener.NewEarly(bound), endpoint: n.endpoint(&l), tokens: tokens})
 	}
 	return nil
 }
@@ -49,17 +49,17 @@ func (n *Node) advertise(ctx context.Context) {
 	machine := *n.env.Machine
 	machine.Resolves = once(machine.Resolves)
 	own, raft := n.cfg.InterBroker(), n.cfg.RaftHost()
-	for _, p := range n.ports {
+	for _, p := range n.net.ports {
 		port := p.Port
 		if a, ok := p.bound.Addr().(*net.TCPAddr); ok {
 			port = int32(a.Port)
 		}
 		p.told, p.public = p.Advertised(ctx, machine, port)
 		if p.Name == own.Name {
-			n.advertised = p.told
+			n.net.advertised = p.told
 		}
 		if p.Name == raft.Name {
-			n.raftHost = cmp.Or(n.cfg.RaftAdvertisedHost, p.told.Host)
+			n.net.raftHost = cmp.Or(n.cfg.RaftAdvertisedHost, p.told.Host)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (n *Node) endpoint(l *config.Listener) *listener.Endpoint {
 
 // logPorts says for each listener where it listens and which address its clients are told.
 func (n *Node) logPorts() {
-	for _, p := range n.ports {
+	for _, p := range n.net.ports {
 		about := []any{"listener", p.Name, "protocol", p.Protocol.String(), "listening", p.bound.Addr().String()}
 		if !p.public {
 			n.log.Warn("listener is missing from advertised.listeners; its clients will find no broker", about...)
@@ -110,7 +110,7 @@ func (n *Node) registeredListeners() []metadata.Listener {
 		return nil // its ports still serve administrators, and direct other clients to the brokers
 	}
 	var list []metadata.Listener
-	for _, p := range n.ports {
+	for _, p := range n.net.ports {
 		if p.public {
 			list = append(list, metadata.Listener{Name: p.Name, Host: p.told.Host, Port: p.told.Port, SecurityProtocol: int16(p.Protocol)})
 		}

@@ -16,7 +16,7 @@ func TestListenersInTheLog(t *testing.T) {
 		"listener.security.protocol.map", "OUTSIDE:PLAINTEXT,PRIVATE:PLAINTEXT", "advertised.listeners", "PLAINTEXT://:1,OUTSIDE://broker.invalid:2")
 	var bound []string
 	log := logOf(t, cfg, func(n *Node) {
-		for _, p := range n.ports {
+		for _, p := range n.net.ports {
 			bound = append(bound, p.bound.Addr().String())
 		}
 	})
@@ -36,7 +36,7 @@ func TestListeners(t *testing.T) {
 	cfg := settings(t, "kafka.port", "", "listeners", "PLAINTEXT://127.0.0.1:0,INSIDE://127.0.0.1:0,PRIVATE://127.0.0.1:0",
 		"listener.security.protocol.map", "INSIDE:PLAINTEXT,PRIVATE:PLAINTEXT", "inter.broker.listener.name", "INSIDE")
 	if err := runUntilReady(t, cfg, func(n *Node) {
-		for i, p := range n.ports {
+		for i, p := range n.net.ports {
 			at := p.bound.Addr().String()
 			cl, err := kgo.NewClient(kgo.SeedBrokers(at), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))
 			if err != nil {
@@ -55,8 +55,8 @@ func TestListeners(t *testing.T) {
 			}
 			cl.Close()
 		}
-		if n.advertised != n.ports[1].told {
-			t.Errorf("other nodes are told %s, want the address of INSIDE", n.advertised.Addr())
+		if n.net.advertised != n.net.ports[1].told {
+			t.Errorf("other nodes are told %s, want the address of INSIDE", n.net.advertised.Addr())
 		}
 		var names []string
 		for _, l := range n.Image().Broker(1).Listeners {

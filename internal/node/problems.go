@@ -13,28 +13,12 @@ import (
 
 // problems returns what this node's components report, for /healthz and "cluster status".
 func (n *Node) problems() (all []problem.Problem) {
-	for _, source := range []problem.Source{
-		n.disk,
-		n.originals,
-		n.cluster,
-		n.replicas,
-		n.repairer,
-		n.fetchers,
-		n.deadLetters,
-		n.shares,
-		n.shareState,
-		n.backup,
-		n.schemas,
-		n.externalSchemas,
-		n.mirrorService,
-		n.mirrorSources,
-	} {
-		all = append(all, source.Problems()...)
+	for _, c := range n.life.components {
+		if c.problems != nil {
+			all = append(all, c.problems()...)
+		}
 	}
-	if n.restores != nil {
-		all = append(all, n.restores.Problems()...)
-	}
-	return append(all, n.tierProblems()...)
+	return all
 }
 
 // problemChecks returns a health check for each kind of problem.

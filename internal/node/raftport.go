@@ -29,7 +29,7 @@ func (n *Node) secureRaft() error {
 			})
 		}
 	}
-	n.raft = &rpc.Security{TLS: keeper.Server, Optional: n.cfg.RaftTLSOptional, ChecksHost: keeper.ChecksHost}
+	n.net.raft = &rpc.Security{TLS: keeper.Server, Optional: n.cfg.RaftTLSOptional, ChecksHost: keeper.ChecksHost}
 	return nil
 }
 
@@ -42,23 +42,23 @@ func (n *Node) logRaftPort() {
 	host, _, _ := net.SplitHostPort(addr)
 	ip := net.ParseIP(host)
 	switch {
-	case n.raft == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()):
+	case n.net.raft == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()):
 		n.log.Warn("plaintext Raft port; anyone who can reach it has full control of the cluster", "raft", addr,
 			"advice", "keep it on a private network, or enable TLS; see docs/operations/security.md")
-	case n.raft == nil:
-	case n.raft.Optional:
+	case n.net.raft == nil:
+	case n.net.raft.Optional:
 		n.log.Warn("optional TLS on the Raft port; anyone who can reach it can act as a node", "raft", addr,
 			"advice", "remove raft.ssl.optional when every node uses TLS")
 	}
-	if n.raft == nil {
+	if n.net.raft == nil {
 		return
 	}
-	if !n.raft.ChecksHost() {
+	if !n.net.raft.ChecksHost() {
 		n.log.Warn("host name verification is disabled on the Raft port; any server certificate from its CA can act as a node", "raft", addr,
 			"advice", "set listener.name.raft.ssl.endpoint.identification.algorithm=https unless the CA issues certificates to nodes only")
-	} else if err := wrongHost(n.raft.TLS(), n.raftHost); err != nil {
+	} else if err := wrongHost(n.net.raft.TLS(), n.net.raftHost); err != nil {
 		n.log.Warn("certificate of the Raft port does not match the advertised host",
-			"host", n.raftHost, "error", err, "advice", "issue a certificate for that host, or advertise another host in advertised.listeners; "+
+			"host", n.net.raftHost, "error", err, "advice", "issue a certificate for that host, or advertise another host in advertised.listeners; "+
 				"otherwise nodes reject this one unless their peers list a host that the certificate covers")
 	}
 }

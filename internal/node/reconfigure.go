@@ -76,7 +76,7 @@ func (r *reconfigurer) set(img *metadata.Image, own string, nodes int) {
 	n.replicas.Reconfigure()
 	n.replicas.SetLinger(n.live.Config().LogFlushLinger)
 	n.cluster.SetNewNodes(n.live.Config().NewNodes())
-	chans.Signal(n.certificates)
+	chans.Signal(n.net.certificates)
 	if first {
 		for _, v := range n.live.Overruled() {
 			n.log.Warn("static property is overridden by the cluster's configuration",

@@ -29,7 +29,7 @@ func (n *Node) newRegistrationNotes() *registrationNotes {
 		save: func(r datadir.Registration) error {
 			return n.disk.reserve.Room(func() error { return datadir.SaveRegistration(n.dir.fs, n.dir.path, r) })
 		},
-		incarnation: n.incarnation, log: n.log, refused: make(chan struct{}, 1), saving: make(chan struct{}, 1), latest: n.dir.registered,
+		incarnation: n.life.incarnation, log: n.log, refused: make(chan struct{}, 1), saving: make(chan struct{}, 1), latest: n.dir.registered,
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
@@ -30,8 +31,12 @@ import (
 // registrySegmentBytes holds the largest batch of __schema_registry.
 const registrySegmentBytes = 16 << 20
 
-// registryPorts are the bound registry.listeners. The zero value has none.
-type registryPorts struct {
+// schemaRegistry has the components of the schema registry. Only a node with registry.listeners has a server.
+type schemaRegistry struct {
+	schemas   *binding.Schemas
+	external  *external.Guard
+	validator *validation.Validator
+
 	listeners []net.Listener // in the order of the configuration
 	tokens    *oauth.Checker // nil without an identity provider
 	server    *registry.Server
@@ -73,31 +78,32 @@ func (n *Node) buildRegistry() {
 	})
 	level, _ := schema.ParseLevel(c.RegistryCompatibility) // the configuration has checked it
 	var api *registry.API
-	n.schemas = binding.NewSchemas(o, binding.SchemaOptions{
+	n.registry.schemas = binding.NewSchemas(o, binding.SchemaOptions{
 		MaxBytes: c.RegistryMaxBytes, Level: level, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
 		Serve: func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
 			return api.Serve(ctx, req)
 		},
 	})
-	n.externalSchemas = external.New(external.Options{
+	n.registry.external = external.New(external.Options{
 		Topic: c.RegistryExternalTopic, MaxBytes: c.RegistryMaxBytes, Listens: listens,
-		Served: n.schemas.Served, Source: leaderReads{n}, Logger: o.Logger,
+		Served: n.registry.schemas.Served, Source: leaderReads{n}, Logger: o.Logger,
 	})
 	api = registry.NewAPI(registry.APIOptions{
-		Store: n.schemas, ClusterID: n.cluster.ClusterID, Version: n.env.Version, Audit: n.audit,
-		Admit: n.externalSchemas.Admit, RequireLevel: n.requireRegistryLevel,
+		Store: n.registry.schemas, ClusterID: n.cluster.ClusterID, Version: n.env.Version, Audit: n.audit,
+		Admit: n.registry.external.Admit, RequireLevel: n.requireRegistryLevel,
 		ACLs: func() *acl.Set { return n.cluster.Image().ACLs() },
 		Denied: func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
 			n.broker.Refused(who, op, on, name, rule)
 		},
 	})
-	schemarpc.Register(n.cluster, n.schemas.Local())
+	schemarpc.Register(n.cluster, n.registry.schemas.Local())
+	n.registry.validator = validation.New(n.registry.schemas, o.Logger, n.env.Registry)
 	n.registry.ready = make(chan struct{})
 	if !listens {
 		return
 	}
 	front := registry.Options{
-		Call: n.schemas.Call, Authorization: n.rights, Ready: n.registry.ready, Timeout: c.RegistryRequestTimeout,
+		Call: n.registry.schemas.Call, Authorization: n.authorization, Ready: n.registry.ready, Timeout: c.RegistryRequestTimeout,
 		Logger: o.Logger, Registerer: n.env.Registry,
 		CORS: registry.CORS{
 			Origins: c.RegistryAllowedOrigins, Methods: c.RegistryAllowedMethods,
@@ -118,8 +124,23 @@ func (n *Node) requireRegistryLevel(what string) error {
 	return nil
 }
 
-// startRegistry serves the listeners. Requests wait until the node is ready.
-func (n *Node) startRegistry() {
+// components serves the listeners from the first stage on. Requests wait until the node is ready.
+func (r *schemaRegistry) components() []component {
+	list := []component{
+		{name: "schemas", stage: recovered, run: r.schemas.Run, images: r.schemas, problems: r.schemas.Problems},
+		{name: "external schemas", stage: recovered, run: r.external.Run, images: r.external, problems: r.external.Problems},
+		{name: "schema validation", stage: recovered, run: r.validator.Run},
+	}
+	if r.tokens != nil {
+		list = append(list, component{name: "OAuth key refresh", run: r.tokens.Run})
+	}
+	if r.server != nil {
+		list = append(list, component{name: "schema registry", run: func(ctx context.Context) error { return r.server.Run(ctx, r.listeners...) }})
+	}
+	return list
+}
+
+func (n *Node) logRegistryPorts() {
 	r := &n.registry
 	if r.server == nil {
 		return
@@ -131,10 +152,6 @@ func (n *Node) startRegistry() {
 			n.log.Warn("schema registry receives passwords in plaintext", "registry", addr, "advice", "use https in registry.listeners")
 		}
 	}
-	if r.tokens != nil {
-		n.parts.start("OAuth key refresh", r.tokens.Run)
-	}
-	n.parts.start("schema registry", func(ctx context.Context) error { return r.server.Run(ctx, r.listeners...) })
 }
 
 // authenticateForRegistry implements registry.Options.Authenticate.

@@ -61,17 +61,17 @@ func (n *Node) buildArchive(own objectstore.Store) {
 		if store, release, err := n.openStore(from, n.env.RestoreStore); err != nil {
 			n.log.Warn("cannot open the source of the restore", "error", err)
 		} else {
-			o.Source, o.Location, n.releaseStores = store, from.Location(), append(n.releaseStores, release)
+			o.Source, o.Location, n.stores.releases = store, from.Location(), append(n.stores.releases, release)
 		}
 	}
-	n.archive = source.New(o)
+	n.stores.archive = source.New(o)
 }
 
 func (n *Node) sourceProblems() []problem.Problem {
-	if n.archive == nil {
+	if n.stores.archive == nil {
 		return nil
 	}
-	if err := n.archive.Check(); err != nil {
+	if err := n.stores.archive.Check(); err != nil {
 		return []problem.Problem{{Kind: problem.ObjectStore, Message: fmt.Sprintf("on node %d, %v", n.cfg.NodeID, err)}}
 	}
 	return nil
@@ -84,7 +84,7 @@ func (n *Node) logRestore() {
 	case !n.dir.fresh:
 	case origin == nil && n.cfg.Restore.Source.URL != "":
 		n.log.Warn("ignoring restore.from, because this node has joined an existing cluster")
-	case origin != nil && n.rights == nil && img.ACLs().Len() > 0:
+	case origin != nil && n.authorization == nil && img.ACLs().Len() > 0:
 		n.log.Warn("restored ACLs are not enforced, because this node has no authorizer", "advice", "set authorizer.class.name as on the source")
 	}
 }

@@ -2,20 +2,20 @@ package node
 
 import "github.com/chronik-stream/chronik/internal/telemetry"
 
-// buildTelemetry creates the parts that collect client metrics, if a collector is configured.
-func (n *Node) buildTelemetry() (err error) {
+// newTelemetry creates the components that collect client metrics. It returns none unless a collector is configured.
+func (n *Node) newTelemetry() (*telemetry.Receiver, []component, error) {
 	c := n.cfg
 	if c.TelemetryURL == "" {
-		return nil
+		return nil, nil, nil
 	}
 	log := n.loggers.Logger("telemetry")
-	if n.forwarder, err = telemetry.NewForwarder(c.TelemetryURL, c.TelemetryAuthorization, log, n.env.Registry); err != nil {
-		return err
+	forwarder, err := telemetry.NewForwarder(c.TelemetryURL, c.TelemetryAuthorization, log, n.env.Registry)
+	if err != nil {
+		return nil, nil, err
 	}
-	n.telemetry = telemetry.NewReceiver(telemetry.Options{
+	receiver := telemetry.NewReceiver(telemetry.Options{
 		NodeID: c.NodeID, MaxBytes: int(c.TelemetryMaxBytes), Delta: c.TelemetryDelta,
-		Export: n.forwarder.Export, Logger: log, Registerer: n.env.Registry,
+		Export: forwarder.Export, Logger: log, Registerer: n.env.Registry,
 	})
-	n.cluster.Subscribe(n.telemetry)
-	return nil
+	return receiver, []component{{name: "telemetry", run: forwarder.Run, images: receiver}}, nil
 }

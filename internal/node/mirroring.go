@@ -1,0 +1,88 @@
+package node
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/fetch"
+	"github.com/chronik-stream/chronik/internal/mirror/metasync"
+	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
+	"github.com/chronik-stream/chronik/internal/mirror/service"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// mirroring has the components of cluster mirroring.
+type mirroring struct {
+	sources  *source.Sources
+	records  *fetch.Manager
+	metadata *metasync.Syncer
+	nodes    *mirrorrpc.Gatherer
+	service  *service.Service
+}
+
+func (n *Node) buildMirroring() {
+	n.mirrors.sources = n.newMirrorSources()
+	n.buildMirrorFetch()
+	n.buildMirrorSync()
+	n.buildMirrorService()
+}
+
+func (m *mirroring) components() []component {
+	return []component{
+		{problems: m.service.Problems, interrupt: m.service.Close},
+		{name: "mirror sources", stage: recovered, run: m.sources.Run, problems: m.sources.Problems},
+		{name: "mirrored partitions", stage: unfenced, run: m.records.Run, images: m.records},
+		{name: "mirror metadata", stage: unfenced, run: m.metadata.Run, images: m.metadata},
+	}
+}
+
+func (n *Node) newMirrorSources() *source.Sources {
+	return source.New(source.Options{
+		NodeID: n.cfg.NodeID, Locate: n.cfg.MirrorSourceFile, ReadFile: n.readStore, Environ: os.Environ(),
+		Dial: n.env.DialSource, Logger: n.loggers.Logger("mirror"),
+	})
+}
+
+func (n *Node) buildMirrorFetch() {
+	n.mirrors.records = fetch.New(fetch.Options{
+		NodeID: n.cfg.NodeID, Cluster: n.cluster, Replicas: n.replicas, Sources: n.mirrors.sources, Memory: n.memory,
+		RewindOffsets: func(ctx context.Context) error { return n.mirrors.nodes.RewindOffsets(ctx, n.cluster.Image()) },
+		Registerer:    n.env.Registry, Clock: n.env.Clock, Logger: n.loggers.Logger("mirror"),
+	})
+}
+
+// buildMirrorSync creates the part that copies the metadata of mirrors, and its calls between nodes.
+func (n *Node) buildMirrorSync() {
+	n.mirrors.nodes = mirrorrpc.New(n.cfg.NodeID, n.cluster, mirrorrpc.Local{
+		Partitions:  func(mirror string) []*mirrorv1.PartitionStatus { return n.mirrors.records.Status(mirror) },
+		Sync:        func(mirror string) *mirrorv1.SyncStatus { return n.mirrors.metadata.Status(mirror) },
+		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets,
+	})
+	n.mirrors.metadata = metasync.New(metasync.Options{
+		NodeID: n.cfg.NodeID, Client: n.mirrors.sources.Client, Nodes: n.mirrors.nodes, Submit: n.cluster.Submit,
+		CreateOffsetsTopic: func(ctx context.Context) (*metadata.Topic, error) {
+			return binding.CreateTopic(ctx, n.cluster, n.groups.NewTopic())
+		},
+		Interval:     func() time.Duration { return n.live.Config().MirrorSyncInterval },
+		EnforcesACLs: n.authorization != nil,
+		Clock:        n.env.Clock, Logger: n.loggers.Logger("mirror"),
+	})
+}
+
+// buildMirrorService creates the part that administers mirrors.
+func (n *Node) buildMirrorService() {
+	n.mirrors.service = service.New(service.Options{
+		NodeID: n.cfg.NodeID, Cluster: n.cluster, Sources: n.mirrors.sources, Resolve: n.live.Topic,
+		Local: func(mirror string) *mirrorv1.StatusResponse {
+			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
+		},
+		Gather: n.mirrors.nodes.Status,
+		Clock:  n.env.Clock, Registerer: n.env.Registry,
+	})
+	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())
+}
