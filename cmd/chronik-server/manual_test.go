@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 )
 
 // The README's headline figures are copies of results in docs/benchmarks.md.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )

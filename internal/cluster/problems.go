@@ -1,6 +1,6 @@
 package cluster
 
-import "github.com/chronik-stream/chronik/internal/problem"
+import "github.com/chronik-stream/chronik/internal/platform/problem"
 
 // Problems implements problem.Source. Only the controller reports problems, except for those of a Seeder.
 func (c *Cluster) Problems() (problems []problem.Problem) {

@@ -6,7 +6,7 @@ import (
 	"net"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/text"
-	"github.com/chronik-stream/chronik/internal/problem"
 )
 
 // originalsCheck is the interval at which Kafka's files are measured, or their removal is retried.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/admin"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 )
 
 // problems returns what this node's components report, for /healthz and "cluster status".

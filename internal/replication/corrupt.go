@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"

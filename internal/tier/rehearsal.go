@@ -7,7 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 )
 
 // The rehearsal of a restore has no store, or may only read it. Such a cluster serves the tiered records from the

@@ -3,7 +3,7 @@ package wire
 import (
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 

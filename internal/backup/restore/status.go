@@ -8,7 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )

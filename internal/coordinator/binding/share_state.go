@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"

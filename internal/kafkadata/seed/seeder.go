@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 

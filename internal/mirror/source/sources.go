@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config/properties"
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 )
 
 const (

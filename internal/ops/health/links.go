@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 )
 
 // brokenLinks returns each link once, lower id first. lost holds the report of each node. A peer that this

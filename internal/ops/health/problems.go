@@ -1,6 +1,6 @@
 package health
 
-import "github.com/chronik-stream/chronik/internal/problem"
+import "github.com/chronik-stream/chronik/internal/platform/problem"
 
 // fail adds problems that the check has detected itself.
 func (s *Status) fail(messages ...string) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/problem"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 )
 
 func TestOnlyRemoteProblemsAreTolerated(t *testing.T) {

@@ -1,6 +1,6 @@
 package deadletter
 
-import "github.com/chronik-stream/chronik/internal/problem"
+import "github.com/chronik-stream/chronik/internal/platform/problem"
 
 // Problems implements problem.Source.
 func (w *Writer) Problems() (problems []problem.Problem) {

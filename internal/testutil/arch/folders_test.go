@@ -11,7 +11,7 @@ import (
 // from folders of lower layers.
 var layers = [][]string{
 	{"platform"},
-	{"delivery", "objectstore", "problem", "record", "schema", "security"},
+	{"delivery", "objectstore", "record", "schema", "security"},
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
 	{"peeroffsets", "quota", "raftrpc", "replica", "sasl", "telemetry"},
 	{"controller", "coordinator", "ops", "replication", "tier"},
