@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/share/sharelag"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"
+	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/replication/repair"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/peeroffsets"
+	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 )
 
 // shardTimeout is how long a scrape waits for the shards of groups. Groups of shards that have not answered are left out.

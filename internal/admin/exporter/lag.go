@@ -5,7 +5,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/peeroffsets"
+	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 )
 
 // The lag in this file is the lag of "group describe". Unlike kafka_exporter's, it covers every partition of the topics

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/peeroffsets"
+	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 )
 
 // ErrNoLeader reports that the high watermark of a partition is unknown.
