@@ -1,6 +1,6 @@
 package node
 
-import "github.com/chronik-stream/chronik/internal/telemetry"
+import "github.com/chronik-stream/chronik/internal/broker/telemetry"
 
 // newTelemetry creates the components that collect client metrics. It returns none unless a collector is configured.
 func (n *Node) newTelemetry() (*telemetry.Receiver, []component, error) {

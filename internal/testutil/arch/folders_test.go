@@ -13,7 +13,7 @@ var layers = [][]string{
 	{"platform"},
 	{"delivery", "objectstore", "record", "schema", "security"},
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
-	{"quota", "raftrpc", "replica", "sasl", "telemetry"},
+	{"quota", "raftrpc", "replica", "sasl"},
 	{"controller", "coordinator", "ops", "replication", "tier"},
 	{"backup", "cluster", "console", "kafkadata", "mirror", "share"},
 	{"admin", "broker", "registry"},
