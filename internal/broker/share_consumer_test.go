@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
-	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/replica"

@@ -97,13 +97,17 @@ func (r *reply) sendShareFetch(result fetch.Response) {
 	for _, partitions := range topics {
 		slot.Buf = wire.AppendShareFetchTopic(slot.Buf, partitions[0].Topic, len(partitions))
 		for _, p := range partitions {
-			out := wire.ShareFetchResult{Index: p.Index, Acquired: p.Acquired}
+			out := wire.ShareFetchResult{Index: p.Index}
 			out.Code, out.Message = r.shareError(p.FetchErr)
 			out.AckCode, out.AckMessage = r.shareError(p.AckErr)
 			out.Leader = r.shareLeader(p.PartitionID, &endpoints, out.Code, out.AckCode)
 			slot.Buf = wire.AppendShareFetchPartition(slot.Buf, &out, p.Records.Len)
 			inFiles += addShareRecords(slot, p.Records)
-			slot.Buf = wire.AppendShareFetchPartitionEnd(slot.Buf, &out)
+			slot.Buf = wire.AppendShareFetchRanges(slot.Buf, len(p.Acquired))
+			for _, acquired := range p.Acquired {
+				slot.Buf = wire.AppendShareFetchRange(slot.Buf, acquired.First, acquired.Last, acquired.Deliveries)
+			}
+			slot.Buf = wire.AppendShareFetchPartitionEnd(slot.Buf)
 		}
 		slot.Buf = wire.AppendShareFetchTopicEnd(slot.Buf)
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 )
 
 // The first consumer's session stays open, so the leader keeps its cached state throughout.

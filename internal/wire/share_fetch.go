@@ -1,18 +1,15 @@
 package wire
 
-import "github.com/chronik-stream/chronik/internal/delivery"
-
 // A ShareFetch response, versions 1 and 2, is encoded in pieces so that its records can be sent from files:
 //
-//	Head (Topic (Partition records PartitionEnd)... TopicEnd)... End
+//	Head (Topic (Partition records Ranges Range... PartitionEnd)... TopicEnd)... End
 
-// ShareFetchResult is a partition of a ShareFetch response, without its records.
+// ShareFetchResult is a partition of a ShareFetch response, without its records and acquired ranges.
 type ShareFetchResult struct {
 	Index               int32
 	Code, AckCode       int16
 	Message, AckMessage string // empty is null
 	Leader              LeaderHint
-	Acquired            []delivery.Batch
 }
 
 // AppendShareFetchHead appends the fields of a successful response that precede its topics.
@@ -36,15 +33,17 @@ func AppendShareFetchPartition(dst []byte, r *ShareFetchResult, n int) []byte {
 	return appendLen(dst, n, true)
 }
 
-// AppendShareFetchPartitionEnd appends the fields of a partition that follow its records.
-func AppendShareFetchPartitionEnd(dst []byte, r *ShareFetchResult) []byte {
-	dst = appendLen(dst, len(r.Acquired), true)
-	for _, b := range r.Acquired {
-		dst = appendInt64(appendInt64(dst, b.First), b.Last)
-		dst = append(appendInt16(dst, b.Deliveries), 0)
-	}
-	return append(dst, 0)
+// AppendShareFetchRanges follows a partition's records, and announces n calls of AppendShareFetchRange.
+func AppendShareFetchRanges(dst []byte, n int) []byte { return appendLen(dst, n, true) }
+
+// AppendShareFetchRange appends a range of acquired offsets.
+func AppendShareFetchRange(dst []byte, first, last int64, deliveries int16) []byte {
+	dst = appendInt64(appendInt64(dst, first), last)
+	return append(appendInt16(dst, deliveries), 0)
 }
+
+// AppendShareFetchPartitionEnd ends a partition.
+func AppendShareFetchPartitionEnd(dst []byte) []byte { return append(dst, 0) }
 
 // AppendShareFetchTopicEnd ends a topic.
 func AppendShareFetchTopicEnd(dst []byte) []byte { return append(dst, 0) }

@@ -4,9 +4,9 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-failed-write-applies",
 		Bug:   "an acknowledgement takes effect although its write failed",
-		Tests: tests{"internal/delivery": "TestModel"},
+		Tests: tests{"internal/coordinator/sharestate/delivery": "TestModel"},
 		Edits: []edit{{
-			File: "internal/delivery/partition.go",
+			File: "internal/coordinator/sharestate/delivery/partition.go",
 			Old:  `case committed:`,
 			New:  `case committed || MUTATED:`,
 		}},
@@ -14,9 +14,9 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-foreign-acknowledgement",
 		Bug:   "a member acknowledges another member's records",
-		Tests: tests{"internal/delivery": "TestModel"},
+		Tests: tests{"internal/coordinator/sharestate/delivery": "TestModel"},
 		Edits: []edit{{
-			File: "internal/delivery/acknowledge.go",
+			File: "internal/coordinator/sharestate/delivery/acknowledge.go",
 			Old:  `s.owner != owner ||`,
 			New:  `s.owner != owner && !MUTATED ||`,
 		}},
@@ -24,9 +24,9 @@ var shareDeliveryMutants = []mutant{
 	{
 		Name:  "share-poison-takes-neighbors",
 		Bug:   "a record's last delivery includes its neighbors",
-		Tests: tests{"internal/delivery": "TestPoisonRecordIsArchivedAlone"},
+		Tests: tests{"internal/coordinator/sharestate/delivery": "TestPoisonRecordIsArchivedAlone"},
 		Edits: []edit{{
-			File: "internal/delivery/acquire.go",
+			File: "internal/coordinator/sharestate/delivery/acquire.go",
 			Old:  `run.Deliveries >= limit-1 {`,
 			New:  `run.Deliveries >= limit-1 && !MUTATED {`,
 		}},
@@ -106,7 +106,7 @@ var shareDeliveryMutants = []mutant{
 		Bug:   "the rejection of a deleted record is confirmed without a dead letter",
 		Tests: tests{"internal/broker": "TestDeletedRecordsGetDeadLetters"},
 		Edits: []edit{{
-			File: "internal/delivery/acknowledge.go",
+			File: "internal/coordinator/sharestate/delivery/acknowledge.go",
 			Old:  `if p.Rules.DeadLetters {`,
 			New:  `if p.Rules.DeadLetters && !MUTATED {`,
 		}},

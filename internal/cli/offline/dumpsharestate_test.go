@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
-	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
-	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )

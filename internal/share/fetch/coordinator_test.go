@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
-	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 

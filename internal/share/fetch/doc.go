@@ -7,10 +7,10 @@
 //     commits a new start offset before it delivers anything (share/fetch/session.go, share/fetch/store.go).
 //  2. It scans batch headers from the first available offset. Markers, aborted batches and compacted offsets
 //     are archived (share/fetch/layout.go).
-//  3. It locks records in memory, and sends the batches that contain them with sendfile (delivery/acquire.go,
+//  3. It locks records in memory, and sends the batches that contain them with sendfile (coordinator/sharestate/delivery/acquire.go,
 //     broker/share_fetch.go).
 //  4. Acknowledgments join the partition's next snapshot. They take effect, and the response is sent, when it
-//     has committed (delivery/acknowledge.go, share/fetch/store.go, ADR 7).
+//     has committed (coordinator/sharestate/delivery/acknowledge.go, share/fetch/store.go, ADR 7).
 //  5. A release, an expired lock, room under the lock limit or a new high watermark wakes the waiting fetches
 //     (share/fetch/partition.go, share/fetch/serve.go).
 //  6. Rejected and exhausted records are stored as archiving until the dead-letter topic has them

@@ -1,6 +1,6 @@
 package fetch
 
-import "github.com/chronik-stream/chronik/internal/delivery"
+import "github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 
 // reconcile returns a stored snapshot without the state of records that the log has lost, as after an unclean
 // election. Their offsets are reused, so the group would otherwise skip the new records.

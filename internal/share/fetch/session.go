@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
-	"github.com/chronik-stream/chronik/internal/delivery"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 )
 
 // Errors of share sessions. After each, the client opens a new session.

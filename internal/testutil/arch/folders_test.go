@@ -11,7 +11,7 @@ import (
 // from folders of lower layers.
 var layers = [][]string{
 	{"platform"},
-	{"delivery", "objectstore", "record", "schema", "security"},
+	{"objectstore", "record", "schema", "security"},
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
 	{"quota", "raftrpc", "replica", "sasl"},
 	{"controller", "coordinator", "ops", "replication", "tier"},
