@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/admin/exporter"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp/exporter"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/share/sharelag"

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/ops"
 )
 
@@ -97,7 +97,7 @@ func advertisedHosts(ctx context.Context, cfg *config.Config) (hosts []string) {
 	return hosts
 }
 
-func healthResult(report *admin.Report) command.Result {
+func healthResult(report *adminhttp.Report) command.Result {
 	state := map[bool]string{true: "ok", false: "failed"}
 	r := command.Result{Value: report, Table: func(t *command.Table) {
 		t.Line("%s: %s", report.Endpoint, state[report.OK])

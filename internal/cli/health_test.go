@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
@@ -19,16 +19,16 @@ func TestHealthOfASecuredPort(t *testing.T) {
 	ca := certstest.New(t, "ca")
 	s := &secured{t: t, dir: t.TempDir()}
 	pair := ca.Node(1, "node-1.example.com").Pair(t)
-	well := []admin.Check{{Name: "all", Run: func(context.Context) error { return nil }}}
-	server, err := admin.New(admin.Options{
+	well := []adminhttp.Check{{Name: "all", Run: func(context.Context) error { return nil }}}
+	server, err := adminhttp.New(adminhttp.Options{
 		Addr: "127.0.0.1:0", Live: well, Ready: well, Health: well, Gatherer: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
 		TLS: func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{pair}} },
 		Admit: func(r *http.Request, _ bool) error {
 			switch user, password, _ := r.BasicAuth(); {
 			case password != "b":
-				return admin.ErrLogin
+				return adminhttp.ErrLogin
 			case user != "ada":
-				return admin.ErrForbidden
+				return adminhttp.ErrForbidden
 			}
 			return nil
 		},

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
@@ -58,12 +58,12 @@ func (n *Node) admit(r *http.Request, profiles bool) error {
 			return nil
 		}
 		n.broker.Refused(who, acl.All, acl.Cluster, acl.ClusterName, "profiles are for super users")
-		return fmt.Errorf("%w: only super.users may read profiles", admin.ErrForbidden)
+		return fmt.Errorf("%w: only super.users may read profiles", adminhttp.ErrForbidden)
 	}
 	allowed, rule := n.authorization.Authorizer(n.cluster.Image().ACLs()).Explain(subject, acl.Describe, acl.Cluster, acl.ClusterName)
 	if !allowed {
 		n.broker.Refused(who, acl.Describe, acl.Cluster, acl.ClusterName, rule)
-		return fmt.Errorf("%w: DESCRIBE permission on the cluster is required", admin.ErrForbidden)
+		return fmt.Errorf("%w: DESCRIBE permission on the cluster is required", adminhttp.ErrForbidden)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (n *Node) identify(r *http.Request, who *audit.Who) (err error) {
 				return err
 			}
 		}
-		return admin.ErrLogin
+		return adminhttp.ErrLogin
 	}
 	who.User = user
 	err = n.broker.AuthenticatePassword(r.Context(), &broker.Authentication{
@@ -94,7 +94,7 @@ func (n *Node) identify(r *http.Request, who *audit.Who) (err error) {
 		if n.cluster.Image().ClusterID() == "" {
 			return errStarting
 		}
-		return fmt.Errorf("%w; %w", err, admin.ErrLogin)
+		return fmt.Errorf("%w; %w", err, adminhttp.ErrLogin)
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/rpc"
 )
@@ -16,7 +16,7 @@ import (
 // As with the other ports, * is every address of the machine.
 func TestAdminPortAtEveryAddress(t *testing.T) {
 	n := &Node{cfg: settings(t, "admin.addr", "*:0"), loggers: logging.Of(slog.New(slog.DiscardHandler)), env: Env{Network: rpc.TCP{}}}
-	s, err := admin.New(n.adminOptions(t.Context()))
+	s, err := adminhttp.New(n.adminOptions(t.Context()))
 	if err != nil {
 		t.Fatal(err)
 	}

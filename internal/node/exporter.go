@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/chronik-stream/chronik/internal/admin/exporter"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp/exporter"
 	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/share/sharelag"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"

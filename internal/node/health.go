@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -56,8 +56,8 @@ func (n *Node) health() cluster.Health {
 
 // readiness returns the checks of this node alone: a kubelet must not take a node out of service because another one is
 // down.
-func (n *Node) readiness() []admin.Check {
-	checks := []admin.Check{{Name: "start", Run: func(context.Context) error {
+func (n *Node) readiness() []adminhttp.Check {
+	checks := []adminhttp.Check{{Name: "start", Run: func(context.Context) error {
 		if p := n.life.phase.Load(); *p != "" {
 			return fmt.Errorf("waiting until %s", *p)
 		}
@@ -67,16 +67,16 @@ func (n *Node) readiness() []admin.Check {
 	for _, name := range []string{"cluster-formed", "metadata-image", "broker-unfenced"} {
 		checks = append(checks, n.clusterCheck(name))
 	}
-	return append(checks, admin.Check{Name: "storage", Run: func(context.Context) error { return n.storageError() }}, n.diskCheck())
+	return append(checks, adminhttp.Check{Name: "storage", Run: func(context.Context) error { return n.storageError() }}, n.diskCheck())
 }
 
 // diskCheck fails when the disk has not answered for half of disk.stall.timeout.ms.
-func (n *Node) diskCheck() admin.Check {
-	return admin.Check{Name: "disk", Run: func(context.Context) error { return n.watch.Err() }}
+func (n *Node) diskCheck() adminhttp.Check {
+	return adminhttp.Check{Name: "disk", Run: func(context.Context) error { return n.watch.Err() }}
 }
 
-func (n *Node) clusterCheck(name string) admin.Check {
-	return admin.Check{Name: name, Run: func(context.Context) error {
+func (n *Node) clusterCheck(name string) adminhttp.Check {
+	return adminhttp.Check{Name: name, Run: func(context.Context) error {
 		for _, c := range n.cluster.Checks() {
 			if c.Name == name {
 				return c.Run()
@@ -87,7 +87,7 @@ func (n *Node) clusterCheck(name string) admin.Check {
 }
 
 // clusterHealth returns the checks of the whole cluster as this node sees it, for operators and alerts.
-func (n *Node) clusterHealth() []admin.Check {
+func (n *Node) clusterHealth() []adminhttp.Check {
 	checks := append(n.readiness(), n.clusterCheck("raft-leader"))
 	return append(append(checks, n.problemChecks()...),
 		n.imageCheck("disks", poorDisks),
@@ -98,8 +98,8 @@ func (n *Node) clusterHealth() []admin.Check {
 }
 
 // imageCheck is a check of what the controller says of the cluster. Without one, all may have been well until then, and is not known now.
-func (n *Node) imageCheck(name string, check func(*metadata.Image) error) admin.Check {
-	return admin.Check{Name: name, Run: func(ctx context.Context) error {
+func (n *Node) imageCheck(name string, check func(*metadata.Image) error) adminhttp.Check {
+	return adminhttp.Check{Name: name, Run: func(ctx context.Context) error {
 		err := check(n.cluster.Image())
 		if err == nil && n.clusterCheck("raft-leader").Run(ctx) != nil {
 			return errors.New("unknown without a Raft leader")

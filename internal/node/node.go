@@ -32,13 +32,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -108,7 +108,7 @@ type network struct {
 	advertised   config.Endpoint // of the listener for brokers
 	raft         *rpc.Security   // of the Raft port; nil: it is plaintext
 	raftHost     string          // by which other nodes reach the Raft port
-	admin        *admin.Server
+	admin        *adminhttp.Server
 	adminTLS     func() *tls.Config // nil: plaintext
 }
 
@@ -182,7 +182,7 @@ func (n *Node) bind(ctx context.Context) (err error) {
 	if err := n.loadCertificates(); err != nil {
 		return err
 	}
-	if n.net.admin, err = admin.New(n.adminOptions(ctx)); err != nil {
+	if n.net.admin, err = adminhttp.New(n.adminOptions(ctx)); err != nil {
 		return bindError("admin", n.cfg.AdminAddr, "--admin-addr", "--admin-addr", err)
 	}
 	n.advertise(ctx)

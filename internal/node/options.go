@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/broker/envelope"
 	"github.com/chronik-stream/chronik/internal/broker/telemetry"
@@ -20,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -423,14 +423,14 @@ func limit(v int32) int {
 	return int(v)
 }
 
-func (n *Node) adminOptions(ctx context.Context) admin.Options {
-	return admin.Options{
+func (n *Node) adminOptions(ctx context.Context) adminhttp.Options {
+	return adminhttp.Options{
 		Addr:     n.cfg.AdminListenAddr(),
 		Fallback: n.cfg.AdminFallback(),
 		Listen: func(network, addr string) (net.Listener, error) {
 			return n.listen(ctx, network, addr)
 		},
-		Live:       []admin.Check{{Name: "process", Run: func(context.Context) error { return nil }}, n.diskCheck()},
+		Live:       []adminhttp.Check{{Name: "process", Run: func(context.Context) error { return nil }}, n.diskCheck()},
 		Ready:      n.readiness(),
 		Health:     n.clusterHealth(),
 		SafeToStop: n.safeToStop(),

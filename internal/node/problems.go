@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 )
 
@@ -22,9 +22,9 @@ func (n *Node) problems() (all []problem.Problem) {
 }
 
 // problemChecks returns a health check for each kind of problem.
-func (n *Node) problemChecks() (checks []admin.Check) {
+func (n *Node) problemChecks() (checks []adminhttp.Check) {
 	for _, kind := range problem.Kinds() {
-		checks = append(checks, admin.Check{Name: string(kind), Run: func(context.Context) error {
+		checks = append(checks, adminhttp.Check{Name: string(kind), Run: func(context.Context) error {
 			ofKind := slices.DeleteFunc(n.problems(), func(p problem.Problem) bool { return p.Kind != kind })
 			if failures, _ := problem.Summarize(ofKind); len(failures) > 0 {
 				return errors.New(strings.Join(failures, "; "))

@@ -9,13 +9,13 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
 	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/accept"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/registry"
@@ -163,11 +163,11 @@ func (n *Node) authenticateForRegistry(r *http.Request, who *audit.Who) error {
 	switch _, _, named := r.BasicAuth(); {
 	case err == nil:
 		return nil
-	case named && !errors.Is(err, admin.ErrLogin): // the password could not be checked
+	case named && !errors.Is(err, adminhttp.ErrLogin): // the password could not be checked
 		return err
 	case named:
 		return fmt.Errorf("the user name or the password is wrong; %w", registry.ErrUnauthenticated)
-	case errors.Is(err, admin.ErrLogin):
+	case errors.Is(err, adminhttp.ErrLogin):
 		return registry.ErrUnauthenticated
 	}
 	return fmt.Errorf("the client certificate names no user: %v; %w", err, registry.ErrUnauthenticated)

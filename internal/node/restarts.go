@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 )
 
 // The probes of a rolling restart. They need no authentication, so their messages name no topics.
 
 // safeToStop returns the checks that pass if the cluster can spare this node now.
-func (n *Node) safeToStop() []admin.Check {
-	return []admin.Check{
+func (n *Node) safeToStop() []adminhttp.Check {
+	return []adminhttp.Check{
 		n.clusterCheck("raft-leader"), // without these two, the image may be out of date
 		n.clusterCheck("metadata-image"),
 		n.imageCheck("quorum", func(*metadata.Image) error { return n.cluster.CheckQuorumWithout() }),
@@ -54,7 +54,7 @@ func dependentPartitions(img *metadata.Image, node int32) (lagging, unreplicated
 }
 
 // caughtUp returns the checks that pass if this node is ready and has rejoined its ISRs.
-func (n *Node) caughtUp() []admin.Check {
+func (n *Node) caughtUp() []adminhttp.Check {
 	return append(n.readiness(), n.clusterCheck("raft-leader"), n.imageCheck("replicas", func(img *metadata.Image) error {
 		if behind := replicasBehind(img, n.cfg.NodeID); behind > 0 {
 			return fmt.Errorf("%d replicas of this node are not in sync yet", behind)

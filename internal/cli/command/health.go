@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
@@ -41,7 +41,7 @@ func (a AdminPort) refusal(status int) error {
 }
 
 // Health fetches the report of one endpoint.
-func (a AdminPort) Health(ctx context.Context, endpoint string, exclude ...string) (*admin.Report, error) {
+func (a AdminPort) Health(ctx context.Context, endpoint string, exclude ...string) (*adminhttp.Report, error) {
 	scheme := "http"
 	if a.TLS != nil {
 		scheme = "https"
@@ -73,7 +73,7 @@ func (a AdminPort) Health(ctx context.Context, endpoint string, exclude ...strin
 	if resp.StatusCode == http.StatusNotFound {
 		return nil, fmt.Errorf("the server at this address has no /%s; it is an earlier release, or not a Chronik admin port", endpoint)
 	}
-	var report admin.Report
+	var report adminhttp.Report
 	if err := json.Unmarshal(body, &report); err != nil || report.Endpoint != endpoint {
 		return nil, fmt.Errorf("the server at this address is not a Chronik admin port (HTTP %d)", resp.StatusCode)
 	}

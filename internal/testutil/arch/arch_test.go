@@ -52,7 +52,7 @@ var outside = []struct {
 	{"github.com/go-jose/go-jose/", []string{"internal/security/oauth"}},
 	{"github.com/golang-jwt/jwt/", []string{"internal/security/oauth"}},
 	{"github.com/pavlo-v-chernykh/keystore-go/", []string{"internal/security/certs"}},
-	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/admin", "internal/backup/point"}},
+	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/node/adminhttp", "internal/backup/point"}},
 	{"github.com/pierrec/lz4/", []string{"internal/record"}},
 	{"golang.org/x/text/", []string{"internal/platform/text"}},
 	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/platform/socket", "internal/listener", "internal/rpc", "internal/cli"}},

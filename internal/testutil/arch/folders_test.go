@@ -16,7 +16,7 @@ var layers = [][]string{
 	{"quota", "raftrpc", "replica", "sasl"},
 	{"controller", "coordinator", "ops", "replication", "tier"},
 	{"backup", "cluster", "console", "kafkadata", "mirror", "share"},
-	{"admin", "broker", "registry"},
+	{"broker", "registry"},
 	{"node"},
 	{"cli", "testutil"},
 }

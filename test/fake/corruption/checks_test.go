@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -125,7 +125,7 @@ func (t *trial) health(n *testcluster.Node) error {
 	if resp.StatusCode == http.StatusOK {
 		return nil
 	}
-	var report admin.Report
+	var report adminhttp.Report
 	testcluster.Must(t, json.NewDecoder(resp.Body).Decode(&report))
 	var failed []string
 	for _, check := range report.Checks {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/admin"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -61,7 +61,7 @@ func (s *shop) failing(n *testcluster.Node, probe string) string {
 		s.T.Fatal(err)
 	}
 	defer resp.Body.Close()
-	var report admin.Report
+	var report adminhttp.Report
 	if err := json.NewDecoder(resp.Body).Decode(&report); err != nil {
 		s.T.Fatal(err)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/admin"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/ops/health"
@@ -222,7 +222,7 @@ func checkHealthFault(t *testing.T, kind problem.Kind) {
 	n := healthFaults[kind](q)
 	wait.For(t, "the same problem in /healthz and cluster status", func() error {
 		report, err := q.probe(n, "healthz")
-		i := slices.IndexFunc(report.Checks, func(c admin.Result) bool { return c.Name == string(kind) && !c.OK })
+		i := slices.IndexFunc(report.Checks, func(c adminhttp.Result) bool { return c.Name == string(kind) && !c.OK })
 		if i < 0 {
 			return fmt.Errorf("/healthz: %+v, error %v", report, err)
 		}
@@ -261,7 +261,7 @@ func (q *jobQueue) awaitHealthy() {
 	})
 }
 
-func (q *jobQueue) probe(n *testcluster.Node, endpoint string) (report admin.Report, err error) {
+func (q *jobQueue) probe(n *testcluster.Node, endpoint string) (report adminhttp.Report, err error) {
 	web := &http.Client{Transport: &http.Transport{DialContext: q.c.Net.Host(client).DialContext, DisableKeepAlives: true}}
 	resp, err := web.Get("http://" + n.Name + ":9644/" + endpoint + "?format=json")
 	if err != nil {

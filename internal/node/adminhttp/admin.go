@@ -1,4 +1,4 @@
-// Package admin is the HTTP server of a node's admin port. It serves health checks (/livez, /readyz, /healthz), metrics
+// Package adminhttp is the HTTP server of a node's admin port. It serves health checks (/livez, /readyz, /healthz), metrics
 // (/metrics) and profiles (/debug/pprof/). The caller supplies the checks and metrics, so the package depends on no
 // other part of the broker.
 //
@@ -9,7 +9,7 @@
 // They pace a rolling restart.
 //
 // A Server owns its listener and is otherwise immutable.
-package admin
+package adminhttp
 
 import (
 	"context"
