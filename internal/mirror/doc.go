@@ -10,15 +10,15 @@
 //     source's. It also copies configurations, group offsets, ACLs and quotas (package metasync,
 //     controller/mirror_topics.go).
 //  2. Each leader finds the source's leader, and checks the IDs, the last epoch and the last batch. It repeats
-//     that after every error or reconnect (mirror/fetch/verify.go, mirror/history.go).
+//     that after every error or reconnect (mirror/copier/verify.go, mirror/history.go).
 //  3. It fetches as a consumer, and appends the batches unchanged. Followers replicate them as usual
-//     (mirror/fetch/copy.go, replica/copy.go, ADR 12).
+//     (mirror/copier/copy.go, replica/copy.go, ADR 12).
 //  4. Group coordinators store the source's offsets unless the topic is cut over or the group has members. A
 //     promotion copies them once more, and then checks that the source is still idle
 //     (mirror/metasync/promotion.go, coordinator/binding/mirror_offsets.go).
 //  5. A cutover starts a leader epoch of this cluster. The leader aborts the open transactions, and the
 //     controller opens the partition once the ISR has flushed the log (controller/mirror_states.go,
-//     mirror/fetch/report.go).
+//     mirror/copier/report.go).
 //  6. In a failback, each replica truncates its log at the recorded point, has the coordinators rewind later
 //     group offsets to it, and confirms that. Then step 2 follows (replica/mirror.go, controller/mirror.go,
 //     controller/mirror_reports.go).

@@ -7,7 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/mirror/fetch"
+	"github.com/chronik-stream/chronik/internal/mirror/copier"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
 	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	"github.com/chronik-stream/chronik/internal/mirror/service"
@@ -19,7 +19,7 @@ import (
 // mirroring has the components of cluster mirroring.
 type mirroring struct {
 	sources  *source.Sources
-	records  *fetch.Manager
+	records  *copier.Manager
 	metadata *metasync.Syncer
 	nodes    *mirrorrpc.Gatherer
 	service  *service.Service
@@ -49,7 +49,7 @@ func (n *Node) newMirrorSources() *source.Sources {
 }
 
 func (n *Node) buildMirrorFetch() {
-	n.mirrors.records = fetch.New(fetch.Options{
+	n.mirrors.records = copier.New(copier.Options{
 		NodeID: n.cfg.NodeID, Cluster: n.cluster, Replicas: n.replicas, Sources: n.mirrors.sources, Memory: n.memory,
 		RewindOffsets: func(ctx context.Context) error { return n.mirrors.nodes.RewindOffsets(ctx, n.cluster.Image()) },
 		Registerer:    n.env.Registry, Clock: n.env.Clock, Logger: n.loggers.Logger("mirror"),

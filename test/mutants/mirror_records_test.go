@@ -24,9 +24,9 @@ var mirrorRecordMutants = []mutant{
 	{
 		Name:  "mirror-appends-after-silent-reconnect",
 		Bug:   "a mirror appends a response from a new connection without comparing the logs",
-		Tests: tests{"internal/mirror/fetch": "TestAReconnectWithoutAnErrorIsNotTrusted"},
+		Tests: tests{"internal/mirror/copier": "TestAReconnectWithoutAnErrorIsNotTrusted"},
 		Edits: []edit{{
-			File: "internal/mirror/fetch/copy.go",
+			File: "internal/mirror/copier/copy.go",
 			Old:  `if w.client.Connects(w.broker) != connects {`,
 			New:  `if w.client.Connects(w.broker) != connects && !MUTATED {`,
 		}},
@@ -34,9 +34,9 @@ var mirrorRecordMutants = []mutant{
 	{
 		Name:  "mirror-skips-expired-records",
 		Bug:   "a mirror discards its copy and continues at the source's log start, after the source has expired records that were not copied",
-		Tests: tests{"internal/mirror/fetch": "TestALossStopsTheTopicAndKeepsTheCopy"},
+		Tests: tests{"internal/mirror/copier": "TestALossStopsTheTopicAndKeepsTheCopy"},
 		Edits: []edit{{
-			File: "internal/mirror/fetch/copy.go",
+			File: "internal/mirror/copier/copy.go",
 			Old:  `return !begun && sourceStart`,
 			New:  `return (!begun || MUTATED) && sourceStart`,
 		}},
@@ -44,9 +44,9 @@ var mirrorRecordMutants = []mutant{
 	{
 		Name:  "cutover-ignores-the-isr",
 		Bug:   "a mirrored partition accepts writes before its ISR has the copied records",
-		Tests: tests{"internal/mirror/fetch": "TestACutoverWaitsForTheISR"},
+		Tests: tests{"internal/mirror/copier": "TestACutoverWaitsForTheISR"},
 		Edits: []edit{{
-			File: "internal/mirror/fetch/report.go",
+			File: "internal/mirror/copier/report.go",
 			Old:  `if !p.copy.Replicated() {`,
 			New:  `if !p.copy.Replicated() && !MUTATED {`,
 		}},

@@ -1,5 +1,5 @@
 //go:build !synctests
 
-package fetch
+package copier
 
 const synctestsTag = false

@@ -1,4 +1,4 @@
-// Package fetch copies the records of mirrored partitions, and performs a broker's part of cutovers and failbacks.
+// Package copier copies the records of mirrored partitions, and performs a broker's part of cutovers and failbacks.
 //
 // The leader of a partition fetches from the source as an ordinary consumer, and appends the batches unchanged. It
 // stores nothing else: a later leader continues at its log end. Before the first fetch, and after every reconnect or
@@ -9,7 +9,7 @@
 // Run follows the metadata, and a reporter sends the partitions' requests to the controller. Each mirror has a link,
 // which finds the source's leaders and runs a worker for each of them. A partition belongs to its link or to one worker
 // at a time. After any error it returns to the link, so that it delays no other partition.
-package fetch
+package copier
 
 import (
 	"context"
