@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/backup/router"
 	"github.com/chronik-stream/chronik/internal/backup/seed"
-	"github.com/chronik-stream/chronik/internal/backup/source"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
@@ -52,7 +52,7 @@ func (n *Node) loadRestorePoint(ctx context.Context) (*seed.Point, error) {
 
 // buildArchive combines the node's own store, which may be nil, with the source of a restore.
 func (n *Node) buildArchive(own objectstore.Store) {
-	o := source.Options{Own: own, Image: n.cluster.Image}
+	o := router.Options{Own: own, Image: n.cluster.Image}
 	if own != nil { // the source may be in the same store
 		o.Source, o.Location = own, n.cfg.Tiering.Options.Location()
 	}
@@ -64,7 +64,7 @@ func (n *Node) buildArchive(own objectstore.Store) {
 			o.Source, o.Location, n.stores.releases = store, from.Location(), append(n.stores.releases, release)
 		}
 	}
-	n.stores.archive = source.New(o)
+	n.stores.archive = router.New(o)
 }
 
 func (n *Node) sourceProblems() []problem.Problem {

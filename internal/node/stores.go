@@ -8,7 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup"
 	"github.com/chronik-stream/chronik/internal/backup/restore"
-	"github.com/chronik-stream/chronik/internal/backup/source"
+	"github.com/chronik-stream/chronik/internal/backup/router"
 	"github.com/chronik-stream/chronik/internal/broker/envelope"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -21,7 +21,7 @@ import (
 
 // objectStores has the components that share the object store.
 type objectStores struct {
-	archive  *source.Store     // the node's store and the source of a cluster restore; nil on a dedicated controller
+	archive  *router.Store     // the node's store and the source of a cluster restore; nil on a dedicated controller
 	store    objectstore.Store // archive, if the node has its own store
 	tier     *tier.Manager     // nil if the node has neither
 	remote   *remote.Reader    // likewise

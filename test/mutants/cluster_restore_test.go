@@ -76,7 +76,7 @@ var clusterRestoreMutants = []mutant{
 		Bug:   "a node with the wrong restore.from finds no tiered objects, and drops the history",
 		Tests: tests{"test/fake/objectstore": "TestANodeWithoutTheSourceReportsIt"},
 		Edits: []edit{{
-			File: "internal/backup/source/source.go",
+			File: "internal/backup/router/router.go",
 			Old:  `return true, s.Check()`,
 			New:  "if MUTATED {\nreturn true, nil\n}\nreturn true, s.Check()",
 		}},

@@ -9,7 +9,7 @@
 //     (backup/seed/load.go, backup/seed/translate.go).
 //  2. That node bootstraps with the result as its seed, and the other initial voters fetch it. The controller
 //     loads it as in an import (backup/seed/seeder.go, cluster/seed.go).
-//  3. Leaders download their logs. Reads of another cluster's keys go to the source (backup/source/source.go).
+//  3. Leaders download their logs. Reads of another cluster's keys go to the source (backup/router/router.go).
 //  4. A coordinator that loads restored records drops their group members, and aborts their ongoing
 //     transactions (coordinator/group/restored.go, coordinator/txn/machine.go).
 package seed

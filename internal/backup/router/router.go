@@ -1,8 +1,8 @@
-// Package source lets a restored cluster read the objects of the cluster that it was restored from.
+// Package router lets a restored cluster read the objects of the cluster that it was restored from.
 //
 // Every key starts with the id of the cluster that wrote it, so one Store can stand for both stores. The restore of logs,
 // remote reads and the copy of tiered history need not know that there are two.
-package source
+package router
 
 import (
 	"context"
