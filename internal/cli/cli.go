@@ -30,6 +30,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/bench"
 	"github.com/chronik-stream/chronik/internal/cli/cert"
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/cli/console"
 	"github.com/chronik-stream/chronik/internal/cli/demo"
 	"github.com/chronik-stream/chronik/internal/cli/kafka"
 	"github.com/chronik-stream/chronik/internal/cli/mirror"
@@ -37,7 +38,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/records"
 	"github.com/chronik-stream/chronik/internal/cli/schemas"
 	"github.com/chronik-stream/chronik/internal/cli/txn"
-	"github.com/chronik-stream/chronik/internal/cli/webconsole"
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
@@ -121,7 +121,7 @@ func (p *Program) root() *cobra.Command {
 	for _, cmd := range []*cobra.Command{
 		admin.TopicCommand(shared), admin.PartitionCommand(shared), records.ProduceCommand(shared), records.ConsumeCommand(shared), admin.GroupCommand(shared),
 		records.ReplayCommand(shared), schemas.Command(shared), txn.Command(shared), admin.QuotaCommand(shared), admin.UserCommand(shared), admin.ACLCommand(shared), admin.ClusterCommand(shared),
-		admin.NodeCommand(shared), backup.Command(shared), mirror.Command(shared), bench.Command(shared), webconsole.Command(shared),
+		admin.NodeCommand(shared), backup.Command(shared), mirror.Command(shared), bench.Command(shared), console.Command(shared),
 	} {
 		cmd.GroupID = "use"
 		root.AddCommand(cmd)

@@ -1,5 +1,5 @@
-// Package webconsole implements the console command, which serves package console.
-package webconsole
+// Package console implements the console command, which serves package console.
+package console
 
 import (
 	"context"
