@@ -42,7 +42,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/broker/envelope"
 	"github.com/chronik-stream/chronik/internal/broker/telemetry"
-	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -51,6 +50,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/quota"
+	"github.com/chronik-stream/chronik/internal/registry/validation"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/acl"

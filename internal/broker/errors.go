@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/broker/telemetry"
-	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
@@ -16,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/registry/validation"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/share/fetch"
 	"github.com/chronik-stream/chronik/internal/share/sharelag"

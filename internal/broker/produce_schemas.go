@@ -4,9 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/registry/validation"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 

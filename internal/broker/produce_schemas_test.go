@@ -8,27 +8,27 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/broker/validation"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/registry/validation"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // gatedRegistry holds each lookup until the test sends or closes. Only ID 1 exists, in the subject orders-value.
 type gatedRegistry chan struct{}
 
-func (g gatedRegistry) Resolve(ctx context.Context, key schema.Key) (*schemas.Resolved, error) {
+func (g gatedRegistry) Resolve(ctx context.Context, key schema.Key) (*state.Resolved, error) {
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-g:
 	}
 	if key.ID != 1 {
-		return nil, schemas.ErrNotFound
+		return nil, state.ErrNotFound
 	}
-	return &schemas.Resolved{ID: 1, Type: schema.Avro, Text: `"bytes"`, Subjects: []schemas.Membership{{Subject: "orders-value"}}}, nil
+	return &state.Resolved{ID: 1, Type: schema.Avro, Text: `"bytes"`, Subjects: []state.Membership{{Subject: "orders-value"}}}, nil
 }
 
 const withSchema1, withSchema2 = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x02"

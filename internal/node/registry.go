@@ -9,17 +9,17 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/broker/validation"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/accept"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/registry"
 	"github.com/chronik-stream/chronik/internal/registry/external"
+	"github.com/chronik-stream/chronik/internal/registry/rpc"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/registry/validation"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
@@ -33,7 +33,7 @@ const registrySegmentBytes = 16 << 20
 
 // schemaRegistry has the components of the schema registry. Only a node with registry.listeners has a server.
 type schemaRegistry struct {
-	schemas   *binding.Schemas
+	schemas   *registry.Schemas
 	external  *external.Guard
 	validator *validation.Validator
 
@@ -78,7 +78,7 @@ func (n *Node) buildRegistry() {
 	})
 	level, _ := schema.ParseLevel(c.RegistryCompatibility) // the configuration has checked it
 	var api *registry.API
-	n.registry.schemas = binding.NewSchemas(o, binding.SchemaOptions{
+	n.registry.schemas = registry.NewSchemas(o, registry.SchemaOptions{
 		MaxBytes: c.RegistryMaxBytes, Level: level, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
 		Serve: func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
 			return api.Serve(ctx, req)
@@ -96,7 +96,7 @@ func (n *Node) buildRegistry() {
 			n.broker.Refused(who, op, on, name, rule)
 		},
 	})
-	schemarpc.Register(n.cluster, n.registry.schemas.Local())
+	rpc.Register(n.cluster, n.registry.schemas.Local())
 	n.registry.validator = validation.New(n.registry.schemas, o.Logger, n.env.Registry)
 	n.registry.ready = make(chan struct{})
 	if !listens {
@@ -119,7 +119,7 @@ func (n *Node) buildRegistry() {
 // requireRegistryLevel implements registry.APIOptions.RequireLevel.
 func (n *Node) requireRegistryLevel(what string) error {
 	if err := n.cluster.Image().RequireFeature(what, metadata.RegistryVersion, metadata.LevelUnparsedSchemas); err != nil {
-		return schemas.Errorf(schemas.CodeNotPermitted, "The request is not supported yet: %s.", err.Message)
+		return state.Errorf(state.CodeNotPermitted, "The request is not supported yet: %s.", err.Message)
 	}
 	return nil
 }

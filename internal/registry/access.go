@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
 )
 
-const codeForbidden schemas.Code = 40301
+const codeForbidden state.Code = 40301
 
 // access is the client of a request, with its permissions.
 type access struct {
@@ -39,7 +39,7 @@ func (a *API) accessOf(caller *registryv1.Caller) access {
 
 // resourceOf returns the resource whose ACLs apply to a subject.
 func resourceOf(subject string) (acl.ResourceType, string) {
-	if subject == schemas.Global {
+	if subject == state.Global {
 		return acl.Cluster, acl.ClusterName
 	}
 	for _, suffix := range []string{"-key", "-value"} {
@@ -73,20 +73,20 @@ func (c *call) require(op acl.Operation, subject string) error {
 		return nil
 	}
 	c.o.Denied(c.who, op, on, name, rule)
-	if subject == schemas.Global {
-		return schemas.Errorf(codeForbidden, "User is denied operation %s on the cluster.", op)
+	if subject == state.Global {
+		return state.Errorf(codeForbidden, "User is denied operation %s on the cluster.", op)
 	}
-	return schemas.Errorf(codeForbidden, "User is denied operation %s on subject '%s', which uses the ACLs of topic '%s'.", op, subject, name)
+	return state.Errorf(codeForbidden, "User is denied operation %s on subject '%s', which uses the ACLs of topic '%s'.", op, subject, name)
 }
 
 // subject returns the subject in the path, or the target of its alias. The operation must be allowed on both.
 func (c *call) subject(op acl.Operation) (string, error) {
-	name, err := schemas.ParseSubject(c.vars["subject"])
+	name, err := state.ParseSubject(c.vars["subject"])
 	if err != nil {
 		return "", err
 	}
-	if name == schemas.Global {
-		return "", schemas.Errorf(schemas.CodeInvalidSubject, "Invalid subject: the name is empty.")
+	if name == state.Global {
+		return "", state.Errorf(state.CodeInvalidSubject, "Invalid subject: the name is empty.")
 	}
 	target := c.state.Target(name)
 	if err = c.require(op, name); err == nil && target != name {

@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"runtime"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
@@ -19,9 +19,9 @@ import (
 // Store is the registry's state on its leader. binding.Schemas implements it.
 type Store interface {
 	// Read returns a state with every acknowledged write.
-	Read(ctx context.Context) (*schemas.State, error)
+	Read(ctx context.Context) (*state.State, error)
 	// Update applies a change. If wrote is set together with an error, the change may still take effect.
-	Update(ctx context.Context, change schemas.Change) (wrote bool, err error)
+	Update(ctx context.Context, change state.Change) (wrote bool, err error)
 }
 
 // APIOptions are what the API needs from its node. All fields are required.
@@ -34,7 +34,7 @@ type APIOptions struct {
 	// RequireLevel returns an error that names what was requested, unless the cluster is at metadata.LevelUnparsedSchemas.
 	RequireLevel func(what string) error
 	// Admit precedes a new version that is no import. It returns an ID that the ID of a new schema must exceed.
-	Admit func(ctx context.Context, state *schemas.State, subject string) (floor int32, _ error)
+	Admit func(ctx context.Context, state *state.State, subject string) (floor int32, _ error)
 	// Denied records a missing permission.
 	Denied func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string)
 }
@@ -52,7 +52,7 @@ func NewAPI(o APIOptions) *API { return &API{o: o, work: turns.New(runtime.GOMAX
 type call struct {
 	*API
 	ctx   context.Context
-	state *schemas.State
+	state *state.State
 	access
 
 	vars  map[string]string // the variables in the route's path
@@ -73,7 +73,7 @@ func (a *API) Serve(ctx context.Context, req *registryv1.Request) (*registryv1.R
 			return &registryv1.Response{Status: http.StatusOK, Body: body}, nil
 		}
 	}
-	if rejection, final := errors.AsType[*schemas.Error](err); final {
+	if rejection, final := errors.AsType[*state.Error](err); final {
 		return rejected(rejection), nil
 	}
 	return nil, err
@@ -86,7 +86,7 @@ func (c *call) serve(req *registryv1.Request) (any, error) {
 	}
 	c.vars = vars
 	if c.query, err = url.ParseQuery(string(req.GetQuery())); err != nil {
-		return nil, schemas.Errorf(http.StatusBadRequest, "Invalid query: %.100s.", err.Error())
+		return nil, state.Errorf(http.StatusBadRequest, "Invalid query: %.100s.", err.Error())
 	}
 	if c.state, err = c.o.Store.Read(c.ctx); err != nil {
 		return nil, err
@@ -117,10 +117,10 @@ func (c *call) giveTurn() {
 
 // update applies a change, and audits it under the last permission that was required. The change may run after update has
 // returned an error, so its results are valid only without one.
-func (c *call) update(action, subject string, change schemas.Change, details ...string) error {
+func (c *call) update(action, subject string, change state.Change, details ...string) error {
 	c.giveTurn()
 	on := "subject " + subject
-	if subject == schemas.Global {
+	if subject == state.Global {
 		on = "schema registry"
 	}
 	wrote, err := c.o.Store.Update(c.ctx, change)
@@ -136,7 +136,7 @@ func (c *call) update(action, subject string, change schemas.Change, details ...
 // maxResponse leaves room in the 16 MiB of a message between nodes.
 const maxResponse = 15 << 20
 
-var errResponseTooLarge = schemas.Errorf(schemas.CodeTooLarge, "The response exceeds %d MiB; request less with limit and offset.", maxResponse>>20)
+var errResponseTooLarge = state.Errorf(state.CodeTooLarge, "The response exceeds %d MiB; request less with limit and offset.", maxResponse>>20)
 
 // verbatim is a result that needs no encoding.
 type verbatim []byte
@@ -157,10 +157,10 @@ func encode(result any) ([]byte, error) {
 	return bytes.TrimSpace(b.Bytes()), nil
 }
 
-func rejected(e *schemas.Error) *registryv1.Response {
+func rejected(e *state.Error) *registryv1.Response {
 	body, err := encode(e)
 	if err != nil {
-		body, _ = encode(&schemas.Error{Code: e.Code, Message: e.Message[:maxResponse/8]}) // escaping grows text at most sixfold
+		body, _ = encode(&state.Error{Code: e.Code, Message: e.Message[:maxResponse/8]}) // escaping grows text at most sixfold
 	}
 	return &registryv1.Response{Status: int32(e.Code.Status()), Body: body}
 }

@@ -8,19 +8,19 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // configUpdate is the body of a request that changes settings, and of its response. It names the level differently than
 // the response to a GET does.
 type configUpdate struct {
-	schemas.Config
+	state.Config
 	Compatibility schema.Level `json:"compatibility,omitempty"`
 }
 
 // setters returns a function for each setting that copies it from the update. A null removes a setting.
-func (u *configUpdate) setters(c *schemas.Config) map[string]func() {
+func (u *configUpdate) setters(c *state.Config) map[string]func() {
 	setLevel := func() { c.Level = u.Compatibility }
 	return map[string]func(){
 		"alias":               func() { c.Alias = u.Alias },
@@ -43,7 +43,7 @@ func (u *configUpdate) setters(c *schemas.Config) map[string]func() {
 var laterSettings = []string{"aliasForDeks", "validateNewSchemas"}
 
 func unsupportedSetting(name, why string) error {
-	return schemas.Errorf(http.StatusUnprocessableEntity, "The setting %.60q is not supported%s.", name, why)
+	return state.Errorf(http.StatusUnprocessableEntity, "The setting %.60q is not supported%s.", name, why)
 }
 
 // checkUpdate rejects the settings that would have no effect. Clients may add other members to valid settings.
@@ -60,7 +60,7 @@ func (c *call) checkUpdate(subject string, u *configUpdate, named map[string]jso
 	switch {
 	case u.ValidateRules != nil && *u.ValidateRules:
 		return unsupportedSetting("validateRules", ", because only clients evaluate rules; remove it, or set it to false")
-	case u.Alias != "" && subject == schemas.Global:
+	case u.Alias != "" && subject == state.Global:
 		return unsupportedSetting("alias", " globally; set it for a subject")
 	case u.ValidateNames != nil:
 		return c.o.RequireLevel("changes of validateNames")
@@ -87,12 +87,12 @@ func (c *call) updateConfig() (any, error) {
 	if u.Level == "" { // clients with one type for requests and responses send a null
 		delete(named, "compatibilityLevel")
 	}
-	if target, _ := schemas.ParseSubject(u.Alias); target != schemas.Global {
+	if target, _ := state.ParseSubject(u.Alias); target != state.Global {
 		if err := c.guard(target, nil); err != nil {
 			return nil, err
 		}
 	}
-	edit := func(config *schemas.Config) {
+	edit := func(config *state.Config) {
 		for name, set := range u.setters(config) {
 			if named[name] != nil {
 				set()
@@ -100,7 +100,7 @@ func (c *call) updateConfig() (any, error) {
 		}
 	}
 	result := new(configUpdate)
-	return result, c.update("alter schema config", subject, func(s *schemas.State, _ int64) (records []coordinator.Record, err error) {
+	return result, c.update("alter schema config", subject, func(s *state.State, _ int64) (records []coordinator.Record, err error) {
 		result.Config, records, err = s.UpdateConfig(subject, edit)
 		result.Compatibility, result.Level = result.Level, ""
 		return records, err

@@ -8,13 +8,13 @@
 //
 //  1. Any node with registry.listeners bounds and authenticates the HTTP request (registry/forward.go).
 //  2. It forwards the request to the leader of __schema_registry, and retries through a failover
-//     (coordinator/binding/schemas_client.go, ADR 11).
+//     (registry/coordinator_client.go, ADR 11).
 //  3. The leader proves its leadership, takes an immutable state, and authorizes the request
-//     (registry/access.go, coordinator/schemas/machine.go).
+//     (registry/access.go, registry/state/machine.go).
 //  4. The request's goroutine parses the schema and compares it with the subject's versions
-//     (coordinator/schemas/register.go).
+//     (registry/state/register.go).
 //  5. The shard assigns the ID and writes one batch. If the subject has changed meanwhile, step 4 repeats
-//     (coordinator/schemas/register.go).
+//     (registry/state/register.go).
 //
 // # Concurrency
 //

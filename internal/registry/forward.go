@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
 )
@@ -38,10 +38,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			err = errBusy
 		}
 	}
-	if rejection, final := errors.AsType[*schemas.Error](err); final {
+	if rejection, final := errors.AsType[*state.Error](err); final {
 		resp = rejected(rejection)
 	} else if err != nil {
-		resp = rejected(&schemas.Error{Code: schemas.CodeUnavailable, Message: "The schema registry is unavailable: " + err.Error() + ". Retry later."})
+		resp = rejected(&state.Error{Code: state.CodeUnavailable, Message: "The schema registry is unavailable: " + err.Error() + ". Retry later."})
 	}
 	s.requests.WithLabelValues(strconv.Itoa(int(resp.GetStatus()))).Inc()
 	s.duration.Observe(time.Since(began).Seconds())
@@ -97,14 +97,14 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 
 func (s *Server) identify(r *http.Request) (*registryv1.Caller, error) {
 	if s.crossOrigin.Check(r) != nil && !s.o.CORS.allowsChange(r) {
-		return nil, schemas.Errorf(codeForbidden, "The registry accepts no changes from the web pages of other sites; "+
+		return nil, state.Errorf(codeForbidden, "The registry accepts no changes from the web pages of other sites; "+
 			"allow them with registry.access.control.allow.origin and registry.access.control.allow.methods.")
 	}
 	who := audit.Who{Listener: config.RegistryListener}
 	who.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
 	if s.o.Authenticate != nil {
 		if err := s.o.Authenticate(r, &who); errors.Is(err, ErrUnauthenticated) {
-			return nil, schemas.Errorf(http.StatusUnauthorized, "Unauthorized: %v.", err)
+			return nil, state.Errorf(http.StatusUnauthorized, "Unauthorized: %v.", err)
 		} else if err != nil {
 			return nil, err
 		}
@@ -116,7 +116,7 @@ func (s *Server) identify(r *http.Request) (*registryv1.Caller, error) {
 	return caller, nil
 }
 
-var errBodyTooLarge = schemas.Errorf(http.StatusRequestEntityTooLarge, "The request body exceeds %d MiB.", maxBody>>20)
+var errBodyTooLarge = state.Errorf(http.StatusRequestEntityTooLarge, "The request body exceeds %d MiB.", maxBody>>20)
 
 // admitBody checks the headers of a body, and reserves its memory.
 func (s *Server) admitBody(r *http.Request) (release func(), _ error) {
@@ -124,7 +124,7 @@ func (s *Server) admitBody(r *http.Request) (release func(), _ error) {
 	size := r.ContentLength
 	switch {
 	case mediaType != "" && mediaType != "application/octet-stream" && !slices.Contains(mediaTypes, mediaType):
-		return nil, schemas.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type; send Content-Type: application/json.")
+		return nil, state.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type; send Content-Type: application/json.")
 	case size > maxBody:
 		return nil, errBodyTooLarge
 	case size < 0:
@@ -143,7 +143,7 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return nil, errBodyTooLarge
 	} else if err != nil {
-		return nil, schemas.Errorf(http.StatusBadRequest, "Cannot read the request body: %v.", err)
+		return nil, state.Errorf(http.StatusBadRequest, "Cannot read the request body: %v.", err)
 	}
 	return body, nil
 }

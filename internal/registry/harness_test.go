@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 )
@@ -26,7 +26,7 @@ import (
 type compactedStore struct {
 	mu       sync.Mutex
 	maxBytes int64
-	machine  *schemas.Machine
+	machine  *state.Machine
 	records  map[string][]byte
 	// beforeUpdate runs once, between the check of a request and its write.
 	beforeUpdate func()
@@ -34,7 +34,7 @@ type compactedStore struct {
 
 // load replaces the machine with one that has read only the compacted log.
 func (s *compactedStore) load(t testing.TB) {
-	s.machine = schemas.New(schemas.Options{MaxBytes: s.maxBytes, Publish: func(*schemas.State, error) {}})
+	s.machine = state.New(state.Options{MaxBytes: s.maxBytes, Publish: func(*state.State, error) {}})
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(s.records))) { // versions before their schemas
 		if err := s.machine.Apply(coordinator.Record{Key: []byte(key), Value: s.records[key], Position: coordinator.Committed}); err != nil {
 			t.Fatal(err)
@@ -43,14 +43,14 @@ func (s *compactedStore) load(t testing.TB) {
 	s.machine.Loaded(coordinator.Now{})
 }
 
-func (s *compactedStore) Read(context.Context) (state *schemas.State, err error) {
+func (s *compactedStore) Read(context.Context) (current *state.State, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.machine.Read(func(read *schemas.State, e error) { state, err = read, e }).Replies[0](nil)
-	return state, err
+	s.machine.Read(func(read *state.State, e error) { current, err = read, e }).Replies[0](nil)
+	return current, err
 }
 
-func (s *compactedStore) Update(_ context.Context, change schemas.Change) (wrote bool, err error) {
+func (s *compactedStore) Update(_ context.Context, change state.Change) (wrote bool, err error) {
 	if before := s.beforeUpdate; before != nil {
 		s.beforeUpdate = nil
 		before()
@@ -90,11 +90,11 @@ func newRig(t testing.TB) *rig {
 		Store: r.store, ACLs: func() *acl.Set { return r.acls }, ClusterID: func() string { return "cluster" }, Version: "1.2.3", Audit: log,
 		RequireLevel: func(what string) error {
 			if r.mixed {
-				return schemas.Errorf(schemas.CodeNotPermitted, "%s require an upgrade", what)
+				return state.Errorf(state.CodeNotPermitted, "%s require an upgrade", what)
 			}
 			return nil
 		},
-		Admit: func(context.Context, *schemas.State, string) (int32, error) { return 0, nil },
+		Admit: func(context.Context, *state.State, string) (int32, error) { return 0, nil },
 		Denied: func(who audit.Who, op acl.Operation, _ acl.ResourceType, name, rule string) {
 			log.Refused(who, op.String(), name, rule)
 		},
@@ -131,7 +131,7 @@ func (r *rig) want(request string, want any) {
 	r.t.Helper()
 	w, status := r.send(request), http.StatusOK
 	if code, ok := want.(int); ok {
-		status, want = schemas.Code(code).Status(), fmt.Sprintf(`{"error_code":%d}`, code)
+		status, want = state.Code(code).Status(), fmt.Sprintf(`{"error_code":%d}`, code)
 	}
 	var wanted, got any
 	if err := json.Unmarshal([]byte(want.(string)), &wanted); err != nil {

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
@@ -27,26 +27,26 @@ func (c *call) decode(targets ...any) error {
 	body := bytes.TrimSpace(text.Decode(c.body))
 	switch {
 	case len(body) == 0 || string(body) == "null":
-		return schemas.Errorf(http.StatusUnprocessableEntity, "The request has no body; send a JSON object.")
+		return state.Errorf(http.StatusUnprocessableEntity, "The request has no body; send a JSON object.")
 	case !utf8.Valid(body):
-		return schemas.Errorf(http.StatusBadRequest, "The request body is not valid UTF-8.")
+		return state.Errorf(http.StatusBadRequest, "The request body is not valid UTF-8.")
 	case countValues(body) > maxValues:
-		return schemas.Errorf(schemas.CodeTooLarge, "The request body has more than %d JSON values outside of the schema.", maxValues)
+		return state.Errorf(state.CodeTooLarge, "The request body has more than %d JSON values outside of the schema.", maxValues)
 	}
 	for _, target := range targets {
 		err := unmarshal(body, target)
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			place := input.LocateSyntaxError(text.Decode(c.body))
-			return schemas.Errorf(http.StatusBadRequest, "The request body is not valid JSON at %s: %v.", place, syntax)
+			return state.Errorf(http.StatusBadRequest, "The request body is not valid JSON at %s: %v.", place, syntax)
 		}
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			field := wrong.Field[strings.LastIndex(wrong.Field, ".")+1:]
 			if field == "" {
-				return schemas.Errorf(http.StatusBadRequest, "The request body must be a JSON object.")
+				return state.Errorf(http.StatusBadRequest, "The request body must be a JSON object.")
 			}
-			return schemas.Errorf(http.StatusBadRequest, "The field %q cannot be a JSON %.40s.", field, wrong.Value)
+			return state.Errorf(http.StatusBadRequest, "The field %q cannot be a JSON %.40s.", field, wrong.Value)
 		} else if err != nil {
-			return schemas.Errorf(http.StatusBadRequest, "The request body is not valid JSON: %v.", err)
+			return state.Errorf(http.StatusBadRequest, "The request body is not valid JSON: %v.", err)
 		}
 	}
 	return nil
@@ -72,17 +72,17 @@ func countValues(body []byte) (n int) {
 func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
 
 // filter returns what the parameter "deleted" selects.
-func (c *call) filter() schemas.Filter {
+func (c *call) filter() state.Filter {
 	if c.flag("deleted") {
-		return schemas.All
+		return state.All
 	}
-	return schemas.Live
+	return state.Live
 }
 
 // listFilter is filter for the lists that also have the parameter "deletedOnly".
-func (c *call) listFilter() schemas.Filter {
+func (c *call) listFilter() state.Filter {
 	if c.flag("deletedOnly") {
-		return schemas.OnlyDeleted
+		return state.OnlyDeleted
 	}
 	return c.filter()
 }
@@ -96,11 +96,11 @@ func (c *call) subjectPrefix() string {
 func (c *call) versionNumber() (int32, error) {
 	version := strings.TrimSpace(c.vars["version"])
 	if strings.EqualFold(version, "latest") {
-		return schemas.Latest, nil
+		return state.Latest, nil
 	}
 	n, err := strconv.ParseInt(version, 10, 32)
-	if err != nil || n <= 0 && int32(n) != schemas.Latest {
-		return 0, schemas.Errorf(schemas.CodeInvalidVersion, "The specified version '%.40s' is not a valid version id. "+
+	if err != nil || n <= 0 && int32(n) != state.Latest {
+		return 0, state.Errorf(state.CodeInvalidVersion, "The specified version '%.40s' is not a valid version id. "+
 			"Use a number from 1 to %d, or \"latest\".", version, math.MaxInt32)
 	}
 	return int32(n), nil
@@ -112,7 +112,7 @@ func (c *call) integer(name string, absent int) (int, error) {
 	}
 	n, err := strconv.ParseInt(c.query.Get(name), 10, 32)
 	if err != nil {
-		return 0, schemas.Errorf(http.StatusBadRequest, "The parameter %s must be a 32-bit integer.", name)
+		return 0, state.Errorf(http.StatusBadRequest, "The parameter %s must be a 32-bit integer.", name)
 	}
 	return int(n), nil
 }

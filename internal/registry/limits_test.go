@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
 )
@@ -132,7 +132,7 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var rejection schemas.Error
+		var rejection state.Error
 		if status := int(resp.GetStatus()); status >= 500 || status != http.StatusOK && json.Unmarshal(resp.GetBody(), &rejection) != nil {
 			t.Fatalf("status %d: %s", status, resp.GetBody())
 		}

@@ -1,7 +1,7 @@
 package registry
 
 import (
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -10,16 +10,16 @@ import (
 // an ACL that denies a subject wins.
 //
 // A client cannot gain a permission this way, because guard lets it reference only what it may already read.
-func (c *call) readable(v *schemas.Version) bool {
+func (c *call) readable(v *state.Version) bool {
 	if c.visible(v.Subject) {
 		return true
 	}
-	pending, seen := []*schemas.Version{v}, map[*schemas.Version]bool{v: true}
+	pending, seen := []*state.Version{v}, map[*state.Version]bool{v: true}
 	for i := 0; i < len(pending); i++ {
 		if c.denied(pending[i].Subject) {
 			continue
 		}
-		for _, referrer := range c.state.Referrers(pending[i], schemas.All) { // soft-deleted schemas still decode records
+		for _, referrer := range c.state.Referrers(pending[i], state.All) { // soft-deleted schemas still decode records
 			if c.visible(referrer.Subject) {
 				return true
 			}
@@ -33,7 +33,7 @@ func (c *call) readable(v *schemas.Version) bool {
 
 // guard is a schemas.Guard. Without a version, it requires permission for the whole subject. Its denial does not
 // reveal whether the version exists.
-func (c *call) guard(subject string, v *schemas.Version) error {
+func (c *call) guard(subject string, v *state.Version) error {
 	if c.visible(subject) || v != nil && c.readable(v) {
 		return nil
 	}
@@ -42,8 +42,8 @@ func (c *call) guard(subject string, v *schemas.Version) error {
 
 // findVersion runs a search for one version of the subject in the path. Without permission for the subject, the client gets
 // a version only if it is readable, and the same denial for every other outcome.
-func (c *call) findVersion(search func(subject string) (*schemas.Version, error)) (*schemas.Version, error) {
-	name, err := schemas.ParseSubject(c.vars["subject"])
+func (c *call) findVersion(search func(subject string) (*state.Version, error)) (*state.Version, error) {
+	name, err := state.ParseSubject(c.vars["subject"])
 	if err == nil && !c.visible(name) && c.state.Target(name) == name {
 		if err := c.takeTurn(); err != nil {
 			return nil, err

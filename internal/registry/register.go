@@ -6,12 +6,12 @@ import (
 	"strconv"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // submission returns the schema in the body, for the subject in the path.
-func (c *call) submission(op acl.Operation) (*schemas.Submission, error) {
+func (c *call) submission(op acl.Operation) (*state.Submission, error) {
 	subject, err := c.subject(op)
 	if err != nil {
 		return nil, err
@@ -19,9 +19,9 @@ func (c *call) submission(op acl.Operation) (*schemas.Submission, error) {
 	return c.submissionTo(subject)
 }
 
-func (c *call) submissionTo(subject string) (*schemas.Submission, error) {
+func (c *call) submissionTo(subject string) (*state.Submission, error) {
 	var body struct {
-		schemas.Content
+		state.Content
 		Version      int32             `json:"version"`
 		ID           int32             `json:"id"`
 		GUID         string            `json:"guid"`
@@ -35,9 +35,9 @@ func (c *call) submissionTo(subject string) (*schemas.Submission, error) {
 		return nil, err
 	}
 	if len(body.TagsToAdd)+len(body.TagsToRemove) > 0 {
-		return nil, schemas.Errorf(schemas.CodeInvalidSchema, "The registry does not edit schema tags; put them into the schema or its metadata.")
+		return nil, state.Errorf(state.CodeInvalidSchema, "The registry does not edit schema tags; put them into the schema or its metadata.")
 	}
-	return &schemas.Submission{
+	return &state.Submission{
 		Subject: subject, Content: body.Content, Normalize: c.flag("normalize"), Version: body.Version, Guard: c.guard,
 		FirstLevel: c.o.RequireLevel("placeholders in Protobuf schemas") != nil,
 		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied,
@@ -45,7 +45,7 @@ func (c *call) submissionTo(subject string) (*schemas.Submission, error) {
 }
 
 func (c *call) lookup() (any, error) {
-	return c.found(c.findVersion(func(subject string) (*schemas.Version, error) {
+	return c.found(c.findVersion(func(subject string) (*state.Version, error) {
 		sub, err := c.submissionTo(subject)
 		if err != nil {
 			return nil, err
@@ -62,7 +62,7 @@ func (c *call) register() (any, error) {
 	}
 	for {
 		e, err := c.tryRegister(sub)
-		if !errors.Is(err, schemas.ErrChanged) {
+		if !errors.Is(err, state.ErrChanged) {
 			return e, err
 		}
 		if c.state, err = c.o.Store.Read(c.ctx); err != nil {
@@ -72,13 +72,13 @@ func (c *call) register() (any, error) {
 }
 
 // tryRegister checks a submission against the request's state, and commits it unless that has changed.
-func (c *call) tryRegister(sub *schemas.Submission) (*entity, error) {
+func (c *call) tryRegister(sub *state.Submission) (*entity, error) {
 	if err := c.takeTurn(); err != nil {
 		return nil, err
 	}
 	action := "register schema"
 	if sub.ID != 0 {
-		if err := c.require(acl.AlterConfigs, schemas.Global); err != nil {
+		if err := c.require(acl.AlterConfigs, state.Global); err != nil {
 			return nil, err
 		}
 		action = "import schema " + strconv.Itoa(int(sub.ID))
@@ -101,7 +101,7 @@ func (c *call) tryRegister(sub *schemas.Submission) (*entity, error) {
 		return nil, err
 	}
 	e := new(entity)
-	return e, c.update(action, sub.Subject, func(s *schemas.State, now int64) ([]coordinator.Record, error) {
+	return e, c.update(action, sub.Subject, func(s *state.State, now int64) ([]coordinator.Record, error) {
 		v, stored, records, err := r.Commit(s, now)
 		if err == nil {
 			*e = *entityOf(v, stored)
@@ -116,20 +116,20 @@ func (c *call) checkCompatibility() (any, error) {
 		return nil, err
 	}
 	sub.ID = 0
-	versions := c.state.Versions(sub.Subject, schemas.Live)
+	versions := c.state.Versions(sub.Subject, state.Live)
 	if c.vars["version"] != "" {
 		n, err := c.versionNumber()
 		if err != nil {
 			return nil, err
 		}
-		if v, err := c.state.Version(sub.Subject, n, schemas.Live); err == nil {
-			versions = []*schemas.Version{v}
-		} else if n != schemas.Latest { // any schema can be the first version
-			return nil, schemas.Errorf(schemas.CodeVersionNotFound, "Version %d not found.", n)
+		if v, err := c.state.Version(sub.Subject, n, state.Live); err == nil {
+			versions = []*state.Version{v}
+		} else if n != state.Latest { // any schema can be the first version
+			return nil, state.Errorf(state.CodeVersionNotFound, "Version %d not found.", n)
 		}
 	}
 	messages, err := c.state.Check(c.ctx, sub, versions)
-	if e, ok := errors.AsType[*schemas.Error](err); ok && e.Code == schemas.CodeInvalidSchema && c.flag("verbose") {
+	if e, ok := errors.AsType[*state.Error](err); ok && e.Code == state.CodeInvalidSchema && c.flag("verbose") {
 		messages, err = []string{e.Message}, nil
 	}
 	result := struct {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -65,8 +65,8 @@ var routes = []route{
 const defaultContext = "."
 
 var (
-	errUnknownPath = schemas.Errorf(http.StatusNotFound, "HTTP 404 Not Found")
-	errWrongMethod = schemas.Errorf(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")
+	errUnknownPath = state.Errorf(http.StatusNotFound, "HTTP 404 Not Found")
+	errWrongMethod = state.Errorf(http.StatusMethodNotAllowed, "HTTP 405 Method Not Allowed")
 )
 
 // match returns the route of a percent-encoded path, and its variables. It splits the path before it decodes it, because
@@ -76,7 +76,7 @@ func match(method, path string) (*route, map[string]string, error) {
 	for i, escaped := range segments {
 		var err error
 		if segments[i], err = url.PathUnescape(escaped); err != nil {
-			return nil, nil, schemas.Errorf(http.StatusBadRequest, "Invalid path: %v.", err)
+			return nil, nil, state.Errorf(http.StatusBadRequest, "Invalid path: %v.", err)
 		}
 	}
 	if len(segments) > 2 && segments[0] == "contexts" && strings.Trim(segments[1], ":") == defaultContext {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
@@ -18,7 +18,7 @@ type entity struct {
 	Version int32  `json:"version"`
 	ID      int32  `json:"id"`
 	GUID    string `json:"guid"`
-	schemas.Content
+	state.Content
 	Millis   int64    `json:"ts"`
 	Deleted  bool     `json:"deleted"`
 	Unparsed bool     `json:"unparsed,omitempty"`
@@ -26,7 +26,7 @@ type entity struct {
 	MaxID    int32    `json:"maxId,omitempty"`
 }
 
-func entityOf(v *schemas.Version, s *schemas.Schema) *entity {
+func entityOf(v *state.Version, s *state.Schema) *entity {
 	return &entity{
 		Subject: v.Subject, Version: v.Number, ID: s.ID, GUID: s.GUID, Content: s.Content, Millis: v.Millis, Deleted: v.Deleted,
 		Unparsed: s.Unparsed,
@@ -34,9 +34,9 @@ func entityOf(v *schemas.Version, s *schemas.Schema) *entity {
 }
 
 // formatted returns a version in the form that the parameter "format" selects.
-func (c *call) formatted(v *schemas.Version, stored *schemas.Schema) (*entity, error) {
+func (c *call) formatted(v *state.Version, stored *state.Schema) (*entity, error) {
 	e, format := entityOf(v, stored), strings.ToLower(c.query.Get("format"))
-	var guard schemas.Guard
+	var guard state.Guard
 	switch {
 	case format == "resolved" && stored.Type == schema.Avro:
 		guard = c.guard // the result contains the referenced schemas
@@ -58,14 +58,14 @@ func (c *call) formatted(v *schemas.Version, stored *schemas.Schema) (*entity, e
 }
 
 // uses returns the readable versions of the schema whose ID or GUID is in the path. There is at least one.
-func (c *call) uses() (visible []*schemas.Version, _ error) {
-	var found []*schemas.Schema
-	if guid, valid := schemas.ParseGUID(c.vars["guid"]); valid {
+func (c *call) uses() (visible []*state.Version, _ error) {
+	var found []*state.Schema
+	if guid, valid := state.ParseGUID(c.vars["guid"]); valid {
 		found = c.state.ByGUID(guid)
 	} else if id, err := strconv.ParseInt(c.vars["id"], 10, 32); err == nil && c.state.Schema(int32(id)) != nil {
 		found = append(found, c.state.Schema(int32(id)))
 	}
-	var hidden *schemas.Version
+	var hidden *state.Version
 	for _, s := range found {
 		for v := range c.state.Uses(s.ID) {
 			if c.readable(v) {
@@ -79,10 +79,10 @@ func (c *call) uses() (visible []*schemas.Version, _ error) {
 	case len(visible) > 0:
 		return visible, nil
 	case hidden == nil:
-		return nil, schemas.Errorf(schemas.CodeSchemaNotFound, "Schema %.40s not found", name)
+		return nil, state.Errorf(state.CodeSchemaNotFound, "Schema %.40s not found", name)
 	default:
 		_ = c.require(acl.Describe, hidden.Subject) // audits the denial; its error would reveal the subject
-		return nil, schemas.Errorf(codeForbidden, "User is denied operation %s on all subjects of schema %.40s.", acl.Describe, name)
+		return nil, state.Errorf(codeForbidden, "User is denied operation %s on all subjects of schema %.40s.", acl.Describe, name)
 	}
 }
 
@@ -93,7 +93,7 @@ func (c *call) schemaByID() (*entity, error) {
 		return nil, err
 	}
 	wanted := c.state.Target(strings.TrimPrefix(c.query.Get("subject"), ":.:"))
-	rank := func(v *schemas.Version) (n int) {
+	rank := func(v *state.Version) (n int) {
 		if v.Subject != wanted {
 			n += 2
 		}
@@ -102,7 +102,7 @@ func (c *call) schemaByID() (*entity, error) {
 		}
 		return n
 	}
-	v := slices.MinFunc(uses, func(a, b *schemas.Version) int { return rank(a) - rank(b) })
+	v := slices.MinFunc(uses, func(a, b *state.Version) int { return rank(a) - rank(b) })
 	return c.formatted(v, c.state.SchemaOf(v))
 }
 
@@ -124,7 +124,7 @@ func textOf(e *entity, err error) (any, error) {
 }
 
 // listUses lists one item for each visible version that has a schema. Equal neighbors are listed once.
-func listUses[T comparable](c *call, f schemas.Filter, item func(*schemas.Version) T) (any, error) {
+func listUses[T comparable](c *call, f state.Filter, item func(*state.Version) T) (any, error) {
 	uses, err := c.uses()
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func listUses[T comparable](c *call, f schemas.Filter, item func(*schemas.Versio
 }
 
 func (c *call) listSchemaSubjects() (any, error) {
-	return listUses(c, c.filter(), func(v *schemas.Version) string { return v.Subject })
+	return listUses(c, c.filter(), func(v *state.Version) string { return v.Subject })
 }
 
 func (c *call) listSchemaVersions() (any, error) {
@@ -147,7 +147,7 @@ func (c *call) listSchemaVersions() (any, error) {
 		Subject string `json:"subject"`
 		Version int32  `json:"version"`
 	}
-	return listUses(c, c.filter(), func(v *schemas.Version) item { return item{v.Subject, v.Number} })
+	return listUses(c, c.filter(), func(v *state.Version) item { return item{v.Subject, v.Number} })
 }
 
 func (c *call) listSchemaIDs() (any, error) {
@@ -155,7 +155,7 @@ func (c *call) listSchemaIDs() (any, error) {
 		Context string `json:"context"`
 		ID      int32  `json:"id"`
 	}
-	return listUses(c, schemas.All, func(v *schemas.Version) item { return item{defaultContext, v.ID} })
+	return listUses(c, state.All, func(v *state.Version) item { return item{defaultContext, v.ID} })
 }
 
 // maxListedSchemas is Confluent's default and maximum for a page of schemas.
@@ -193,7 +193,7 @@ func (c *call) matchingSchemas(yield func(*entity) bool) {
 }
 
 func (c *call) listRetiredIDs() (any, error) {
-	if err := c.requireSettings(schemas.Global); err != nil {
+	if err := c.requireSettings(state.Global); err != nil {
 		return nil, err
 	}
 	type item struct {

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -20,7 +20,7 @@ func (c *call) requireSettings(subject string) error {
 
 // readScope returns the subject whose settings a request reads, or schemas.Global. Settings do not follow aliases.
 func (c *call) readScope() (string, error) {
-	subject, err := schemas.ParseSubject(c.vars["subject"])
+	subject, err := state.ParseSubject(c.vars["subject"])
 	if err != nil {
 		return "", err
 	}
@@ -29,7 +29,7 @@ func (c *call) readScope() (string, error) {
 
 // writeScope is readScope for a change.
 func (c *call) writeScope() (string, error) {
-	subject, err := schemas.ParseSubject(c.vars["subject"])
+	subject, err := state.ParseSubject(c.vars["subject"])
 	if err != nil {
 		return "", err
 	}
@@ -51,7 +51,7 @@ func (c *call) getConfig() (any, error) {
 	if own, found := c.state.OwnConfig(subject); found {
 		return own, nil
 	}
-	return nil, schemas.Errorf(schemas.CodeNoSubjectConfig, "Subject '%s' does not have subject-level compatibility configured", subject)
+	return nil, state.Errorf(state.CodeNoSubjectConfig, "Subject '%s' does not have subject-level compatibility configured", subject)
 }
 
 func (c *call) deleteConfig() (any, error) {
@@ -59,15 +59,15 @@ func (c *call) deleteConfig() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	old := new(schemas.Config)
-	return old, c.update("delete schema config", subject, func(s *schemas.State, _ int64) (records []coordinator.Record, err error) {
+	old := new(state.Config)
+	return old, c.update("delete schema config", subject, func(s *state.State, _ int64) (records []coordinator.Record, err error) {
 		*old, records, err = s.DeleteConfig(subject)
 		return records, err
 	})
 }
 
 type modeBody struct {
-	Mode schemas.Mode `json:"mode,omitempty"`
+	Mode state.Mode `json:"mode,omitempty"`
 }
 
 func (c *call) getMode() (any, error) {
@@ -81,7 +81,7 @@ func (c *call) getMode() (any, error) {
 	if own, found := c.state.OwnMode(subject); found {
 		return modeBody{own}, nil
 	}
-	return nil, schemas.Errorf(schemas.CodeNoSubjectMode, "Subject '%s' does not have subject-level mode configured", subject)
+	return nil, state.Errorf(state.CodeNoSubjectMode, "Subject '%s' does not have subject-level mode configured", subject)
 }
 
 func (c *call) setMode() (any, error) {
@@ -97,18 +97,18 @@ func (c *call) setMode() (any, error) {
 	if string(named["mode"]) == "null" {
 		_, err := c.removeModes(subject, false)
 		return struct {
-			Mode *schemas.Mode `json:"mode"`
+			Mode *state.Mode `json:"mode"`
 		}{}, err
 	}
-	mode, err := schemas.ParseMode(string(body.Mode))
-	if mode == schemas.Import {
-		err = c.require(acl.AlterConfigs, schemas.Global)
+	mode, err := state.ParseMode(string(body.Mode))
+	if mode == state.Import {
+		err = c.require(acl.AlterConfigs, state.Global)
 	}
 	if err != nil {
 		return nil, err
 	}
 	force := c.flag("force")
-	return modeBody{mode}, c.update("alter schema mode", subject, func(s *schemas.State, _ int64) ([]coordinator.Record, error) {
+	return modeBody{mode}, c.update("alter schema mode", subject, func(s *state.State, _ int64) ([]coordinator.Record, error) {
 		return s.SetMode(subject, mode, force)
 	}, "mode", string(mode))
 }
@@ -120,7 +120,7 @@ func (c *call) deleteMode() (any, error) {
 	}
 	recursive := c.flag("recursive")
 	if _, found := c.state.OwnMode(subject); !found && !recursive {
-		return nil, schemas.Errorf(schemas.CodeSubjectNotFound, "Subject '%s' not found.", subject)
+		return nil, state.Errorf(state.CodeSubjectNotFound, "Subject '%s' not found.", subject)
 	}
 	return c.removeModes(subject, recursive)
 }
@@ -128,7 +128,7 @@ func (c *call) deleteMode() (any, error) {
 // removeModes removes the mode of a subject, and returns it. For schemas.Global, recursive includes all subjects.
 func (c *call) removeModes(subject string, recursive bool) (*modeBody, error) {
 	names := []string{subject}
-	if recursive && subject == schemas.Global {
+	if recursive && subject == state.Global {
 		names = c.state.SubjectsWithMode()
 		for _, name := range append(names, subject) { // the audit log names the last rule
 			if err := c.require(acl.AlterConfigs, name); err != nil {
@@ -137,7 +137,7 @@ func (c *call) removeModes(subject string, recursive bool) (*modeBody, error) {
 		}
 	}
 	old := new(modeBody)
-	return old, c.update("delete schema mode", subject, func(s *schemas.State, _ int64) ([]coordinator.Record, error) {
+	return old, c.update("delete schema mode", subject, func(s *state.State, _ int64) ([]coordinator.Record, error) {
 		if mode, found := s.OwnMode(subject); found {
 			old.Mode = mode
 		}

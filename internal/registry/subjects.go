@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -33,8 +33,8 @@ func (c *call) listVersions() (any, error) {
 }
 
 // version returns the version in the path.
-func (c *call) version(f schemas.Filter) (*schemas.Version, error) {
-	return c.findVersion(func(subject string) (*schemas.Version, error) {
+func (c *call) version(f state.Filter) (*state.Version, error) {
+	return c.findVersion(func(subject string) (*state.Version, error) {
 		n, err := c.versionNumber()
 		if err != nil {
 			return nil, err
@@ -44,7 +44,7 @@ func (c *call) version(f schemas.Filter) (*schemas.Version, error) {
 }
 
 // found formats the result of a search.
-func (c *call) found(v *schemas.Version, err error) (*entity, error) {
+func (c *call) found(v *state.Version, err error) (*entity, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (c *call) getLatestWithMetadata() (any, error) {
 }
 
 func (c *call) listReferrers() (any, error) {
-	v, err := c.version(schemas.All)
+	v, err := c.version(state.All)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (c *call) deleteSubject() (any, error) {
 	}
 	permanent := c.flag("permanent")
 	var numbers []int32
-	err = c.update("delete subject", subject, func(s *schemas.State, _ int64) (records []coordinator.Record, err error) {
+	err = c.update("delete subject", subject, func(s *state.State, _ int64) (records []coordinator.Record, err error) {
 		numbers, records, err = s.DeleteSubject(subject, permanent)
 		return records, err
 	}, "permanent", strconv.FormatBool(permanent))
@@ -109,7 +109,7 @@ func (c *call) deleteVersion() (any, error) {
 	}
 	permanent := c.flag("permanent")
 	var deleted int32
-	err = c.update("delete schema version", subject, func(s *schemas.State, _ int64) (records []coordinator.Record, err error) {
+	err = c.update("delete schema version", subject, func(s *state.State, _ int64) (records []coordinator.Record, err error) {
 		deleted, records, err = s.DeleteVersion(subject, n, permanent)
 		return records, err
 	}, "version", c.vars["version"], "permanent", strconv.FormatBool(permanent))

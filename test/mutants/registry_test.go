@@ -6,7 +6,7 @@ var registryMutants = []mutant{
 		Bug:   "the ID of a permanently deleted schema is assigned again",
 		Tests: tests{"internal/registry": "TestIDsAreNeverReused"},
 		Edits: []edit{{
-			File: "internal/coordinator/schemas/register.go",
+			File: "internal/registry/state/register.go",
 			Old:  `wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted)`,
 			New:  `wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted); if MUTATED { wanted.ID = int32(s.digests.len()) + 1 }`,
 		}},
@@ -26,7 +26,7 @@ var registryMutants = []mutant{
 		Bug:   "a schema is registered although its subject changed during the compatibility check",
 		Tests: tests{"internal/registry": "TestARegistrationRepeatsIfItsInputsChange"},
 		Edits: []edit{{
-			File: "internal/coordinator/schemas/register.go",
+			File: "internal/registry/state/register.go",
 			Old:  `if !r.holdsIn(s) {`,
 			New:  `if !r.holdsIn(s) && !MUTATED {`,
 		}},
@@ -36,7 +36,7 @@ var registryMutants = []mutant{
 		Bug:   "a referenced version can be deleted",
 		Tests: tests{"internal/registry": "TestReferences"},
 		Edits: []edit{{
-			File: "internal/coordinator/schemas/delete.go",
+			File: "internal/registry/state/delete.go",
 			Old:  `if !checked[referrer.ID] &&`,
 			New:  `if !MUTATED && !checked[referrer.ID] &&`,
 		}},
@@ -44,9 +44,9 @@ var registryMutants = []mutant{
 	{
 		Name:  "registry-reads-uncommitted",
 		Bug:   "a read returns a schema whose ID a failover can reassign",
-		Tests: tests{"internal/coordinator/schemas": "TestReadsSeeOnlyCommittedWrites"},
+		Tests: tests{"internal/registry/state": "TestReadsSeeOnlyCommittedWrites"},
 		Edits: []edit{{
-			File: "internal/coordinator/schemas/machine.go",
+			File: "internal/registry/state/machine.go",
 			Old:  `if inherited {`,
 			New:  `if inherited || MUTATED {`,
 		}},
@@ -56,9 +56,9 @@ var registryMutants = []mutant{
 		Bug:   "an isolated node reports that a new schema does not exist",
 		Tests: tests{"test/fake/sim": "TestAnIsolatedRegistryIsUnavailable"},
 		Edits: []edit{{
-			File: "internal/coordinator/binding/schemas.go",
-			Old:  `if err := s.o.Quorum.Sync(ctx); err != nil {`,
-			New:  `if err := s.o.Quorum.Sync(ctx); err != nil && !MUTATED {`,
+			File: "internal/registry/coordinator.go",
+			Old:  `if err := s.options.Quorum.Sync(ctx); err != nil {`,
+			New:  `if err := s.options.Quorum.Sync(ctx); err != nil && !MUTATED {`,
 		}},
 	},
 	{

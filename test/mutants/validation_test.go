@@ -34,9 +34,9 @@ var validationMutants = []mutant{
 	{
 		Name:  "validation-rejects-from-cache",
 		Bug:   "a cached schema is rejected although it has just been added to the subject",
-		Tests: tests{"internal/broker/validation": "TestAJustRegisteredSchemaPasses"},
+		Tests: tests{"internal/registry/validation": "TestAJustRegisteredSchemaPasses"},
 		Edits: []edit{{
-			File: "internal/broker/validation/check.go",
+			File: "internal/registry/validation/check.go",
 			Old:  `case !f.known.confirmed:`,
 			New:  `case !f.known.confirmed && (f.known.entry == nil || !MUTATED):`,
 		}},
@@ -44,9 +44,9 @@ var validationMutants = []mutant{
 	{
 		Name:  "validation-passes-in-outage",
 		Bug:   "unknown schemas pass while the registry is unavailable",
-		Tests: tests{"internal/broker/validation": "TestOutage"},
+		Tests: tests{"internal/registry/validation": "TestOutage"},
 		Edits: []edit{{
-			File: "internal/broker/validation/check.go",
+			File: "internal/registry/validation/check.go",
 			Old:  `case c.unavailable != nil:`,
 			New:  `case c.unavailable != nil && !MUTATED:`,
 		}},
@@ -54,9 +54,9 @@ var validationMutants = []mutant{
 	{
 		Name:  "validation-never-expires",
 		Bug:   "an idle schema passes long after its deletion",
-		Tests: tests{"internal/broker/validation": "TestADeletionAppliesWithinFiveSeconds"},
+		Tests: tests{"internal/registry/validation": "TestADeletionAppliesWithinFiveSeconds"},
 		Edits: []edit{{
-			File: "internal/broker/validation/validator.go",
+			File: "internal/registry/validation/validator.go",
 			Old:  `if age >= maxAge {`,
 			New:  `if age >= maxAge && !MUTATED {`,
 		}},
@@ -64,9 +64,9 @@ var validationMutants = []mutant{
 	{
 		Name:  "validation-ignores-record-name",
 		Bug:   "a Protobuf message passes because the previous record had another message of its schema",
-		Tests: tests{"internal/broker/validation": "TestEveryInvalidRecordIsNamed"},
+		Tests: tests{"internal/registry/validation": "TestEveryInvalidRecordIsNamed"},
 		Edits: []edit{{
-			File: "internal/broker/validation/check.go",
+			File: "internal/registry/validation/check.go",
 			Old:  `recordName != f.recordName {`,
 			New:  `recordName != f.recordName && !MUTATED {`,
 		}},

@@ -191,8 +191,8 @@ func (c *Coordinator[M]) NewTopic() *clusterv1.CreateTopics_Topic {
 	}
 }
 
-// newCleanTopic is NewTopic without unclean elections. A minISR of 0 leaves the broker's default.
-func (c *Coordinator[M]) newCleanTopic(minISR int) *clusterv1.CreateTopics_Topic {
+// NewCleanTopic is NewTopic without unclean elections. A minISR of 0 leaves the broker's default.
+func (c *Coordinator[M]) NewCleanTopic(minISR int) *clusterv1.CreateTopics_Topic {
 	topic := c.NewTopic()
 	topic.Configs = append(topic.Configs, &clusterv1.ConfigEntry{Name: "unclean.leader.election.enable", Value: "false"})
 	if minISR > 0 {
@@ -209,8 +209,8 @@ func activeIn(img *metadata.Image) func(node int32) bool {
 	}
 }
 
-// await submits an event and waits for its outcome. If ctx ends first, the event may still take effect.
-func await[K, M, T any](
+// Await submits an event and waits for its outcome. If ctx ends first, the event may still take effect.
+func Await[K, M, T any](
 	ctx context.Context,
 	submit func(K, func(M, coordinator.Now) coordinator.Result, func(error)),
 	key K,

@@ -69,7 +69,7 @@ func (t *Transactions) deliver(ctx context.Context, m *txn.Markers) {
 
 // complete tells the machine that the markers are written.
 func (t *Transactions) complete(ctx context.Context, m *txn.Markers) error {
-	_, err := await(ctx, t.Submit, m.ID, func(machine *txn.Machine, now coordinator.Now, done func(struct{}, error)) coordinator.Result {
+	_, err := Await(ctx, t.Submit, m.ID, func(machine *txn.Machine, now coordinator.Now, done func(struct{}, error)) coordinator.Result {
 		done(struct{}{}, nil)
 		return machine.MarkersWritten(now, m)
 	})

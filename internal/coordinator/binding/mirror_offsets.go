@@ -89,7 +89,7 @@ func (g *Groups) copyGroup(ctx context.Context, req *mirrorv1.CopyRequest, from 
 	var a group.CopyAnswer
 	if err == nil {
 		g.AwaitLoaded(ctx, id)
-		a, err = await(ctx, g.SubmitWrite, id, func(m *group.Machine, now coordinator.Now, done func(group.CopyAnswer, error)) coordinator.Result {
+		a, err = Await(ctx, g.SubmitWrite, id, func(m *group.Machine, now coordinator.Now, done func(group.CopyAnswer, error)) coordinator.Result {
 			// These checks run on the shard, so no commit of a client can come between them and the write.
 			img := g.Image()
 			if err := g.checkCopy(img, req, from); err != nil {
@@ -177,7 +177,7 @@ func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
 	}
 	err := g.shards.Await(ctx, partition)
 	for more := true; more && err == nil; {
-		more, err = await(ctx, submit, partition, func(m *group.Machine, _ coordinator.Now, done func(bool, error)) coordinator.Result {
+		more, err = Await(ctx, submit, partition, func(m *group.Machine, _ coordinator.Now, done func(bool, error)) coordinator.Result {
 			img := g.Image() // read on the shard, so that a delayed request finds the failback finished
 			return m.Rewind(func(c *group.Committed) (int64, int32) { return truncationPoint(img, c) }, done)
 		})

@@ -42,7 +42,7 @@ func TestDelayedCopiesOfOffsetsAreIgnored(t *testing.T) {
 				{Id: []byte("g"), CoordinatorEpoch: epoch, Offsets: []*mirrorv1.Offset{{TopicId: topic[:], Offset: offset}}},
 			}})
 			b.must(err)
-			got, err := await(ctx, g.Submit, "g", func(m *group.Machine, now coordinator.Now, done func(int64, error)) coordinator.Result {
+			got, err := Await(ctx, g.Submit, "g", func(m *group.Machine, now coordinator.Now, done func(int64, error)) coordinator.Result {
 				req := group.FetchRequest{Group: "g", Partitions: []group.TopicPartition{{Topic: "t"}}}
 				return m.Fetch(now, req, func(a group.FetchAnswer) { done(a.Offsets[0].Offset, a.Err) })
 			})

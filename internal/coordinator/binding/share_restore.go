@@ -46,7 +46,7 @@ func (g *Groups) checkInitialized(ctx context.Context, key sharestate.Key) error
 	list := func(m *group.Machine, _ coordinator.Now, done func(consumer.Set, error)) coordinator.Result {
 		return m.SharePartitions(key.Group, done)
 	}
-	initialized, err := await(ctx, g.Submit, key.Group, list)
+	initialized, err := Await(ctx, g.Submit, key.Group, list)
 	if errors.Is(err, group.ErrGroupNotFound) || err == nil && !slices.Contains(initialized[key.Topic], key.Partition) {
 		return sharestate.ErrNotInitialized
 	}

@@ -80,7 +80,7 @@ func (s *ShareState) OnImage(img *metadata.Image, d *metadata.Delta) {
 }
 
 // NewTopic returns the request that creates __share_group_state. An unclean election would bring accepted records back.
-func (s *ShareState) NewTopic() *clusterv1.CreateTopics_Topic { return s.newCleanTopic(s.minISR) }
+func (s *ShareState) NewTopic() *clusterv1.CreateTopics_Topic { return s.NewCleanTopic(s.minISR) }
 
 // Problems implements problem.Source.
 func (s *ShareState) Problems() []problem.Problem {
@@ -127,7 +127,7 @@ func (s *ShareState) serve(ctx context.Context, r *shareRequest) *sharev1.Respon
 	if r.op == sharev1.Operation_OPERATION_SUMMARY {
 		submit = s.Submit
 	}
-	return r.response(await(ctx, submit, r.key.String(), r.run))
+	return r.response(Await(ctx, submit, r.key.String(), r.run))
 }
 
 func (r *shareRequest) run(m *sharestate.Machine, now coordinator.Now, done sharestate.Done) coordinator.Result {

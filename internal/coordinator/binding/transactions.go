@@ -88,7 +88,7 @@ func (t *Transactions) OnImage(img *metadata.Image, d *metadata.Delta) {
 // NewTopic returns the request that creates __transaction_state.
 func (t *Transactions) NewTopic() *clusterv1.CreateTopics_Topic {
 	// An unclean election could lose a decision after some of its markers are written.
-	return t.newCleanTopic(int(t.settings.MinISR))
+	return t.NewCleanTopic(int(t.settings.MinISR))
 }
 
 // Handle serves a request of a producer, and returns the identity for its next request.
@@ -99,7 +99,7 @@ func (t *Transactions) Handle(ctx context.Context, r txn.Request) (txn.Producer,
 	handle := func(m *txn.Machine, now coordinator.Now, done func(txn.Producer, error)) coordinator.Result {
 		return m.Handle(now, r, done)
 	}
-	p, err := await(ctx, t.SubmitWrite, r.TransactionalID(), handle)
+	p, err := Await(ctx, t.SubmitWrite, r.TransactionalID(), handle)
 	if unchecked, ok := errors.AsType[txn.UncheckedError](err); ok {
 		end := r.(txn.End)
 		end.Checked, end.CheckErr = true, t.checkRecords(ctx, end.Transaction, unchecked)
@@ -107,7 +107,7 @@ func (t *Transactions) Handle(ctx context.Context, r txn.Request) (txn.Producer,
 	}
 	if errors.Is(err, txn.ErrNoRoom) {
 		t.makeRoom(ctx)
-		if p, err = await(ctx, t.SubmitWrite, r.TransactionalID(), handle); errors.Is(err, txn.ErrNoRoom) {
+		if p, err = Await(ctx, t.SubmitWrite, r.TransactionalID(), handle); errors.Is(err, txn.ErrNoRoom) {
 			const msg = "transaction coordinator is at its memory limit"
 			t.warnings.Warn(t.o.Logger, msg, msg, "advice", "raise memory.limit, or use fewer transactional ids")
 		}
@@ -138,14 +138,14 @@ func (t *Transactions) makeRoom(ctx context.Context) {
 // Partitions returns the partitions of a producer's ongoing transaction, according to committed state.
 func (t *Transactions) Partitions(ctx context.Context, of txn.Transaction) (txn.Partitions, error) {
 	// This counts as a write, because a coordinator that cannot commit could not end the transaction.
-	return await(ctx, t.SubmitWrite, of.ID, func(m *txn.Machine, _ coordinator.Now, done func(txn.Partitions, error)) coordinator.Result {
+	return Await(ctx, t.SubmitWrite, of.ID, func(m *txn.Machine, _ coordinator.Now, done func(txn.Partitions, error)) coordinator.Result {
 		return m.Verify(of, done)
 	})
 }
 
 // Describe returns the committed state of a transactional id.
 func (t *Transactions) Describe(ctx context.Context, id string) (txn.Metadata, error) {
-	return await(ctx, t.Submit, id, func(m *txn.Machine, _ coordinator.Now, done func(txn.Metadata, error)) coordinator.Result {
+	return Await(ctx, t.Submit, id, func(m *txn.Machine, _ coordinator.Now, done func(txn.Metadata, error)) coordinator.Result {
 		return m.Describe(id, done)
 	})
 }
@@ -155,7 +155,7 @@ func (t *Transactions) Describe(ctx context.Context, id string) (txn.Metadata, e
 func (t *Transactions) List(ctx context.Context, match func(*txn.Metadata) bool) ([]txn.Listed, error) {
 	var all []txn.Listed
 	for _, p := range t.shards.Partitions() {
-		list, err := await(ctx, t.submitTo, p, func(m *txn.Machine, _ coordinator.Now, done func([]txn.Listed, error)) coordinator.Result {
+		list, err := Await(ctx, t.submitTo, p, func(m *txn.Machine, _ coordinator.Now, done func([]txn.Listed, error)) coordinator.Result {
 			return m.List(match, done)
 		})
 		switch {

@@ -18,10 +18,10 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
@@ -41,7 +41,7 @@ type Options struct {
 	MaxBytes int64  // registry.max.bytes
 	Listens  bool   // the node has registry.listeners
 	// Served returns the registry's state if this node serves its requests, and otherwise nil.
-	Served func() *schemas.State
+	Served func() *state.State
 	Source Source
 	Logger *slog.Logger
 }
@@ -68,7 +68,7 @@ type match struct {
 // findings compare one state of the registry with one state of the topic.
 type findings struct {
 	topic metadata.ID
-	state *schemas.State
+	state *state.State
 	// outdated is set once further records have been replayed.
 	outdated bool
 
@@ -85,17 +85,17 @@ func New(o Options) *Guard {
 }
 
 // Admit returns the ID above which a new schema must get its own, or an error if a subject accepts no new version.
-func (g *Guard) Admit(ctx context.Context, state *schemas.State, subject string) (floor int32, _ error) {
+func (g *Guard) Admit(ctx context.Context, current *state.State, subject string) (floor int32, _ error) {
 	t := g.image.Load().TopicByName(g.o.Topic)
 	if t == nil {
 		return 0, nil
 	}
-	f, err := g.compare(ctx, t, state)
+	f, err := g.compare(ctx, t, current)
 	if err != nil {
 		return 0, fmt.Errorf("cannot read the schema IDs in topic %s (registry.external.topic): %w", t.Name, err)
 	}
 	if f.incomplete[subject] && len(f.conflicts) == 0 { // a copy fails after a conflict, so waiting for it would not help
-		return 0, schemas.Errorf(schemas.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
+		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
 			subject, t.Name, g.remedy())
 	}
 	above := (int64(f.maxID) + idRoom + idStep - 1) / idStep * idStep
@@ -110,7 +110,7 @@ func (g *Guard) remedy() string {
 }
 
 // compare reads the new records of the topic. If that fails, earlier findings apply, since they leave room for more IDs.
-func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *schemas.State) (*findings, error) {
+func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.State) (*findings, error) {
 	if err := g.turn.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
@@ -140,16 +140,16 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *schemas.S
 	return g.findings, nil
 }
 
-func (g *Guard) find(topic metadata.ID, state *schemas.State) *findings {
-	f := &findings{topic: topic, state: state, maxID: g.replay.log.MaxID, incomplete: map[string]bool{}}
+func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
+	f := &findings{topic: topic, state: current, maxID: g.replay.log.MaxID, incomplete: map[string]bool{}}
 	for _, v := range g.replay.log.Versions() {
-		if _, err := schemas.ParseSubject(v.Subject); err != nil {
+		if _, err := state.ParseSubject(v.Subject); err != nil {
 			continue // no copy can add it
 		}
-		if !state.Assigned(v.ID) {
+		if !current.Assigned(v.ID) {
 			f.missing = append(f.missing, v.ID)
 			f.incomplete[v.Subject] = true
-		} else if ours := state.Schema(v.ID); ours != nil && !g.same(state, ours, v.Schema) {
+		} else if ours := current.Schema(v.ID); ours != nil && !g.same(current, ours, v.Schema) {
 			f.conflicts = append(f.conflicts, v.ID)
 		}
 	}
@@ -159,7 +159,7 @@ func (g *Guard) find(topic metadata.ID, state *schemas.State) *findings {
 	return f
 }
 
-func (g *Guard) same(state *schemas.State, ours *schemas.Schema, theirs *schemalog.Schema) bool {
+func (g *Guard) same(state *state.State, ours *state.Schema, theirs *schemalog.Schema) bool {
 	pair := match{theirs, ours.GUID}
 	same, known := g.matches[pair]
 	if !known {

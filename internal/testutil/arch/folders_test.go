@@ -15,8 +15,8 @@ var layers = [][]string{
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
 	{"quota", "raftrpc", "replica", "sasl"},
 	{"controller", "coordinator", "ops", "replication", "tier"},
-	{"backup", "cluster", "console", "kafkadata", "mirror", "share"},
-	{"broker", "registry"},
+	{"backup", "cluster", "console", "kafkadata", "mirror", "registry", "share"},
+	{"broker"},
 	{"node"},
 	{"cli", "testutil"},
 }

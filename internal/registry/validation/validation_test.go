@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -35,12 +35,12 @@ const (
 // scriptedRegistry reads its state at the start of a lookup, and responds after a delay.
 type scriptedRegistry struct {
 	mu      sync.Mutex
-	schemas map[schema.Key]*schemas.Resolved
+	schemas map[schema.Key]*state.Resolved
 	delay   time.Duration
 	lookups int
 }
 
-func (s *scriptedRegistry) Resolve(ctx context.Context, key schema.Key) (*schemas.Resolved, error) {
+func (s *scriptedRegistry) Resolve(ctx context.Context, key schema.Key) (*state.Resolved, error) {
 	s.mu.Lock()
 	found, delay := s.schemas[key], s.delay
 	s.lookups++
@@ -51,17 +51,17 @@ func (s *scriptedRegistry) Resolve(ctx context.Context, key schema.Key) (*schema
 	case <-time.After(delay):
 	}
 	if found == nil {
-		return nil, schemas.ErrNotFound
+		return nil, state.ErrNotFound
 	}
 	return found, nil
 }
 
 // set stores a schema under an ID and under guidOf(id). A subject that starts with "-" has only deleted versions.
 func (s *scriptedRegistry) set(id int32, kind schema.Type, text string, subjects ...string) {
-	r := &schemas.Resolved{ID: id, Type: kind, Text: text}
+	r := &state.Resolved{ID: id, Type: kind, Text: text}
 	for _, subject := range subjects {
 		name, deleted := strings.CutPrefix(subject, "-")
-		r.Subjects = append(r.Subjects, schemas.Membership{Subject: name, Deleted: deleted})
+		r.Subjects = append(r.Subjects, state.Membership{Subject: name, Deleted: deleted})
 	}
 	s.change(func() { s.schemas[schema.Key{ID: id}], s.schemas[schema.Key{GUID: schema.GUID{15: byte(id)}}] = r, r })
 }
@@ -90,7 +90,7 @@ type rig struct {
 }
 
 func newRig(t testing.TB) *rig {
-	registry := &scriptedRegistry{schemas: map[schema.Key]*schemas.Resolved{}, delay: time.Millisecond}
+	registry := &scriptedRegistry{schemas: map[schema.Key]*state.Resolved{}, delay: time.Millisecond}
 	return &rig{New(registry, slog.New(slog.DiscardHandler), prometheus.NewRegistry()), registry, t}
 }
 

@@ -1,4 +1,4 @@
-package binding
+package registry
 
 import (
 	"context"
@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/registry/rpc"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
 )
@@ -29,8 +29,8 @@ func newSchemaTerm(node, epoch int32) *schemaTerm {
 
 // follow starts a new term if the leader has changed.
 func (s *Schemas) follow(img *metadata.Image) {
-	node, epoch := s.o.NodeID, int32(-1)
-	if t := img.TopicByName(schemas.Topic); t != nil {
+	node, epoch := s.options.NodeID, int32(-1)
+	if t := img.TopicByName(state.Topic); t != nil {
 		node, epoch = t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch
 	}
 	if old := s.term.Load(); old.node != node || old.epoch != epoch {
@@ -41,24 +41,24 @@ func (s *Schemas) follow(img *metadata.Image) {
 
 // Resolve returns the schema with an ID or a GUID, and waits out a failover. schemas.ErrNotFound is certain: the schema did
 // not exist at some moment during the call. Any other error is temporary.
-func (s *Schemas) Resolve(ctx context.Context, key schema.Key) (r *schemas.Resolved, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, s.o.Topic.WriteTimeout)
+func (s *Schemas) Resolve(ctx context.Context, key schema.Key) (r *state.Resolved, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, s.options.Topic.WriteTimeout)
 	defer cancel()
-	err := s.retry(ctx, func(ctx context.Context, leader schemarpc.Service) (err error) {
-		if r, err = leader.Resolve(ctx, key); errors.Is(err, schemas.ErrNotFound) {
+	err := s.retry(ctx, func(ctx context.Context, leader rpc.Service) (err error) {
+		if r, err = leader.Resolve(ctx, key); errors.Is(err, state.ErrNotFound) {
 			return nil
 		}
 		return err
 	})
 	if r == nil && err == nil {
-		err = schemas.ErrNotFound
+		err = state.ErrNotFound
 	}
 	return r, err
 }
 
 // Call has the leader serve an API request, and waits out a failover until ctx ends. After an error, the outcome is unknown.
 func (s *Schemas) Call(ctx context.Context, req *registryv1.Request) (resp *registryv1.Response, _ error) {
-	call := func(ctx context.Context, leader schemarpc.Service) (err error) {
+	call := func(ctx context.Context, leader rpc.Service) (err error) {
 		resp, err = leader.Call(ctx, req)
 		return err
 	}
@@ -67,14 +67,14 @@ func (s *Schemas) Call(ctx context.Context, req *registryv1.Request) (resp *regi
 		return resp, err
 	}
 	// A repeated deletion of the latest version would delete another one, so only the wait for a leader is retried.
-	if _, err := s.Resolve(ctx, schema.Key{}); err != nil && !errors.Is(err, schemas.ErrNotFound) {
+	if _, err := s.Resolve(ctx, schema.Key{}); err != nil && !errors.Is(err, state.ErrNotFound) {
 		return nil, err
 	}
 	err := s.attempt(ctx, call)
 	return resp, err
 }
 
-func (s *Schemas) retry(ctx context.Context, call func(context.Context, schemarpc.Service) error) (cause error) {
+func (s *Schemas) retry(ctx context.Context, call func(context.Context, rpc.Service) error) (cause error) {
 	for began := time.Now(); ; {
 		err := s.attempt(ctx, call)
 		if err == nil {
@@ -91,12 +91,12 @@ func (s *Schemas) retry(ctx context.Context, call func(context.Context, schemarp
 	}
 }
 
-func (s *Schemas) attempt(ctx context.Context, call func(context.Context, schemarpc.Service) error) error {
+func (s *Schemas) attempt(ctx context.Context, call func(context.Context, rpc.Service) error) error {
 	term := s.term.Load()
 	switch term.node {
 	case metadata.NoLeader:
-		return fmt.Errorf("%s has no leader", schemas.Topic)
-	case s.o.NodeID:
+		return fmt.Errorf("%s has no leader", state.Topic)
+	case s.options.NodeID:
 		return call(ctx, s.Local())
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -109,7 +109,7 @@ func (s *Schemas) attempt(ctx context.Context, call func(context.Context, schema
 }
 
 // Local returns the service of this node, which forwards nothing.
-func (s *Schemas) Local() schemarpc.Service { return localSchemas{s} }
+func (s *Schemas) Local() rpc.Service { return localSchemas{s} }
 
 type localSchemas struct{ s *Schemas }
 
@@ -119,7 +119,7 @@ func (l localSchemas) Call(ctx context.Context, req *registryv1.Request) (*regis
 }
 
 // Resolve implements schemarpc.Service.
-func (l localSchemas) Resolve(ctx context.Context, key schema.Key) (*schemas.Resolved, error) {
+func (l localSchemas) Resolve(ctx context.Context, key schema.Key) (*state.Resolved, error) {
 	state, err := l.s.Read(ctx)
 	if err != nil {
 		return nil, err

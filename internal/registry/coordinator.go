@@ -1,4 +1,4 @@
-package binding
+package registry
 
 import (
 	"context"
@@ -11,11 +11,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemarpc"
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/registry/rpc"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
@@ -26,18 +27,19 @@ type SchemaOptions struct {
 	MaxBytes   int64        // registry.max.bytes
 	Level      schema.Level // registry.compatibility.level
 	Listens    bool         // the node has registry.listeners
-	Controller Controller
-	Peers      schemarpc.Conn
+	Controller binding.Controller
+	Peers      rpc.Conn
 	// Serve handles an API request on the leader, with Read and Update.
 	Serve func(context.Context, *registryv1.Request) (*registryv1.Response, error)
 }
 
-// Schemas is the Coordinator on __schema_registry, and this node's client of its leader (schemas_client.go). Every node has
+// Schemas is the Coordinator on __schema_registry, and this node's client of its leader (coordinator_client.go). Every node has
 // one, because a broker without registry.listeners can lead the topic, and validates records.
 type Schemas struct {
-	*Coordinator[*schemas.Machine]
+	*binding.Coordinator[*state.Machine]
+	options  binding.Options
 	settings SchemaOptions
-	empty    *schemas.State // the state while the topic does not exist
+	empty    *state.State // the state while the topic does not exist
 
 	term        atomic.Pointer[schemaTerm]
 	published   atomic.Pointer[publishedSchemas] // nil unless this node is the leader
@@ -46,36 +48,36 @@ type Schemas struct {
 }
 
 type publishedSchemas struct {
-	state   *schemas.State
+	state   *state.State
 	corrupt error
 }
 
 // NewSchemas returns a registry without a shard. o.Topic.WriteTimeout also bounds the calls to the leader.
-func NewSchemas(o Options, settings SchemaOptions) *Schemas {
-	s := &Schemas{settings: settings, empty: schemas.Empty(settings.Level), unannounced: make(chan struct{}, 1)}
+func NewSchemas(o binding.Options, settings SchemaOptions) *Schemas {
+	s := &Schemas{options: o, settings: settings, empty: state.Empty(settings.Level), unannounced: make(chan struct{}, 1)}
 	s.term.Store(newSchemaTerm(o.NodeID, -1))
-	s.Coordinator = New(o, schemas.Topic, func(int32) *schemas.Machine {
+	s.Coordinator = binding.New(o, state.Topic, func(int32) *state.Machine {
 		var own *publishedSchemas // a machine may be dropped after its successor has loaded
-		publish := func(state *schemas.State, corrupt error) {
-			if state == nil {
+		publish := func(current *state.State, corrupt error) {
+			if current == nil {
 				s.published.CompareAndSwap(own, nil)
 				return
 			}
-			own = &publishedSchemas{state, corrupt}
+			own = &publishedSchemas{current, corrupt}
 			s.published.Store(own)
 		}
-		return schemas.New(schemas.Options{MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Level: settings.Level, Publish: publish})
+		return state.New(state.Options{MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Level: settings.Level, Publish: publish})
 	})
-	s.gauge("subjects", "Subjects in the schema registry, including soft-deleted ones.", func(u schemas.Usage) int64 { return int64(u.Subjects) })
-	s.gauge("versions", "Versions in the schema registry, including soft-deleted ones.", func(u schemas.Usage) int64 { return int64(u.Versions) })
-	s.gauge("schemas", "Schema IDs in use.", func(u schemas.Usage) int64 { return int64(u.Schemas) })
-	s.gauge("bytes", "Approximate memory of the schema registry, which registry.max.bytes limits.", func(u schemas.Usage) int64 { return u.Bytes })
+	s.gauge("subjects", "Subjects in the schema registry, including soft-deleted ones.", func(u state.Usage) int64 { return int64(u.Subjects) })
+	s.gauge("versions", "Versions in the schema registry, including soft-deleted ones.", func(u state.Usage) int64 { return int64(u.Versions) })
+	s.gauge("schemas", "Schema IDs in use.", func(u state.Usage) int64 { return int64(u.Schemas) })
+	s.gauge("bytes", "Approximate memory of the schema registry, which registry.max.bytes limits.", func(u state.Usage) int64 { return u.Bytes })
 	return s
 }
 
-func (s *Schemas) gauge(name, help string, value func(schemas.Usage) int64) {
-	opts := prometheus.GaugeOpts{Name: "chronik_registry_" + name, Help: help + " 0 unless the node leads " + schemas.Topic + "."}
-	s.o.Registerer.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 {
+func (s *Schemas) gauge(name, help string, value func(state.Usage) int64) {
+	opts := prometheus.GaugeOpts{Name: "chronik_registry_" + name, Help: help + " 0 unless the node leads " + state.Topic + "."}
+	s.options.Registerer.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 {
 		if p := s.published.Load(); p != nil {
 			return float64(value(p.state.Usage()))
 		}
@@ -103,7 +105,7 @@ func (s *Schemas) OnImage(img *metadata.Image, d *metadata.Delta) {
 	}
 	s.Coordinator.OnImage(img, d)
 	s.follow(img)
-	if b := img.Broker(s.o.NodeID); s.settings.Listens && b != nil && !b.Registry {
+	if b := img.Broker(s.options.NodeID); s.settings.Listens && b != nil && !b.Registry {
 		chans.Signal(s.unannounced)
 	}
 }
@@ -118,7 +120,7 @@ func (s *Schemas) announce(ctx context.Context) {
 		case <-s.unannounced:
 		case <-retry:
 		}
-		if b := s.Image().Broker(s.o.NodeID); b != nil && !b.Registry {
+		if b := s.Image().Broker(s.options.NodeID); b != nil && !b.Registry {
 			// The retry finds out from the image whether the command took effect.
 			_, _ = s.settings.Controller.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AnnounceRegistry{
 				AnnounceRegistry: &clusterv1.AnnounceRegistry{BrokerId: b.ID, BrokerEpoch: b.Epoch},
@@ -129,14 +131,14 @@ func (s *Schemas) announce(ctx context.Context) {
 }
 
 // NewTopic returns the request that creates __schema_registry. An unclean election would assign IDs twice.
-func (s *Schemas) NewTopic() *clusterv1.CreateTopics_Topic { return s.newCleanTopic(0) }
+func (s *Schemas) NewTopic() *clusterv1.CreateTopics_Topic { return s.NewCleanTopic(0) }
 
 // Problems implements problem.Source.
 func (s *Schemas) Problems() []problem.Problem {
 	switch p, limit := s.published.Load(), s.settings.MaxBytes; {
 	case p == nil:
 	case p.corrupt != nil:
-		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.o.NodeID, p.corrupt)}}
+		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.options.NodeID, p.corrupt)}}
 	case p.state.Usage().Bytes > limit-limit/10:
 		return []problem.Problem{{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
 			"the schema registry uses %d bytes of registry.max.bytes=%d; raise the limit, or delete subjects permanently",
@@ -146,7 +148,7 @@ func (s *Schemas) Problems() []problem.Problem {
 }
 
 // Served returns the committed state if this node serves the registry's requests, and otherwise nil. It may be stale.
-func (s *Schemas) Served() *schemas.State {
+func (s *Schemas) Served() *state.State {
 	if p := s.published.Load(); p != nil {
 		return p.state
 	}
@@ -157,16 +159,16 @@ func (s *Schemas) Served() *schemas.State {
 }
 
 func hasSchemas(img *metadata.Image) bool {
-	return img.HasRegistry() && img.TopicByName(schemas.Topic) != nil
+	return img.HasRegistry() && img.TopicByName(state.Topic) != nil
 }
 
 // Read returns a state with every acknowledged write. It succeeds on the leader and, until the first write, on every node
 // that reaches the quorum.
-func (s *Schemas) Read(ctx context.Context) (*schemas.State, error) {
+func (s *Schemas) Read(ctx context.Context) (*state.State, error) {
 	if absent, err := s.absent(ctx); absent || err != nil {
 		return s.empty, err
 	}
-	return await(ctx, s.Submit, "", func(m *schemas.Machine, _ coordinator.Now, done func(*schemas.State, error)) coordinator.Result {
+	return binding.Await(ctx, s.Submit, "", func(m *state.Machine, _ coordinator.Now, done func(*state.State, error)) coordinator.Result {
 		return m.Read(done)
 	})
 }
@@ -176,39 +178,39 @@ func (s *Schemas) absent(ctx context.Context) (bool, error) {
 	if hasSchemas(s.settings.Controller.Image()) {
 		return false, nil
 	}
-	if err := s.o.Quorum.Sync(ctx); err != nil {
+	if err := s.options.Quorum.Sync(ctx); err != nil {
 		return false, fmt.Errorf("cannot reach the metadata quorum: %w", err)
 	}
 	return !hasSchemas(s.settings.Controller.Image()), nil
 }
 
 // Update applies a change on the leader. If wrote is set together with an error, the change may still take effect.
-func (s *Schemas) Update(ctx context.Context, change schemas.Change) (wrote bool, _ error) {
+func (s *Schemas) Update(ctx context.Context, change state.Change) (wrote bool, _ error) {
 	switch absent, err := s.absent(ctx); {
 	case err != nil:
 		return false, err
 	case absent:
 		return false, s.createFor(ctx, change)
 	}
-	wrote, err := await(ctx, s.SubmitWrite, "", func(m *schemas.Machine, now coordinator.Now, done func(bool, error)) coordinator.Result {
+	wrote, err := binding.Await(ctx, s.SubmitWrite, "", func(m *state.Machine, now coordinator.Now, done func(bool, error)) coordinator.Result {
 		return m.Update(now, change, done)
 	})
 	if errors.Is(err, coordinator.ErrTooLarge) {
-		return false, schemas.Errorf(schemas.CodeTooLarge, "The change exceeds %d bytes; split it into smaller ones.", s.o.Topic.MaxEventBytes())
+		return false, state.Errorf(state.CodeTooLarge, "The change exceeds %d bytes; split it into smaller ones.", s.options.Topic.MaxEventBytes())
 	}
 	return wrote || errors.Is(err, coordinator.ErrTimedOut), err
 }
 
 // createFor creates the topic if a change of the empty registry has records. The request must then be sent to the leader.
-func (s *Schemas) createFor(ctx context.Context, change schemas.Change) error {
+func (s *Schemas) createFor(ctx context.Context, change state.Change) error {
 	if records, err := change(s.empty, 0); err != nil || len(records) == 0 {
 		return err
 	}
 	if err := s.settings.Controller.Image().RequireFeature("schemas", metadata.RegistryVersion, 1); err != nil {
-		return schemas.Errorf(schemas.CodeNotPermitted, "The registry is read-only: %s.", err.Message)
+		return state.Errorf(state.CodeNotPermitted, "The registry is read-only: %s.", err.Message)
 	}
-	if _, err := CreateTopic(ctx, s.settings.Controller, s.NewTopic()); err != nil {
-		return fmt.Errorf("cannot create %s: %w", schemas.Topic, err)
+	if _, err := binding.CreateTopic(ctx, s.settings.Controller, s.NewTopic()); err != nil {
+		return fmt.Errorf("cannot create %s: %w", state.Topic, err)
 	}
 	return coordinator.ErrLoading
 }

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -73,7 +73,7 @@ func (c *cache) len() int {
 }
 
 // put returns the entry for the result of a lookup, and caches it unless a later lookup has overtaken it.
-func (c *cache) put(key schema.Key, r *schemas.Resolved, fetched time.Time) *entry {
+func (c *cache) put(key schema.Key, r *state.Resolved, fetched time.Time) *entry {
 	e := &entry{
 		definition: &definition{kind: r.Type, text: r.Text, dependencies: r.Dependencies},
 		subjects:   map[string]struct{}{}, fetched: fetched, size: entryBytes + len(r.Text),

@@ -1,5 +1,5 @@
-// Package schemarpc carries requests to the leader of the schema registry, as gRPC on the Raft port.
-package schemarpc
+// Package rpc carries requests to the leader of the schema registry, as gRPC on the Raft port.
+package rpc
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
 )
@@ -17,7 +17,7 @@ type Service interface {
 	// Call serves an API request. A rejection is a response; an error means that the outcome is unknown.
 	Call(context.Context, *registryv1.Request) (*registryv1.Response, error)
 	// Resolve returns a schema, or schemas.ErrNotFound.
-	Resolve(context.Context, schema.Key) (*schemas.Resolved, error)
+	Resolve(context.Context, schema.Key) (*state.Resolved, error)
 }
 
 // Conn returns the connection to a node.
@@ -34,20 +34,20 @@ func (c client) Call(ctx context.Context, req *registryv1.Request) (*registryv1.
 }
 
 // Resolve implements Service.
-func (c client) Resolve(ctx context.Context, key schema.Key) (*schemas.Resolved, error) {
+func (c client) Resolve(ctx context.Context, key schema.Key) (*state.Resolved, error) {
 	resp, err := c.stub.Resolve(ctx, &registryv1.ResolveRequest{Id: key.ID, Guid: key.GUID[:]})
 	switch {
 	case err != nil:
 		return nil, err
 	case resp.GetId() == 0:
-		return nil, schemas.ErrNotFound
+		return nil, state.ErrNotFound
 	}
-	r := &schemas.Resolved{ID: resp.GetId(), Type: schema.Type(resp.GetType()), Text: resp.GetText()}
+	r := &state.Resolved{ID: resp.GetId(), Type: schema.Type(resp.GetType()), Text: resp.GetText()}
 	for _, d := range resp.GetDependencies() {
 		r.Dependencies = append(r.Dependencies, schema.Dependency{Name: d.GetName(), Text: d.GetText()})
 	}
 	for _, m := range resp.GetSubjects() {
-		r.Subjects = append(r.Subjects, schemas.Membership{Subject: m.GetSubject(), Deleted: m.GetDeleted()})
+		r.Subjects = append(r.Subjects, state.Membership{Subject: m.GetSubject(), Deleted: m.GetDeleted()})
 	}
 	return r, nil
 }
@@ -73,7 +73,7 @@ func (s *server) Resolve(ctx context.Context, req *registryv1.ResolveRequest) (*
 	copy(key.GUID[:], req.GetGuid())
 	r, err := s.local.Resolve(ctx, key)
 	switch {
-	case errors.Is(err, schemas.ErrNotFound):
+	case errors.Is(err, state.ErrNotFound):
 		return &registryv1.ResolveResponse{}, nil
 	case err != nil:
 		return nil, err

@@ -20,7 +20,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/coordinator/schemas"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -48,7 +48,7 @@ var (
 
 // Registry resolves schemas. Its results must be linearizable, including schemas.ErrNotFound.
 type Registry interface {
-	Resolve(ctx context.Context, key schema.Key) (*schemas.Resolved, error)
+	Resolve(ctx context.Context, key schema.Key) (*state.Resolved, error)
 }
 
 // Validator checks the batches of one broker. It is safe for concurrent use.
@@ -160,12 +160,12 @@ func (v *Validator) resolve(ctx context.Context, key schema.Key) result {
 }
 
 // fetch returns nil for a schema that does not exist.
-func (v *Validator) fetch(ctx context.Context, key schema.Key) (*schemas.Resolved, error) {
+func (v *Validator) fetch(ctx context.Context, key schema.Key) (*state.Resolved, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	resolved, err := v.registry.Resolve(ctx, key)
 	switch {
-	case errors.Is(err, schemas.ErrNotFound):
+	case errors.Is(err, state.ErrNotFound):
 		v.metrics.notFound.Inc()
 		return nil, nil
 	case err != nil:
