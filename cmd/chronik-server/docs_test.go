@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/config/properties"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 

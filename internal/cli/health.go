@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/node/adminhttp"
-	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 func (g *globals) health() *cobra.Command {
@@ -65,7 +65,7 @@ func (g *globals) health() *cobra.Command {
 			return err
 		}
 		if err != nil {
-			return command.NotFoundf("no response from the admin port %s: %w; check that the node is running, or select another port with --admin-addr", addr, ops.Cause(err))
+			return command.NotFoundf("no response from the admin port %s: %w; check that the node is running, or select another port with --admin-addr", addr, client.Cause(err))
 		}
 		if err := healthResult(report).Print(g.Out, format); err != nil {
 			return err

@@ -10,8 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/access"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -24,7 +23,7 @@ type aclsPage struct {
 }
 
 func (r *request) acls() (any, error) {
-	all, err := access.AllACLs(r.ctx, r.kafka)
+	all, err := client.AllACLs(r.ctx, r.kafka)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return aclsPage{Disabled: true}, nil
 	}
@@ -57,12 +56,12 @@ func (r *request) testACL() (_ *verdict, err error) {
 	who := acl.Subject{Principal: b.Principal}
 	if b.Host != acl.Wildcard {
 		if who.Address, err = netip.ParseAddr(b.Host); err != nil {
-			return nil, ops.Invalidf("the host must be an IP address, such as 10.0.0.7")
+			return nil, client.Invalidf("the host must be an IP address, such as 10.0.0.7")
 		}
 	}
 	var notes []string
-	authorizer, err := access.Authorizer(r.ctx, r.kafka, func(settings string, why error) {
-		notes = append(notes, fmt.Sprintf("ignoring %s, which cannot be read: %s", settings, ops.ErrorText(why, "")))
+	authorizer, err := client.Authorizer(r.ctx, r.kafka, func(settings string, why error) {
+		notes = append(notes, fmt.Sprintf("ignoring %s, which cannot be read: %s", settings, client.ErrorText(why, "")))
 	})
 	if err != nil {
 		return nil, err
@@ -77,7 +76,7 @@ func (r *request) testACL() (_ *verdict, err error) {
 // binding returns the ACL that the parameters specify. It may be invalid.
 func (r *request) binding() acl.Binding {
 	b := acl.Binding{
-		Principal: cmp.Or(r.form.Get("principal"), access.Principal(r.get("user"))), Host: cmp.Or(r.get("host"), acl.Wildcard),
+		Principal: cmp.Or(r.form.Get("principal"), client.Principal(r.get("user"))), Host: cmp.Or(r.get("host"), acl.Wildcard),
 		Resource: named(r.get("resource"), acl.Topic, acl.User), Name: r.form.Get("name"), Pattern: named(r.get("pattern"), acl.Literal, acl.Prefixed),
 		Operation: named(r.get("operation"), acl.All, acl.TwoPhaseCommit), Permission: named(r.get("permission"), acl.Deny, acl.Allow),
 	}
@@ -100,13 +99,13 @@ func named[E ~int8](name string, first, last E) E {
 func (r *request) createACL() (outcome, error) {
 	b := r.binding()
 	if err := b.Check(); err != nil {
-		return outcome{}, ops.Invalidf("%v", err)
+		return outcome{}, client.Invalidf("%v", err)
 	}
-	results, err := access.CreateACLs(r.ctx, r.kafka, []acl.Binding{b})
+	results, err := client.CreateACLs(r.ctx, r.kafka, []acl.Binding{b})
 	if err != nil {
 		return outcome{}, err
 	}
-	return noticef("Created an ACL for %s", b.Principal), ops.KafkaError(results[0].ErrorCode, results[0].ErrorMessage)
+	return noticef("Created an ACL for %s", b.Principal), client.KafkaError(results[0].ErrorCode, results[0].ErrorMessage)
 }
 
 func (r *request) deleteACL() (outcome, error) {
@@ -114,9 +113,9 @@ func (r *request) deleteACL() (outcome, error) {
 	if err := r.confirm(strings.TrimPrefix(b.Principal, "User:"), "Delete ACL", fmt.Sprintf("This deletes the rule %s.", b)); err != nil {
 		return outcome{}, err
 	}
-	results, err := access.DeleteACLs(r.ctx, r.kafka, []acl.Binding{b})
+	results, err := client.DeleteACLs(r.ctx, r.kafka, []acl.Binding{b})
 	if err != nil {
 		return outcome{}, err
 	}
-	return noticef("Deleted an ACL of %s", b.Principal), ops.KafkaError(results[0].ErrorCode, results[0].ErrorMessage)
+	return noticef("Deleted an ACL of %s", b.Principal), client.KafkaError(results[0].ErrorCode, results[0].ErrorMessage)
 }

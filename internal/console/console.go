@@ -14,9 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/serde"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/console/view"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
 )
 
 // Access is the way in which users are admitted.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/console/monitor"
 	"github.com/chronik-stream/chronik/internal/console/view"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
 // judgeGroup explains why a group lags.
@@ -69,7 +69,7 @@ func bottleneck(d groups.Description) string {
 	case len(d.Partitions) > 1 && share >= 0.8:
 		return fmt.Sprintf("partition %s-%d holds %.0f%% of the lag; look for a frequent key or a slow member", worst.Topic, worst.Partition, 100*share)
 	case len(d.Members) < len(d.Partitions):
-		return fmt.Sprintf("the group has %s for %s; add consumers, or check their quotas", ops.Plural(len(d.Members), "member"), ops.Plural(len(d.Partitions), "partition"))
+		return fmt.Sprintf("the group has %s for %s; add consumers, or check their quotas", client.Plural(len(d.Members), "member"), client.Plural(len(d.Partitions), "partition"))
 	}
 	return "every partition has its own member; speed up the processing, or add partitions and consumers"
 }

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/console/monitor"
 	"github.com/chronik-stream/chronik/internal/console/series"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
 func minute(from, to float64) series.Series {

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
 // statusError is an error as a user sees it.
@@ -46,24 +46,24 @@ func explain(err error) *statusError {
 		return explain(shards.Errs[0].Err)
 	}
 	code, _ := errors.AsType[*kerr.Error](err)
-	message := ops.ErrorText(err, "")
+	message := client.ErrorText(err, "")
 	switch {
-	case errors.As(err, new(ops.InputError)):
+	case errors.As(err, new(client.InputError)):
 		return &statusError{http.StatusBadRequest, message}
-	case ops.Denied(err):
+	case client.Denied(err):
 		return &statusError{http.StatusForbidden, message + "; ask an administrator for an ACL that allows this"}
 	case code == kerr.UnknownTopicOrPartition || code == kerr.GroupIDNotFound:
 		return &statusError{http.StatusNotFound, message + "; check the name"}
 	case code == kerr.SaslAuthenticationFailed:
 		return &statusError{http.StatusForbidden, "the cluster no longer accepts these credentials; sign in again, or restart the console with new ones"}
 	case code == kerr.InvalidRecord:
-		return &statusError{http.StatusBadRequest, message + "; " + ops.InvalidRecordCauses}
+		return &statusError{http.StatusBadRequest, message + "; " + client.InvalidRecordCauses}
 	case code != nil && !code.Retriable:
-		return &statusError{http.StatusBadRequest, message + ops.Remedy(code)}
+		return &statusError{http.StatusBadRequest, message + client.Remedy(code)}
 	case errors.Is(err, context.DeadlineExceeded):
 		message = "the cluster did not respond in time; check that its nodes are running"
-	case ops.Unserved(err):
+	case client.Unserved(err):
 		message = "the cluster does not support this feature yet; upgrade all nodes, then run 'chronik-server cluster upgrade'"
 	}
-	return &statusError{http.StatusServiceUnavailable, message + ops.Remedy(code)}
+	return &statusError{http.StatusServiceUnavailable, message + client.Remedy(code)}
 }

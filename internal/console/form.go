@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -14,7 +14,7 @@ func parseForm(w http.ResponseWriter, r *http.Request, limit int64) error {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferTimeout))
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
 	if r.ParseForm() != nil { // its error may quote a password
-		return ops.Invalidf("the form is malformed or larger than %s", text.FormatBytes(limit))
+		return client.Invalidf("the form is malformed or larger than %s", text.FormatBytes(limit))
 	}
 	return nil
 }
@@ -29,7 +29,7 @@ func (r *request) number(name string, low, high int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(ungroup(r.get(name)), 10, 64)
 	if err != nil || n < low || n > high {
-		return 0, ops.Invalidf("%s must be a whole number from %d to %d", name, low, high)
+		return 0, client.Invalidf("%s must be a whole number from %d to %d", name, low, high)
 	}
 	return n, nil
 }
@@ -39,7 +39,7 @@ func (r *request) partitionList() (list []int32, _ error) {
 	for item := range strings.FieldsSeq(strings.ReplaceAll(r.get("partitions"), ",", " ")) {
 		p, err := strconv.ParseUint(item, 10, 31)
 		if err != nil {
-			return nil, ops.Invalidf("invalid partition %q; expected numbers such as 0,2", item)
+			return nil, client.Invalidf("invalid partition %q; expected numbers such as 0,2", item)
 		}
 		list = append(list, int32(p))
 	}
@@ -55,7 +55,7 @@ func (r *request) pairs(parameter string) (list []pair, _ error) {
 		if name = strings.TrimSpace(name); ok {
 			list = append(list, pair{name, value})
 		} else if name != "" {
-			return nil, ops.Invalidf("invalid line %q in the %s; expected name=value", name, parameter)
+			return nil, client.Invalidf("invalid line %q in the %s; expected name=value", name, parameter)
 		}
 	}
 	return list, nil

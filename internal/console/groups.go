@@ -12,14 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/console/monitor"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
 func (r *request) groupClient() groups.Client {
-	return groups.Client{Kafka: r.kafka, Admin: r.admin, AllowPartial: ops.AllowPartial}
+	return groups.Client{Kafka: r.kafka, Admin: r.admin, AllowPartial: client.AllowPartial}
 }
 
 type groupsPage struct {
@@ -105,7 +104,7 @@ func (r *request) group() (any, error) {
 
 // deadLetterTopic returns "" if the group has none, or if the user may not describe its configuration.
 func (r *request) deadLetterTopic(group string) string {
-	entries, _ := configops.Describe(r.ctx, r.kafka, kmsg.ConfigResourceTypeGroupConfig, group, []string{"errors.deadletterqueue.topic.name"})
+	entries, _ := client.DescribeConfigs(r.ctx, r.kafka, kmsg.ConfigResourceTypeGroupConfig, group, []string{"errors.deadletterqueue.topic.name"})
 	if len(entries) == 0 || entries[0].Value == nil {
 		return ""
 	}
@@ -124,9 +123,9 @@ func (r *request) resetGroup() (outcome, error) {
 	failed := slices.DeleteFunc(slices.Clone(plan.Changes), func(c groups.Change) bool { return c.Err == nil })
 	if len(failed) > 0 {
 		cause := explain(failed[0].Err)
-		return outcome{}, statusErrorf(cause.Status, "%d of %s not reset: %s", len(failed), ops.Plural(len(plan.Changes), "partition"), cause.Message)
+		return outcome{}, statusErrorf(cause.Status, "%d of %s not reset: %s", len(failed), client.Plural(len(plan.Changes), "partition"), cause.Message)
 	}
-	return noticef("Reset the offsets of %s", ops.Plural(len(plan.Changes), "partition")), nil
+	return noticef("Reset the offsets of %s", client.Plural(len(plan.Changes), "partition")), nil
 }
 
 func (r *request) previewReset(c *confirmation) (groups.Plan, error) {
@@ -136,7 +135,7 @@ func (r *request) previewReset(c *confirmation) (groups.Plan, error) {
 	}
 	plan, err := r.groupClient().PlanReset(r.ctx, r.form.Get("id"), reset)
 	if len(plan.Changes) == 0 {
-		return plan, cmp.Or(err, ops.Invalidf("the group has no committed offsets in these partitions"))
+		return plan, cmp.Or(err, client.Invalidf("the group has no committed offsets in these partitions"))
 	}
 	var skipped, repeated int64
 	for _, change := range plan.Changes {
@@ -147,7 +146,7 @@ func (r *request) previewReset(c *confirmation) (groups.Plan, error) {
 		}
 	}
 	c.Button, c.Notes = "Reset offsets", head(plan.Notes, 5)
-	c.Warning = fmt.Sprintf("The group will skip %s and read %s again.", ops.Plural(skipped, "record"), ops.Plural(repeated, "record"))
+	c.Warning = fmt.Sprintf("The group will skip %s and read %s again.", client.Plural(skipped, "record"), client.Plural(repeated, "record"))
 	if plan.Share {
 		c.Warning += " It also forgets which later records were acknowledged."
 	}
@@ -162,7 +161,7 @@ func (r *request) parseReset() (reset groups.Reset, err error) {
 	case topic != "":
 		reset.Partitions.Add(topic, partitions...)
 	case len(partitions) > 0:
-		return reset, ops.Invalidf("enter the topic of these partitions")
+		return reset, client.Invalidf("enter the topic of these partitions")
 	}
 	modes := map[string]groups.Mode{
 		"earliest": groups.ToEarliest, "latest": groups.ToLatest, "time": groups.ToTime, "offset": groups.ToOffset, "shift": groups.ShiftBy,
@@ -170,12 +169,12 @@ func (r *request) parseReset() (reset groups.Reset, err error) {
 	mode, ok := modes[r.get("to")]
 	switch reset.Mode = mode; {
 	case !ok:
-		err = ops.Invalidf("select where to reset the offsets to")
+		err = client.Invalidf("select where to reset the offsets to")
 	case mode == groups.ToTime:
 		reset.N, err = parseTime(r.get("value"), time.Now())
 	case mode == groups.ToOffset || mode == groups.ShiftBy:
 		if reset.N, err = strconv.ParseInt(ungroup(r.get("value")), 10, 64); err != nil {
-			err = ops.Invalidf("enter a whole number as the value")
+			err = client.Invalidf("enter a whole number as the value")
 		}
 	}
 	return reset, err
@@ -188,7 +187,7 @@ func (r *request) deleteGroup() (outcome, error) {
 	}
 	failed, err := r.groupClient().Delete(r.ctx, []string{id}, false)
 	if errors.Is(failed[id], kerr.NonEmptyGroup) {
-		err = ops.Invalidf("the group has members; stop them first")
+		err = client.Invalidf("the group has members; stop them first")
 	}
 	return outcome{Notice: "Deleted group " + id, Location: r.server.view.URL("/groups")}, cmp.Or(err, failed[id])
 }

@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
-	"github.com/chronik-stream/chronik/internal/ops/health"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 )
 
 // shownFindings limits the errors and the notes of one mirror.
@@ -24,7 +24,7 @@ type mirrorPage struct {
 
 func (r *request) mirrors() (any, error) {
 	described, err := health.DescribeMirrors(r.ctx, r.kafka, "")
-	if errors.Is(err, envelope.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) {
+	if errors.Is(err, client.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) {
 		err = nil // such a cluster has no mirrors
 	}
 	rows := make([]mirrors.Mirror, len(described))

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/console/view"
-	"github.com/chronik-stream/chronik/internal/ops/health"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
 )
 
 func TestMirrorPagesTellUnknownLagFromNone(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/console/monitor"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
 // optionalPatience bounds the wait for a sample that a page can do without.
@@ -87,11 +87,11 @@ func judgeCluster(s *health.Status) verdict {
 	case s.Leader < 0:
 		v.Sentence = "The cluster has no controller."
 	case unavailable > 0:
-		v.Sentence = fmt.Sprintf("The cluster rejects writes to %s.", ops.Plural(unavailable, "partition"))
+		v.Sentence = fmt.Sprintf("The cluster rejects writes to %s.", client.Plural(unavailable, "partition"))
 	case len(down) == 1:
 		v.Tone, v.Sentence = "warn", fmt.Sprintf("Node %d is down.", down[0])
 	case len(down) > 1:
-		v.Tone, v.Sentence = "warn", fmt.Sprintf("Nodes %s are down.", ops.IDs(down))
+		v.Tone, v.Sentence = "warn", fmt.Sprintf("Nodes %s are down.", client.IDs(down))
 	default:
 		v.Tone, v.Sentence = "warn", "The cluster needs attention."
 	}

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/console/monitor"
 	"github.com/chronik-stream/chronik/internal/console/view"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
 func TestOverviewShowsTheAgeOfTheBackup(t *testing.T) {

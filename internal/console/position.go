@@ -6,19 +6,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // position returns a parameter in the syntax of consume's --offset, or in any form that the console prints.
-func (r *request) position(name, fallback string) (ops.OffsetSpec, error) {
+func (r *request) position(name, fallback string) (client.OffsetSpec, error) {
 	value := cmp.Or(r.get(name), fallback)
-	if at, err := ops.ParseOffsetSpec(name, ungroup(value), time.Now()); err == nil {
+	if at, err := client.ParseOffsetSpec(name, ungroup(value), time.Now()); err == nil {
 		return at, nil
 	}
 	if millis, err := parseTime(value, time.Now()); err == nil {
-		return ops.OffsetSpec{Kind: ops.AtTime, N: millis}, nil
+		return client.OffsetSpec{Kind: client.AtTime, N: millis}, nil
 	}
-	return ops.OffsetSpec{}, ops.Invalidf("invalid position %q; expected start, end, an offset, or a time such as -15m or 2026-01-02 15:04", value)
+	return client.OffsetSpec{}, client.Invalidf("invalid position %q; expected start, end, an offset, or a time such as -15m or 2026-01-02 15:04", value)
 }
 
 // ungroup turns 1,234,567 into 1234567. It leaves other texts alone, such as the list 1,2.
@@ -54,5 +54,5 @@ func parseTime(text string, now time.Time) (millis int64, _ error) {
 	if span, ago := strings.CutSuffix(text, " ago"); ago || strings.HasPrefix(text, "-") {
 		text = "-" + strings.NewReplacer(" ", "", "min", "m", "days", "d").Replace(strings.TrimPrefix(span, "-"))
 	}
-	return ops.ParseTime("value", text, now)
+	return client.ParseTime("value", text, now)
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // defaultEntity stands for the default user, client id or address, as in Kafka's tools.
@@ -43,13 +43,13 @@ func (r *request) quotas() (any, error) {
 
 func (r *request) setQuota() (outcome, error) {
 	name := r.get("name")
-	number, err := ops.WithoutUnit(name, r.get("value"))
+	number, err := client.WithoutUnit(name, r.get("value"))
 	if err != nil {
 		return outcome{}, err
 	}
 	value, err := strconv.ParseFloat(number, 64)
 	if err != nil {
-		return outcome{}, ops.Invalidf("the limit must be a number, or a size such as 10MiB")
+		return outcome{}, client.Invalidf("the limit must be a number, or a size such as 10MiB")
 	}
 	return noticef("Set %s", name), r.alterQuota(kadm.AlterClientQuotaOp{Key: name, Value: value})
 }
@@ -74,11 +74,11 @@ func (r *request) alterQuota(op kadm.AlterClientQuotaOp) error {
 		}
 	}
 	if len(entity) == 0 {
-		return ops.Invalidf("enter a user, a client id or an IP address")
+		return client.Invalidf("enter a user, a client id or an IP address")
 	}
 	results, err := r.admin.AlterClientQuotas(r.ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: []kadm.AlterClientQuotaOp{op}}})
 	for _, result := range results {
-		err = cmp.Or(err, ops.WithMessage(result.Err, result.ErrMessage))
+		err = cmp.Or(err, client.WithMessage(result.Err, result.ErrMessage))
 	}
 	return err
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
-	"github.com/chronik-stream/chronik/internal/ops/replay"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/replay"
+	"github.com/chronik-stream/chronik/internal/client/serde"
 )
 
 const (
@@ -35,7 +35,7 @@ func (r *request) fetchRecord() (found messages.Record, _ error) {
 	if err := cmp.Or(errPartition, errOffset, errReader); err != nil {
 		return found, err
 	}
-	from, until := ops.OffsetSpec{Kind: ops.AtOffset, N: offset}, ops.OffsetSpec{Kind: ops.AtOffset, N: offset + 1}
+	from, until := client.OffsetSpec{Kind: client.AtOffset, N: offset}, client.OffsetSpec{Kind: client.AtOffset, N: offset + 1}
 	ranges, _, err := reader.Ranges(r.ctx, []int32{int32(partition)}, from, until)
 	if len(ranges) == 0 {
 		return found, cmp.Or[error](err, kerr.LeaderNotAvailable)
@@ -142,7 +142,7 @@ func (r *request) payload(name string) (data []byte, err error) {
 		data, err = base64.StdEncoding.DecodeString(strings.TrimSpace(value))
 	}
 	if err != nil {
-		return nil, ops.Invalidf("the %s is not valid %s: %v", name, encoding, err)
+		return nil, client.Invalidf("the %s is not valid %s: %v", name, encoding, err)
 	}
 	return data, nil
 }
@@ -150,12 +150,12 @@ func (r *request) payload(name string) (data []byte, err error) {
 // send produces a record, by its key if its partition is -1. It uses a separate client, whose closing abandons the
 // record: a shared producer would keep retrying after the user has seen an error.
 func (r *request) send(record *kgo.Record) (outcome, error) {
-	topic, err := ops.DescribeTopic(r.ctx, r.kafka, record.Topic)
+	topic, err := client.DescribeTopic(r.ctx, r.kafka, record.Topic)
 	if err != nil {
 		return outcome{}, err
 	}
 	if n := len(topic.Partitions); int(record.Partition) >= n {
-		return outcome{}, ops.Invalidf("topic %s has no partition %d; it has %s", record.Topic, record.Partition, ops.Plural(n, "partition"))
+		return outcome{}, client.Invalidf("topic %s has no partition %d; it has %s", record.Topic, record.Partition, client.Plural(n, "partition"))
 	}
 	opts := append(slices.Clone(r.kafka.Opts()), kgo.ProducerBatchMaxBytes(maxProducedBytes), kgo.WithContext(r.ctx))
 	if record.Partition >= 0 {

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/ops/messages"
-	"github.com/chronik-stream/chronik/internal/ops/replay"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/replay"
 )
 
 // maxReplays bounds the replays that the console remembers. It exceeds maxScans, so some of them are always idle.

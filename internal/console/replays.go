@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/replay"
 	"github.com/chronik-stream/chronik/internal/console/view"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/replay"
 )
 
 type replaysPage struct {
@@ -55,7 +55,7 @@ func (r *request) startReplay() (outcome, error) {
 		if job.State != replayReady && job.State != replayStopped {
 			return errReplayState
 		}
-		records := ops.Plural(max(job.Counted.Copied-job.Done.Copied, 0), "record")
+		records := client.Plural(max(job.Counted.Copied-job.Done.Copied, 0), "record")
 		if err := r.confirm(job.Route.To, "Replay", fmt.Sprintf("This writes %s to %s, and cannot be undone.", records, job.Route.To)); err != nil {
 			return err
 		}

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
-	"github.com/chronik-stream/chronik/internal/ops/replay"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/replay"
+	"github.com/chronik-stream/chronik/internal/client/serde"
 )
 
 const maxEditedBytes = 1 << 20
@@ -72,7 +72,7 @@ func (r *request) editedPayload(name string) (*[]byte, error) {
 	}
 	data, err := r.payload(name)
 	if err == nil && r.get(name+"-encoding") == "null" && r.get(name) != "" {
-		err = ops.Invalidf("the %s has text, but its format is null; clear the text, or select another format", name)
+		err = client.Invalidf("the %s has text, but its format is null; clear the text, or select another format", name)
 	}
 	return &data, err
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/serde"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
 const (
@@ -119,7 +119,7 @@ func (r *request) selectedSchema(part string) (serde.Selection, error) {
 	}
 	version, err := r.number(part+"-version", 1, math.MaxInt32)
 	if r.get(part+"-subject") == "" {
-		err = ops.Invalidf("enter the subject of the %s", part)
+		err = client.Invalidf("enter the subject of the %s", part)
 	}
 	return serde.Selection{Subject: r.get(part + "-subject"), Version: int(version), Message: r.get(part + "-message")}, err
 }

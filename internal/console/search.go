@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/serde"
 	"github.com/chronik-stream/chronik/internal/console/view"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
 const (
@@ -47,7 +47,7 @@ func (r *request) newScan() (*scan, error) {
 	}
 	s.Query, s.partitions = messages.Query{Reader: reader, Decoder: decoder, Filter: filter}, partitions
 	if s.live {
-		from, until = ops.OffsetSpec{Kind: ops.FromEnd, N: pageSize}, ops.OffsetSpec{Kind: ops.AtEnd}
+		from, until = client.OffsetSpec{Kind: client.FromEnd, N: pageSize}, client.OffsetSpec{Kind: client.AtEnd}
 	}
 	if s.ranges, s.unavailable, err = reader.Ranges(r.ctx, partitions, from, until); err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (r *request) newScan() (*scan, error) {
 // requireLeaders fails if the scan would skip partitions.
 func (s *scan) requireLeaders() error {
 	if len(s.unavailable) > 0 {
-		return fmt.Errorf("partition %s has no leader; select other partitions, or try again later", ops.IDs(s.unavailable))
+		return fmt.Errorf("partition %s has no leader; select other partitions, or try again later", client.IDs(s.unavailable))
 	}
 	return nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/serde"
 	"github.com/chronik-stream/chronik/internal/console/monitor"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
 )
 
 const (

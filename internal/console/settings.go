@@ -7,8 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 type settingsPage struct {
@@ -26,7 +25,7 @@ func (r *request) settings() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries, err := configops.Describe(r.ctx, r.kafka, kmsg.ConfigResourceTypeTopic, r.topic, nil)
+	entries, err := client.DescribeConfigs(r.ctx, r.kafka, kmsg.ConfigResourceTypeTopic, r.topic, nil)
 	var changed, defaults []setting
 	for _, e := range entries {
 		s := setting{Name: e.Name, Doc: e.Doc, Changed: e.Source == kmsg.ConfigSourceDynamicTopicConfig.String(), ReadOnly: e.ReadOnly}
@@ -44,15 +43,15 @@ func (r *request) settings() (any, error) {
 
 func (r *request) changeSetting() (outcome, error) {
 	name := r.get("name")
-	change, op := configops.Change{Op: kmsg.IncrementalAlterConfigOpDelete, Name: name}, kadm.DeleteConfig
+	change, op := client.ConfigChange{Op: kmsg.IncrementalAlterConfigOpDelete, Name: name}, kadm.DeleteConfig
 	if !r.form.Has("default") {
-		value, err := ops.WithoutUnit(name, r.get("value"))
+		value, err := client.WithoutUnit(name, r.get("value"))
 		if err != nil {
 			return outcome{}, err
 		}
 		change.Op, change.Value, op = kmsg.IncrementalAlterConfigOpSet, &value, kadm.SetConfig
 	}
-	current, err := configops.Describe(r.ctx, r.kafka, kmsg.ConfigResourceTypeTopic, r.topic, []string{name})
+	current, err := client.DescribeConfigs(r.ctx, r.kafka, kmsg.ConfigResourceTypeTopic, r.topic, []string{name})
 	if risk := change.Risk(kmsg.ConfigResourceTypeTopic, r.topic, current); risk != "" {
 		err = r.confirm(r.topic, "Change setting", fmt.Sprintf("%s %s.", name, risk))
 	}
@@ -61,5 +60,5 @@ func (r *request) changeSetting() (outcome, error) {
 	}
 	results, err := r.admin.AlterTopicConfigs(r.ctx, []kadm.AlterConfig{{Op: op, Name: name, Value: change.Value}}, r.topic)
 	result, missing := results.On(r.topic, nil)
-	return noticef("Changed %s", name), cmp.Or(err, missing, ops.WithMessage(result.Err, result.ErrMessage))
+	return noticef("Changed %s", name), cmp.Or(err, missing, client.WithMessage(result.Err, result.ErrMessage))
 }

@@ -10,9 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/console/monitor"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
 )
 
 func isInternal(t *monitor.Topic) bool { return t.Internal }
@@ -38,7 +37,7 @@ type topicPage struct {
 
 func (r *request) topicPage(tab string) (p topicPage, err error) {
 	p.Tab = tab
-	if p.Detail, err = ops.DescribeTopic(r.ctx, r.kafka, r.topic); err != nil {
+	if p.Detail, err = client.DescribeTopic(r.ctx, r.kafka, r.topic); err != nil {
 		return p, err
 	}
 	sample := optional(r, r.monitor.Topics)
@@ -61,8 +60,8 @@ type partitionsPage struct {
 
 type partitionRow struct {
 	kadm.PartitionDetail
-	Offsets topicops.Offsets
-	Tier    *topicops.TierUsage // nil if it is not known
+	Offsets client.Offsets
+	Tier    *client.TierUsage // nil if it is not known
 }
 
 // InSync reports whether a replica is in the ISR.
@@ -77,8 +76,8 @@ func (r *request) partitions() (any, error) {
 	if sample := optional(r, r.monitor.Groups); sample != nil {
 		p.Groups = head(sample.Of(r.topic), 10)
 	}
-	client := topicops.Client{Admin: r.admin, AllowPartial: ops.IgnoreFailures, SkipSizes: t.Summary == nil || t.Summary.Size < 0}
-	offsets, err := client.Offsets(r.ctx, kadm.TopicDetails{r.topic: t.Detail}, []string{r.topic}, nil, -1)
+	cl := client.Topics{Admin: r.admin, AllowPartial: client.IgnoreFailures, SkipSizes: t.Summary == nil || t.Summary.Size < 0}
+	offsets, err := cl.Offsets(r.ctx, kadm.TopicDetails{r.topic: t.Detail}, []string{r.topic}, nil, -1)
 	rows := make([]partitionRow, len(offsets))
 	usage, tiered := r.tierUsage(t.Detail)
 	for i, o := range offsets {
@@ -91,11 +90,11 @@ func (r *request) partitions() (any, error) {
 	return p, err
 }
 
-func (r *request) tierUsage(t kadm.TopicDetail) (usage map[int32]topicops.TierUsage, tiered bool) {
+func (r *request) tierUsage(t kadm.TopicDetail) (usage map[int32]client.TierUsage, tiered bool) {
 	ctx, cancel := context.WithTimeout(r.ctx, optionalPatience)
 	defer cancel()
-	if tiered = topicops.IsTiered(ctx, r.admin, t.Topic); tiered {
-		usage, _ = topicops.Tier(ctx, r.kafka, t) // the page shows missing partitions as unknown
+	if tiered = client.IsTiered(ctx, r.admin, t.Topic); tiered {
+		usage, _ = client.DescribeTier(ctx, r.kafka, t) // the page shows missing partitions as unknown
 	}
 	return usage, tiered
 }
@@ -112,7 +111,7 @@ func (r *request) createTopic() (outcome, error) {
 	}
 	configs := map[string]*string{}
 	for _, s := range settings {
-		value, err := ops.WithoutUnit(s.name, strings.TrimSpace(s.value))
+		value, err := client.WithoutUnit(s.name, strings.TrimSpace(s.value))
 		if err != nil {
 			return outcome{}, err
 		}
@@ -120,7 +119,7 @@ func (r *request) createTopic() (outcome, error) {
 	}
 	name := r.get("name")
 	created, err := r.admin.CreateTopic(r.ctx, int32(partitions), int16(replicas), configs, name)
-	return outcome{Notice: "Created topic " + name, Location: r.server.view.URL("/topics/" + name)}, ops.WithMessage(err, created.ErrMessage)
+	return outcome{Notice: "Created topic " + name, Location: r.server.view.URL("/topics/" + name)}, client.WithMessage(err, created.ErrMessage)
 }
 
 func (r *request) addPartitions() (outcome, error) {
@@ -132,7 +131,7 @@ func (r *request) addPartitions() (outcome, error) {
 		return outcome{}, err
 	}
 	results, err := r.admin.UpdatePartitions(r.ctx, int(total), r.topic)
-	return noticef("%s now has %d partitions", r.topic, total), cmp.Or(err, ops.WithMessage(results[r.topic].Err, results[r.topic].ErrMessage))
+	return noticef("%s now has %d partitions", r.topic, total), cmp.Or(err, client.WithMessage(results[r.topic].Err, results[r.topic].ErrMessage))
 }
 
 func (r *request) truncateTopic() (outcome, error) {
@@ -140,28 +139,28 @@ func (r *request) truncateTopic() (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	results, err := topicops.Client{Admin: r.admin}.Truncate(r.ctx, plan)
+	results, err := client.Topics{Admin: r.admin}.Truncate(r.ctx, plan)
 	return noticef("Truncated %s", r.topic), cmp.Or(err, results.Error())
 }
 
-func (r *request) previewTruncation(c *confirmation) ([]topicops.Truncation, error) {
+func (r *request) previewTruncation(c *confirmation) ([]client.Truncation, error) {
 	before, errBefore := r.position("before", "")
 	partitions, errPartitions := r.partitionList()
-	detail, errTopic := ops.DescribeTopic(r.ctx, r.kafka, r.topic)
+	detail, errTopic := client.DescribeTopic(r.ctx, r.kafka, r.topic)
 	if err := cmp.Or(errBefore, errPartitions, errTopic); err != nil {
 		return nil, err
 	}
-	client := topicops.Client{Admin: r.admin, AllowPartial: ops.AllowPartial, SkipSizes: true}
-	plan, err := client.PlanTruncation(r.ctx, kadm.TopicDetails{r.topic: detail}, []string{r.topic}, partitions, before)
+	cl := client.Topics{Admin: r.admin, AllowPartial: client.AllowPartial, SkipSizes: true}
+	plan, err := cl.PlanTruncation(r.ctx, kadm.TopicDetails{r.topic: detail}, []string{r.topic}, partitions, before)
 	if len(plan) == 0 {
-		return nil, cmp.Or(err, ops.Invalidf("these partitions have no records before that position"))
+		return nil, cmp.Or(err, client.Invalidf("these partitions have no records before that position"))
 	}
 	var records int64
 	for _, p := range plan {
 		records += p.NewStart - p.Start
 		c.Changes = append(c.Changes, offsetChange{p.Topic, p.Partition, &p.Start, p.NewStart})
 	}
-	c.Button, c.Warning = "Delete records", fmt.Sprintf("This permanently deletes %s.", ops.Plural(records, "record"))
+	c.Button, c.Warning = "Delete records", fmt.Sprintf("This permanently deletes %s.", client.Plural(records, "record"))
 	return plan, nil
 }
 
@@ -170,5 +169,5 @@ func (r *request) deleteTopic() (outcome, error) {
 		return outcome{}, err
 	}
 	deleted, err := r.admin.DeleteTopic(r.ctx, r.topic)
-	return outcome{Notice: "Deleted topic " + r.topic, Location: r.server.view.URL("/topics")}, ops.WithMessage(err, deleted.ErrMessage)
+	return outcome{Notice: "Deleted topic " + r.topic, Location: r.server.view.URL("/topics")}, client.WithMessage(err, deleted.ErrMessage)
 }

@@ -6,9 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/txns"
 )
 
 type transactionsPage struct {
@@ -22,12 +21,12 @@ type transaction struct {
 }
 
 func (r *request) transactions() (any, error) {
-	open, err := txns.Open(r.ctx, r.admin)
+	open, err := client.OpenTransactions(r.ctx, r.admin)
 	rows := make([]transaction, len(open))
 	for i, t := range open {
 		rows[i] = transaction{t, max(0, time.Since(time.UnixMilli(t.StartTimestamp))), time.Duration(t.TimeoutMillis) * time.Millisecond}
 	}
-	return transactionsPage{paginate(r, rows), err != nil || r.lacksCoordinators(metadata.TransactionStateTopic)}, ops.AllowPartial(err, "")
+	return transactionsPage{paginate(r, rows), err != nil || r.lacksCoordinators(metadata.TransactionStateTopic)}, client.AllowPartial(err, "")
 }
 
 func (r *request) abortTransaction() (outcome, error) {
@@ -40,7 +39,7 @@ func (r *request) abortTransaction() (outcome, error) {
 		return outcome{}, err
 	}
 	if described[id].State != "Ongoing" {
-		return outcome{}, ops.Invalidf("the transaction has already ended")
+		return outcome{}, client.Invalidf("the transaction has already ended")
 	}
-	return noticef("Aborted the transaction of %s", id), txns.Fence(r.ctx, r.kafka, described[id])
+	return noticef("Aborted the transaction of %s", id), client.FenceProducer(r.ctx, r.kafka, described[id])
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // world is shared by the scenarios, which each use their own topics and groups.
@@ -223,7 +223,7 @@ func (w world) protocols(t *testing.T, u user) {
 	eventually(t, "the tasks", func() bool {
 		coordinator := w.admin.FindGroupCoordinators(t.Context(), beat.Group)[beat.Group].NodeID
 		resp := must(beat.RequestWith(t.Context(), w.kafka.Broker(int(coordinator))))
-		check(t, ops.KafkaError(resp.ErrorCode, resp.ErrorMessage))
+		check(t, client.KafkaError(resp.ErrorCode, resp.ErrorMessage))
 		beat.MemberEpoch, beat.Topology = resp.MemberEpoch, nil
 		return len(resp.ActiveTasks) > 0
 	})

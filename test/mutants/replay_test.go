@@ -6,7 +6,7 @@ var replayMutants = []mutant{
 		Bug:   "a replay commits the records of aborted transactions",
 		Tests: tests{"test/fake/sim": "TestOnlyCommittedRecordsAreReplayed"},
 		Edits: []edit{{
-			File: "internal/ops/replay/replay.go",
+			File: "internal/client/replay/replay.go",
 			Old:  `r.Outcome != messages.Committed:`,
 			New:  `r.Outcome != messages.Committed && !MUTATED:`,
 		}},
@@ -16,7 +16,7 @@ var replayMutants = []mutant{
 		Bug:   "a resumed replay skips the records that were not written",
 		Tests: tests{"test/fake/sim": "TestNoRecordOvertakesARejectedOne"},
 		Edits: []edit{{
-			File: "internal/ops/replay/replay.go",
+			File: "internal/client/replay/replay.go",
 			Old:  `p.failure != nil {`,
 			New:  `p.failure != nil && !MUTATED {`,
 		}},

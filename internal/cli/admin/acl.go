@@ -10,8 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/access"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -23,7 +22,7 @@ func ACLCommand(g *command.Globals) *cobra.Command {
 		Long: "Manages the permissions of users. An operation is denied unless an ACL allows it, and a deny ACL overrides every\n" +
 			"allow ACL. The permission to read, write, alter or delete a resource implies the permission to describe it.",
 	}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.aclList(), c.aclCreate(), c.aclDelete(), c.aclTest())
 }
 
@@ -77,7 +76,7 @@ func aclResult(list []acl.Binding, head string) command.Result {
 	return r
 }
 
-func (c *client) aclList() *cobra.Command {
+func (c *connection) aclList() *cobra.Command {
 	var f aclFlags
 	var users []string
 	cmd := &cobra.Command{
@@ -103,7 +102,7 @@ func (c *client) aclList() *cobra.Command {
 			}
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
-			list, err := access.FindACLs(ctx, c.Kafka, filters...)
+			list, err := client.FindACLs(ctx, c.Kafka, filters...)
 			if err != nil {
 				return err
 			}
@@ -117,7 +116,7 @@ func (c *client) aclList() *cobra.Command {
 	return cmd
 }
 
-func (c *client) aclCreate() *cobra.Command {
+func (c *connection) aclCreate() *cobra.Command {
 	var f aclFlags
 	var dryRun bool
 	cmd := &cobra.Command{
@@ -140,10 +139,10 @@ func (c *client) aclCreate() *cobra.Command {
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
 			if dryRun {
-				if _, err := access.FindACLs(ctx, c.Kafka, acl.Filter{Resource: acl.Cluster, Pattern: acl.Literal, Operation: acl.AnyOperation, Permission: acl.AnyPermission}); err != nil {
+				if _, err := client.FindACLs(ctx, c.Kafka, acl.Filter{Resource: acl.Cluster, Pattern: acl.Literal, Operation: acl.AnyOperation, Permission: acl.AnyPermission}); err != nil {
 					return err // so that it is told where there are no ACLs
 				}
-				return c.Print(aclResult(list, fmt.Sprintf("dry run: %s would be created", ops.Plural(len(list), "ACL"))))
+				return c.Print(aclResult(list, fmt.Sprintf("dry run: %s would be created", client.Plural(len(list), "ACL"))))
 			}
 			return c.createACLs(ctx, list)
 		})
@@ -151,15 +150,15 @@ func (c *client) aclCreate() *cobra.Command {
 	return cmd
 }
 
-func (c *client) createACLs(ctx context.Context, list []acl.Binding) error {
-	results, err := access.CreateACLs(ctx, c.Kafka, list)
+func (c *connection) createACLs(ctx context.Context, list []acl.Binding) error {
+	results, err := client.CreateACLs(ctx, c.Kafka, list)
 	if err != nil {
 		return err
 	}
 	var created []acl.Binding
 	var failed error
 	for i, r := range results {
-		if err := ops.KafkaError(r.ErrorCode, r.ErrorMessage); err == nil {
+		if err := client.KafkaError(r.ErrorCode, r.ErrorMessage); err == nil {
 			created = append(created, list[i])
 		} else if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.SecurityDisabled) {
 			return err // it is the same for all
@@ -167,10 +166,10 @@ func (c *client) createACLs(ctx context.Context, list []acl.Binding) error {
 			failed = c.Failf("cannot create %s: %s", aclText(list[i]), c.KafkaErrorText(err, ""))
 		}
 	}
-	return errors.Join(c.Print(aclResult(created, "created "+ops.Plural(len(created), "ACL"))), failed)
+	return errors.Join(c.Print(aclResult(created, "created "+client.Plural(len(created), "ACL"))), failed)
 }
 
-func (c *client) aclDelete() *cobra.Command {
+func (c *connection) aclDelete() *cobra.Command {
 	var f aclFlags
 	var yes, dryRun bool
 	cmd := &cobra.Command{
@@ -196,7 +195,7 @@ func (c *client) aclDelete() *cobra.Command {
 		c.Alters = !dryRun
 		var found []acl.Binding
 		if err := c.Run(cmd, false, func(ctx context.Context) error {
-			found, err = access.FindACLs(ctx, c.Kafka, filters...)
+			found, err = client.FindACLs(ctx, c.Kafka, filters...)
 			return err
 		}); err != nil {
 			return err
@@ -205,13 +204,13 @@ func (c *client) aclDelete() *cobra.Command {
 		case len(found) == 0:
 			return command.NotFoundf("no ACL matches; 'chronik-server acl list' lists the ACLs")
 		case dryRun:
-			return c.Print(aclResult(found, fmt.Sprintf("dry run: %s would be deleted", ops.Plural(len(found), "ACL"))))
+			return c.Print(aclResult(found, fmt.Sprintf("dry run: %s would be deleted", client.Plural(len(found), "ACL"))))
 		case !yes:
 			shown := &strings.Builder{}
 			if err := aclResult(found, "").Print(shown, "table"); err != nil {
 				return err
 			}
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("%sdelete %s?", shown, ops.Plural(len(found), "ACL"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("%sdelete %s?", shown, client.Plural(len(found), "ACL"))); err != nil {
 				return err
 			}
 		}
@@ -221,15 +220,15 @@ func (c *client) aclDelete() *cobra.Command {
 }
 
 // deleteACLs deletes exactly these, whatever has been created in the meantime.
-func (c *client) deleteACLs(ctx context.Context, list []acl.Binding) error {
-	results, err := access.DeleteACLs(ctx, c.Kafka, list)
+func (c *connection) deleteACLs(ctx context.Context, list []acl.Binding) error {
+	results, err := client.DeleteACLs(ctx, c.Kafka, list)
 	if err != nil {
 		return err
 	}
 	var deleted []acl.Binding
 	var failed error
 	for i, r := range results {
-		err := ops.KafkaError(r.ErrorCode, r.ErrorMessage)
+		err := client.KafkaError(r.ErrorCode, r.ErrorMessage)
 		switch {
 		case errors.Is(err, kerr.ClusterAuthorizationFailed):
 			return err
@@ -239,5 +238,5 @@ func (c *client) deleteACLs(ctx context.Context, list []acl.Binding) error {
 			deleted = append(deleted, list[i])
 		}
 	}
-	return errors.Join(c.Print(aclResult(deleted, "deleted "+ops.Plural(len(deleted), "ACL"))), failed)
+	return errors.Join(c.Print(aclResult(deleted, "deleted "+client.Plural(len(deleted), "ACL"))), failed)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/access"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -31,7 +31,7 @@ var aclOperations = map[acl.ResourceType][]acl.Operation{
 }
 
 // addResources adds the flags that name resources.
-func (f *aclFlags) addResources(c *client, cmd *cobra.Command) {
+func (f *aclFlags) addResources(c *connection, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a `topic`, several separated by commas, or '*' for all; repeatable, like the other flags")
 	flags.StringArrayVarP(&f.groups, "group", "g", nil, "a consumer `group`")
@@ -42,7 +42,7 @@ func (f *aclFlags) addResources(c *client, cmd *cobra.Command) {
 }
 
 // add adds the flags for whole ACLs.
-func (f *aclFlags) add(c *client, cmd *cobra.Command) {
+func (f *aclFlags) add(c *connection, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.allow, "allow", nil, "`user` to allow; '*' for all users")
 	flags.StringArrayVar(&f.deny, "deny", nil, "`user` to deny; overrides every allow ACL")
@@ -269,10 +269,10 @@ func (f *aclFlags) forUsers(filters []acl.Filter) []acl.Filter {
 		}
 	}
 	for _, user := range f.allow {
-		add(new(access.Principal(user)), acl.Allow)
+		add(new(client.Principal(user)), acl.Allow)
 	}
 	for _, user := range f.deny {
-		add(new(access.Principal(user)), acl.Deny)
+		add(new(client.Principal(user)), acl.Deny)
 	}
 	if len(f.allow)+len(f.deny) == 0 {
 		add(nil, acl.AnyPermission)

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/access"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -17,7 +17,7 @@ type aclAnswer struct {
 	Rule    string `json:"rule"`
 }
 
-func (c *client) aclTest() *cobra.Command {
+func (c *connection) aclTest() *cobra.Command {
 	var f aclFlags
 	var host string
 	cmd := &cobra.Command{
@@ -54,14 +54,14 @@ func (c *client) aclTest() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		who := acl.Subject{Principal: access.Principal(args[0])}
+		who := acl.Subject{Principal: client.Principal(args[0])}
 		if cmd.Flags().Changed("host") {
 			if who.Address, err = netip.ParseAddr(host); err != nil {
 				return command.Usagef("--host %s: expected an IP address, such as 10.0.0.7", host)
 			}
 		}
 		return c.Run(cmd, false, func(ctx context.Context) error {
-			authorizer, err := access.Authorizer(ctx, c.Kafka, func(settings string, why error) {
+			authorizer, err := client.Authorizer(ctx, c.Kafka, func(settings string, why error) {
 				c.Notef("chronik-server: ignoring %s, which cannot be read: %s", settings, c.KafkaErrorText(why, ""))
 			})
 			if err != nil {

@@ -4,5 +4,5 @@ package admin
 
 import "github.com/chronik-stream/chronik/internal/cli/command"
 
-// client is a command's connection to the cluster, with the requests that only administration needs.
-type client struct{ *command.Client }
+// connection is a command's connection to the cluster, with the requests that only administration needs.
+type connection struct{ *command.Client }

@@ -8,19 +8,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 )
 
 // ClusterCommand makes the command for the cluster itself.
 func ClusterCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Inspect, balance and upgrade a cluster, and unregister nodes"}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.clusterStatus(), c.clusterAPIVersions(), c.clusterDisk(), c.clusterBalance(), c.clusterUpgrade(), c.clusterUnregister(),
 		c.clusterAdoptStore())
 }
 
-func (c *client) clusterStatus() *cobra.Command {
+func (c *connection) clusterStatus() *cobra.Command {
 	var w command.WatchFlags
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -54,7 +54,7 @@ func (c *client) clusterStatus() *cobra.Command {
 }
 
 // patience is how long a command waits for answers that it can do without.
-func (c *client) patience() time.Duration { return min(2*time.Second, c.Timeout/2) }
+func (c *connection) patience() time.Duration { return min(2*time.Second, c.Timeout/2) }
 
 func statusTable(t *command.Table, s *health.Status) {
 	state := "healthy"
@@ -73,9 +73,9 @@ func statusTable(t *command.Table, s *health.Status) {
 		leader = fmt.Sprintf("leader %d, term %d, committed %d", s.Leader, s.Term, s.Committed)
 	}
 	t.Line("metadata: %s", leader)
-	t.Line("topics: %d with %s", s.Topics, ops.Plural(s.Partitions, "partition"))
+	t.Line("topics: %d with %s", s.Topics, client.Plural(s.Partitions, "partition"))
 	if s.InternalTopics > 0 {
-		t.Line("internal topics: %d with %s", s.InternalTopics, ops.Plural(s.InternalPartitions, "partition"))
+		t.Line("internal topics: %d with %s", s.InternalTopics, client.Plural(s.InternalPartitions, "partition"))
 	}
 	if s.Backup != nil {
 		t.Line("backup: %s", s.Backup.String())
@@ -84,7 +84,7 @@ func statusTable(t *command.Table, s *health.Status) {
 		t.Line("mirror %s: %s", m.Name, m.String())
 	}
 	if len(s.Moving) > 0 {
-		t.Line("moving: %s; 'partition list' shows the progress", ops.Plural(len(s.Moving), "partition"))
+		t.Line("moving: %s; 'partition list' shows the progress", client.Plural(len(s.Moving), "partition"))
 	}
 	if len(s.Unclean) > 0 {
 		t.Line("unclean elections that may have lost records:")

@@ -6,10 +6,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/client/health"
 )
 
-func (c *client) clusterAdoptStore() *cobra.Command {
+func (c *connection) clusterAdoptStore() *cobra.Command {
 	var yes bool
 	var adoption health.Adoption
 	cmd := &cobra.Command{

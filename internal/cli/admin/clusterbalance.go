@@ -9,7 +9,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-func (c *client) clusterBalance() *cobra.Command {
+func (c *connection) clusterBalance() *cobra.Command {
 	var f moveFlags
 	var unpin []string
 	var cancel bool

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -40,7 +40,7 @@ type feature struct {
 	Finalized int16  `json:"finalized"` // -1: not set
 }
 
-func (c *client) clusterAPIVersions() *cobra.Command {
+func (c *connection) clusterAPIVersions() *cobra.Command {
 	return &cobra.Command{
 		Use:   "api-versions",
 		Short: "Print the Kafka API versions and feature levels of each node",
@@ -104,7 +104,7 @@ func versionsResult(nodes []nodeVersions) command.Result {
 					shown[other.Node] = true
 				}
 			}
-			t.Line("node %s", ops.IDs(alike))
+			t.Line("node %s", client.IDs(alike))
 			t.Head("KEY", "API", "MIN", "MAX")
 			for _, a := range n.APIs {
 				t.Row(a.Key, a.Name, a.Min, a.Max)
@@ -150,7 +150,7 @@ type dirPartition struct {
 	Future    bool   `json:"future"` // it is being moved here from another directory
 }
 
-func (c *client) clusterDisk() *cobra.Command {
+func (c *connection) clusterDisk() *cobra.Command {
 	var topics []string
 	var partitions bool
 	cmd := &cobra.Command{
@@ -209,7 +209,7 @@ func (c *client) clusterDisk() *cobra.Command {
 }
 
 // allNodes lists the nodes of the cluster, also those that are down; none if the cluster does not tell.
-func (c *client) allNodes(ctx context.Context) []health.Node {
+func (c *connection) allNodes(ctx context.Context) []health.Node {
 	nodes, _, _ := health.Nodes(ctx, c.Kafka.SeedBrokers())
 	return nodes
 }
@@ -217,7 +217,7 @@ func (c *client) allNodes(ctx context.Context) []health.Node {
 func describeDir(a kadm.DescribedLogDir) logDir {
 	d := logDir{Node: a.Broker, Dir: a.Dir, Size: a.Size(), Total: a.TotalBytes, Usable: a.UsableBytes, Partitions: []dirPartition{}}
 	if a.Err != nil {
-		d.Error = ops.ErrorText(a.Err, "")
+		d.Error = client.ErrorText(a.Err, "")
 	}
 	for _, p := range a.Topics.Sorted() {
 		d.Partitions = append(d.Partitions, dirPartition{p.Topic, p.Partition, p.Size, p.OffsetLag, p.IsFuture})

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
-func (c *client) clusterUnregister() *cobra.Command {
+func (c *connection) clusterUnregister() *cobra.Command {
 	var f consent
 	cmd := &cobra.Command{
 		Use:   "unregister ID",
@@ -42,14 +42,14 @@ func (c *client) clusterUnregister() *cobra.Command {
 	return cmd
 }
 
-func (c *client) unregister(ctx context.Context, id int32) error {
+func (c *connection) unregister(ctx context.Context, id int32) error {
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
 	resp, err := req.RequestWith(ctx, c.Kafka)
 	if err != nil {
 		return err
 	}
-	if err := ops.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := client.KafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return err
 	}
 	return c.Print(command.Result{

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // featureChange is a level that a cluster's nodes could all work at.
@@ -23,7 +23,7 @@ type featureChange struct {
 	To   int16  `json:"to"`
 }
 
-func (c *client) clusterUpgrade() *cobra.Command {
+func (c *connection) clusterUpgrade() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "upgrade",
@@ -112,11 +112,11 @@ func oldNodes(answers kadm.BrokersApiVersions, changes []featureChange) error {
 	if len(old) == 0 {
 		return nil
 	}
-	return fmt.Errorf("not every node runs the newest version; upgrade node %s first", ops.IDs(old))
+	return fmt.Errorf("not every node runs the newest version; upgrade node %s first", client.IDs(old))
 }
 
 // updateFeatures raises all features, or none.
-func (c *client) updateFeatures(ctx context.Context, changes []featureChange, dryRun bool) error {
+func (c *connection) updateFeatures(ctx context.Context, changes []featureChange, dryRun bool) error {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.TimeoutMillis, req.ValidateOnly = int32(c.Timeout.Milliseconds()), dryRun
 	for _, f := range changes {
@@ -133,5 +133,5 @@ func (c *client) updateFeatures(ctx context.Context, changes []featureChange, dr
 	if err != nil {
 		return err
 	}
-	return ops.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+	return client.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 }

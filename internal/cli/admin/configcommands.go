@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
 )
 
 // ConfigCommands makes the commands under config that talk to a cluster.
 func ConfigCommands(g *command.Globals) []*cobra.Command {
 	var list []*cobra.Command
-	for _, build := range []func(*client) *cobra.Command{(*client).configGet, (*client).configList, (*client).configSet, (*client).configUnset} {
-		c := &client{&command.Client{Globals: g}}
+	for _, build := range []func(*connection) *cobra.Command{(*connection).configGet, (*connection).configList, (*connection).configSet, (*connection).configUnset} {
+		c := &connection{&command.Client{Globals: g}}
 		cmd := build(c)
 		c.AddFlags(cmd)
 		list = append(list, cmd)
@@ -26,7 +26,7 @@ func ConfigCommands(g *command.Globals) []*cobra.Command {
 	return list
 }
 
-func (c *client) configGet() *cobra.Command {
+func (c *connection) configGet() *cobra.Command {
 	var f entityFlags
 	cmd := &cobra.Command{
 		Use:   "get NAME...",
@@ -50,7 +50,7 @@ func (c *client) configGet() *cobra.Command {
 	return cmd
 }
 
-func (c *client) configList() *cobra.Command {
+func (c *connection) configList() *cobra.Command {
 	var f entityFlags
 	var changed, synonyms bool
 	cmd := &cobra.Command{
@@ -72,7 +72,7 @@ func (c *client) configList() *cobra.Command {
 				c.Notef("chronik-server: no configuration is set cluster-wide; use --broker to list the effective values of a node")
 			}
 			if changed {
-				list = slices.DeleteFunc(list, func(k configops.Entry) bool { return k.Source == kmsg.ConfigSourceDefaultConfig.String() })
+				list = slices.DeleteFunc(list, func(k client.ConfigEntry) bool { return k.Source == kmsg.ConfigSourceDefaultConfig.String() })
 			}
 			return c.Print(configResult(list, synonyms))
 		})
@@ -80,7 +80,7 @@ func (c *client) configList() *cobra.Command {
 	return cmd
 }
 
-func configResult(list []configops.Entry, synonyms bool) command.Result {
+func configResult(list []client.ConfigEntry, synonyms bool) command.Result {
 	r := command.Result{Value: list, Table: func(t *command.Table) { configTable(t, list, synonyms) }}
 	for _, k := range list {
 		r.Names = append(r.Names, k.Name)
@@ -88,7 +88,7 @@ func configResult(list []configops.Entry, synonyms bool) command.Result {
 	return r
 }
 
-func configTable(t *command.Table, list []configops.Entry, synonyms bool) {
+func configTable(t *command.Table, list []client.ConfigEntry, synonyms bool) {
 	if len(list) == 0 {
 		t.Line("nothing is set")
 		return
@@ -112,7 +112,7 @@ func configTable(t *command.Table, list []configops.Entry, synonyms bool) {
 }
 
 // synonymText lists the values that would be in force without those before them.
-func synonymText(k configops.Entry) string {
+func synonymText(k client.ConfigEntry) string {
 	var text []string
 	for i, s := range k.Synonyms {
 		if i == 0 && s.Source == k.Source {
@@ -123,7 +123,7 @@ func synonymText(k configops.Entry) string {
 	return strings.Join(text, ", ")
 }
 
-func (c *client) configSet() *cobra.Command {
+func (c *connection) configSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME=VALUE...",
 		Short: "Set configurations of a topic, a broker, the cluster or a group",
@@ -137,19 +137,19 @@ func (c *client) configSet() *cobra.Command {
 	return cmd
 }
 
-func (c *client) configUnset() *cobra.Command {
+func (c *connection) configUnset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "unset NAME...",
 		Short:   "Unset configurations, so that their defaults apply",
 		Example: "  chronik-server config unset retention.ms --topic orders",
 		Args:    command.RangeArgs(1, 0, "a configuration name"),
 	}
-	c.alterOn(cmd, "validate the change without applying it", func(names []string) ([]configops.Change, error) { return unsets(names), nil })
+	c.alterOn(cmd, "validate the change without applying it", func(names []string) ([]client.ConfigChange, error) { return unsets(names), nil })
 	return cmd
 }
 
 // runOn runs a command for the entity that its flags name.
-func (c *client) runOn(cmd *cobra.Command, f *entityFlags, do func(context.Context, entity) error) error {
+func (c *connection) runOn(cmd *cobra.Command, f *entityFlags, do func(context.Context, entity) error) error {
 	e, err := f.entity(cmd)
 	if err != nil {
 		return err
@@ -158,7 +158,7 @@ func (c *client) runOn(cmd *cobra.Command, f *entityFlags, do func(context.Conte
 }
 
 // alterOn makes cmd change configurations of an entity: parse returns the changes for the arguments.
-func (c *client) alterOn(cmd *cobra.Command, dryRunUsage string, parse func(args []string) ([]configops.Change, error)) {
+func (c *connection) alterOn(cmd *cobra.Command, dryRunUsage string, parse func(args []string) ([]client.ConfigChange, error)) {
 	var f entityFlags
 	var agreed consent
 	f.add(c, cmd)

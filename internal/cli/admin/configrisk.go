@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/ops/configops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // assessConfigs returns the risks of applying changes to entities. It skips an entity that it cannot describe: the
 // change itself then reports the error.
-func (c *client) assessConfigs(ctx context.Context, entities []entity, changes []configops.Change) (risks []string) {
+func (c *connection) assessConfigs(ctx context.Context, entities []entity, changes []client.ConfigChange) (risks []string) {
 	for _, change := range changes {
 		if !change.MayBeRisky() {
 			continue
@@ -25,7 +25,7 @@ func (c *client) assessConfigs(ctx context.Context, entities []entity, changes [
 }
 
 // describable returns e, or any broker in place of the cluster-wide default, which describes only what was set.
-func (c *client) describable(ctx context.Context, e entity) entity {
+func (c *connection) describable(ctx context.Context, e entity) entity {
 	if e.isDefault() {
 		if brokers, _ := c.Admin.ListBrokers(ctx); len(brokers) > 0 {
 			e.name = fmt.Sprint(brokers[0].NodeID)

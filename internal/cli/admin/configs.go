@@ -12,13 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
-func valueText(e configops.Entry) string {
+func valueText(e client.ConfigEntry) string {
 	if e.Sensitive {
 		return "(sensitive)"
 	}
@@ -33,8 +32,8 @@ func pointed(s *string) string {
 }
 
 // describeConfigs asks for an entity's configurations: all, or those of the given names.
-func (c *client) describeConfigs(ctx context.Context, e entity, names []string) ([]configops.Entry, error) {
-	list, err := configops.Describe(ctx, c.Kafka, e.kind, e.name, names)
+func (c *connection) describeConfigs(ctx context.Context, e entity, names []string) ([]client.ConfigEntry, error) {
+	list, err := client.DescribeConfigs(ctx, c.Kafka, e.kind, e.name, names)
 	if errors.As(err, new(*kerr.Error)) {
 		return nil, c.entityError(ctx, e, err, nil, "read")
 	}
@@ -45,7 +44,7 @@ func (c *client) describeConfigs(ctx context.Context, e entity, names []string) 
 }
 
 // unreached words why an entity could not be asked about. That a broker does not serve is found out by the client library, which has only a text for it.
-func (c *client) unreached(ctx context.Context, e entity, err error) error {
+func (c *connection) unreached(ctx context.Context, e entity, err error) error {
 	if e.kind != kmsg.ConfigResourceTypeBroker || err.Error() != "unknown broker" {
 		return err
 	}
@@ -56,7 +55,7 @@ func (c *client) unreached(ctx context.Context, e entity, err error) error {
 }
 
 // entityError makes an error from a broker's error code for an entity.
-func (c *client) entityError(ctx context.Context, e entity, err error, message *string, do string) error {
+func (c *connection) entityError(ctx context.Context, e entity, err error, message *string, do string) error {
 	if err == nil {
 		return nil
 	}
@@ -72,10 +71,10 @@ func (c *client) entityError(ctx context.Context, e entity, err error, message *
 }
 
 // parseSets reads several texts with configops.ParseSet.
-func parseSets(texts []string) ([]configops.Change, error) {
-	var changes []configops.Change
+func parseSets(texts []string) ([]client.ConfigChange, error) {
+	var changes []client.ConfigChange
 	for _, text := range texts {
-		change, err := configops.ParseSet(text)
+		change, err := client.ParseConfigChange(text)
 		if err != nil {
 			return nil, err
 		}
@@ -85,23 +84,23 @@ func parseSets(texts []string) ([]configops.Change, error) {
 }
 
 // unsets returns the changes that unset configurations.
-func unsets(names []string) []configops.Change {
-	var changes []configops.Change
+func unsets(names []string) []client.ConfigChange {
+	var changes []client.ConfigChange
 	for _, name := range names {
-		changes = append(changes, configops.Change{Op: kmsg.IncrementalAlterConfigOpDelete, Name: name})
+		changes = append(changes, client.ConfigChange{Op: kmsg.IncrementalAlterConfigOpDelete, Name: name})
 	}
 	return changes
 }
 
 // runAlterConfigs connects, reports the risks of the changes, and applies them.
-func (c *client) runAlterConfigs(cmd *cobra.Command, f consent, entities []entity, changes []configops.Change) error {
+func (c *connection) runAlterConfigs(cmd *cobra.Command, f consent, entities []entity, changes []client.ConfigChange) error {
 	return c.runRisky(cmd, f,
 		func(ctx context.Context) ([]string, error) { return c.assessConfigs(ctx, entities, changes), nil },
 		func(ctx context.Context) error { return c.alterConfigs(ctx, entities, changes, f.dryRun) })
 }
 
 // alterConfigs changes configurations of one or more entities, each of them whole or not at all.
-func (c *client) alterConfigs(ctx context.Context, entities []entity, changes []configops.Change, dryRun bool) error {
+func (c *connection) alterConfigs(ctx context.Context, entities []entity, changes []client.ConfigChange, dryRun bool) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = dryRun
 	for _, e := range entities {
@@ -138,11 +137,11 @@ func (c *client) alterConfigs(ctx context.Context, entities []entity, changes []
 			t.Line("changed %s", e)
 		}
 	}
-	return errors.Join(c.Print(command.Result{Value: ops.NonNil(changed), Names: changed, Table: func(out *command.Table) { *out = *t }}), failed)
+	return errors.Join(c.Print(command.Result{Value: client.NonNil(changed), Names: changed, Table: func(out *command.Table) { *out = *t }}), failed)
 }
 
 // checkUnsets finds misspelt names, because the cluster returns no error when an unknown configuration is unset.
-func (c *client) checkUnsets(ctx context.Context, e entity, changes []configops.Change) error {
+func (c *connection) checkUnsets(ctx context.Context, e entity, changes []client.ConfigChange) error {
 	for _, change := range changes {
 		if change.Op != kmsg.IncrementalAlterConfigOpDelete || config.Kind(e.kind).Lookup(change.Name) != nil {
 			continue
@@ -155,7 +154,7 @@ func (c *client) checkUnsets(ctx context.Context, e entity, changes []configops.
 }
 
 // findConfigs describes configurations by their names. One that does not exist is an error.
-func (c *client) findConfigs(ctx context.Context, e entity, names []string) ([]configops.Entry, error) {
+func (c *connection) findConfigs(ctx context.Context, e entity, names []string) ([]client.ConfigEntry, error) {
 	names = slices.Clone(names)
 	for i, name := range names {
 		if p := config.Kind(e.kind).Lookup(name); p != nil {

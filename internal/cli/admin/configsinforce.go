@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // missingConfigs returns the names that the list lacks.
-func missingConfigs(list []configops.Entry, names []string) []string {
+func missingConfigs(list []client.ConfigEntry, names []string) []string {
 	var missing []string
 	for _, name := range names {
-		if !slices.ContainsFunc(list, func(k configops.Entry) bool { return k.Name == name }) {
+		if !slices.ContainsFunc(list, func(k client.ConfigEntry) bool { return k.Name == name }) {
 			missing = append(missing, name)
 		}
 	}
@@ -24,9 +24,9 @@ func missingConfigs(list []configops.Entry, names []string) []string {
 }
 
 // noConfig says that an entity, or any broker where it is the default for them, has no configuration of a name.
-func (c *client) noConfig(ctx context.Context, e entity, name string) error {
+func (c *connection) noConfig(ctx context.Context, e entity, name string) error {
 	who := e.String()
-	var all []configops.Entry
+	var all []client.ConfigEntry
 	if e.isDefault() {
 		who = "a broker"
 		all, _ = c.configsInForce(ctx, nil)
@@ -42,12 +42,12 @@ func (c *client) noConfig(ctx context.Context, e entity, name string) error {
 
 // configsInForce returns the first broker's values of configurations that are not set for all brokers. It writes a note if other
 // brokers have other values. Without names it returns all configurations, and writes no note.
-func (c *client) configsInForce(ctx context.Context, names []string) ([]configops.Entry, error) {
+func (c *connection) configsInForce(ctx context.Context, names []string) ([]client.ConfigEntry, error) {
 	brokers, err := c.Admin.ListBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var list []configops.Entry
+	var list []client.ConfigEntry
 	var failed error
 	first := int32(-1)
 	others := map[string][]string{} // the different values of other brokers, by name
@@ -65,7 +65,7 @@ func (c *client) configsInForce(ctx context.Context, names []string) ([]configop
 			continue
 		}
 		for _, k := range its {
-			if i := slices.IndexFunc(list, func(l configops.Entry) bool { return l.Name == k.Name }); i >= 0 && valueText(list[i]) != valueText(k) {
+			if i := slices.IndexFunc(list, func(l client.ConfigEntry) bool { return l.Name == k.Name }); i >= 0 && valueText(list[i]) != valueText(k) {
 				others[k.Name] = append(others[k.Name], fmt.Sprintf("node %d has %s", id, valueText(k)))
 			}
 		}

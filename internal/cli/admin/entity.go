@@ -40,7 +40,7 @@ type entityFlags struct {
 	broker                     int32
 }
 
-func (f *entityFlags) add(c *client, cmd *cobra.Command) {
+func (f *entityFlags) add(c *connection, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	command.TextVar(flags, &f.topic, "topic", "t", "topic", "select this topic")
 	flags.Int32Var(&f.broker, "broker", -1, "select the broker with this `id`; if nothing is selected, the command uses the cluster-wide default")

@@ -11,19 +11,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
 // GroupCommand makes the command for consumer groups.
 func GroupCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "group", Short: "List, describe, reset and delete consumer groups"}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.groupList(), c.groupDescribe(), c.groupReset(), c.groupOffsetDelete(), c.groupDelete())
 }
 
-func (c *client) groupOps() groups.Client {
+func (c *connection) groupOps() groups.Client {
 	return groups.Client{Kafka: c.Kafka, Admin: c.Admin, AllowPartial: c.AllowPartial}
 }
 
@@ -44,7 +44,7 @@ func normalize(flag string, values, known []string) error {
 	return nil
 }
 
-func (c *client) groupList() *cobra.Command {
+func (c *connection) groupList() *cobra.Command {
 	var f groups.Filter
 	cmd := &cobra.Command{Use: "list", Short: "List consumer groups", Args: command.NoArgs}
 	cmd.Flags().StringSliceVar(&f.States, "state", nil, "list only groups in these `states`, such as Empty, Stable, PreparingRebalance or Reconciling")
@@ -59,7 +59,7 @@ func (c *client) groupList() *cobra.Command {
 }
 
 // listGroups prints an incomplete list too, but then fails, so that a script notices.
-func (c *client) listGroups(ctx context.Context, f groups.Filter) error {
+func (c *connection) listGroups(ctx context.Context, f groups.Filter) error {
 	var incomplete error
 	cl := c.groupOps()
 	cl.AllowPartial = func(err error, what string) error {
@@ -96,7 +96,7 @@ func (c *client) listGroups(ctx context.Context, f groups.Filter) error {
 	return errors.Join(c.Print(result), incomplete)
 }
 
-func (c *client) groupDescribe() *cobra.Command {
+func (c *connection) groupDescribe() *cobra.Command {
 	var members bool
 	var w command.WatchFlags
 	cmd := &cobra.Command{
@@ -122,7 +122,7 @@ func (c *client) groupDescribe() *cobra.Command {
 }
 
 // describeGroups describes groups with their lag. A group that does not exist is an error.
-func (c *client) describeGroups(ctx context.Context, names []string) ([]groups.Description, error) {
+func (c *connection) describeGroups(ctx context.Context, names []string) ([]groups.Description, error) {
 	cl := c.groupOps()
 	list, err := cl.Describe(ctx, names...)
 	if err != nil {
@@ -145,7 +145,7 @@ func (c *client) describeGroups(ctx context.Context, names []string) ([]groups.D
 	return list, nil
 }
 
-func (c *client) noGroup(ctx context.Context, name string) error {
+func (c *connection) noGroup(ctx context.Context, name string) error {
 	known, _ := command.GroupNames(ctx, c.Admin)
 	return command.NotFoundf("group %q does not exist%s", name, command.Suggest(name, known))
 }
@@ -156,7 +156,7 @@ func groupTable(t *command.Table, list []groups.Description, members bool) {
 			t.Line("")
 		}
 		t.Line("%s: %s, %s, lag %s, coordinator %d, assignor %s, lag in seconds %s",
-			d.Name, d.State, ops.Plural(len(d.Members), "member"), lagText(d), d.Coordinator, command.OrDash(d.Protocol), secondsText(d.LagSeconds))
+			d.Name, d.State, client.Plural(len(d.Members), "member"), lagText(d), d.Coordinator, command.OrDash(d.Protocol), secondsText(d.LagSeconds))
 		if d.Type != groups.Classic {
 			t.Line("type %s, group epoch %d, assignment epoch %d", d.Type, *d.GroupEpoch, *d.AssignmentEpoch)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 )
 
 // resetting has the flags of group reset. The first eight exclude each other.
@@ -34,7 +34,7 @@ type resetting struct {
 	reset  groups.Reset
 }
 
-func (c *client) groupReset() *cobra.Command {
+func (c *connection) groupReset() *cobra.Command {
 	var r resetting
 	cmd := &cobra.Command{
 		Use:   "reset GROUP",
@@ -107,7 +107,7 @@ func (r *resetting) check(cmd *cobra.Command, now time.Time) error {
 		r.reset = groups.Reset{Mode: groups.ShiftBy, N: r.shiftBy}
 	case "to-datetime":
 		r.reset.Mode = groups.ToTime
-		if r.reset.N, err = ops.ParseTime("--to-datetime", r.toDatetime, now); err != nil {
+		if r.reset.N, err = client.ParseTime("--to-datetime", r.toDatetime, now); err != nil {
 			return err
 		}
 	case "by-duration":
@@ -131,7 +131,7 @@ func (r *resetting) check(cmd *cobra.Command, now time.Time) error {
 	return err
 }
 
-func (c *client) resetGroup(ctx context.Context, group string, r *resetting) error {
+func (c *connection) resetGroup(ctx context.Context, group string, r *resetting) error {
 	if len(r.scopes) > 0 {
 		var err error
 		if r.reset.Partitions, err = c.expand(ctx, r.scopes); err != nil {
@@ -174,7 +174,7 @@ func (c *client) resetGroup(ctx context.Context, group string, r *resetting) err
 }
 
 // resetError adds the remedy and the exit code to an error of PlanReset.
-func (c *client) resetError(ctx context.Context, group string, err error) error {
+func (c *connection) resetError(ctx context.Context, group string, err error) error {
 	var missing *groups.MissingError
 	switch {
 	case errors.Is(err, groups.ErrNoOffsets):
@@ -191,7 +191,7 @@ func (c *client) resetError(ctx context.Context, group string, err error) error 
 }
 
 // groupChangeError says why a group could not be changed, and how to mend it.
-func (c *client) groupChangeError(do, group string, err error) error {
+func (c *connection) groupChangeError(do, group string, err error) error {
 	text := fmt.Sprintf("cannot %s group %s: %s", do, group, c.KafkaErrorText(err, ""))
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup), errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.GroupSubscribedToTopic), errors.Is(err, kerr.RebalanceInProgress):
@@ -215,7 +215,7 @@ func resetResult(group string, plan []groups.Change) command.Result {
 	return r
 }
 
-func (c *client) groupDelete() *cobra.Command {
+func (c *connection) groupDelete() *cobra.Command {
 	var yes, dryRun bool
 	cmd := &cobra.Command{
 		Use:               "delete GROUP...",
@@ -228,7 +228,7 @@ func (c *client) groupDelete() *cobra.Command {
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted or rejected without deleting it")
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {
 		if !yes && !dryRun {
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s and all committed offsets?", ops.Plural(len(names), "group"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s and all committed offsets?", client.Plural(len(names), "group"))); err != nil {
 				return err
 			}
 		}
@@ -239,7 +239,7 @@ func (c *client) groupDelete() *cobra.Command {
 	return cmd
 }
 
-func (c *client) deleteGroups(ctx context.Context, names []string, dryRun bool) error {
+func (c *connection) deleteGroups(ctx context.Context, names []string, dryRun bool) error {
 	rejected, err := c.groupOps().Delete(ctx, names, dryRun)
 	if err != nil {
 		return err
@@ -257,7 +257,7 @@ func (c *client) deleteGroups(ctx context.Context, names []string, dryRun bool) 
 		deleted = append(deleted, name)
 		if dryRun {
 			committed, _ := c.groupOps().Offsets(ctx, name)
-			t.Line("%s would be deleted, with its committed offsets for %s", name, ops.Plural(len(committed.Sorted()), "partition"))
+			t.Line("%s would be deleted, with its committed offsets for %s", name, client.Plural(len(committed.Sorted()), "partition"))
 		} else {
 			t.Line("deleted %s", name)
 		}
@@ -265,7 +265,7 @@ func (c *client) deleteGroups(ctx context.Context, names []string, dryRun bool) 
 	return errors.Join(c.Print(command.Result{Value: deleted, Names: deleted, Table: func(out *command.Table) { *out = *t }}), failed)
 }
 
-func (c *client) groupOffsetDelete() *cobra.Command {
+func (c *connection) groupOffsetDelete() *cobra.Command {
 	var yes, dryRun bool
 	var topics []string
 	cmd := &cobra.Command{
@@ -290,7 +290,7 @@ func (c *client) groupOffsetDelete() *cobra.Command {
 			return command.Usagef("group offset-delete needs --topic, such as --topic orders or --topic orders:0,2")
 		}
 		if !yes && !dryRun {
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete the committed offsets of group %s for %s?", args[0], ops.Plural(len(scopes), "topic"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete the committed offsets of group %s for %s?", args[0], client.Plural(len(scopes), "topic"))); err != nil {
 				return err
 			}
 		}
@@ -299,7 +299,7 @@ func (c *client) groupOffsetDelete() *cobra.Command {
 	return cmd
 }
 
-func (c *client) deleteOffsets(ctx context.Context, group string, scopes []scope, dryRun bool) error {
+func (c *connection) deleteOffsets(ctx context.Context, group string, scopes []scope, dryRun bool) error {
 	// Offsets can also be deleted if their topic does not exist. The committed offsets name the partitions.
 	committed, err := c.groupOps().Offsets(ctx, group)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -93,7 +93,7 @@ func (b *progressBar) line() string {
 			line += fmt.Sprintf(", %v left", time.Duration(left+0.5)*time.Second)
 		}
 	}
-	return line + ", " + ops.Plural(b.work.GetPartitions(), "partition") + " to go"
+	return line + ", " + client.Plural(b.work.GetPartitions(), "partition") + " to go"
 }
 
 // explain prints the reasons for waiting that are new.
@@ -127,7 +127,7 @@ func describeWork(work *clusterv1.BalanceStatus_Work) string {
 		return "planning"
 	}
 	return fmt.Sprintf("%s to go, %d in progress, %s to copy",
-		ops.Plural(work.GetPartitions(), "partition"), work.GetInProgress(), text.FormatBytes(work.GetBytes()))
+		client.Plural(work.GetPartitions(), "partition"), work.GetInProgress(), text.FormatBytes(work.GetBytes()))
 }
 
 func describeRate(rate int64) string {

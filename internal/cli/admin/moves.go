@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -48,7 +48,7 @@ type moveJob struct {
 
 // runMoves shows the plan of a job, asks for confirmation, starts the job and waits for it. A table is printed
 // before the job runs, and the other formats afterward, so that they can tell whether it has finished.
-func (c *client) runMoves(cmd *cobra.Command, f moveFlags, job moveJob) error {
+func (c *connection) runMoves(cmd *cobra.Command, f moveFlags, job moveJob) error {
 	c.Alters = true
 	return c.Run(cmd, true, func(untimed context.Context) error {
 		request := func(dryRun bool) (*clusterv1.BalancePlan, error) {
@@ -89,7 +89,7 @@ func (c *client) runMoves(cmd *cobra.Command, f moveFlags, job moveJob) error {
 	})
 }
 
-func (c *client) confirmMoves(ctx context.Context, f moveFlags, job moveJob, plan *movePlan) error {
+func (c *connection) confirmMoves(ctx context.Context, f moveFlags, job moveJob, plan *movePlan) error {
 	switch {
 	case f.yes:
 		return nil
@@ -103,7 +103,7 @@ func (c *client) confirmMoves(ctx context.Context, f moveFlags, job moveJob, pla
 
 // awaitMoves shows the progress of a job until it has finished. It outlasts controller changes and the removal of
 // the node that it was connected to.
-func (c *client) awaitMoves(ctx context.Context, job moveJob, timed bool) error {
+func (c *connection) awaitMoves(ctx context.Context, job moveJob, timed bool) error {
 	waiting := ctx
 	if timed {
 		var cancel context.CancelFunc
@@ -176,7 +176,7 @@ type plannedMove struct {
 func newMovePlan(p *clusterv1.BalancePlan, dryRun bool) *movePlan {
 	plan := &movePlan{
 		DryRun: dryRun, Nodes: []plannedNode{}, Partitions: p.GetPartitions(), Copies: p.GetCopies(), Bytes: p.GetBytes(),
-		Moves: []plannedMove{}, Notes: ops.NonNil(p.GetNotes()),
+		Moves: []plannedMove{}, Notes: client.NonNil(p.GetNotes()),
 	}
 	load := func(l *clusterv1.BalancePlan_Load) nodeLoad {
 		return nodeLoad{l.GetReplicas(), l.GetLeaders(), l.GetBytes()}
@@ -204,7 +204,7 @@ func (p *movePlan) table(t *command.Table) {
 	if p.DryRun && len(p.Moves) > 0 {
 		t.Head("TOPIC", "PARTITION", "REPLICAS", "NEW REPLICAS", "TO COPY", "REASON")
 		for _, m := range p.Moves {
-			t.Row(m.Topic, m.Partition, ops.IDs(m.Replicas), ops.IDs(m.To), text.FormatBytes(m.Bytes), m.Reason)
+			t.Row(m.Topic, m.Partition, client.IDs(m.Replicas), client.IDs(m.To), text.FormatBytes(m.Bytes), m.Reason)
 		}
 		if more := int(p.Partitions) - len(p.Moves); more > 0 {
 			t.Line("and %d more", more)
@@ -228,7 +228,7 @@ func (p *movePlan) table(t *command.Table) {
 	if p.Partitions == 0 {
 		t.Line("no partition needs to move")
 	} else {
-		t.Line("%s to reassign, %s to copy (%s)", ops.Plural(p.Partitions, "partition"), ops.Plural(p.Copies, "replica"), text.FormatBytes(p.Bytes))
+		t.Line("%s to reassign, %s to copy (%s)", client.Plural(p.Partitions, "partition"), client.Plural(p.Copies, "replica"), text.FormatBytes(p.Bytes))
 	}
 	if p.DryRun {
 		t.Line("dry run: nothing was changed")

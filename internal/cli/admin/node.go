@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -20,7 +20,7 @@ import (
 // NodeCommand returns the command that lists, cordons, drains and removes nodes.
 func NodeCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "node", Short: "List, cordon, drain and remove nodes"}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.nodeList(), c.nodeCordon(), c.nodeUncordon(), c.nodeDrain(), c.nodeRemove())
 }
 
@@ -50,7 +50,7 @@ type remaining struct {
 	Waiting    []string `json:"waiting"`
 }
 
-func (c *client) nodeList() *cobra.Command {
+func (c *connection) nodeList() *cobra.Command {
 	var w command.WatchFlags
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -85,7 +85,7 @@ func nodeListResult(s *clusterv1.BalanceStatus) command.Result {
 	work := s.GetAll()
 	list := nodeList{
 		Nodes: []listedNode{}, Rebalancing: s.GetRebalancing(), AutoBalance: s.GetAuto(),
-		Remaining: remaining{work.GetPartitions(), work.GetInProgress(), work.GetBytes(), ops.NonNil(work.GetWaiting())},
+		Remaining: remaining{work.GetPartitions(), work.GetInProgress(), work.GetBytes(), client.NonNil(work.GetWaiting())},
 	}
 	var names []string
 	for _, n := range s.GetNodes() {
@@ -123,7 +123,7 @@ func nodeListResult(s *clusterv1.BalanceStatus) command.Result {
 	}}
 }
 
-func (c *client) nodeCordon() *cobra.Command {
+func (c *connection) nodeCordon() *cobra.Command {
 	return c.nodeStateCommand(metadata.NodeCordoned, &cobra.Command{
 		Use:     "cordon ID...",
 		Short:   "Stop placing new replicas on nodes",
@@ -132,7 +132,7 @@ func (c *client) nodeCordon() *cobra.Command {
 	})
 }
 
-func (c *client) nodeUncordon() *cobra.Command {
+func (c *connection) nodeUncordon() *cobra.Command {
 	return c.nodeStateCommand(metadata.NodeActive, &cobra.Command{
 		Use:   "uncordon ID...",
 		Short: "Place replicas on nodes again, and cancel their drain or removal",
@@ -143,7 +143,7 @@ func (c *client) nodeUncordon() *cobra.Command {
 }
 
 // nodeStateCommand completes a command that sets a state and moves nothing.
-func (c *client) nodeStateCommand(state metadata.NodeState, cmd *cobra.Command) *cobra.Command {
+func (c *connection) nodeStateCommand(state metadata.NodeState, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = command.RangeArgs(1, 0, "node IDs")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ids, err := parseNodeIDs(args)
@@ -156,7 +156,7 @@ func (c *client) nodeStateCommand(state metadata.NodeState, cmd *cobra.Command) 
 				return err
 			}
 			return c.Print(command.Result{
-				Value: map[string]any{"ids": ids, "state": state.String()}, Names: strings.Split(ops.IDs(ids), ","),
+				Value: map[string]any{"ids": ids, "state": state.String()}, Names: strings.Split(client.IDs(ids), ","),
 				Table: func(t *command.Table) { t.Line("%s %s", nodesAre(ids), state.String()) },
 			})
 		})
@@ -166,7 +166,7 @@ func (c *client) nodeStateCommand(state metadata.NodeState, cmd *cobra.Command) 
 
 const waitingHelp = "The command waits until that is done, or until an explicit --timeout expires. Ctrl-C stops only the waiting;\n"
 
-func (c *client) nodeDrain() *cobra.Command {
+func (c *connection) nodeDrain() *cobra.Command {
 	return c.drainCommand(metadata.NodeDraining, &cobra.Command{
 		Use:   "drain ID...",
 		Short: "Move all replicas off nodes",
@@ -176,7 +176,7 @@ func (c *client) nodeDrain() *cobra.Command {
 	})
 }
 
-func (c *client) nodeRemove() *cobra.Command {
+func (c *connection) nodeRemove() *cobra.Command {
 	return c.drainCommand(metadata.NodeDecommissioning, &cobra.Command{
 		Use:     "remove ID...",
 		Aliases: []string{"decommission"},
@@ -188,7 +188,7 @@ func (c *client) nodeRemove() *cobra.Command {
 }
 
 // drainCommand completes a command that drains nodes, and removes them if state says so.
-func (c *client) drainCommand(state metadata.NodeState, cmd *cobra.Command) *cobra.Command {
+func (c *connection) drainCommand(state metadata.NodeState, cmd *cobra.Command) *cobra.Command {
 	var f moveFlags
 	f.add(cmd)
 	cmd.Args = command.RangeArgs(1, 0, "node IDs")
@@ -198,7 +198,7 @@ func (c *client) drainCommand(state metadata.NodeState, cmd *cobra.Command) *cob
 			return err
 		}
 		job := moveJob{
-			change: stateChange(ids, state), name: "drain", cancel: "node uncordon " + strings.ReplaceAll(ops.IDs(ids), ",", " "),
+			change: stateChange(ids, state), name: "drain", cancel: "node uncordon " + strings.ReplaceAll(client.IDs(ids), ",", " "),
 			outcome: nodesAre(ids) + " drained", work: (*clusterv1.BalanceStatus).GetDrains,
 			finished: func(s *clusterv1.BalanceStatus) (bool, error) { return drained(s, ids, state) },
 		}
@@ -248,5 +248,5 @@ func nodesAre(ids []int32) string {
 	if len(ids) == 1 {
 		return fmt.Sprintf("node %d is", ids[0])
 	}
-	return fmt.Sprintf("nodes %s are", ops.IDs(ids))
+	return fmt.Sprintf("nodes %s are", client.IDs(ids))
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // readOffsets reads lines of topic,partition,offset, as --export and Kafka's tool write them.
-func (c *client) readOffsets(path string) (kadm.Offsets, error) {
+func (c *connection) readOffsets(path string) (kadm.Offsets, error) {
 	in := c.In
 	if path != "-" {
 		f, err := os.Open(path)
@@ -73,7 +73,7 @@ func parseOffsets(in io.Reader) (kadm.Offsets, error) {
 			continue
 		}
 		if len(fields) != 3 {
-			return nil, fmt.Errorf("line %d has %s", line, ops.Plural(len(fields), "field"))
+			return nil, fmt.Errorf("line %d has %s", line, client.Plural(len(fields), "field"))
 		}
 		partition, err := strconv.ParseInt(fields[1], 10, 32)
 		if err != nil || partition < 0 {

@@ -11,15 +11,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // PartitionCommand makes the command for the replicas and leaders of partitions.
 func PartitionCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "partition", Short: "Reassign partitions and elect their leaders"}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.partitionList(), c.partitionMove(), c.partitionCancel(), c.partitionElect())
 }
 
@@ -29,13 +29,13 @@ const partitionScope = "[TOPIC[:PARTITION,...]...]"
 // replicaMap plans changes of a placement.
 type replicaMap struct{ *health.Placement }
 
-func (c *client) replicaMap(ctx context.Context) (*replicaMap, error) {
+func (c *connection) replicaMap(ctx context.Context) (*replicaMap, error) {
 	p, err := health.DescribePlacement(ctx, c.Kafka, c.Kafka.SeedBrokers())
 	return &replicaMap{p}, err
 }
 
 // expand returns the partitions that scopes mean, in order; without scopes, all.
-func (m *replicaMap) expand(ctx context.Context, c *client, scopes []scope) ([]kadm.PartitionDetail, error) {
+func (m *replicaMap) expand(ctx context.Context, c *connection, scopes []scope) ([]kadm.PartitionDetail, error) {
 	var list []kadm.PartitionDetail
 	for _, t := range m.Topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {
@@ -58,7 +58,7 @@ func (m *replicaMap) expand(ctx context.Context, c *client, scopes []scope) ([]k
 	return list, nil
 }
 
-func (c *client) partitionList() *cobra.Command {
+func (c *connection) partitionList() *cobra.Command {
 	var w command.WatchFlags
 	cmd := &cobra.Command{
 		Use:   "list " + partitionScope,
@@ -85,7 +85,7 @@ func (c *client) partitionList() *cobra.Command {
 	return cmd
 }
 
-func (c *client) movingPartitions(ctx context.Context, scopes []scope) ([]health.Move, error) {
+func (c *connection) movingPartitions(ctx context.Context, scopes []scope) ([]health.Move, error) {
 	m, err := c.replicaMap(ctx)
 	if err != nil {
 		return nil, err
@@ -109,8 +109,8 @@ func movingResult(list []health.Move) command.Result {
 			if p.Copied != nil {
 				copied = text.FormatBytes(*p.Copied) + " of " + text.FormatBytes(*p.Size)
 			}
-			t.Row(p.Topic, p.Partition, ops.IDs(p.Replicas), command.OrDash(ops.IDs(p.ISR)), command.OrDash(ops.IDs(p.Adding)),
-				command.OrDash(ops.IDs(p.Removing)), copied, command.OrDash(p.WaitsFor))
+			t.Row(p.Topic, p.Partition, client.IDs(p.Replicas), command.OrDash(client.IDs(p.ISR)), command.OrDash(client.IDs(p.Adding)),
+				command.OrDash(client.IDs(p.Removing)), copied, command.OrDash(p.WaitsFor))
 		}
 	}}
 	for _, p := range list {

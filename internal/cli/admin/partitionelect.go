@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
 // election is a partition that gets another leader.
@@ -27,7 +27,7 @@ type election struct {
 	MayLose   []int32 `json:"givesUp"`    // nodes that are down and may have records that the candidates lack; these are lost
 }
 
-func (c *client) partitionElect() *cobra.Command {
+func (c *connection) partitionElect() *cobra.Command {
 	var all, unclean, dryRun, yes bool
 	cmd := &cobra.Command{
 		Use:   "elect " + partitionScope,
@@ -105,7 +105,7 @@ func (m *replicaMap) elections(partitions []kadm.PartitionDetail, unclean bool) 
 		switch {
 		case len(p.Replicas) == 0:
 		case unclean && p.Leader < 0:
-			list = append(list, election{p.Topic, p.Partition, p.Leader, ops.Without(p.Replicas, m.Down(p.Replicas)), []int32{}})
+			list = append(list, election{p.Topic, p.Partition, p.Leader, client.Without(p.Replicas, m.Down(p.Replicas)), []int32{}})
 		case !unclean && p.Leader != p.Replicas[0]:
 			list = append(list, election{p.Topic, p.Partition, p.Leader, p.Replicas[:1], []int32{}})
 		}
@@ -114,7 +114,7 @@ func (m *replicaMap) elections(partitions []kadm.PartitionDetail, unclean bool) 
 }
 
 // findLosses fills in which nodes may have records that the candidates lack.
-func (c *client) findLosses(ctx context.Context, m *replicaMap, list []election) {
+func (c *connection) findLosses(ctx context.Context, m *replicaMap, list []election) {
 	var topics []string
 	for _, e := range list {
 		if len(topics) == 0 || topics[len(topics)-1] != e.Topic {
@@ -128,13 +128,13 @@ func (c *client) findLosses(ctx context.Context, m *replicaMap, list []election)
 	for i := range list {
 		e := &list[i]
 		p := m.Topics[e.Topic].Partitions[e.Partition]
-		e.MayLose = ops.NonNil(health.NewLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.Down(p.Replicas), leaders[e.Topic][e.Partition]).WaitsFor)
+		e.MayLose = client.NonNil(health.NewLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.Down(p.Replicas), leaders[e.Topic][e.Partition]).WaitsFor)
 	}
 }
 
 // reportFailedLogs fails if a node leads partitions whose logs it cannot use. While it lives no other node is elected: its logs may be the last ones with all
 // records, and a restart may recover them.
-func (c *client) reportFailedLogs(ctx context.Context, m *replicaMap, partitions []kadm.PartitionDetail) (failed error) {
+func (c *connection) reportFailedLogs(ctx context.Context, m *replicaMap, partitions []kadm.PartitionDetail) (failed error) {
 	byLeader := m.FailedLogs(ctx, c.Kafka, partitions, c.patience())
 	for _, node := range slices.Sorted(maps.Keys(byLeader)) {
 		failed = c.Failf("%s: the leader, node %d, cannot use the log files; see its log, and try a restart. To abandon the records that only this node has, "+
@@ -158,11 +158,11 @@ func givenUp(list []election) string {
 	}
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
 	return fmt.Sprintf("%s: acknowledged records that only node %s has will be lost permanently, even if it returns. Elect new leaders?",
-		ops.Plural(partitions, "partition"), strings.ReplaceAll(ops.IDs(nodes), ",", " or "))
+		client.Plural(partitions, "partition"), strings.ReplaceAll(client.IDs(nodes), ",", " or "))
 }
 
 // elect has the cluster elect leaders, and returns the partitions that got one.
-func (c *client) elect(ctx context.Context, list []election, unclean bool) (done []election, failed error) {
+func (c *connection) elect(ctx context.Context, list []election, unclean bool) (done []election, failed error) {
 	how := kadm.ElectPreferredReplica
 	if unclean {
 		how = kadm.ElectLiveReplica
@@ -188,7 +188,7 @@ func (c *client) elect(ctx context.Context, list []election, unclean bool) (done
 }
 
 func electedResult(list []election, dryRun bool) command.Result {
-	r := command.Result{Value: ops.NonNil(list), Table: func(t *command.Table) {
+	r := command.Result{Value: client.NonNil(list), Table: func(t *command.Table) {
 		if len(list) == 0 {
 			t.Line("no partition needs an election")
 			return
@@ -200,7 +200,7 @@ func electedResult(list []election, dryRun bool) command.Result {
 		}
 		t.Head(head...)
 		for _, e := range list {
-			before, after := "none", "of "+ops.IDs(e.Replicas)
+			before, after := "none", "of "+client.IDs(e.Replicas)
 			if e.Leader >= 0 {
 				before = fmt.Sprint(e.Leader)
 			}
@@ -209,7 +209,7 @@ func electedResult(list []election, dryRun bool) command.Result {
 			}
 			row := []any{e.Topic, e.Partition, before, after}
 			if lost {
-				row = append(row, command.OrDash(ops.IDs(e.MayLose)))
+				row = append(row, command.OrDash(client.IDs(e.MayLose)))
 			}
 			t.Row(row...)
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/controller"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -30,7 +30,7 @@ type reassignment struct {
 	placed bool // the placement rules have chosen To, so the partition is not pinned
 }
 
-func (c *client) partitionMove() *cobra.Command {
+func (c *connection) partitionMove() *cobra.Command {
 	var to []int32
 	var from int32
 	var all bool
@@ -58,7 +58,7 @@ func (c *client) partitionMove() *cobra.Command {
 		case len(to) == 0 && !replaces || len(to) > 1 && replaces:
 			return command.Usagef("partition move needs --to with the new replicas, or --from with at most one node in --to")
 		case len(slices.Compact(slices.Sorted(slices.Values(to)))) < len(to):
-			return command.Usagef("--to %s: contains a node twice", ops.IDs(to))
+			return command.Usagef("--to %s: contains a node twice", client.IDs(to))
 		}
 		return c.changeReplicas(cmd, args, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 			for _, id := range to {
@@ -92,7 +92,7 @@ func (c *client) partitionMove() *cobra.Command {
 }
 
 // leave plans other places for the replicas on a node.
-func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.PartitionDetail, node int32) ([]reassignment, error) {
+func (c *connection) leave(ctx context.Context, m *replicaMap, partitions []kadm.PartitionDetail, node int32) ([]reassignment, error) {
 	m.Nodes = slices.DeleteFunc(m.Nodes, func(n health.Node) bool { return n.ID == node })
 	places, err := m.places(ctx, c)
 	if err != nil {
@@ -105,11 +105,11 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 		if !slices.Contains(before, node) {
 			continue
 		}
-		rest := ops.Without(before, []int32{node})
+		rest := client.Without(before, []int32{node})
 		switch {
 		case len(m.open()) == 0:
 			return nil, fmt.Errorf("node %d is the only node; add another node first", node)
-		case len(ops.Without(m.open(), rest)) > 0:
+		case len(client.Without(m.open(), rest)) > 0:
 			plan = m.add(plan, p, places.Change(p.Topic, rest, p.ISR, len(before)))
 		case !slices.Contains(full, p.Topic):
 			full = append(full, p.Topic)
@@ -117,13 +117,13 @@ func (c *client) leave(ctx context.Context, m *replicaMap, partitions []kadm.Par
 	}
 	if len(full) > 0 {
 		return nil, fmt.Errorf("partitions of %s already have replicas on every other node; add a node, or lower the replication factor with 'chronik-server topic alter %s --replication-factor %d'",
-			ops.Plural(len(full), "topic"), strings.Join(full, " "), len(m.open()))
+			client.Plural(len(full), "topic"), strings.Join(full, " "), len(m.open()))
 	}
 	return plan, nil
 }
 
 // places returns a plan for replicas on the nodes of m, which has counted all that they have.
-func (m *replicaMap) places(ctx context.Context, c *client) (*controller.FactorPlan, error) {
+func (m *replicaMap) places(ctx context.Context, c *connection) (*controller.FactorPlan, error) {
 	var nodes []controller.Node
 	for _, n := range m.Nodes {
 		nodes = append(nodes, controller.Node{ID: n.ID, Rack: n.Rack, Down: n.Fenced, Closed: slices.Contains(m.Closed, n.ID)})
@@ -138,7 +138,7 @@ func (m *replicaMap) places(ctx context.Context, c *client) (*controller.FactorP
 	return places, err
 }
 
-func (c *client) partitionCancel() *cobra.Command {
+func (c *connection) partitionCancel() *cobra.Command {
 	var all bool
 	var f consent
 	cmd := &cobra.Command{
@@ -156,7 +156,7 @@ func (c *client) partitionCancel() *cobra.Command {
 			for _, p := range partitions {
 				if moving, ok := m.Moving[p.Topic][p.Partition]; ok {
 					plan = append(plan, reassignment{
-						Topic: p.Topic, Partition: p.Partition, Replicas: moving.Replicas, To: ops.Without(moving.Replicas, moving.AddingReplicas), cancel: true,
+						Topic: p.Topic, Partition: p.Partition, Replicas: moving.Replicas, To: client.Without(moving.Replicas, moving.AddingReplicas), cancel: true,
 					})
 				}
 			}
@@ -167,7 +167,7 @@ func (c *client) partitionCancel() *cobra.Command {
 }
 
 // setReplicationFactor gives topics another replication factor: those that are named, or all.
-func (c *client) setReplicationFactor(cmd *cobra.Command, names []string, all bool, factor int, f consent) error {
+func (c *connection) setReplicationFactor(cmd *cobra.Command, names []string, all bool, factor int, f consent) error {
 	return c.changeReplicas(cmd, names, all, f, func(m *replicaMap, partitions []kadm.PartitionDetail) ([]reassignment, error) {
 		if factor > len(m.Nodes) {
 			return nil, fmt.Errorf("the replication factor %d is larger than the number of nodes, %d", factor, len(m.Nodes))
@@ -196,12 +196,12 @@ func (m *replicaMap) open() (ids []int32) {
 	for _, n := range m.Nodes {
 		ids = append(ids, n.ID)
 	}
-	return ops.Without(ids, m.Closed)
+	return client.Without(ids, m.Closed)
 }
 
 // target returns the replicas that a partition has, or is on its way to.
 func (m *replicaMap) target(p kadm.PartitionDetail) []int32 {
-	return ops.Without(p.Replicas, m.Moving[p.Topic][p.Partition].RemovingReplicas)
+	return client.Without(p.Replicas, m.Moving[p.Topic][p.Partition].RemovingReplicas)
 }
 
 // add adds a partition to a plan, unless it is where it should be.
@@ -213,7 +213,7 @@ func (m *replicaMap) add(plan []reassignment, p kadm.PartitionDetail, to []int32
 }
 
 // changeReplicas makes a plan for the partitions that the command line names, and has it carried out unless it is a dry run.
-func (c *client) changeReplicas(cmd *cobra.Command, args []string, all bool, f consent, plan func(*replicaMap, []kadm.PartitionDetail) ([]reassignment, error)) error {
+func (c *connection) changeReplicas(cmd *cobra.Command, args []string, all bool, f consent, plan func(*replicaMap, []kadm.PartitionDetail) ([]reassignment, error)) error {
 	if all == (len(args) > 0) {
 		return command.Usagef("%s needs either names or --all: %s", command.Path(cmd), cmd.UseLine())
 	}
@@ -253,7 +253,7 @@ func (m *replicaMap) risks(plan []reassignment) (risks []string) {
 		// A move waits until its new replicas are in sync. A cancellation immediately drops those that are.
 		what, before, after := "the replication factor", len(m.target(p)), len(r.To)
 		if r.cancel {
-			what, before, after = "the number of in-sync replicas", len(p.ISR), len(p.ISR)-len(ops.Without(p.ISR, r.To))
+			what, before, after = "the number of in-sync replicas", len(p.ISR), len(p.ISR)-len(client.Without(p.ISR, r.To))
 		}
 		if after < before {
 			risk := fmt.Sprintf("%s drops from %d to %d", what, before, after)
@@ -261,7 +261,7 @@ func (m *replicaMap) risks(plan []reassignment) (risks []string) {
 		}
 	}
 	for _, risk := range slices.Sorted(maps.Keys(affected)) {
-		risks = append(risks, fmt.Sprintf("%s for %s: %s", risk, ops.Plural(len(affected[risk]), "partition"), ops.Some(affected[risk])))
+		risks = append(risks, fmt.Sprintf("%s for %s: %s", risk, client.Plural(len(affected[risk]), "partition"), client.Some(affected[risk])))
 	}
 	return risks
 }
@@ -270,14 +270,14 @@ func (m *replicaMap) risks(plan []reassignment) (risks []string) {
 const reassignAtOnce = 1000
 
 // reassign has the cluster carry out a plan, and returns what it has not refused.
-func (c *client) reassign(ctx context.Context, plan []reassignment) (done []reassignment, failed error) {
+func (c *connection) reassign(ctx context.Context, plan []reassignment) (done []reassignment, failed error) {
 	for part := range slices.Chunk(plan, reassignAtOnce) {
 		resp, err := reassignRequest(ctx, part).RequestWith(ctx, c.Kafka)
-		if ops.Unserved(err) {
+		if client.Unserved(err) {
 			return nil, errors.New(controller.NoReassignments())
 		}
 		if err == nil {
-			err = ops.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+			err = client.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return done, err
@@ -285,7 +285,7 @@ func (c *client) reassign(ctx context.Context, plan []reassignment) (done []reas
 		rejected := map[string]error{}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				rejected[fmt.Sprintf("%s-%d", t.Topic, p.Partition)] = ops.KafkaError(p.ErrorCode, p.ErrorMessage)
+				rejected[fmt.Sprintf("%s-%d", t.Topic, p.Partition)] = client.KafkaError(p.ErrorCode, p.ErrorMessage)
 			}
 		}
 		for _, r := range part {
@@ -301,7 +301,7 @@ func (c *client) reassign(ctx context.Context, plan []reassignment) (done []reas
 
 func reassignRequest(ctx context.Context, plan []reassignment) *kmsg.AlterPartitionAssignmentsRequest {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = ops.MillisLeft(ctx)
+	req.TimeoutMillis = client.MillisLeft(ctx)
 	for _, r := range plan {
 		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != r.Topic {
 			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: r.Topic})
@@ -320,7 +320,7 @@ func reassignRequest(ctx context.Context, plan []reassignment) *kmsg.AlterPartit
 }
 
 func reassignedResult(list []reassignment, dryRun bool) command.Result {
-	r := command.Result{Value: ops.NonNil(list), Table: func(t *command.Table) {
+	r := command.Result{Value: client.NonNil(list), Table: func(t *command.Table) {
 		if len(list) == 0 {
 			t.Line("nothing to change")
 			return
@@ -328,8 +328,8 @@ func reassignedResult(list []reassignment, dryRun bool) command.Result {
 		t.Head("TOPIC", "PARTITION", "REPLICAS", "NEW REPLICAS")
 		copies := false
 		for _, p := range list {
-			t.Row(p.Topic, p.Partition, ops.IDs(p.Replicas), ops.IDs(p.To))
-			copies = copies || len(ops.Without(p.To, p.Replicas)) > 0
+			t.Row(p.Topic, p.Partition, client.IDs(p.Replicas), client.IDs(p.To))
+			copies = copies || len(client.Without(p.To, p.Replicas)) > 0
 		}
 		switch {
 		case dryRun:

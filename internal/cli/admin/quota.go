@@ -14,14 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // QuotaCommand makes the command for quotas.
 func QuotaCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "quota", Short: "List, set and delete client quotas"}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.quotaList(), c.quotaSet(), c.quotaDelete())
 }
 
@@ -34,7 +34,7 @@ type quotaFlags struct {
 	defaults []string
 }
 
-func (f *quotaFlags) add(c *client, cmd *cobra.Command) {
+func (f *quotaFlags) add(c *connection, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	command.TextVar(flags, &f.names[0], "user", "", "name", "select this user; unauthenticated clients are ANONYMOUS")
 	command.TextVar(flags, &f.names[1], "client", "", "id", "select this client ID; with --user, only that user's clients")
@@ -105,7 +105,7 @@ func (r quotaRow) String() string {
 	return strings.Join(words, " ")
 }
 
-func (c *client) quotaList() *cobra.Command {
+func (c *connection) quotaList() *cobra.Command {
 	var f quotaFlags
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -164,7 +164,7 @@ func quotaTable(t *command.Table, rows []quotaRow) {
 	}
 }
 
-func (c *client) quotaSet() *cobra.Command {
+func (c *connection) quotaSet() *cobra.Command {
 	return c.quotaAlter(&cobra.Command{
 		Use:   "set NAME=VALUE...",
 		Short: "Set quotas of a user, a client ID or an IP address",
@@ -175,7 +175,7 @@ func (c *client) quotaSet() *cobra.Command {
 		Args: command.RangeArgs(1, 0, "name=value"),
 	}, "set", func(arg string) (op kadm.AlterClientQuotaOp, err error) {
 		name, text, ok := strings.Cut(arg, "=")
-		if text, err = ops.WithoutUnit(name, text); err != nil {
+		if text, err = client.WithoutUnit(name, text); err != nil {
 			return op, err
 		}
 		value, err := strconv.ParseFloat(text, 64)
@@ -186,7 +186,7 @@ func (c *client) quotaSet() *cobra.Command {
 	})
 }
 
-func (c *client) quotaDelete() *cobra.Command {
+func (c *connection) quotaDelete() *cobra.Command {
 	return c.quotaAlter(&cobra.Command{
 		Use:     "delete NAME...",
 		Short:   "Delete quotas, so that the next matching quota applies",
@@ -210,7 +210,7 @@ func quotaNames() string {
 }
 
 // quotaAlter makes a command that changes quotas. change reads one argument, and done is the verb for the output.
-func (c *client) quotaAlter(cmd *cobra.Command, done string, change func(string) (kadm.AlterClientQuotaOp, error)) *cobra.Command {
+func (c *connection) quotaAlter(cmd *cobra.Command, done string, change func(string) (kadm.AlterClientQuotaOp, error)) *cobra.Command {
 	var f quotaFlags
 	var dryRun bool
 	f.add(c, cmd)

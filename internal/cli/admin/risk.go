@@ -16,7 +16,7 @@ func (f *consent) add(cmd *cobra.Command, dryRunUsage string) {
 
 // runRisky calls assess, reports the risks that it returns, and calls apply unless the user declines. Each call has
 // its own --timeout, which does not run while the user decides.
-func (c *client) runRisky(cmd *cobra.Command, f consent, assess func(context.Context) ([]string, error), apply func(context.Context) error) error {
+func (c *connection) runRisky(cmd *cobra.Command, f consent, assess func(context.Context) ([]string, error), apply func(context.Context) error) error {
 	return c.Run(cmd, true, func(untimed context.Context) error {
 		ctx, cancel := context.WithTimeout(untimed, c.Timeout)
 		defer cancel()

@@ -42,7 +42,7 @@ func parseScopes(flag string, texts []string) ([]scope, error) {
 }
 
 // expand returns the partitions that scopes mean, after a look whether they are there.
-func (c *client) expand(ctx context.Context, scopes []scope) (kadm.TopicsSet, error) {
+func (c *connection) expand(ctx context.Context, scopes []scope) (kadm.TopicsSet, error) {
 	var names []string
 	for _, s := range scopes {
 		names = append(names, s.topic)

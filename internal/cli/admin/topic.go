@@ -14,18 +14,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // TopicCommand makes the command for topics.
 func TopicCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter and delete topics"}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.topicCreate(), c.topicList(), c.topicDescribe(), c.topicAlter(), c.topicAddPartitions(),
 		c.topicOffsets(), c.topicTruncate(), c.topicDelete())
 }
@@ -39,7 +37,7 @@ type topicRow struct {
 	Internal          bool   `json:"internal"`
 }
 
-func (c *client) topicCreate() *cobra.Command {
+func (c *connection) topicCreate() *cobra.Command {
 	var (
 		partitions  int32
 		replicas    int16
@@ -63,7 +61,7 @@ func (c *client) topicCreate() *cobra.Command {
 			if !ok {
 				return command.Usagef("-c: expected key=value, such as -c retention.ms=3600000") // the argument may be a secret
 			}
-			value, err := ops.WithoutUnit(key, value)
+			value, err := client.WithoutUnit(key, value)
 			if err != nil {
 				return err
 			}
@@ -79,7 +77,7 @@ func (c *client) topicCreate() *cobra.Command {
 	return cmd
 }
 
-func (c *client) createTopics(ctx context.Context, names []string, partitions int32, replicas int16, configs map[string]*string, ifNotExists bool) error {
+func (c *connection) createTopics(ctx context.Context, names []string, partitions int32, replicas int16, configs map[string]*string, ifNotExists bool) error {
 	answers, err := c.Admin.CreateTopics(ctx, partitions, replicas, configs, names...)
 	if err != nil {
 		return err
@@ -103,21 +101,21 @@ func (c *client) createTopics(ctx context.Context, names []string, partitions in
 				t.Line("created %s", name)
 				continue
 			}
-			t.Line("created %s: %s, replication factor %d", name, ops.Plural(a.NumPartitions, "partition"), a.ReplicationFactor)
+			t.Line("created %s: %s, replication factor %d", name, client.Plural(a.NumPartitions, "partition"), a.ReplicationFactor)
 		case ifNotExists && errors.Is(err, kerr.TopicAlreadyExists):
 			t.Line("%s already exists", name)
 		default:
 			failed = c.Failf("cannot create %s: %s", name, c.KafkaErrorText(err, a.ErrMessage))
 		}
 	}
-	r := command.Result{Value: ops.NonNil(rows), Table: func(out *command.Table) { *out = *t }}
+	r := command.Result{Value: client.NonNil(rows), Table: func(out *command.Table) { *out = *t }}
 	for _, row := range rows {
 		r.Names = append(r.Names, row.Name)
 	}
 	return errors.Join(c.Print(r), failed)
 }
 
-func (c *client) topicList() *cobra.Command {
+func (c *connection) topicList() *cobra.Command {
 	var internal bool
 	var pattern string
 	cmd := &cobra.Command{Use: "list", Short: "List topics", Args: command.NoArgs}
@@ -140,7 +138,7 @@ func (c *client) topicList() *cobra.Command {
 				}
 				rows = append(rows, describeRow(t))
 			}
-			r := command.Result{Value: ops.NonNil(rows), Table: func(t *command.Table) {
+			r := command.Result{Value: client.NonNil(rows), Table: func(t *command.Table) {
 				if len(rows) == 0 {
 					t.Line("no topics")
 					return
@@ -191,17 +189,17 @@ type partitionRow struct {
 	Start       *int64  `json:"start"`           // null: not known, because there is no leader to ask
 	End         *int64  `json:"end"`
 
-	Tier *topicops.TierUsage `json:"tier,omitempty"` // absent: not tiered, or not known
+	Tier *client.TierUsage `json:"tier,omitempty"` // absent: not tiered, or not known
 }
 
 type topicDescription struct {
 	topicRow
-	Partitions []partitionRow    `json:"partitions"` // in place of their number
-	Configs    []configops.Entry `json:"configs,omitempty"`
-	Tiered     bool              `json:"tiered,omitempty"`
+	Partitions []partitionRow       `json:"partitions"` // in place of their number
+	Configs    []client.ConfigEntry `json:"configs,omitempty"`
+	Tiered     bool                 `json:"tiered,omitempty"`
 }
 
-func (c *client) topicDescribe() *cobra.Command {
+func (c *connection) topicDescribe() *cobra.Command {
 	var configs bool
 	cmd := &cobra.Command{
 		Use:               "describe NAME...",
@@ -246,19 +244,19 @@ func describeTopic(t kadm.TopicDetail, leaders map[int32]health.Eligible, starts
 	}
 	for _, p := range t.Partitions.Sorted() {
 		d.Partitions = append(d.Partitions, partitionRow{
-			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: ops.NonNil(p.Replicas), ISR: ops.NonNil(p.ISR),
-			ELR: ops.NonNil(leaders[p.Partition].Replicas), LastELR: ops.NonNil(leaders[p.Partition].LastKnown), Offline: ops.NonNil(p.OfflineReplicas),
+			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: client.NonNil(p.Replicas), ISR: client.NonNil(p.ISR),
+			ELR: client.NonNil(leaders[p.Partition].Replicas), LastELR: client.NonNil(leaders[p.Partition].LastKnown), Offline: client.NonNil(p.OfflineReplicas),
 			Start: offset(starts, p.Partition), End: offset(ends, p.Partition),
 		})
 	}
 	return d
 }
 
-func (c *client) addTierUsage(ctx context.Context, d *topicDescription, t kadm.TopicDetail) {
-	if d.Tiered = topicops.IsTiered(ctx, c.Admin, t.Topic); !d.Tiered {
+func (c *connection) addTierUsage(ctx context.Context, d *topicDescription, t kadm.TopicDetail) {
+	if d.Tiered = client.IsTiered(ctx, c.Admin, t.Topic); !d.Tiered {
 		return
 	}
-	usage, err := topicops.Tier(ctx, c.Kafka, t)
+	usage, err := client.DescribeTier(ctx, c.Kafka, t)
 	if err != nil {
 		c.Notef("cannot get the local and remote sizes of %s: %s", t.Topic, c.KafkaErrorText(err, ""))
 	}
@@ -269,7 +267,7 @@ func (c *client) addTierUsage(ctx context.Context, d *topicDescription, t kadm.T
 	}
 }
 
-func tierCells(u *topicops.TierUsage) []any {
+func tierCells(u *client.TierUsage) []any {
 	if u == nil {
 		return []any{"-", "-", "-", "-"}
 	}
@@ -287,7 +285,7 @@ func topicTable(t *command.Table, list []topicDescription) {
 		if i > 0 {
 			t.Line("")
 		}
-		t.Line("%s: %s, replication factor %d, id %s", d.Name, ops.Plural(len(d.Partitions), "partition"), d.ReplicationFactor, d.ID)
+		t.Line("%s: %s, replication factor %d, id %s", d.Name, client.Plural(len(d.Partitions), "partition"), d.ReplicationFactor, d.ID)
 		head := []string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}
 		replicated := d.ReplicationFactor > 1
 		if replicated {
@@ -302,9 +300,9 @@ func topicTable(t *command.Table, list []topicDescription) {
 			if p.Leader < 0 {
 				leader = "none"
 			}
-			row := []any{p.Partition, leader, p.LeaderEpoch, ops.IDs(p.Replicas), ops.IDs(p.ISR), text(p.Start), text(p.End)}
+			row := []any{p.Partition, leader, p.LeaderEpoch, client.IDs(p.Replicas), client.IDs(p.ISR), text(p.Start), text(p.End)}
 			if replicated {
-				row = slices.Insert(row, 5, any(command.OrDash(ops.IDs(p.ELR))))
+				row = slices.Insert(row, 5, any(command.OrDash(client.IDs(p.ELR))))
 			}
 			if d.Tiered {
 				row = append(row, tierCells(p.Tier)...)
@@ -330,7 +328,7 @@ func (d *topicDescription) leaderless() (list []health.Leaderless) {
 	return list
 }
 
-func (c *client) topicDelete() *cobra.Command {
+func (c *connection) topicDelete() *cobra.Command {
 	var yes bool
 	var pattern string
 	cmd := &cobra.Command{
@@ -368,7 +366,7 @@ func (c *client) topicDelete() *cobra.Command {
 }
 
 // matching returns the names, all of which must be there, or where there are none the topics that match the pattern.
-func (c *client) matching(ctx context.Context, names []string, pattern string, match *regexp.Regexp) ([]string, error) {
+func (c *connection) matching(ctx context.Context, names []string, pattern string, match *regexp.Regexp) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	topics, err := c.FindTopics(ctx, names)
@@ -386,7 +384,7 @@ func (c *client) matching(ctx context.Context, names []string, pattern string, m
 	return names, nil
 }
 
-func (c *client) deleteTopics(ctx context.Context, names []string) error {
+func (c *connection) deleteTopics(ctx context.Context, names []string) error {
 	answers, err := c.Admin.DeleteTopics(ctx, names...)
 	if err != nil {
 		return err
@@ -404,7 +402,7 @@ func (c *client) deleteTopics(ctx context.Context, names []string) error {
 		}
 		deleted = append(deleted, name)
 	}
-	return errors.Join(c.Print(command.Result{Value: ops.NonNil(deleted), Names: deleted, Table: func(t *command.Table) {
+	return errors.Join(c.Print(command.Result{Value: client.NonNil(deleted), Names: deleted, Table: func(t *command.Table) {
 		for _, name := range deleted {
 			t.Line("deleted %s", name)
 		}

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
-func (c *client) topicAlter() *cobra.Command {
+func (c *connection) topicAlter() *cobra.Command {
 	var set, remove []string
 	var factor int
 	var all bool
@@ -62,7 +62,7 @@ func (c *client) topicAlter() *cobra.Command {
 	return cmd
 }
 
-func (c *client) topicAddPartitions() *cobra.Command {
+func (c *connection) topicAddPartitions() *cobra.Command {
 	var to, add int
 	var dryRun bool
 	cmd := &cobra.Command{
@@ -92,7 +92,7 @@ func (c *client) topicAddPartitions() *cobra.Command {
 	return cmd
 }
 
-func (c *client) addPartitions(ctx context.Context, topics kadm.TopicDetails, names []string, to, add int, dryRun bool) error {
+func (c *connection) addPartitions(ctx context.Context, topics kadm.TopicDetails, names []string, to, add int, dryRun bool) error {
 	request := map[bool]func(context.Context, int, ...string) (kadm.CreatePartitionsResponses, error){
 		false: c.Admin.UpdatePartitions, true: c.Admin.ValidateUpdatePartitions,
 	}[dryRun]
@@ -107,7 +107,7 @@ func (c *client) addPartitions(ctx context.Context, topics kadm.TopicDetails, na
 		}
 		answers, err := request(ctx, want, name)
 		if err != nil && len(rows) > 0 { // what is done cannot be taken back
-			c.Notef("chronik-server: stopped at %s, which may have %s or %d", name, ops.Plural(want, "partition"), had)
+			c.Notef("chronik-server: stopped at %s, which may have %s or %d", name, client.Plural(want, "partition"), had)
 			failed = err
 			break
 		}
@@ -119,19 +119,19 @@ func (c *client) addPartitions(ctx context.Context, topics kadm.TopicDetails, na
 			err = a.Err
 		}
 		if err != nil {
-			failed = c.Failf("cannot expand %s to %s from %d: %s", name, ops.Plural(want, "partition"), had, c.KafkaErrorText(err, a.ErrMessage))
+			failed = c.Failf("cannot expand %s to %s from %d: %s", name, client.Plural(want, "partition"), had, c.KafkaErrorText(err, a.ErrMessage))
 			continue
 		}
 		row := describeRow(topics[name])
 		row.Partitions = want
 		rows = append(rows, row)
 		if dryRun {
-			t.Line("dry run: %s would have %s instead of %d", name, ops.Plural(want, "partition"), had)
+			t.Line("dry run: %s would have %s instead of %d", name, client.Plural(want, "partition"), had)
 		} else {
-			t.Line("%s now has %s (previously %d)", name, ops.Plural(want, "partition"), had)
+			t.Line("%s now has %s (previously %d)", name, client.Plural(want, "partition"), had)
 		}
 	}
-	r := command.Result{Value: ops.NonNil(rows), Table: func(out *command.Table) { *out = *t }}
+	r := command.Result{Value: client.NonNil(rows), Table: func(out *command.Table) { *out = *t }}
 	for _, row := range rows {
 		r.Names = append(r.Names, row.Name)
 	}

@@ -12,16 +12,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
-func (c *client) topicOps() topicops.Client {
-	return topicops.Client{Admin: c.Admin, AllowPartial: c.AllowPartial}
+func (c *connection) topicOps() client.Topics {
+	return client.Topics{Admin: c.Admin, AllowPartial: c.AllowPartial}
 }
 
-func (c *client) topicOffsets() *cobra.Command {
+func (c *connection) topicOffsets() *cobra.Command {
 	var at string
 	var partitions []int32
 	cmd := &cobra.Command{
@@ -41,7 +40,7 @@ func (c *client) topicOffsets() *cobra.Command {
 		millis := int64(-1)
 		if cmd.Flags().Changed("at") {
 			var err error
-			if millis, err = ops.ParseTime("--at", strings.TrimPrefix(at, "@"), time.Now()); err != nil {
+			if millis, err = client.ParseTime("--at", strings.TrimPrefix(at, "@"), time.Now()); err != nil {
 				return err
 			}
 		}
@@ -63,7 +62,7 @@ func (c *client) topicOffsets() *cobra.Command {
 	return cmd
 }
 
-func offsetsResult(list []topicops.Offsets, timed bool) command.Result {
+func offsetsResult(list []client.Offsets, timed bool) command.Result {
 	r := command.Result{Value: list, Table: func(t *command.Table) {
 		columns := []string{"TOPIC", "PARTITION", "START", "END", "RECORDS", "SIZE"}
 		if timed {
@@ -96,7 +95,7 @@ func orUnknown(n *int64) string {
 	return strconv.FormatInt(*n, 10)
 }
 
-func (c *client) topicTruncate() *cobra.Command {
+func (c *connection) topicTruncate() *cobra.Command {
 	var before string
 	var partitions []int32
 	var yes, dryRun bool
@@ -121,7 +120,7 @@ func (c *client) topicTruncate() *cobra.Command {
 		if before == "" {
 			return command.Usagef("topic truncate needs --before with the first record to keep: end, N, -N or @TIME")
 		}
-		spec, err := ops.ParseOffsetSpec("--before", before, time.Now())
+		spec, err := client.ParseOffsetSpec("--before", before, time.Now())
 		if err != nil {
 			return err
 		}
@@ -146,7 +145,7 @@ func (c *client) topicTruncate() *cobra.Command {
 				for _, p := range plan {
 					records += p.NewStart - p.Start
 				}
-				if err := c.Confirm(ctx, fmt.Sprintf("delete %s from %s?", ops.Plural(records, "record"), ops.Plural(len(plan), "partition"))); err != nil {
+				if err := c.Confirm(ctx, fmt.Sprintf("delete %s from %s?", client.Plural(records, "record"), client.Plural(len(plan), "partition"))); err != nil {
 					return err
 				}
 			}
@@ -159,7 +158,7 @@ func (c *client) topicTruncate() *cobra.Command {
 }
 
 // planTruncation finds where each partition is to begin; partitions that lose nothing are left out.
-func (c *client) planTruncation(ctx context.Context, names []string, partitions []int32, spec ops.OffsetSpec) ([]topicops.Truncation, error) {
+func (c *connection) planTruncation(ctx context.Context, names []string, partitions []int32, spec client.OffsetSpec) ([]client.Truncation, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	topics, err := c.FindTopics(ctx, names)
@@ -172,12 +171,12 @@ func (c *client) planTruncation(ctx context.Context, names []string, partitions 
 	return c.topicOps().PlanTruncation(ctx, topics, names, partitions, spec)
 }
 
-func (c *client) truncate(ctx context.Context, plan []topicops.Truncation) error {
+func (c *connection) truncate(ctx context.Context, plan []client.Truncation) error {
 	answers, err := c.topicOps().Truncate(ctx, plan)
 	if err = c.AllowPartial(err, "delete records"); err != nil {
 		return err
 	}
-	done := []topicops.Truncation{}
+	done := []client.Truncation{}
 	var failed error
 	for _, p := range plan {
 		a, err := answers.On(p.Topic, p.Partition, nil)
@@ -185,7 +184,7 @@ func (c *client) truncate(ctx context.Context, plan []topicops.Truncation) error
 			err = a.Err
 		}
 		if err != nil {
-			failed = c.Failf("cannot truncate %s-%d: %s", p.Topic, p.Partition, c.KafkaErrorText(err, "")+ops.MirrorRemedy(err))
+			failed = c.Failf("cannot truncate %s-%d: %s", p.Topic, p.Partition, c.KafkaErrorText(err, "")+client.MirrorRemedy(err))
 			continue
 		}
 		p.NewStart = a.LowWatermark
@@ -197,14 +196,14 @@ func (c *client) truncate(ctx context.Context, plan []topicops.Truncation) error
 	return errors.Join(c.Print(truncationResult(done, "deleted")), failed)
 }
 
-func truncationResult(list []topicops.Truncation, what string) command.Result {
+func truncationResult(list []client.Truncation, what string) command.Result {
 	r := command.Result{Value: list, Table: func(t *command.Table) {
 		if len(list) == 0 {
 			t.Line("no records to delete")
 			return
 		}
 		for _, p := range list {
-			t.Line("%s-%d: %s %s, new start offset %d", p.Topic, p.Partition, ops.Plural(p.NewStart-p.Start, "record"), what, p.NewStart)
+			t.Line("%s-%d: %s %s, new start offset %d", p.Topic, p.Partition, client.Plural(p.NewStart-p.Start, "record"), what, p.NewStart)
 		}
 	}}
 	for _, p := range list {

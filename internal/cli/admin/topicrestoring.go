@@ -7,9 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/restores"
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/restores"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -18,8 +17,8 @@ import (
 // up all of them anyway, topic truncate first lets the restore finish without them.
 
 // stalledBelow returns the closed partitions among the selected ones that have lost only records below an offset.
-func (c *client) stalledBelow(ctx context.Context, names []string, partitions []int32, spec ops.OffsetSpec) []restores.Stalled {
-	if spec.Kind != ops.AtOffset {
+func (c *connection) stalledBelow(ctx context.Context, names []string, partitions []int32, spec client.OffsetSpec) []restores.Stalled {
+	if spec.Kind != client.AtOffset {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
@@ -33,18 +32,18 @@ func (c *client) stalledBelow(ctx context.Context, names []string, partitions []
 	})
 }
 
-func stalledTruncations(stalled []restores.Stalled, before int64) (plan []topicops.Truncation) {
+func stalledTruncations(stalled []restores.Stalled, before int64) (plan []client.Truncation) {
 	for _, s := range stalled {
-		plan = append(plan, topicops.Truncation{Topic: s.Topic.GetTopic(), Partition: s.GetPartition(), Start: s.GetStart(), NewStart: before})
+		plan = append(plan, client.Truncation{Topic: s.Topic.GetTopic(), Partition: s.GetPartition(), Start: s.GetStart(), NewStart: before})
 	}
 	return plan
 }
 
 // finishRestores skips the lost records of partitions, and waits until they are open.
-func (c *client) finishRestores(ctx context.Context, stalled []restores.Stalled, yes bool) error {
+func (c *connection) finishRestores(ctx context.Context, stalled []restores.Stalled, yes bool) error {
 	if !yes {
 		question := fmt.Sprintf("the restore of %s has stopped at lost records that this truncation deletes; continue it without them?",
-			ops.Plural(len(stalled), "partition"))
+			client.Plural(len(stalled), "partition"))
 		if err := c.Confirm(ctx, question); err != nil {
 			return err
 		}

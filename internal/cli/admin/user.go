@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops/access"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/sasl"
 )
@@ -28,7 +28,7 @@ func UserCommand(g *command.Globals) *cobra.Command {
 			"on a terminal, or from the first line of standard input or --password-file. Only a salted hash is sent to the\n" +
 			"cluster.",
 	}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.userList(), c.userCreate(), c.userPasswd(), c.userDelete())
 }
 
@@ -59,7 +59,7 @@ func (r userRow) String() string {
 	return strings.Join(names, ", ")
 }
 
-func (c *client) userList() *cobra.Command {
+func (c *connection) userList() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List users and their SCRAM mechanisms", Args: command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -104,7 +104,7 @@ func (p *newPassword) add(cmd *cobra.Command) {
 }
 
 // read returns the password: from the file, a person, or standard input.
-func (p *newPassword) read(c *client, cmd *cobra.Command, user string) (string, error) {
+func (p *newPassword) read(c *connection, cmd *cobra.Command, user string) (string, error) {
 	if p.file == "" && c.AtTerminal() {
 		password, err := c.AskSecret(cmd.Context(), fmt.Sprintf("new password for %s: ", user))
 		if err != nil {
@@ -137,10 +137,10 @@ func (p *newPassword) read(c *client, cmd *cobra.Command, user string) (string, 
 }
 
 // set sets a password for each mechanism. One request has a user once, so there is one for each.
-func (p *newPassword) set(ctx context.Context, c *client, user, password string, mechanisms []metadata.ScramMechanism) (userRow, error) {
+func (p *newPassword) set(ctx context.Context, c *connection, user, password string, mechanisms []metadata.ScramMechanism) (userRow, error) {
 	row := userRow{Name: user}
 	for _, m := range mechanisms {
-		if err := access.SetPassword(ctx, c.Admin, user, password, m, p.iterations); err != nil {
+		if err := client.SetPassword(ctx, c.Admin, user, password, m, p.iterations); err != nil {
 			return row, fmt.Errorf("cannot set the password of %s for %s: %w", user, m, c.Explain(err))
 		}
 		row.Mechanisms = append(row.Mechanisms, userMechanism{m.String(), p.iterations})
@@ -148,7 +148,7 @@ func (p *newPassword) set(ctx context.Context, c *client, user, password string,
 	return row, nil
 }
 
-func (c *client) userCreate() *cobra.Command {
+func (c *connection) userCreate() *cobra.Command {
 	var p newPassword
 	var only string
 	cmd := &cobra.Command{
@@ -175,7 +175,7 @@ func (c *client) userCreate() *cobra.Command {
 	return cmd
 }
 
-func (c *client) userPasswd() *cobra.Command {
+func (c *connection) userPasswd() *cobra.Command {
 	var p newPassword
 	cmd := &cobra.Command{
 		Use:               "passwd NAME",
@@ -196,7 +196,7 @@ func (c *client) userPasswd() *cobra.Command {
 }
 
 // setPassword sets the password of a user for the mechanisms that choose returns, given those that the user has.
-func (c *client) setPassword(cmd *cobra.Command, p *newPassword, user, done string, choose func(has []metadata.ScramMechanism) ([]metadata.ScramMechanism, error)) error {
+func (c *connection) setPassword(cmd *cobra.Command, p *newPassword, user, done string, choose func(has []metadata.ScramMechanism) ([]metadata.ScramMechanism, error)) error {
 	if p.iterations < 4096 || p.iterations > 16384 {
 		return command.Usagef("--iterations %d: must be between 4096 and 16384", p.iterations)
 	}
@@ -206,7 +206,7 @@ func (c *client) setPassword(cmd *cobra.Command, p *newPassword, user, done stri
 	c.Alters = true
 	var mechanisms []metadata.ScramMechanism
 	err := c.Run(cmd, false, func(ctx context.Context) error {
-		has, err := access.Mechanisms(ctx, c.Admin, user)
+		has, err := client.Mechanisms(ctx, c.Admin, user)
 		if err == nil {
 			mechanisms, err = choose(has)
 		}
@@ -231,7 +231,7 @@ func (c *client) setPassword(cmd *cobra.Command, p *newPassword, user, done stri
 	})
 }
 
-func (c *client) userDelete() *cobra.Command {
+func (c *connection) userDelete() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:               "delete NAME...",
@@ -253,11 +253,11 @@ func (c *client) userDelete() *cobra.Command {
 	return cmd
 }
 
-func (c *client) deleteUsers(ctx context.Context, names []string) error {
+func (c *connection) deleteUsers(ctx context.Context, names []string) error {
 	deleted := []string{}
 	var failed error
 	for _, name := range names {
-		has, err := access.Mechanisms(ctx, c.Admin, name)
+		has, err := client.Mechanisms(ctx, c.Admin, name)
 		if err == nil && len(has) == 0 {
 			err = command.NotFoundf("user %s has no SCRAM credential", name)
 		}
@@ -271,7 +271,7 @@ func (c *client) deleteUsers(ctx context.Context, names []string) error {
 			if err != nil {
 				break
 			}
-			err = access.DeletePassword(ctx, c.Admin, name, m)
+			err = client.DeletePassword(ctx, c.Admin, name, m)
 			if user == name && i == last && errors.Is(err, kerr.SaslAuthenticationFailed) {
 				err = nil // the deletion has closed the connection, before its answer
 			}

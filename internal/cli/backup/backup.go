@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 )
 
-type client struct{ *command.Client }
+type connection struct{ *command.Client }
 
 // Command returns the backup command.
 func Command(g *command.Globals) *cobra.Command {
@@ -21,7 +21,7 @@ func Command(g *command.Globals) *cobra.Command {
 			"backup.enable=true, the cluster writes one every minute. To restore a whole cluster, start empty nodes with\n" +
 			"the property restore.from.",
 	}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd,
 		c.create(), c.list(), c.status(), c.verify(), c.keep(), c.release(), c.delete(), c.deleteCluster(), c.restore(), c.skipLost())
 }

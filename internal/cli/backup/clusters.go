@@ -8,8 +8,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/lineage"
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/objectstore"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -45,7 +45,7 @@ func clustersOf(messages []*adminv1.BackupCluster) (clusters []lineage.Cluster) 
 	return clusters
 }
 
-func (c *client) listClusters(cmd *cobra.Command, url string, offline bool) error {
+func (c *connection) listClusters(cmd *cobra.Command, url string, offline bool) error {
 	if offline {
 		return c.openStore(cmd, url, func(ctx context.Context, store objectstore.Store, _ string) error {
 			clusters, err := lineage.List(ctx, store)
@@ -64,7 +64,7 @@ func (c *client) listClusters(cmd *cobra.Command, url string, offline bool) erro
 	})
 }
 
-func (c *client) printClusters(clusters []lineage.Cluster) error {
+func (c *connection) printClusters(clusters []lineage.Cluster) error {
 	values, names := []storedCluster{}, []string{}
 	for _, cluster := range clusters {
 		values, names = append(values, newStoredCluster(cluster)), append(names, cluster.ID)

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-func (c *client) create() *cobra.Command {
+func (c *connection) create() *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use:   "create",
@@ -35,7 +35,7 @@ func (c *client) create() *cobra.Command {
 	return cmd
 }
 
-func (c *client) createPoint(ctx context.Context, keep bool) error {
+func (c *connection) createPoint(ctx context.Context, keep bool) error {
 	progress := c.NewProgress()
 	p, err := backups.Create(ctx, c.Kafka, func(s *adminv1.BackupStatusResponse) {
 		if progress.Explain(s.GetError()); s.GetBacklogBytes() > 0 {

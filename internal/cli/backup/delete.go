@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 )
 
-func (c *client) delete() *cobra.Command {
+func (c *connection) delete() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "delete POINT...",
@@ -32,7 +32,7 @@ func (c *client) delete() *cobra.Command {
 			return err
 		}
 		if !yes {
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s?", ops.Plural(len(ids), "restore point"))); err != nil {
+			if err := c.Confirm(cmd.Context(), fmt.Sprintf("delete %s?", client.Plural(len(ids), "restore point"))); err != nil {
 				return err
 			}
 		}
@@ -57,7 +57,7 @@ func parseIDs(args []string) (ids []int64, err error) {
 
 // changePoints calls change for each point, and describes the result with the participle done. It applies --timeout to
 // each request, because there may be many points.
-func (c *client) changePoints(ctx context.Context, ids []int64, done string, change func(context.Context, kmsg.Requestor, int64) error) error {
+func (c *connection) changePoints(ctx context.Context, ids []int64, done string, change func(context.Context, kmsg.Requestor, int64) error) error {
 	if err := c.checkPoints(ctx, ids, done); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (c *client) changePoints(ctx context.Context, ids []int64, done string, cha
 	return err
 }
 
-func (c *client) checkPoints(ctx context.Context, ids []int64, done string) error {
+func (c *connection) checkPoints(ctx context.Context, ids []int64, done string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	listing, err := backups.List(ctx, c.Kafka, "", 0)

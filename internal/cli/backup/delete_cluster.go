@@ -10,8 +10,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/lineage"
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -35,7 +35,7 @@ type purged struct {
 	origin string
 }
 
-func (c *client) deleteCluster() *cobra.Command {
+func (c *connection) deleteCluster() *cobra.Command {
 	var dryRun, yes, deleteKept bool
 	var inactiveFor time.Duration
 	cmd := &cobra.Command{
@@ -81,7 +81,7 @@ func (c *client) deleteCluster() *cobra.Command {
 	return cmd
 }
 
-func (c *client) purge(cmd *cobra.Command, req *adminv1.DeleteClusterBackupsRequest) (p *purged, err error) {
+func (c *connection) purge(cmd *cobra.Command, req *adminv1.DeleteClusterBackupsRequest) (p *purged, err error) {
 	timeout := purgeTimeout
 	if cmd.Flags().Changed("timeout") {
 		timeout = min(c.Timeout, purgeTimeout)
@@ -98,7 +98,7 @@ func (c *client) purge(cmd *cobra.Command, req *adminv1.DeleteClusterBackupsRequ
 
 func newPurged(req *adminv1.DeleteClusterBackupsRequest, r *adminv1.DeleteClusterBackupsResponse) *purged {
 	p := &purged{
-		ClusterID: req.GetClusterId(), Deleted: !req.GetDryRun(), KeptPoints: r.GetKeptPoints(), Obstacles: ops.NonNil(r.GetObstacles()),
+		ClusterID: req.GetClusterId(), Deleted: !req.GetDryRun(), KeptPoints: r.GetKeptPoints(), Obstacles: client.NonNil(r.GetObstacles()),
 		BackupObjects: r.GetBackupObjects(), BackupBytes: r.GetBackupBytes(), TieredObjects: r.GetTieredObjects(), TieredBytes: r.GetTieredBytes(),
 	}
 	if r.GetCluster() != nil {
@@ -114,16 +114,16 @@ func newPurged(req *adminv1.DeleteClusterBackupsRequest, r *adminv1.DeleteCluste
 func (p *purged) summary() string {
 	points := "no restore points"
 	if b := p.Backup; b != nil {
-		points = fmt.Sprintf("%s from %s to %s", ops.Plural(b.Points, "restore point"), formatTime(b.Oldest.Time), formatTime(b.Newest.Time))
+		points = fmt.Sprintf("%s from %s to %s", client.Plural(b.Points, "restore point"), formatTime(b.Oldest.Time), formatTime(b.Newest.Time))
 	}
 	if p.KeptPoints > 0 {
 		points += fmt.Sprintf(", %d of them kept", p.KeptPoints)
 	}
 	return fmt.Sprintf("%s (%s), and %s (%s)", points, text.FormatBytes(p.BackupBytes),
-		ops.Plural(p.TieredObjects, "tiered object"), text.FormatBytes(p.TieredBytes))
+		client.Plural(p.TieredObjects, "tiered object"), text.FormatBytes(p.TieredBytes))
 }
 
-func (c *client) printPurged(p *purged) error {
+func (c *connection) printPurged(p *purged) error {
 	err := c.Print(command.Result{Value: p, Names: []string{p.ClusterID}, Table: p.table})
 	if err == nil && len(p.Obstacles) > 0 {
 		return command.Exit(command.ExitUnhealthy)

@@ -7,11 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 )
 
-func (c *client) keep() *cobra.Command {
+func (c *connection) keep() *cobra.Command {
 	return &cobra.Command{
 		Use:   "keep POINT...",
 		Short: "Exempt restore points from expiry",
@@ -30,7 +30,7 @@ func (c *client) keep() *cobra.Command {
 	}
 }
 
-func (c *client) release() *cobra.Command {
+func (c *connection) release() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "release POINT...",
@@ -47,7 +47,7 @@ func (c *client) release() *cobra.Command {
 			return err
 		}
 		if !yes {
-			question := fmt.Sprintf("release %s? A point that is older than a day may expire immediately", ops.Plural(len(ids), "restore point"))
+			question := fmt.Sprintf("release %s? A point that is older than a day may expire immediately", client.Plural(len(ids), "restore point"))
 			if err := c.Confirm(cmd.Context(), question); err != nil {
 				return err
 			}

@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
-func (c *client) list() *cobra.Command {
+func (c *connection) list() *cobra.Command {
 	var store storeFlags
 	var limit int32
 	var clusters bool
@@ -69,7 +69,7 @@ func pointOf(p metadata.BackupPoint) backups.Point {
 	return backups.Point{ID: p.ID, Time: time.UnixMilli(p.Time).UTC(), Partial: p.Partial}
 }
 
-func (c *client) listStored(ctx context.Context, s storedPoints, limit int) error {
+func (c *connection) listStored(ctx context.Context, s storedPoints, limit int) error {
 	listing, points := backups.Listing{Total: len(s.points)}, s.points
 	if limit > 0 {
 		points = points[max(0, len(points)-limit):]
@@ -94,8 +94,8 @@ func (c *client) listStored(ctx context.Context, s storedPoints, limit int) erro
 	return c.printListing(listing)
 }
 
-func (c *client) printListing(l backups.Listing) error {
-	r := command.Result{Value: ops.NonNil(l.Points), Table: func(t *command.Table) {
+func (c *connection) printListing(l backups.Listing) error {
+	r := command.Result{Value: client.NonNil(l.Points), Table: func(t *command.Table) {
 		t.Head("POINT", "TIME", "STATE", "TOPICS", "PARTITIONS", "SIZE", "NOTE")
 		for _, p := range l.Points {
 			if p.Error != "" {
@@ -105,7 +105,7 @@ func (c *client) printListing(l backups.Listing) error {
 			t.Row(p.ID, formatTime(p.Time), state(p.Point), p.Topics, p.Partitions, text.FormatBytes(p.Bytes), note(p))
 		}
 		if older := l.Total - len(l.Points); older > 0 {
-			t.Line("and %s", ops.Plural(older, "older point"))
+			t.Line("and %s", client.Plural(older, "older point"))
 		}
 	}}
 	for _, p := range l.Points {
@@ -120,7 +120,7 @@ func note(p backups.Entry) string {
 		notes = append(notes, "kept")
 	}
 	if p.Partial {
-		notes = append(notes, ops.Plural(p.StalePartitions, "stale partition"))
+		notes = append(notes, client.Plural(p.StalePartitions, "stale partition"))
 	}
 	if p.NeedsSource {
 		notes = append(notes, "needs tiered objects of the source cluster")

@@ -2,8 +2,8 @@ package backup
 
 import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -68,6 +68,6 @@ func (o *origin) table(t *command.Table, s *status) {
 		t.Line("  the replication factor of %s was lowered from %d to %d", l.Topic, l.SourceReplicationFactor, l.ReplicationFactor)
 	}
 	if more := int(o.LoweredTopics) - len(o.Lowered); more > 0 {
-		t.Line("  the replication factor was lowered for %s", ops.Plural(more, "other topic"))
+		t.Line("  the replication factor was lowered for %s", client.Plural(more, "other topic"))
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/restores"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/restores"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -41,7 +41,7 @@ type skippedGroup struct {
 	positions []string
 }
 
-func (c *client) restore() *cobra.Command {
+func (c *connection) restore() *cobra.Command {
 	req := &adminv1.RestoreTopicRequest{}
 	var noWait bool
 	cmd := &cobra.Command{
@@ -82,7 +82,7 @@ func (c *client) restore() *cobra.Command {
 	return cmd
 }
 
-func (c *client) restoreTopic(ctx context.Context, req *adminv1.RestoreTopicRequest, wait bool) error {
+func (c *connection) restoreTopic(ctx context.Context, req *adminv1.RestoreTopicRequest, wait bool) error {
 	starting, cancel := context.WithTimeout(ctx, max(startTimeout, c.Timeout))
 	defer cancel()
 	started, err := restores.Start(starting, c.Kafka, req)
@@ -116,14 +116,14 @@ func (c *client) restoreTopic(ctx context.Context, req *adminv1.RestoreTopicRequ
 }
 
 // await returns the last known state of a restore, and an error unless it has finished.
-func (c *client) await(ctx context.Context, state *adminv1.TopicRestore) (*adminv1.TopicRestore, error) {
+func (c *connection) await(ctx context.Context, state *adminv1.TopicRestore) (*adminv1.TopicRestore, error) {
 	progress := c.NewProgress()
 	defer progress.Erase()
 	finished, err := restores.Wait(ctx, c.Kafka, state, func(current *adminv1.TopicRestore, err error) {
 		state = current
 		r := newTopicRestore(current)
 		if err != nil {
-			r.Errors = append(r.Errors, ops.ErrorText(err, ""))
+			r.Errors = append(r.Errors, client.ErrorText(err, ""))
 		}
 		progress.Explain(r.failures()...)
 		progress.Update("%s", r.state())
@@ -132,7 +132,7 @@ func (c *client) await(ctx context.Context, state *adminv1.TopicRestore) (*admin
 	switch {
 	case err == nil:
 		return finished, nil
-	case ops.Denied(err):
+	case client.Denied(err):
 		c.Warn("waiting needs DESCRIBE on the new topic; " + continues)
 		return state, nil
 	case command.TimedOut(ctx):
@@ -150,7 +150,7 @@ func (r *restored) addGroups(groups []*restores.Group) {
 			r.Groups = append(r.Groups, g.Name)
 			continue
 		}
-		skipped := skippedGroup{Group: g.Name, Reason: ops.ErrorText(g.Err, ""), Offsets: map[int32]int64{}}
+		skipped := skippedGroup{Group: g.Name, Reason: client.ErrorText(g.Err, ""), Offsets: map[int32]int64{}}
 		for _, o := range g.Offsets {
 			skipped.Offsets[o.GetPartition()] = o.GetOffset()
 			skipped.positions = append(skipped.positions, fmt.Sprintf("%d:%d", o.GetPartition(), o.GetOffset()))
@@ -168,12 +168,12 @@ func (r *restored) table(t *command.Table) {
 		t.Line("restoring %s", source)
 	}
 	if len(r.Groups) > 0 {
-		t.Line("restored the offsets of %s: %s", ops.Plural(len(r.Groups), "group"), ops.Some(r.Groups))
+		t.Line("restored the offsets of %s: %s", client.Plural(len(r.Groups), "group"), client.Some(r.Groups))
 	}
 	for _, g := range r.SkippedGroups {
 		t.Line("skipped group %s: %s; its offsets by partition were %s", g.Group, g.Reason, strings.Join(g.positions, " "))
 	}
 	if r.DeniedGroups > 0 {
-		t.Line("skipped %s on which you lack READ permission", ops.Plural(r.DeniedGroups, "group"))
+		t.Line("skipped %s on which you lack READ permission", client.Plural(r.DeniedGroups, "group"))
 	}
 }

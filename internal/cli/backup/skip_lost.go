@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/restores"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/restores"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -47,7 +47,7 @@ func (l lostRange) String() string {
 
 const skipAdvice = "replace the objects, or continue without the lost records with 'chronik-server backup skip-lost'"
 
-func (c *client) skipLost() *cobra.Command {
+func (c *connection) skipLost() *cobra.Command {
 	var yes, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "skip-lost [TOPIC...]",
@@ -89,7 +89,7 @@ func (c *client) skipLost() *cobra.Command {
 }
 
 // findStalled returns the stalled partitions of the named topics, or of all if there are no names.
-func (c *client) findStalled(ctx context.Context, names []string) ([]restores.Stalled, error) {
+func (c *connection) findStalled(ctx context.Context, names []string) ([]restores.Stalled, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	topics, err := restores.Describe(ctx, c.Kafka)
@@ -105,11 +105,11 @@ func (c *client) findStalled(ctx context.Context, names []string) ([]restores.St
 	return restores.StalledIn(slices.DeleteFunc(topics, unnamed)...), nil
 }
 
-func (c *client) confirmSkip(ctx context.Context, lost []lostRange) error {
+func (c *connection) confirmSkip(ctx context.Context, lost []lostRange) error {
 	for _, l := range lost {
 		c.Warn(l.String())
 	}
-	return c.Confirm(ctx, fmt.Sprintf("continue without %s, and abort the transactions whose outcome is lost?", ops.Plural(len(lost), "lost range")))
+	return c.Confirm(ctx, fmt.Sprintf("continue without %s, and abort the transactions whose outcome is lost?", client.Plural(len(lost), "lost range")))
 }
 
 func lostResult(lost []lostRange, action string) command.Result {
@@ -121,7 +121,7 @@ func lostResult(lost []lostRange, action string) command.Result {
 		for _, l := range lost {
 			t.Line("%s", l.String())
 		}
-		t.Line("%s %s; 'chronik-server backup status' shows the progress", action, ops.Plural(len(lost), "lost range"))
+		t.Line("%s %s; 'chronik-server backup status' shows the progress", action, client.Plural(len(lost), "lost range"))
 	}}
 	for _, l := range lost {
 		r.Names = append(r.Names, fmt.Sprintf("%s-%d", l.Topic, l.Partition))

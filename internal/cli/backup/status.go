@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
-	"github.com/chronik-stream/chronik/internal/ops/health"
-	"github.com/chronik-stream/chronik/internal/ops/restores"
+	"github.com/chronik-stream/chronik/internal/client/backups"
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/client/restores"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -32,7 +32,7 @@ type status struct {
 	Restores       []topicRestore `json:"restores"`
 }
 
-func (c *client) status() *cobra.Command {
+func (c *connection) status() *cobra.Command {
 	var w command.WatchFlags
 	cmd := &cobra.Command{
 		Use:   "status",

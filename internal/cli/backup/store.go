@@ -39,7 +39,7 @@ type storedPoints struct {
 }
 
 // withStore opens the store that the flags select, and calls do.
-func (c *client) withStore(cmd *cobra.Command, f storeFlags, do func(context.Context, storedPoints) error) error {
+func (c *connection) withStore(cmd *cobra.Command, f storeFlags, do func(context.Context, storedPoints) error) error {
 	return c.openStore(cmd, f.url, func(ctx context.Context, store objectstore.Store, location string) error {
 		stored, err := findPoints(ctx, store, location, f.cluster)
 		if err != nil {
@@ -50,7 +50,7 @@ func (c *client) withStore(cmd *cobra.Command, f storeFlags, do func(context.Con
 }
 
 // openStore opens the store at url, or that of a node's configuration if url is empty, and calls do.
-func (c *client) openStore(cmd *cobra.Command, url string, do func(ctx context.Context, store objectstore.Store, location string) error) error {
+func (c *connection) openStore(cmd *cobra.Command, url string, do func(ctx context.Context, store objectstore.Store, location string) error) error {
 	cfg, err := c.storeConfig(cmd, url)
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func (c *client) openStore(cmd *cobra.Command, url string, do func(ctx context.C
 }
 
 // storeConfig loads a node's configuration, with url as its store unless url is empty.
-func (c *client) storeConfig(cmd *cobra.Command, url string) (*config.Config, error) {
+func (c *connection) storeConfig(cmd *cobra.Command, url string) (*config.Config, error) {
 	sources, err := c.Sources(cmd, config.ByPeers)
 	if err != nil {
 		return nil, err

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/restores"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/restores"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -49,7 +49,7 @@ func newTopicRestore(t *adminv1.TopicRestore) topicRestore {
 		}
 	}
 	for _, cause := range slices.Sorted(maps.Keys(affected)) {
-		r.Errors = append(r.Errors, ops.Some(affected[cause])+": "+cause)
+		r.Errors = append(r.Errors, client.Some(affected[cause])+": "+cause)
 	}
 	return r
 }
@@ -68,10 +68,10 @@ func (r topicRestore) failures() []string {
 
 func (r topicRestore) state() string {
 	if r.Finished && r.CopyingPartitions > 0 {
-		return "restored; the source still has the tiered records of " + ops.Plural(r.CopyingPartitions, "partition")
+		return "restored; the source still has the tiered records of " + client.Plural(r.CopyingPartitions, "partition")
 	}
 	if r.Finished {
 		return "restored; retention is paused until " + formatTime(*r.RetentionResumes)
 	}
-	return fmt.Sprintf("%d of %s open, %s left", r.OpenPartitions, ops.Plural(r.Partitions, "partition"), ops.Plural(r.OffsetsLeft, "offset"))
+	return fmt.Sprintf("%d of %s open, %s left", r.OpenPartitions, client.Plural(r.Partitions, "partition"), client.Plural(r.OffsetsLeft, "offset"))
 }

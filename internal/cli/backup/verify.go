@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -33,7 +33,7 @@ type fault struct {
 	Partitions []string `json:"partitions"` // empty if the whole point depends on the object
 }
 
-func (c *client) verify() *cobra.Command {
+func (c *connection) verify() *cobra.Command {
 	var store storeFlags
 	cmd := &cobra.Command{
 		Use:   "verify [POINT]",
@@ -64,7 +64,7 @@ func (c *client) verify() *cobra.Command {
 	return cmd
 }
 
-func (c *client) verifyPoint(ctx context.Context, s storedPoints, selector point.Selector) error {
+func (c *connection) verifyPoint(ctx context.Context, s storedPoints, selector point.Selector) error {
 	candidates, err := selector.Candidates(s.points, selector.ID != 0)
 	if err != nil {
 		return command.WithCode(command.ExitUnhealthy, err)
@@ -108,18 +108,18 @@ func partitionNames(partitions []archive.Partition) []string {
 func (v *verification) table(t *command.Table) {
 	name := fmt.Sprintf("%s restore point %d of cluster %s (%s)", state(v.Point), v.Point.ID, v.ClusterID, formatTime(v.Point.Time))
 	if v.Intact {
-		t.Line("%s is intact: %s in %s", name, text.FormatBytes(v.Bytes), ops.Plural(v.Objects, "object"))
+		t.Line("%s is intact: %s in %s", name, text.FormatBytes(v.Bytes), client.Plural(v.Objects, "object"))
 	} else {
-		t.Line("%s has %s:", name, ops.Plural(len(v.Faults), "missing or corrupt object"))
+		t.Line("%s has %s:", name, client.Plural(len(v.Faults), "missing or corrupt object"))
 	}
 	for _, f := range v.Faults {
-		affected := ops.Some(f.Partitions)
+		affected := client.Some(f.Partitions)
 		if affected == "" {
 			affected = "the whole point"
 		}
 		t.Line("  %s; it affects %s", f.Error, affected)
 	}
 	if len(v.Stale) > 0 {
-		t.Line("%s with an earlier state: %s", ops.Plural(len(v.Stale), "partition"), ops.Some(v.Stale))
+		t.Line("%s with an earlier state: %s", client.Plural(len(v.Stale), "partition"), client.Some(v.Stale))
 	}
 }

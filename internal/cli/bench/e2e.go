@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 func e2eCommand(c *command.Client) *cobra.Command {
@@ -88,7 +88,7 @@ func (b *benchmark) endToEnd(ctx context.Context, opts []kgo.Opt, ends kadm.List
 		case <-time.After(5 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
-			err = fmt.Errorf("%s acknowledged, but only %d were read within the following %v", ops.Plural(written.Load(), "record"), read.Load(), b.c.Timeout)
+			err = fmt.Errorf("%s acknowledged, but only %d were read within the following %v", client.Plural(written.Load(), "record"), read.Load(), b.c.Timeout)
 		}
 	}
 	stop()

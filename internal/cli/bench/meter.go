@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -129,7 +129,7 @@ func (m *meter) summary(topic string) summary {
 
 func (s summary) result(what string) command.Result {
 	return command.Result{Value: s, Names: []string{s.Topic}, Table: func(t *command.Table) {
-		t.Line("%s %s, %s, in %.2f s: %.0f records/s, %.1f MiB/s", what, ops.Plural(s.Records, "record"), text.FormatBytes(s.Bytes), s.Seconds, s.RecordsPerSecond, s.MiBPerSecond)
+		t.Line("%s %s, %s, in %.2f s: %.0f records/s, %.1f MiB/s", what, client.Plural(s.Records, "record"), text.FormatBytes(s.Bytes), s.Seconds, s.RecordsPerSecond, s.MiBPerSecond)
 		if l := s.Latency; l != nil {
 			text := func(ms float64) string { return millis(int64(ms * float64(time.Millisecond))) }
 			t.Line("latency p50 %s, p95 %s, p99 %s, p99.9 %s, max %s", text(l.P50), text(l.P95), text(l.P99), text(l.P999), text(l.Max))

@@ -46,7 +46,7 @@ func Command(g *command.Globals) *cobra.Command {
 		Long: "Creates a certificate authority (CA), issues certificates for nodes and users, and shows the contents of key stores\n" +
 			"and trust stores. Nodes and Kafka clients use the files directly as ssl.keystore.location and ssl.truststore.location.",
 	}
-	return command.WithSubcommands(cmd, ca(g), node(g), client(g), show(g))
+	return command.WithSubcommands(cmd, ca(g), node(g), clientCommand(g), show(g))
 }
 
 func (m *maker) flags(cmd *cobra.Command, days int) {
@@ -169,7 +169,7 @@ func (m *maker) hostsIn(name string) []string {
 	return hostsOf(list[0].Certificate)
 }
 
-func client(g *command.Globals) *cobra.Command {
+func clientCommand(g *command.Globals) *cobra.Command {
 	m := &maker{Globals: g}
 	cmd := &cobra.Command{
 		Use:   "client NAME",

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/config/properties"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 )
@@ -207,6 +207,6 @@ func ends(s shown) string {
 	case time.Now().Before(s.Begins):
 		return text + ", not valid before " + s.Begins.Format(time.DateTime) + " UTC"
 	default:
-		return fmt.Sprintf("%s, in %s", text, ops.Plural(int(left/day), "day"))
+		return fmt.Sprintf("%s, in %s", text, client.Plural(int(left/day), "day"))
 	}
 }

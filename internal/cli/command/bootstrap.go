@@ -3,8 +3,8 @@ package command
 import (
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/config/properties"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/config/properties"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/properties"
 )
 
 // RetryPause is how long after one try the next one comes.
@@ -194,8 +194,8 @@ func (c *Client) Explain(err error) error {
 	case errors.As(err, &shards) && len(shards.Errs) > 0:
 		return c.Explain(shards.Errs[0].Err)
 	case errors.As(err, &ke):
-		return errors.New(c.KafkaErrorText(err, "") + ops.Remedy(ke))
-	case ops.Unserved(err):
+		return errors.New(c.KafkaErrorText(err, "") + client.Remedy(ke))
+	case client.Unserved(err):
 		return errors.New("the cluster does not support a request that this command needs; 'chronik-server cluster api-versions' lists the supported APIs; " +
 			"once every node runs this version, 'chronik-server cluster upgrade' enables the rest")
 	default:
@@ -221,7 +221,7 @@ func (c *Client) AllowPartial(err error, what string) error {
 		if s.Broker.NodeID < 0 {
 			continue // there is no broker to ask; the caller reports missing partitions
 		}
-		c.Notef("chronik-server: node %d did not %s: %s; the result is incomplete", s.Broker.NodeID, what, ops.ErrorText(s.Err, ""))
+		c.Notef("chronik-server: node %d did not %s: %s; the result is incomplete", s.Broker.NodeID, what, client.ErrorText(s.Err, ""))
 	}
 	return nil
 }

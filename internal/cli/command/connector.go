@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/config/properties"
+	"github.com/chronik-stream/chronik/internal/client/properties"
 )
 
 // Connector creates Kafka clients for a command that runs indefinitely, possibly for several users.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // Exit codes.
@@ -55,7 +55,7 @@ func ExitCode(err error) int {
 		return ExitOK
 	case errors.As(err, &e):
 		return e.code
-	case errors.As(err, new(ops.InputError)):
+	case errors.As(err, new(client.InputError)):
 		return ExitUsage
 	}
 	return ExitFailed

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // span is a flag for how long ago something was.
@@ -26,7 +26,7 @@ func SpanVar(flags *pflag.FlagSet, value *time.Duration, name, usage string) {
 
 // Set implements pflag.Value.
 func (s span) Set(text string) error {
-	d, err := ops.ParseSpan(text)
+	d, err := client.ParseSpan(text)
 	if err != nil {
 		return errors.New("must be a duration, such as 1h30m, 7d or 2w")
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/broker"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -26,7 +26,7 @@ var deniedResources = map[*kerr.Error]struct {
 
 // KafkaErrorText describes an error of the broker. After a denial, it adds the command that grants the permission.
 func (c *Client) KafkaErrorText(err error, message string) string {
-	return ops.ErrorText(err, message) + c.grantAdvice(err)
+	return client.ErrorText(err, message) + c.grantAdvice(err)
 }
 
 func (c *Client) grantAdvice(err error) string {

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
@@ -86,7 +86,7 @@ func (c *Client) findReachable(ctx context.Context, seeds []string) ([]string, e
 func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	conn, err := c.dial(ctx, seed)
 	if err != nil {
-		return fmt.Errorf("cannot reach Kafka at %s: %w; start a node with 'chronik-server', or specify another address with -b", seed, ops.Cause(err))
+		return fmt.Errorf("cannot reach Kafka at %s: %w; start a node with 'chronik-server', or specify another address with -b", seed, client.Cause(err))
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -110,7 +110,7 @@ func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	case err != nil && c.security.TLS == nil && c.speaksTLS(ctx, seed):
 		return refusef("%s requires TLS; set -X security.protocol=SSL (or SASL_SSL with a user), and -X ssl.ca.location=FILE with the CA that issued its certificate", seed)
 	case err != nil:
-		return fmt.Errorf("%s closed the connection: this is not a Kafka port, or the node is waiting for its peers or at its connection limit; run 'chronik-server health' on that node: %w", seed, ops.Cause(err))
+		return fmt.Errorf("%s closed the connection: this is not a Kafka port, or the node is waiting for its peers or at its connection limit; run 'chronik-server health' on that node: %w", seed, client.Cause(err))
 	}
 	if len(c.security.Logins) > 0 {
 		return c.login(ctx, p, seed, login)
@@ -120,7 +120,7 @@ func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	if err := p.ask(metadata, nil); err != nil && c.wantsLogin(ctx, seed) {
 		return refusef("%s requires authentication; set -X sasl.username=NAME, and enter the password at the prompt or set it in CHRONIK_CLIENT_SASL_PASSWORD or the --command-config file", seed)
 	} else if err != nil {
-		return fmt.Errorf("%s closed the connection: the node is shutting down or at its connection limit: %w", seed, ops.Cause(err))
+		return fmt.Errorf("%s closed the connection: the node is shutting down or at its connection limit: %w", seed, client.Cause(err))
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 		return refusef("%s does not use SASL; set -X security.protocol=%s, or specify another port with -b", seed, instead)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: the SASL handshake failed: %w", seed, ops.Cause(err))
+		return fmt.Errorf("%s: the SASL handshake failed: %w", seed, client.Cause(err))
 	}
 	session, message, err := m.Authenticate(ctx, seed)
 	for done := false; err == nil && !done; {
@@ -219,7 +219,7 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 		done, message, err = session.Challenge(answer.SASLAuthBytes)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: authentication with %s failed: %w", seed, m.Name(), ops.Cause(err))
+		return fmt.Errorf("%s: authentication with %s failed: %w", seed, m.Name(), client.Cause(err))
 	}
 	c.mechanism.Store(int32(login))
 	return nil

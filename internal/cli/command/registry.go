@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-stream/chronik/internal/config/properties"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client/properties"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
 const defaultRegistry = "http://localhost:8081"

@@ -8,7 +8,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // handshakeError says why no TLS connection to an address comes about.
@@ -28,7 +28,7 @@ func (c *Client) handshakeError(ctx context.Context, seed string, err error) err
 	if aboutOurs(err) {
 		return c.certificateRefused(seed)
 	}
-	return fmt.Errorf("the TLS handshake with %s failed: %w", seed, ops.Cause(err))
+	return fmt.Errorf("the TLS handshake with %s failed: %w", seed, client.Cause(err))
 }
 
 // certificateError says what is wrong with the certificate of a node, nil if nothing is.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // FindTopics returns the topics of the given names, or which of them is not there.
@@ -46,7 +46,7 @@ func CheckPartitions(topics kadm.TopicDetails, names []string, partitions []int3
 	for _, name := range names {
 		for _, p := range partitions {
 			if _, ok := topics[name].Partitions[p]; !ok {
-				return NotFoundf("topic %s has no partition %d; it has %s", name, p, ops.Plural(len(topics[name].Partitions), "partition"))
+				return NotFoundf("topic %s has no partition %d; it has %s", name, p, client.Plural(len(topics[name].Partitions), "partition"))
 			}
 		}
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/config/properties"
+	"github.com/chronik-stream/chronik/internal/client/properties"
+	"github.com/chronik-stream/chronik/internal/client/serde"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/console"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
 )
 
 func clientOptions() []kgo.Opt {

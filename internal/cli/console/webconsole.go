@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/console"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
@@ -99,7 +99,7 @@ func (o *options) run(cmd *cobra.Command) error {
 	}
 	listener, err := net.Listen("tcp", o.listen)
 	if err != nil {
-		return fmt.Errorf("cannot listen on %s: %w; choose another address with --listen", o.listen, ops.Cause(err))
+		return fmt.Errorf("cannot listen on %s: %w; choose another address with --listen", o.listen, client.Cause(err))
 	}
 	defer listener.Close()
 	addr := listener.Addr().(*net.TCPAddr)

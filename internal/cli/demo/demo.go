@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 )
 
 const (
@@ -231,7 +231,7 @@ func (d *scenario) prepare(ctx context.Context) error {
 		err = answer.Err
 	}
 	if err != nil {
-		return fmt.Errorf("cannot create topic %s: %s", topicName, ops.ErrorText(err, answer.ErrMessage))
+		return fmt.Errorf("cannot create topic %s: %s", topicName, client.ErrorText(err, answer.ErrMessage))
 	}
 	d.say("topic %s: %d partitions, each with a replica on every node", topicName, partitions)
 	return nil
@@ -346,7 +346,7 @@ func (d *scenario) createTopic(ctx context.Context, name string) error {
 				if answer.ErrorCode == kerr.TopicAlreadyExists.Code {
 					return nil // an earlier attempt was answered too late
 				}
-				err = ops.KafkaError(answer.ErrorCode, answer.ErrorMessage)
+				err = client.KafkaError(answer.ErrorCode, answer.ErrorMessage)
 			}
 			if err == nil {
 				return nil
@@ -354,7 +354,7 @@ func (d *scenario) createTopic(ctx context.Context, name string) error {
 			refused = err
 		}
 		if err := d.wait(ctx, 10*time.Millisecond); err != nil {
-			return fmt.Errorf("cannot create a topic through the new leader (%s): %w", ops.ErrorText(refused, ""), err)
+			return fmt.Errorf("cannot create a topic through the new leader (%s): %w", client.ErrorText(refused, ""), err)
 		}
 	}
 }
@@ -436,7 +436,7 @@ func (d *scenario) check(ctx context.Context) error {
 			break
 		}
 		if err := d.wait(ctx, 50*time.Millisecond); err != nil {
-			return fmt.Errorf("the consumer group has not read %s: %w", ops.Plural(missing, "acknowledged record"), err)
+			return fmt.Errorf("the consumer group has not read %s: %w", client.Plural(missing, "acknowledged record"), err)
 		}
 	}
 	if err := d.load.commit(ctx); err != nil {

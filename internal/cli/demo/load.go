@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/records"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 const (
@@ -146,7 +146,7 @@ func (l *load) write(ctx context.Context, p int32) {
 				case err == nil:
 					part.ack(n)
 				case !errors.Is(err, kgo.ErrClientClosed):
-					l.fail(fmt.Errorf("record %d of partition %d was rejected: %s", n, p, ops.ErrorText(err, "")))
+					l.fail(fmt.Errorf("record %d of partition %d was rejected: %s", n, p, client.ErrorText(err, "")))
 				}
 				<-part.window
 			})
@@ -309,7 +309,7 @@ func (l *load) commit(ctx context.Context) error {
 	l.reading.Wait()
 	for _, r := range l.readers {
 		if err := r.CommitUncommittedOffsets(ctx); err != nil {
-			return fmt.Errorf("the group cannot commit: %s", ops.ErrorText(err, ""))
+			return fmt.Errorf("the group cannot commit: %s", client.ErrorText(err, ""))
 		}
 	}
 	committed, err := kadm.NewClient(l.writer).FetchOffsets(ctx, groupName)
@@ -317,7 +317,7 @@ func (l *load) commit(ctx context.Context) error {
 		err = committed.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("cannot fetch the group's offsets: %s", ops.ErrorText(err, ""))
+		return fmt.Errorf("cannot fetch the group's offsets: %s", client.ErrorText(err, ""))
 	}
 	for i := range l.parts {
 		o, ok := committed.Lookup(topicName, int32(i))
@@ -335,7 +335,7 @@ func readBack(ctx context.Context, cl *kgo.Client, addrs []string, l *load) (int
 		err = ends.Error()
 	}
 	if err != nil {
-		return 0, fmt.Errorf("cannot list the end offsets: %s", ops.ErrorText(err, ""))
+		return 0, fmt.Errorf("cannot list the end offsets: %s", client.ErrorText(err, ""))
 	}
 	t := records.NewProgress(ends)
 	from := map[int32]kgo.Offset{}

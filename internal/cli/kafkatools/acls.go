@@ -12,8 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/access"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -180,7 +179,7 @@ func (t *acls) add(ctx context.Context, filters []acl.Filter) error {
 		}
 		wanted.Add(b)
 	}
-	existing, err := access.FindACLs(ctx, t.Kafka, filters...)
+	existing, err := client.FindACLs(ctx, t.Kafka, filters...)
 	if err != nil {
 		return err
 	}
@@ -193,15 +192,15 @@ func (t *acls) add(ctx context.Context, filters []acl.Filter) error {
 	}
 	bindings := slices.Collect(wanted.All())
 	t.print("Adding ACLs for resource `%s`: \n ", bindings)
-	results, err := access.CreateACLs(ctx, t.Kafka, bindings)
+	results, err := client.CreateACLs(ctx, t.Kafka, bindings)
 	for _, r := range results {
-		err = cmp.Or(err, ops.KafkaError(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, client.KafkaError(r.ErrorCode, r.ErrorMessage))
 	}
 	return err
 }
 
 func (t *acls) remove(ctx context.Context, filters []acl.Filter) error {
-	bindings, err := access.FindACLs(ctx, t.Kafka, filters...)
+	bindings, err := client.FindACLs(ctx, t.Kafka, filters...)
 	if err != nil {
 		return err
 	}
@@ -209,11 +208,11 @@ func (t *acls) remove(ctx context.Context, filters []acl.Filter) error {
 		t.Warn("no ACL matches")
 		return nil
 	}
-	results, err := access.DeleteACLs(ctx, t.Kafka, bindings)
+	results, err := client.DeleteACLs(ctx, t.Kafka, bindings)
 	for _, r := range results {
-		err = cmp.Or(err, ops.KafkaError(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, client.KafkaError(r.ErrorCode, r.ErrorMessage))
 		for _, m := range r.MatchingACLs {
-			err = cmp.Or(err, ops.KafkaError(m.ErrorCode, m.ErrorMessage))
+			err = cmp.Or(err, client.KafkaError(m.ErrorCode, m.ErrorMessage))
 		}
 	}
 	return err
@@ -221,7 +220,7 @@ func (t *acls) remove(ctx context.Context, filters []acl.Filter) error {
 
 func (t *acls) list(ctx context.Context, filters []acl.Filter) error {
 	const heading = "Current ACLs for resource `%s`:\n"
-	bindings, err := access.FindACLs(ctx, t.Kafka, filters...)
+	bindings, err := client.FindACLs(ctx, t.Kafka, filters...)
 	if err != nil {
 		return err
 	}

@@ -13,10 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/access"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
 )
 
 // quotaTypes maps the entity types of kafka-configs that have quotas to their names in the protocol.
@@ -24,7 +22,7 @@ var quotaTypes = map[string]string{"users": "user", "clients": "client-id", "ips
 
 func hasQuotas(entityType string) bool { return quotaTypes[entityType] != "" }
 
-func (t *configs) alterQuotas(ctx context.Context, changes []configops.Change) error {
+func (t *configs) alterQuotas(ctx context.Context, changes []client.ConfigChange) error {
 	var entry kadm.AlterClientQuotaEntry
 	for i, kind := range t.types {
 		entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: quotaTypes[kind], Name: t.names[i]})
@@ -38,7 +36,7 @@ func (t *configs) alterQuotas(ctx context.Context, changes []configops.Change) e
 	}
 	results, err := t.Admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
 	for _, r := range results {
-		err = cmp.Or(err, ops.WithMessage(r.Err, r.ErrMessage))
+		err = cmp.Or(err, client.WithMessage(r.Err, r.ErrMessage))
 	}
 	return err
 }
@@ -61,7 +59,7 @@ func (t *configs) selectsUsers() bool {
 	return slices.Equal(t.types, []string{"users"}) && !slices.Contains(t.names, nil)
 }
 
-func (t *configs) alterCredentials(ctx context.Context, changes []configops.Change) error {
+func (t *configs) alterCredentials(ctx context.Context, changes []client.ConfigChange) error {
 	for _, c := range changes {
 		switch {
 		case !t.selectsUsers() || mechanism(c.Name) == 0:
@@ -78,16 +76,16 @@ func (t *configs) alterCredentials(ctx context.Context, changes []configops.Chan
 	return nil
 }
 
-func (t *configs) alterCredential(ctx context.Context, user string, c configops.Change) error {
+func (t *configs) alterCredential(ctx context.Context, user string, c client.ConfigChange) error {
 	if c.Value == nil {
-		return access.DeletePassword(ctx, t.Admin, user, mechanism(c.Name))
+		return client.DeletePassword(ctx, t.Admin, user, mechanism(c.Name))
 	}
 	fields := credential.FindStringSubmatch(*c.Value)
 	iterations, err := strconv.Atoi(cmp.Or(fields[1], "4096"))
 	if err != nil || iterations < 4096 || iterations > 16384 {
 		return command.Usagef("--add-config: iterations must be between 4096 and 16384")
 	}
-	return access.SetPassword(ctx, t.Admin, user, fields[2], mechanism(c.Name), int32(iterations))
+	return client.SetPassword(ctx, t.Admin, user, fields[2], mechanism(c.Name), int32(iterations))
 }
 
 // describeClients prints the quotas of the selected entities, and the credentials of users.

@@ -12,8 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // configs is kafka-configs with its options.
@@ -106,27 +105,27 @@ func (t *configs) check() error {
 // assignment matches the first item of k1=v1,k2=[v2,v3].
 var assignment = regexp.MustCompile(`^\s*([\w.$-]+)\s*=\s*(?:\[([^\]]*)\]\s*|([^,\[\]]*))(?:,|$)`)
 
-func (t *configs) changes() ([]configops.Change, error) {
-	var changes []configops.Change
+func (t *configs) changes() ([]client.ConfigChange, error) {
+	var changes []client.ConfigChange
 	for _, list := range t.added {
 		for list != "" {
 			m := assignment.FindStringSubmatch(list)
 			if m == nil {
 				return nil, command.Usagef("--add-config: expected k1=v1,k2=[v2,v3], with brackets around a list") // it may contain a secret
 			}
-			changes = append(changes, configops.Change{Op: kmsg.IncrementalAlterConfigOpSet, Name: m[1], Value: new(strings.TrimSpace(m[2] + m[3]))})
+			changes = append(changes, client.ConfigChange{Op: kmsg.IncrementalAlterConfigOpSet, Name: m[1], Value: new(strings.TrimSpace(m[2] + m[3]))})
 			list = list[len(m[0]):]
 		}
 	}
 	for _, name := range t.deleted {
-		changes = append(changes, configops.Change{Op: kmsg.IncrementalAlterConfigOpDelete, Name: strings.TrimSpace(name)})
+		changes = append(changes, client.ConfigChange{Op: kmsg.IncrementalAlterConfigOpDelete, Name: strings.TrimSpace(name)})
 	}
 	return changes, nil
 }
 
-func (t *configs) alter(ctx context.Context, changes []configops.Change) error {
+func (t *configs) alter(ctx context.Context, changes []client.ConfigChange) error {
 	apply := t.alterResource
-	if slices.ContainsFunc(changes, func(c configops.Change) bool { return mechanism(c.Name) != 0 }) {
+	if slices.ContainsFunc(changes, func(c client.ConfigChange) bool { return mechanism(c.Name) != 0 }) {
 		apply = t.alterCredentials
 	} else if hasQuotas(t.types[0]) {
 		apply = t.alterQuotas
@@ -142,7 +141,7 @@ func (t *configs) alter(ctx context.Context, changes []configops.Change) error {
 	return nil
 }
 
-func (t *configs) alterResource(ctx context.Context, changes []configops.Change) error {
+func (t *configs) alterResource(ctx context.Context, changes []client.ConfigChange) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: resourceTypes[t.types[0]].kind, ResourceName: valueOr(t.names[0], "")}
 	for _, c := range changes {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Op: c.Op, Name: c.Name, Value: c.Value})
@@ -154,7 +153,7 @@ func (t *configs) alterResource(ctx context.Context, changes []configops.Change)
 		return err
 	}
 	for _, r := range resp.Resources {
-		err = cmp.Or(err, ops.KafkaError(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, client.KafkaError(r.ErrorCode, r.ErrorMessage))
 	}
 	return err
 }
@@ -184,7 +183,7 @@ func (t *configs) describeResources(ctx context.Context) error {
 		scope = "All"
 	}
 	for _, name := range names {
-		entries, err := configops.Describe(ctx, t.Kafka, resource.kind, name, nil)
+		entries, err := client.DescribeConfigs(ctx, t.Kafka, resource.kind, name, nil)
 		if err != nil {
 			return err
 		}
@@ -202,7 +201,7 @@ func (t *configs) describeResources(ctx context.Context) error {
 	return nil
 }
 
-func synonyms(e configops.Entry) string {
+func synonyms(e client.ConfigEntry) string {
 	var list []string
 	for _, s := range e.Synonyms {
 		if s.Source == kmsg.ConfigSourceGroupConfig.String() {

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 func (t *topics) describeTopics(ctx context.Context, names []string) error {
@@ -59,7 +59,7 @@ func (t *topics) partitionsOf(ctx context.Context, names []string) (map[string]k
 			return nil, err
 		}
 		for _, topic := range resp.Topics {
-			if err := ops.KafkaError(topic.ErrorCode, nil); err != nil {
+			if err := client.KafkaError(topic.ErrorCode, nil); err != nil {
 				return nil, err
 			}
 			if topic.Topic != nil {

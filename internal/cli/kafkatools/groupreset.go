@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 )
 
 func (t *consumerGroups) addResetFlags() {
@@ -59,9 +59,9 @@ func (t *consumerGroups) parseReset(now time.Time) (r groups.Reset, err error) {
 		r.N, err = t.cmd.Flags().GetInt64(target)
 	case "to-datetime":
 		r.Mode = groups.ToTime
-		r.N, err = ops.ParseTime("--to-datetime", value, now)
+		r.N, err = client.ParseTime("--to-datetime", value, now)
 	case "by-duration":
-		span, err := ops.ParseSpan(isoDuration.ReplaceAllString(strings.ToLower(value), "$1$2$3$4"))
+		span, err := client.ParseSpan(isoDuration.ReplaceAllString(strings.ToLower(value), "$1$2$3$4"))
 		if err != nil || span < 0 {
 			return r, command.Usagef("--by-duration %s: expected a duration such as P1DT2H30M", value)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 func quorumCommand(t *tool) *cobra.Command {
@@ -42,12 +42,12 @@ func (t *tool) printQuorum(ctx context.Context) error {
 		return err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return cmp.Or(ops.KafkaError(resp.ErrorCode, resp.ErrorMessage), errors.New("the DescribeQuorum response is empty"))
+		return cmp.Or(client.KafkaError(resp.ErrorCode, resp.ErrorMessage), errors.New("the DescribeQuorum response is empty"))
 	}
 	q := resp.Topics[0].Partitions[0]
 	at := slices.IndexFunc(q.CurrentVoters, func(r replicaState) bool { return r.ReplicaID == q.LeaderID })
 	if q.ErrorCode != 0 || at < 0 {
-		return cmp.Or(ops.KafkaError(q.ErrorCode, q.ErrorMessage), errors.New("the quorum has no leader; check 'chronik-server cluster status'"))
+		return cmp.Or(client.KafkaError(q.ErrorCode, q.ErrorMessage), errors.New("the quorum has no leader; check 'chronik-server cluster status'"))
 	}
 	leader := q.CurrentVoters[at]
 	slowest := slices.MinFunc(q.CurrentVoters, func(a, b replicaState) int { return cmp.Compare(a.LogEndOffset, b.LogEndOffset) })

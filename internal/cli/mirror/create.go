@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -26,7 +26,7 @@ type creation struct {
 	UncheckedNodes  []int32  `json:"uncheckedNodes"`
 }
 
-func (c *client) create() *cobra.Command {
+func (c *connection) create() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Start to mirror another cluster",
@@ -65,17 +65,17 @@ func (c *client) create() *cobra.Command {
 	return cmd
 }
 
-func (c *client) createMirror(ctx context.Context, req *adminv1.CreateMirrorRequest) error {
+func (c *connection) createMirror(ctx context.Context, req *adminv1.CreateMirrorRequest) error {
 	resp, err := mirrors.Create(ctx, c.Kafka, req)
 	if err != nil {
 		return err
 	}
 	r := creation{
 		Name: req.GetMirror().GetName(), SourceClusterID: resp.GetSourceClusterId(), Created: !req.GetValidateOnly(),
-		Topics: ops.NonNil(resp.GetTopics()), Conflicts: ops.NonNil(resp.GetConflicts()), UncheckedNodes: ops.NonNil(resp.GetUncheckedNodes()),
+		Topics: client.NonNil(resp.GetTopics()), Conflicts: client.NonNil(resp.GetConflicts()), UncheckedNodes: client.NonNil(resp.GetUncheckedNodes()),
 	}
 	if len(r.UncheckedNodes) > 0 {
-		c.Warn(fmt.Sprintf("node %s is down; check that it has the source's properties file", ops.IDs(r.UncheckedNodes)))
+		c.Warn(fmt.Sprintf("node %s is down; check that it has the source's properties file", client.IDs(r.UncheckedNodes)))
 	}
 	if len(r.Topics)+len(r.Conflicts) == 0 {
 		c.Warn("no topic of the source is selected; check --topics, and that the mirror's user has DESCRIBE on the source's topics")
@@ -86,10 +86,10 @@ func (c *client) createMirror(ctx context.Context, req *adminv1.CreateMirrorRequ
 		} else {
 			t.Line("mirror %s of cluster %s can be created; nothing was changed", r.Name, r.SourceClusterID)
 		}
-		switch count := ops.Plural(len(r.Topics), "topic"); {
+		switch count := client.Plural(len(r.Topics), "topic"); {
 		case len(r.Topics) == 0:
 		case r.Created:
-			t.Line("%s to copy: %s", count, ops.Some(r.Topics))
+			t.Line("%s to copy: %s", count, client.Some(r.Topics))
 		default: // a dry run is for checking the selection
 			t.Line("%s to copy:", count)
 			for _, name := range r.Topics {
@@ -102,7 +102,7 @@ func (c *client) createMirror(ctx context.Context, req *adminv1.CreateMirrorRequ
 	}})
 }
 
-func (c *client) alter() *cobra.Command {
+func (c *connection) alter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
 		Short: "Change what a mirror copies, or its rate limit",
@@ -139,7 +139,7 @@ func (c *client) alter() *cobra.Command {
 	return cmd
 }
 
-func (c *client) delete() *cobra.Command {
+func (c *connection) delete() *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a mirror after its cutover",

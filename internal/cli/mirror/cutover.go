@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -26,7 +26,7 @@ const (
 	maxReasons     = 10
 )
 
-func (c *client) promote() *cobra.Command {
+func (c *connection) promote() *cobra.Command {
 	return &cobra.Command{
 		Use:   "promote NAME [TOPIC...]",
 		Short: "Make mirrored topics writable without losing records",
@@ -43,7 +43,7 @@ func (c *client) promote() *cobra.Command {
 	}
 }
 
-func (c *client) failover() *cobra.Command {
+func (c *connection) failover() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "failover NAME [TOPIC...]",
@@ -60,7 +60,7 @@ func (c *client) failover() *cobra.Command {
 		if !yes {
 			what := "all topics"
 			if len(args) > 1 {
-				what = ops.Plural(len(args)-1, "topic")
+				what = client.Plural(len(args)-1, "topic")
 			}
 			if err := c.Confirm(cmd.Context(), fmt.Sprintf("fail over %s of mirror %q, without the records that are not copied yet?", what, args[0])); err != nil {
 				return err
@@ -71,7 +71,7 @@ func (c *client) failover() *cobra.Command {
 	return cmd
 }
 
-func (c *client) cutOver(cmd *cobra.Command, name string, topics []string, action clusterv1.ChangeMirror_Action) error {
+func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, action clusterv1.ChangeMirror_Action) error {
 	c.Alters = true
 	return c.run(cmd, true, func(ctx context.Context) error {
 		if err := c.start(ctx, name, action, topics); err != nil {
@@ -95,15 +95,15 @@ func (c *client) cutOver(cmd *cobra.Command, name string, topics []string, actio
 			c.Warn(text.Printable(note.String()))
 		}
 		if left := slices.DeleteFunc(m.Topics, mirrors.Topic.Writable); len(left) > 0 {
-			return command.NotFoundf("still read-only: %s; resume and promote, or fail over", ops.Some(topicNames(left)))
+			return command.NotFoundf("still read-only: %s; resume and promote, or fail over", client.Some(topicNames(left)))
 		}
 		if len(topics) == 0 && m.HiddenReadOnlyTopics > 0 {
 			return command.NotFoundf("still read-only: %s on which you lack DESCRIBE permission; repeat the command to check again",
-				ops.Plural(m.HiddenReadOnlyTopics, "topic"))
+				client.Plural(m.HiddenReadOnlyTopics, "topic"))
 		}
 		if len(omitted) > 0 {
 			return command.NotFoundf("not mirrored: %s of the source; to copy them, resolve any conflict, and delete the mirror and create it again",
-				ops.Plural(len(omitted), "selected topic"))
+				client.Plural(len(omitted), "selected topic"))
 		}
 		return nil
 	})
@@ -111,7 +111,7 @@ func (c *client) cutOver(cmd *cobra.Command, name string, topics []string, actio
 
 // await returns the state of a mirror once none of the topics is in a transient state. It outlasts broker failures.
 // observe receives each state.
-func (c *client) await(ctx context.Context, name string, topics []string, observe func(mirrors.Mirror), transient ...string) (mirrors.Mirror, error) {
+func (c *connection) await(ctx context.Context, name string, topics []string, observe func(mirrors.Mirror), transient ...string) (mirrors.Mirror, error) {
 	progress := c.NewProgress()
 	defer progress.Erase()
 	var reasons []string
@@ -119,7 +119,7 @@ func (c *client) await(ctx context.Context, name string, topics []string, observ
 	for {
 		m, err := c.state(ctx, name, topics)
 		switch {
-		case ops.Denied(err) || errors.Is(err, kerr.ResourceNotFound):
+		case client.Denied(err) || errors.Is(err, kerr.ResourceNotFound):
 			return m, err
 		case err == nil:
 			observe(m)
@@ -128,9 +128,9 @@ func (c *client) await(ctx context.Context, name string, topics []string, observ
 				return m, nil
 			}
 			reasons = obstacles(m, pending)
-			progress.Update("%d of %s left", len(pending), ops.Plural(len(m.Topics), "topic"))
+			progress.Update("%d of %s left", len(pending), client.Plural(len(m.Topics), "topic"))
 		case ctx.Err() == nil:
-			reasons = []string{"the cluster does not respond: " + ops.ErrorText(err, "")}
+			reasons = []string{"the cluster does not respond: " + client.ErrorText(err, "")}
 		}
 		if len(reasons) > 0 && time.Now().After(explainAt) {
 			progress.Explain(reasons...)
@@ -143,7 +143,7 @@ func (c *client) await(ctx context.Context, name string, topics []string, observ
 }
 
 // unfinished returns an error with an exit code, so that an interruption also reports that the change continues.
-func (c *client) unfinished(ctx context.Context, reasons []string) error {
+func (c *connection) unfinished(ctx context.Context, reasons []string) error {
 	message := "interrupted"
 	if command.TimedOut(ctx) {
 		message = fmt.Sprintf("not finished within %v", c.Timeout)

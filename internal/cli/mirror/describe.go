@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 )
 
-func (c *client) list() *cobra.Command {
+func (c *connection) list() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
@@ -47,7 +47,7 @@ func listTable(t *command.Table, list []health.Mirror) {
 	}
 }
 
-func (c *client) describe() *cobra.Command {
+func (c *connection) describe() *cobra.Command {
 	var w command.WatchFlags
 	cmd := &cobra.Command{
 		Use:   "describe NAME [TOPIC...]",
@@ -80,10 +80,10 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 		t.Line("  %s: %s", n.Kind, n.String())
 	}
 	if len(m.UnreachableNodes) > 0 {
-		t.Line("  node %s did not respond, so this may be incomplete", ops.IDs(m.UnreachableNodes))
+		t.Line("  node %s did not respond, so this may be incomplete", client.IDs(m.UnreachableNodes))
 	}
 	if m.HiddenTopics > 0 {
-		t.Line("  omitted: %s on which you lack DESCRIBE permission", ops.Plural(m.HiddenTopics, "topic"))
+		t.Line("  omitted: %s on which you lack DESCRIBE permission", client.Plural(m.HiddenTopics, "topic"))
 	}
 	settingsLines(t, m.Settings)
 	if m.MetadataCopied != nil {

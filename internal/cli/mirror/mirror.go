@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 )
 
-type client struct{ *command.Client }
+type connection struct{ *command.Client }
 
 // Command returns the mirror command.
 func Command(g *command.Globals) *cobra.Command {
@@ -27,7 +27,7 @@ func Command(g *command.Globals) *cobra.Command {
 			"Each node reads the source's addresses and credentials from /etc/chronik/mirrors/NAME.properties, or from the\n" +
 			"file in mirror.source.NAME.config. Run these commands against the cluster that receives the copy.",
 	}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.create(), c.list(), c.describe(), c.alter(), c.pause(), c.resume(), c.delete(),
 		c.promote(), c.failover(), c.reverse(), c.resync(), c.verify())
 }
@@ -38,26 +38,26 @@ var (
 )
 
 // run is Client.Run with the exit code for an unknown mirror or topic.
-func (c *client) run(cmd *cobra.Command, endless bool, do func(ctx context.Context) error, opts ...kgo.Opt) error {
+func (c *connection) run(cmd *cobra.Command, endless bool, do func(ctx context.Context) error, opts ...kgo.Opt) error {
 	return c.Run(cmd, endless, func(ctx context.Context) error { return notFound(do(ctx)) }, opts...)
 }
 
 func notFound(err error) error {
 	if errors.Is(err, kerr.ResourceNotFound) {
-		return command.NotFoundf("%s", ops.ErrorText(err, ""))
+		return command.NotFoundf("%s", client.ErrorText(err, ""))
 	}
 	return err
 }
 
 // request bounds one step of a long command by --timeout.
-func (c *client) request(ctx context.Context, do func(ctx context.Context) error) error {
+func (c *connection) request(ctx context.Context, do func(ctx context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	return do(ctx)
 }
 
 // state returns a mirror with the named topics, or with all.
-func (c *client) state(ctx context.Context, name string, topics []string) (mirrors.Mirror, error) {
+func (c *connection) state(ctx context.Context, name string, topics []string) (mirrors.Mirror, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	d, err := mirrors.Describe(ctx, c.Kafka, name)

@@ -7,11 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-func (c *client) pause() *cobra.Command {
+func (c *connection) pause() *cobra.Command {
 	return &cobra.Command{
 		Use:   "pause NAME [TOPIC...]",
 		Short: "Pause a mirror, or some of its topics",
@@ -23,7 +23,7 @@ func (c *client) pause() *cobra.Command {
 	}
 }
 
-func (c *client) resume() *cobra.Command {
+func (c *connection) resume() *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume NAME [TOPIC...]",
 		Short: "Resume a mirror, retry stopped topics, or cancel a promotion",
@@ -35,7 +35,7 @@ func (c *client) resume() *cobra.Command {
 	}
 }
 
-func (c *client) change(action clusterv1.ChangeMirror_Action, done string) func(*cobra.Command, []string) error {
+func (c *connection) change(action clusterv1.ChangeMirror_Action, done string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		name, topics := args[0], args[1:]
 		c.Alters = true
@@ -56,7 +56,7 @@ func (c *client) change(action clusterv1.ChangeMirror_Action, done string) func(
 }
 
 // start requests a change. It first describes the topics, for a clear error if one does not exist.
-func (c *client) start(ctx context.Context, name string, action clusterv1.ChangeMirror_Action, topics []string) error {
+func (c *connection) start(ctx context.Context, name string, action clusterv1.ChangeMirror_Action, topics []string) error {
 	m, err := c.state(ctx, name, topics)
 	if err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -27,7 +27,7 @@ type reversal struct {
 	Skipped         map[string]string `json:"skipped"` // the reason, by topic
 }
 
-func (c *client) reverse() *cobra.Command {
+func (c *connection) reverse() *cobra.Command {
 	var accept bool
 	cmd := &cobra.Command{
 		Use:   "reverse NAME [TOPIC...]",
@@ -86,7 +86,7 @@ func (c *client) reverse() *cobra.Command {
 	return cmd
 }
 
-func (c *client) previewReversal(ctx context.Context, req *adminv1.ReverseMirrorRequest) (*reversal, error) {
+func (c *connection) previewReversal(ctx context.Context, req *adminv1.ReverseMirrorRequest) (*reversal, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	plan, err := mirrors.Reverse(ctx, c.Kafka, req)
@@ -95,7 +95,7 @@ func (c *client) previewReversal(ctx context.Context, req *adminv1.ReverseMirror
 	}
 	r := &reversal{
 		Name: req.GetMirror().GetName(), SourceClusterID: plan.GetMirror().GetSourceClusterId(), Settings: mirrors.SettingsOf(plan.GetMirror()),
-		Topics: []string{}, AlreadyReversed: ops.NonNil(plan.GetReversed()), Skipped: map[string]string{},
+		Topics: []string{}, AlreadyReversed: client.NonNil(plan.GetReversed()), Skipped: map[string]string{},
 	}
 	if plan.GetMirror().GetPaused() {
 		c.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", r.Name))
@@ -126,12 +126,12 @@ func (r *reversal) table(t *command.Table) {
 		total += d.Offsets
 	}
 	if len(r.AlreadyReversed) > 0 {
-		t.Line("already reversed: %s", ops.Some(r.AlreadyReversed))
+		t.Line("already reversed: %s", client.Some(r.AlreadyReversed))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Skipped)) {
 		t.Line("topic %s is not reversed: %s", name, r.Skipped[name])
 	}
-	switch topics, offsets := ops.Plural(len(r.Topics), "topic"), ops.Plural(total, "offset"); {
+	switch topics, offsets := client.Plural(len(r.Topics), "topic"), client.Plural(total, "offset"); {
 	case r.Accepted:
 		t.Line("reversed %s, discarding %s", topics, offsets)
 	case len(r.Topics) > 0:
@@ -139,7 +139,7 @@ func (r *reversal) table(t *command.Table) {
 	}
 }
 
-func (c *client) resync() *cobra.Command {
+func (c *connection) resync() *cobra.Command {
 	var accept bool
 	cmd := &cobra.Command{
 		Use:   "resync NAME TOPIC...",
@@ -158,7 +158,7 @@ func (c *client) resync() *cobra.Command {
 	return cmd
 }
 
-func (c *client) resyncTopics(ctx context.Context, name string, topics []string, accept bool) error {
+func (c *connection) resyncTopics(ctx context.Context, name string, topics []string, accept bool) error {
 	m, err := c.state(ctx, name, topics)
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (c *client) resyncTopics(ctx context.Context, name string, topics []string,
 	for i := 0; accept && i < len(names); i++ {
 		if err := resync(names[i], true); err != nil {
 			if i > 0 {
-				c.Notef("chronik-server: already replaced: %s", ops.Some(names[:i]))
+				c.Notef("chronik-server: already replaced: %s", client.Some(names[:i]))
 			}
 			return err
 		}
@@ -190,7 +190,7 @@ func (c *client) resyncTopics(ctx context.Context, name string, topics []string,
 			}
 		}
 		if !accept {
-			t.Line("Nothing was changed. With --accept, this deletes %s, including records that the source no longer has.", ops.Plural(len(names), "topic"))
+			t.Line("Nothing was changed. With --accept, this deletes %s, including records that the source no longer has.", client.Plural(len(names), "topic"))
 		}
 	}})
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/mirror"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -78,7 +78,7 @@ func (f *settingsFlags) apply(m *clusterv1.Mirror) error {
 		m.Quotas = f.quotas
 	}
 	if changed("max-rate") {
-		plain, _ := ops.WithoutUnit("rate.bytes", strings.TrimSuffix(f.rate, "/s"))
+		plain, _ := client.WithoutUnit("rate.bytes", strings.TrimSuffix(f.rate, "/s"))
 		rate, err := strconv.ParseInt(plain, 10, 64)
 		if err != nil || rate < 0 {
 			return command.Usagef("--max-rate %q: expected a number of bytes, or a size such as 50MiB or 20MB", f.rate)

@@ -8,15 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors/verify"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/verify"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // maxResponse is the client library's maximum. A mirror copies batches of any size.
 const maxResponse = 1 << 30
 
-func (c *client) verify() *cobra.Command {
+func (c *connection) verify() *cobra.Command {
 	var o verify.Options
 	cmd := &cobra.Command{
 		Use:   "verify NAME [TOPIC...]",
@@ -39,7 +39,7 @@ func (c *client) verify() *cobra.Command {
 			progress := c.NewProgress()
 			o.Timeout, o.AllTopics = c.Timeout, len(args) == 1
 			o.Progress = func(r *verify.Report) {
-				progress.Update("compared %d of %s, %s", r.Topics, ops.Plural(len(m.Topics), "topic"), text.FormatBytes(r.Bytes))
+				progress.Update("compared %d of %s, %s", r.Topics, client.Plural(len(m.Topics), "topic"), text.FormatBytes(r.Bytes))
 			}
 			r, err := verify.Run(ctx, c.Kafka, m, o)
 			if progress.Erase(); err != nil {
@@ -66,8 +66,8 @@ func verifyTable(t *command.Table, r *verify.Report) {
 	}
 	verdict := "no differences"
 	if len(r.Differences) > 0 {
-		verdict = ops.Plural(len(r.Differences), "difference")
+		verdict = client.Plural(len(r.Differences), "difference")
 	}
 	records := fmt.Sprintf("%s of the source's records", text.FormatBytes(r.Bytes))
-	t.Line("compared %s, %s, %s and %s: %s", ops.Plural(r.Topics, "topic"), ops.Plural(r.Partitions, "partition"), ops.Plural(r.Groups, "group"), records, verdict)
+	t.Line("compared %s, %s, %s and %s: %s", client.Plural(r.Topics, "topic"), client.Plural(r.Partitions, "partition"), client.Plural(r.Groups, "group"), records, verdict)
 }

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/ledger"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
-	"github.com/chronik-stream/chronik/internal/ops"
 )
 
 // groupFormats has the records of consumer, streams and share groups, by key version.
@@ -78,7 +78,7 @@ func streamsGroupFields(v streams.Metadata) []field {
 func targetEpochFields(v group.TargetEpoch) []field { return []field{{"epoch", v.Epoch}} }
 
 func patternFields(v *consumer.PatternValue) []field {
-	return []field{{"topics", ops.NonNil(v.Topics)}}
+	return []field{{"topics", client.NonNil(v.Topics)}}
 }
 
 func memberFields[S membership.Spec](p *membership.Profile[S], more ...field) []field {
@@ -86,7 +86,7 @@ func memberFields[S membership.Spec](p *membership.Profile[S], more ...field) []
 }
 
 func consumerMemberFields(p *consumer.Profile) []field {
-	return memberFields(p, field{"topics", ops.NonNil(p.Spec.Topics)}, field{"pattern", p.Spec.Pattern},
+	return memberFields(p, field{"topics", client.NonNil(p.Spec.Topics)}, field{"pattern", p.Spec.Pattern},
 		field{"assignor", p.Spec.Assignor}, field{"classic", p.Spec.Classic != nil})
 }
 
@@ -95,7 +95,7 @@ func streamsMemberFields(p *streams.Profile) []field {
 }
 
 func shareMemberFields(p *consumer.Profile) []field {
-	return []field{{"clientId", p.ClientID}, {"host", p.ClientHost}, {"topics", ops.NonNil(p.Spec.Topics)}}
+	return []field{{"clientId", p.ClientID}, {"host", p.ClientHost}, {"topics", client.NonNil(p.Spec.Topics)}}
 }
 
 func ledgerFields(l ledger.Ledger) []field {
@@ -148,7 +148,7 @@ var (
 func (l label[K]) list(s membership.Set[K]) []string {
 	list := []string{}
 	for key, partitions := range s {
-		list = append(list, l(key)+":"+ops.IDs(partitions))
+		list = append(list, l(key)+":"+client.IDs(partitions))
 	}
 	slices.Sort(list)
 	return list

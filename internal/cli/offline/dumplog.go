@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -123,7 +123,7 @@ func DumpLogCommand(g *command.Globals) *cobra.Command {
 			}
 		}
 		if d.bad > 0 {
-			return fmt.Errorf("found %s; see the output above", ops.Plural(d.bad, "problem"))
+			return fmt.Errorf("found %s; see the output above", client.Plural(d.bad, "problem"))
 		}
 		return nil
 	}
@@ -408,7 +408,7 @@ func (r *liveSegment) torn(at int64) error {
 	if grows(r.f, r.size, r.patience) {
 		return io.EOF
 	}
-	return fmt.Errorf("the file ends %s into a batch; the next start truncates this partial write", ops.Plural(r.size-at, "byte"))
+	return fmt.Errorf("the file ends %s into a batch; the next start truncates this partial write", client.Plural(r.size-at, "byte"))
 }
 
 // grows waits for a file to become larger than it was; false if it does not within patience.

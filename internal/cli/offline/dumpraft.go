@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -284,8 +284,8 @@ func partitionFields(r *metadatav1.Partition) []field {
 		{"leader", r.GetLeader()},
 		{"leaderEpoch", r.GetLeaderEpoch()},
 		{"partitionEpoch", r.GetPartitionEpoch()},
-		{"replicas", ops.NonNil(r.GetReplicas())},
-		{"isr", ops.NonNil(r.GetIsr())},
+		{"replicas", client.NonNil(r.GetReplicas())},
+		{"isr", client.NonNil(r.GetIsr())},
 	}
 }
 
@@ -302,16 +302,16 @@ func changeFields(r *metadatav1.PartitionChange) []field {
 		fields = append(fields, field{"partitionEpoch", r.GetPartitionEpoch()})
 	}
 	if r.Replicas != nil {
-		fields = append(fields, field{"replicas", ops.NonNil(r.GetReplicas().GetIds())})
+		fields = append(fields, field{"replicas", client.NonNil(r.GetReplicas().GetIds())})
 	}
 	if r.Directories != nil {
 		fields = append(fields, field{"directories", uuidTexts(r.GetDirectories().GetIds())})
 	}
 	if r.Isr != nil {
-		fields = append(fields, field{"isr", ops.NonNil(r.GetIsr().GetIds())})
+		fields = append(fields, field{"isr", client.NonNil(r.GetIsr().GetIds())})
 	}
 	if r.LastKnownElr != nil {
-		fields = append(fields, field{"lastKnownElr", ops.NonNil(r.GetLastKnownElr().GetIds())})
+		fields = append(fields, field{"lastKnownElr", client.NonNil(r.GetLastKnownElr().GetIds())})
 	}
 	return fields
 }

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -34,7 +34,7 @@ func (d *dump) record(b record.Batch, r record.Record) error {
 
 // bytesFields shows bytes as text where they are UTF-8, else as base64 under another name.
 func bytesFields(name string, p []byte) []field {
-	text, raw := ops.TextOrBytes(p)
+	text, raw := client.TextOrBytes(p)
 	if raw != nil {
 		return []field{{name + "Base64", raw}}
 	}
@@ -86,7 +86,7 @@ func groupRecord(key group.Key, value []byte) item {
 	}
 	return item{kind: "group", fields: append(fields,
 		field{"generation", m.Generation}, field{"protocolType", m.ProtocolType}, field{"protocol", m.Protocol},
-		field{"leader", m.Leader}, field{"members", ops.NonNil(members)})}
+		field{"leader", m.Leader}, field{"members", client.NonNil(members)})}
 }
 
 // timeText is a timestamp in UTC, "none" where there is none.

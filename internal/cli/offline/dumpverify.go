@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -207,7 +207,7 @@ func (d *dump) readIndex(path string, entry int) (indexFile, error) {
 // verifyIndex holds every entry of an index against the batches.
 func (d *dump) verifyIndex(x indexFile, check func(entry []byte) error) error {
 	if len(x.data)%x.entry != 0 {
-		if err := d.problem(x.path, fmt.Errorf("the size of %s is not a multiple of the entry size %d", ops.Plural(len(x.data), "byte"), x.entry)); err != nil {
+		if err := d.problem(x.path, fmt.Errorf("the size of %s is not a multiple of the entry size %d", client.Plural(len(x.data), "byte"), x.entry)); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/cluster"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -92,7 +92,7 @@ func forkCluster(ctx context.Context, d *dump, fsys vfs.FS, dirs []string, clust
 		original, nodes[i] = from, meta.NodeID
 	}
 	question := fmt.Sprintf("After the fork, node %s can never rejoin cluster %s on this data. Fork only copies.\nChange the cluster id to %s?",
-		ops.IDs(nodes), original, clusterID)
+		client.IDs(nodes), original, clusterID)
 	if err := confirm(ctx, question); err != nil {
 		return err
 	}

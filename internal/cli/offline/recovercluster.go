@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/cluster"
-	"github.com/chronik-stream/chronik/internal/ops"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -196,7 +196,7 @@ func question(s *cluster.Survivor, c copies) string {
 	fmt.Fprintf(&b, "Continue only if a majority of the voters %s is permanently lost. Healthy nodes exit on contact with the recovered node.\n", list(s.Voters))
 	fmt.Fprintf(&b, "Node %d will be the only voter. Metadata changes that only other nodes had will be lost", s.Node)
 	if n := c.behind + c.absent; n > 0 {
-		fmt.Fprintf(&b, ", as will records of %s for which this node has an outdated replica or none", ops.Plural(n, "partition"))
+		fmt.Fprintf(&b, ", as will records of %s for which this node has an outdated replica or none", client.Plural(n, "partition"))
 	}
 	fmt.Fprintf(&b, ".\nNever restart these nodes with their old disks: %s. They must rejoin with empty disks and --replace-disk.\n", list(s.Others))
 	b.WriteString("If another surviving node has a higher lastTerm, or the same lastTerm and a higher lastIndex, recover that node instead.\n")

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // consuming has the flags of consume.
@@ -42,8 +42,8 @@ type consuming struct {
 	selection  selection
 	share      sharing
 
-	from      ops.OffsetSpec
-	to        ops.OffsetSpec
+	from      client.OffsetSpec
+	to        client.OffsetSpec
 	begin     map[string]map[int32]int64 // where each partition begins if nothing is committed
 	start     kadm.ListedOffsets         // the first offsets there are
 	progress  *Progress
@@ -77,7 +77,7 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 			"  chronik-server consume orders -p 0 --offset -10 --format json",
 		Args: command.RangeArgs(1, 0, "a topic name"),
 	}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	flags := cmd.Flags()
 	s.offset, s.layout, s.delimiter = "start", `%s\n`, `\n`
 	command.TextVar(flags, &s.group, "group", "g", "group", "read as a member of this consumer group")
@@ -115,7 +115,7 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 }
 
 // options checks the flags and turns them into options of the client.
-func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
+func (s *consuming) options(cmd *cobra.Command, c *connection) ([]kgo.Opt, error) {
 	now := time.Now()
 	err := command.Filled(cmd, "group", "until", "export")
 	if err == nil {
@@ -133,18 +133,18 @@ func (s *consuming) options(cmd *cobra.Command, c *client) ([]kgo.Opt, error) {
 		}
 		s.offset = "start" // where nothing is stored
 	}
-	if s.from, err = ops.ParseOffsetSpec("--offset", s.offset, now); err != nil {
+	if s.from, err = client.ParseOffsetSpec("--offset", s.offset, now); err != nil {
 		return nil, err
 	}
 	if s.exit && s.follow {
 		return nil, command.Usagef("-e and --follow are mutually exclusive")
 	}
-	s.to = ops.OffsetSpec{Kind: ops.AtEnd}
+	s.to = client.OffsetSpec{Kind: client.AtEnd}
 	if s.until != "" {
-		if s.to, err = ops.ParseOffsetSpec("--until", s.until, now); err != nil {
+		if s.to, err = client.ParseOffsetSpec("--until", s.until, now); err != nil {
 			return nil, err
 		}
-		if s.follow && s.to.Kind != ops.AtOffset {
+		if s.follow && s.to.Kind != client.AtOffset {
 			return nil, command.Usagef("--follow can only be combined with --until N, an absolute offset")
 		}
 	}
@@ -231,7 +231,7 @@ func (s *consuming) adjust(_ context.Context, offsets map[string]map[int32]kgo.O
 }
 
 // consumeAll reads until the end, the number or the person says stop.
-func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
+func (c *connection) consumeAll(ctx context.Context, s *consuming) (err error) {
 	if s.group != "" {
 		// Without a reader of the output (consume | head) the member leaves its group: asking for SIGPIPE makes a write fail
 		// where it would end the process, and others would miss its partitions until its session ends.
@@ -265,7 +265,7 @@ func (c *client) consumeAll(ctx context.Context, s *consuming) (err error) {
 	}
 	defer func() {
 		if n := len(s.unserved); err == nil && n > 0 {
-			err = fmt.Errorf("%s not read because no leader is available; check 'chronik-server cluster status'", ops.Plural(n, "partition"))
+			err = fmt.Errorf("%s not read because no leader is available; check 'chronik-server cluster status'", client.Plural(n, "partition"))
 		}
 	}()
 	if ends, err = c.bounds(lookup, s, ends); err != nil {
@@ -298,7 +298,7 @@ func isolation(committed bool) kgo.IsolationLevel {
 }
 
 // endOffsets returns the high watermarks, or with --read-committed the last stable offsets.
-func (c *client) endOffsets(ctx context.Context, s *consuming) (kadm.ListedOffsets, error) {
+func (c *connection) endOffsets(ctx context.Context, s *consuming) (kadm.ListedOffsets, error) {
 	if s.committed {
 		return c.Admin.ListCommittedOffsets(ctx, s.topics...)
 	}
@@ -306,12 +306,12 @@ func (c *client) endOffsets(ctx context.Context, s *consuming) (kadm.ListedOffse
 }
 
 // bounds returns where each partition is to be read to, which --until puts before its end, or with --follow behind it.
-func (c *client) bounds(ctx context.Context, s *consuming, ends kadm.ListedOffsets) (kadm.ListedOffsets, error) {
+func (c *connection) bounds(ctx context.Context, s *consuming, ends kadm.ListedOffsets) (kadm.ListedOffsets, error) {
 	if s.until == "" {
 		return ends, nil
 	}
 	var timed kadm.ListedOffsets
-	if s.to.Kind == ops.AtTime {
+	if s.to.Kind == client.AtTime {
 		var err error
 		timed, err = c.Admin.ListOffsetsAfterMilli(ctx, s.to.N, s.topics...)
 		if err = c.AllowPartial(err, "look up the timestamp"); err != nil {
@@ -321,7 +321,7 @@ func (c *client) bounds(ctx context.Context, s *consuming, ends kadm.ListedOffse
 	for topic, partitions := range ends {
 		for p, end := range partitions {
 			at, ok := timed.Lookup(topic, p)
-			if _, wanted := s.begin[topic][p]; wanted && s.to.Kind == ops.AtTime && !found(at, ok) {
+			if _, wanted := s.begin[topic][p]; wanted && s.to.Kind == client.AtTime && !found(at, ok) {
 				s.unserved[partition{topic, p}] = true // nothing of it is read
 			}
 			to := s.to.Resolve(0, end.Offset, at.Offset)
@@ -342,7 +342,7 @@ func found(at kadm.ListedOffset, ok bool) bool { return ok && at.Err == nil && a
 const silence = 250 * time.Millisecond
 
 // poll prints the records that arrive, and commits their offsets for a group.
-func (c *client) poll(ctx context.Context, s *consuming) error {
+func (c *connection) poll(ctx context.Context, s *consuming) error {
 	if s.group != "" {
 		defer c.Kafka.LeaveGroup()
 	}
@@ -398,7 +398,7 @@ func (c *client) poll(ctx context.Context, s *consuming) error {
 }
 
 // readErrors returns why reading cannot go on, if that is so.
-func (c *client) readErrors(s *consuming, fetches kgo.Fetches) error {
+func (c *connection) readErrors(s *consuming, fetches kgo.Fetches) error {
 	for _, e := range fetches.Errors() {
 		var session *kgo.ErrGroupSession
 		switch {
@@ -417,7 +417,7 @@ func (c *client) readErrors(s *consuming, fetches kgo.Fetches) error {
 
 // rejoins reports whether the client library joins the group again by itself after an error, as it does when the coordinator restarts.
 // It writes one note for the user, however many attempts that takes.
-func (c *client) rejoins(s *consuming, err error) bool {
+func (c *connection) rejoins(s *consuming, err error) bool {
 	var ke *kerr.Error
 	if errors.As(err, &ke) && !ke.Retriable && ke != kerr.UnknownMemberID && ke != kerr.IllegalGeneration {
 		return false
@@ -454,7 +454,7 @@ func (s *consuming) showAll(ctx context.Context, fetches kgo.Fetches) (map[strin
 }
 
 // commit commits the offsets of a group. Those of printed records are committed even if the user has just stopped the command.
-func (c *client) commit(ctx context.Context, group string, offsets map[string]map[int32]kgo.EpochOffset) error {
+func (c *connection) commit(ctx context.Context, group string, offsets map[string]map[int32]kgo.EpochOffset) error {
 	if group == "" || len(offsets) == 0 {
 		return nil
 	}
@@ -473,14 +473,14 @@ func (c *client) commit(ctx context.Context, group string, offsets map[string]ma
 }
 
 // startOffsets returns where each partition is begun without a group.
-func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) (map[string]map[int32]int64, error) {
+func (c *connection) startOffsets(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) (map[string]map[int32]int64, error) {
 	starts, err := c.Admin.ListStartOffsets(ctx, s.topics...)
 	if err = c.AllowPartial(err, "report its start offsets"); err != nil {
 		return nil, err
 	}
 	s.start = starts
 	var timed kadm.ListedOffsets
-	if s.from.Kind == ops.AtTime {
+	if s.from.Kind == client.AtTime {
 		timed, err = c.Admin.ListOffsetsAfterMilli(ctx, s.from.N, s.topics...)
 		if err = c.AllowPartial(err, "look up the timestamp"); err != nil {
 			return nil, err
@@ -491,7 +491,7 @@ func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.Top
 	for _, topic := range s.topics {
 		for _, p := range s.partitions {
 			if _, ok := topics[topic].Partitions[p]; !ok {
-				return nil, command.NotFoundf("topic %s has no partition %d; it has %s", topic, p, ops.Plural(len(topics[topic].Partitions), "partition"))
+				return nil, command.NotFoundf("topic %s has no partition %d; it has %s", topic, p, client.Plural(len(topics[topic].Partitions), "partition"))
 			}
 		}
 		begin[topic] = map[int32]int64{}
@@ -506,7 +506,7 @@ func (c *client) startOffsets(ctx context.Context, s *consuming, topics kadm.Top
 				continue
 			}
 			at, ok := timed.Lookup(topic, p)
-			if s.from.Kind == ops.AtTime && !found(at, ok) {
+			if s.from.Kind == client.AtTime && !found(at, ok) {
 				s.unserved[partition{topic, p}] = true
 				continue
 			}

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/client/serde"
 )
 
 // schemaEncoding has the flags with which produce encodes JSON.

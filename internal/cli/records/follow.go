@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // joinEvery is how often a reader that follows topics without a group looks for partitions that it does not read yet.
@@ -17,7 +17,7 @@ const joinEvery = 2 * time.Second
 
 // joinPartitions also reads the partitions that the topics have got since the command began, and those that nobody served then. If it fails, the next
 // time is soon enough: the client library looks after what is read already.
-func (c *client) joinPartitions(ctx context.Context, s *consuming) {
+func (c *connection) joinPartitions(ctx context.Context, s *consuming) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	topics, err := c.Admin.ListTopics(ctx, s.topics...)
@@ -31,7 +31,7 @@ func (c *client) joinPartitions(ctx context.Context, s *consuming) {
 	starts, _ := c.Admin.ListStartOffsets(ctx, s.topics...)
 	ends, _ := c.endOffsets(ctx, s)
 	since := s.began.UnixMilli() // where the end was then
-	if s.from.Kind == ops.AtTime {
+	if s.from.Kind == client.AtTime {
 		since = s.from.N
 	}
 	timed, _ := c.Admin.ListOffsetsAfterMilli(ctx, since, s.topics...)
@@ -45,7 +45,7 @@ func (c *client) joinPartitions(ctx context.Context, s *consuming) {
 		}
 		at := start.Offset // all of a new partition came after the command had begun
 		if s.unserved[m] {
-			if s.from.Kind != ops.AtTime {
+			if s.from.Kind != client.AtTime {
 				end = first
 			}
 			at = s.from.Resolve(start.Offset, end.Offset, first.Offset)

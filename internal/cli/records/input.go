@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
+	"github.com/chronik-stream/chronik/internal/client/messages"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 

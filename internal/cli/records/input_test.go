@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops/messages"
+	"github.com/chronik-stream/chronik/internal/client/messages"
 )
 
 func TestReadUntil(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
+	"github.com/chronik-stream/chronik/internal/client/messages"
 )
 
 // printer returns the function that prints the record that the selection has just accepted.
-func (s *consuming) printer(cmd *cobra.Command, c *client) (func(*kgo.Record) error, error) {
+func (s *consuming) printer(cmd *cobra.Command, c *connection) (func(*kgo.Record) error, error) {
 	if s.export != "" {
 		for _, name := range []string{"format", "layout", "key-separator", "delimiter", "null", "encoding"} {
 			if cmd.Flags().Changed(name) {

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // producing has the flags of produce.
@@ -67,7 +67,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 			"  chronik-server consume orders --read-committed --format json | chronik-server produce copy --json",
 		Args: command.RangeArgs(1, 0, "a topic name"),
 	}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	p.addFlags(cmd)
 	cmd.ValidArgsFunction = c.CompleteArgs(command.TopicNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -186,7 +186,7 @@ func ProducerOptions(codec, acks string, timeout time.Duration) []kgo.Opt {
 }
 
 // hasPartition refuses a partition (-1: any) that a topic does not have. The topic may be one that is yet to be created.
-func (c *client) hasPartition(ctx context.Context, topic string, partition int32) error {
+func (c *connection) hasPartition(ctx context.Context, topic string, partition int32) error {
 	if partition < 0 {
 		return nil
 	}
@@ -320,7 +320,7 @@ type production struct {
 }
 
 // produceAll writes records until next says io.EOF, waits for all acknowledgements, and unless quiet says where they are.
-func (c *client) produceAll(ctx context.Context, topic string, quiet bool, s *sender, next func() (*kgo.Record, error)) error {
+func (c *connection) produceAll(ctx context.Context, topic string, quiet bool, s *sender, next func() (*kgo.Record, error)) error {
 	reading, enough := context.WithCancel(ctx)
 	defer enough()
 	// Records that were read are written even if the user stops the command, unless an earlier one has failed: the topic must have the
@@ -390,13 +390,13 @@ func (c *client) produceAll(ctx context.Context, topic string, quiet bool, s *se
 		}
 	}
 	if doubts > 0 {
-		c.Notef("chronik-server: %s after the acknowledged ones may or may not have been written", ops.Plural(doubts, "record"))
+		c.Notef("chronik-server: %s after the acknowledged ones may or may not have been written", client.Plural(doubts, "record"))
 	}
 	return failure
 }
 
 // produceError returns why not all records were written, or nil. failed is the error of a record of the given size.
-func (c *client) produceError(d *Delivery, topic string, failed error, size int) error {
+func (c *connection) produceError(d *Delivery, topic string, failed error, size int) error {
 	switch {
 	case c.Context().Err() != nil:
 		return errors.New("interrupted; the acknowledged records were written")
@@ -417,21 +417,21 @@ func writeError(c *command.Client, topic string, err error, size int) error {
 			topic, size, kerr.MessageTooLarge.Message, topic, topic)
 	}
 	if errors.Is(err, kerr.PolicyViolation) {
-		return fmt.Errorf("cannot write to %s: %s", topic, c.KafkaErrorText(err, "")+ops.MirrorRemedy(err))
+		return fmt.Errorf("cannot write to %s: %s", topic, c.KafkaErrorText(err, "")+client.MirrorRemedy(err))
 	}
 	if errors.As(err, &ke) {
-		return fmt.Errorf("cannot write to %s: %s%s", topic, c.KafkaErrorText(err, ""), ops.Remedy(ke))
+		return fmt.Errorf("cannot write to %s: %s%s", topic, c.KafkaErrorText(err, ""), client.Remedy(ke))
 	}
 	return fmt.Errorf("cannot write to %s: %w", topic, err)
 }
 
 func (p production) result() command.Result {
 	r := command.Result{Value: p, Table: func(t *command.Table) {
-		t.Line("wrote %s to %s", ops.Plural(p.Records, "record"), p.Topic)
+		t.Line("wrote %s to %s", client.Plural(p.Records, "record"), p.Topic)
 		for _, part := range p.Partitions {
 			switch {
 			case part.First < 0:
-				t.Line("  partition %d: %s", part.Partition, ops.Plural(part.Records, "record"))
+				t.Line("  partition %d: %s", part.Partition, client.Plural(part.Records, "record"))
 			case part.First == part.Last:
 				t.Line("  partition %d: offset %d", part.Partition, part.First)
 			default:

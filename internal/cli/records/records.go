@@ -4,5 +4,5 @@ package records
 
 import "github.com/chronik-stream/chronik/internal/cli/command"
 
-// client is a command's connection to the cluster, with methods to write and read records.
-type client struct{ *command.Client }
+// connection is a command's connection to the cluster, with methods to write and read records.
+type connection struct{ *command.Client }

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
-	"github.com/chronik-stream/chronik/internal/ops/replay"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/replay"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -27,7 +27,7 @@ type replaying struct {
 	headers               []string
 	dryRun, yes           bool
 
-	start, end ops.OffsetSpec
+	start, end client.OffsetSpec
 	edit       replay.Edit
 }
 
@@ -47,7 +47,7 @@ func ReplayCommand(g *command.Globals) *cobra.Command {
 			"  chronik-server replay orders --to orders -p 2 --offset 41 --until 42 --value '{\"id\":7}'",
 		Args: command.RangeArgs(1, 1, "a topic name"),
 	}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	flags := cmd.Flags()
 	command.TextVar(flags, &r.to, "to", "", "topic", "destination topic, which must exist")
 	command.ChoiceVar(flags, &r.partitioning, "partitioning", "", "how to select the partition of a copy", replay.Partitionings...)
@@ -87,13 +87,13 @@ func (r *replaying) parse(cmd *cobra.Command) error {
 		r.edit.Value = new([]byte(r.value))
 	}
 	var errStart, errEnd, errHeaders error
-	r.start, errStart = ops.ParseOffsetSpec("--offset", r.offset, time.Now())
-	r.end, errEnd = ops.ParseOffsetSpec("--until", r.until, time.Now())
+	r.start, errStart = client.ParseOffsetSpec("--offset", r.offset, time.Now())
+	r.end, errEnd = client.ParseOffsetSpec("--until", r.until, time.Now())
 	r.edit.SetHeaders, errHeaders = parseHeaders(r.headers)
 	return cmp.Or(errStart, errEnd, errHeaders, command.Filled(cmd, "resume"))
 }
 
-func (c *client) planReplay(ctx context.Context, r *replaying, topic string) (job replay.Replay, _ []messages.Range, err error) {
+func (c *connection) planReplay(ctx context.Context, r *replaying, topic string) (job replay.Replay, _ []messages.Range, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	c.Needs = "--producer --topic " + r.to
@@ -113,7 +113,7 @@ func (c *client) planReplay(ctx context.Context, r *replaying, topic string) (jo
 	}
 	ranges, unavailable, err := job.Reader.Ranges(ctx, r.partitions, r.start, r.end)
 	if len(unavailable) > 0 {
-		err = fmt.Errorf("partition %s of %s has no leader; select other partitions with -p, or try again later", ops.IDs(unavailable), topic)
+		err = fmt.Errorf("partition %s of %s has no leader; select other partitions with -p, or try again later", client.IDs(unavailable), topic)
 	}
 	if err != nil || r.resume == "" {
 		return job, ranges, err
@@ -125,7 +125,7 @@ func (c *client) planReplay(ctx context.Context, r *replaying, topic string) (jo
 	return job, ranges, err
 }
 
-func (c *client) replay(ctx context.Context, r *replaying, topic string) error {
+func (c *connection) replay(ctx context.Context, r *replaying, topic string) error {
 	job, ranges, err := c.planReplay(ctx, r, topic)
 	if err != nil {
 		return err
@@ -140,7 +140,7 @@ func (c *client) replay(ctx context.Context, r *replaying, topic string) error {
 		return c.Print(result.result())
 	}
 	if !r.yes {
-		if err := c.Confirm(ctx, fmt.Sprintf("%s\nWrite %s to %s?", job.Route, ops.Plural(counted.Copied, "record"), r.to)); err != nil {
+		if err := c.Confirm(ctx, fmt.Sprintf("%s\nWrite %s to %s?", job.Route, client.Plural(counted.Copied, "record"), r.to)); err != nil {
 			return err
 		}
 	}
@@ -151,19 +151,19 @@ func (c *client) replay(ctx context.Context, r *replaying, topic string) error {
 	return errors.Join(err, c.Print(result.result()))
 }
 
-func (c *client) warnAll(notes []string) {
+func (c *connection) warnAll(notes []string) {
 	for _, note := range notes {
 		c.Warn(text.Printable(note))
 	}
 }
 
 // replayReporter prints the position too, which is all that remains if the process is killed.
-func (c *client) replayReporter(total int64) func(replay.Progress) {
+func (c *connection) replayReporter(total int64) func(replay.Progress) {
 	const every = 2 * time.Second
 	last := time.Now()
 	return func(p replay.Progress) {
 		if time.Since(last) >= every && len(p.Rest) > 0 {
-			c.Notef("replayed %d of %s; next is offset %d of partition %d", p.Copied, ops.Plural(total, "record"), p.Rest[0].Start, p.Rest[0].Partition)
+			c.Notef("replayed %d of %s; next is offset %d of partition %d", p.Copied, client.Plural(total, "record"), p.Rest[0].Start, p.Rest[0].Partition)
 			last = time.Now()
 		}
 	}
@@ -186,11 +186,11 @@ type replayed struct {
 func (r replayed) result() command.Result {
 	return command.Result{Value: r, Names: []string{r.To}, Table: func(t *command.Table) {
 		if r.DryRun {
-			t.Line("would replay %s from %s to %s", ops.Plural(r.Selected, "record"), r.From, r.To)
+			t.Line("would replay %s from %s to %s", client.Plural(r.Selected, "record"), r.From, r.To)
 			t.Line("%s", r.route)
 			return
 		}
-		t.Line("replayed %d of %s from %s to %s", r.Written, ops.Plural(r.Selected, "record"), r.From, r.To)
+		t.Line("replayed %d of %s from %s to %s", r.Written, client.Plural(r.Selected, "record"), r.From, r.To)
 		if len(r.rest) > 0 {
 			t.Line("stopped before offset %d of partition %d; to continue, repeat the command with --resume %s", r.rest[0].Start, r.rest[0].Partition, r.Resume)
 		}

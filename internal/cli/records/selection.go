@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/serde"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -44,7 +44,7 @@ func (s *selection) addFlags(cmd *cobra.Command) {
 	s.schemas.Add(cmd)
 }
 
-func (s *selection) compile(cmd *cobra.Command, c *client) error {
+func (s *selection) compile(cmd *cobra.Command, c *connection) error {
 	filter, errFilter := s.criteria.Compile()
 	decoder, errSchemas := s.schemas.Decoder(cmd, c.Client)
 	err := cmp.Or(command.Filled(cmd, "contains", "match"), errFilter, errSchemas)
@@ -70,6 +70,6 @@ func (s *selection) accept(ctx context.Context, r *kgo.Record) bool {
 
 func (s *selection) reportUndecoded() {
 	if s.tally.Undecoded > 0 {
-		s.warn("chronik-server: warning: could not fully decode %d of %s", s.tally.Undecoded, ops.Plural(s.tally.Records, "record"))
+		s.warn("chronik-server: warning: could not fully decode %d of %s", s.tally.Undecoded, client.Plural(s.tally.Records, "record"))
 	}
 }

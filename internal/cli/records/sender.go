@@ -27,7 +27,7 @@ func recordSize(r *kgo.Record) int {
 // limit it would also put many small ones together, to more than the topic takes. So a large record goes alone, by a
 // client that has no limit of its own, and the broker decides.
 type sender struct {
-	c     *client
+	c     *connection
 	opts  []kgo.Opt // of a producer
 	batch int       // the limit of the client's batches
 	// txn, if set, is the client's transaction. A second client cannot join it, so the limit is then the topic's own.

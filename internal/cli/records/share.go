@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/configops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 )
 
 // shareBatch bounds the records of one fetch with --number.
@@ -61,13 +61,13 @@ func (s *sharing) onAcks(_ *kgo.Client, results kgo.ShareAckResults) {
 	}
 }
 
-func (c *client) groupOps() groups.Client {
+func (c *connection) groupOps() groups.Client {
 	return groups.Client{Kafka: c.Kafka, Admin: c.Admin, AllowPartial: c.AllowPartial}
 }
 
 // consumeShared reads as a member of a share group. Without --follow, it returns when the group has settled every
 // record below ends.
-func (c *client) consumeShared(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) error {
+func (c *connection) consumeShared(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) error {
 	lookup, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	existed, err := c.groupOps().CheckShare(lookup, s.group)
@@ -109,14 +109,14 @@ func (c *client) consumeShared(ctx context.Context, s *consuming, topics kadm.To
 }
 
 // shareEnds returns the last stable offsets instead of the high watermarks, unless the group is known to read past them.
-func (c *client) shareEnds(ctx context.Context, s *consuming, ends kadm.ListedOffsets) kadm.ListedOffsets {
+func (c *connection) shareEnds(ctx context.Context, s *consuming, ends kadm.ListedOffsets) kadm.ListedOffsets {
 	stable, err := c.Admin.ListCommittedOffsets(ctx, s.topics...)
 	open := false
 	stable.Each(func(o kadm.ListedOffset) { open = open || o.Offset < ends[o.Topic][o.Partition].Offset })
 	if cmp.Or(err, stable.Error()) != nil || !open {
 		return ends
 	}
-	level, _ := configops.Describe(ctx, c.Kafka, kmsg.ConfigResourceTypeGroupConfig, s.group, []string{"share.isolation.level"})
+	level, _ := client.DescribeConfigs(ctx, c.Kafka, kmsg.ConfigResourceTypeGroupConfig, s.group, []string{"share.isolation.level"})
 	if len(level) == 1 && level[0].Value != nil && strings.EqualFold(*level[0].Value, "read_uncommitted") {
 		return ends
 	}
@@ -125,7 +125,7 @@ func (c *client) shareEnds(ctx context.Context, s *consuming, ends kadm.ListedOf
 
 // pollShared prints the records of one poll and returns their number. It acknowledges them only after the output is
 // flushed, and even if the user has just interrupted the command.
-func (c *client) pollShared(ctx context.Context, s *consuming) (int, error) {
+func (c *connection) pollShared(ctx context.Context, s *consuming) (int, error) {
 	wait, cancel := context.WithTimeout(ctx, silence)
 	defer cancel()
 	fetches := c.Kafka.PollRecords(wait, int(min(s.remaining, shareBatch)))
@@ -153,7 +153,7 @@ func (c *client) pollShared(ctx context.Context, s *consuming) (int, error) {
 	return n, nil
 }
 
-func (c *client) acknowledge(ctx context.Context, s *sharing) error {
+func (c *connection) acknowledge(ctx context.Context, s *sharing) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	status := kgo.AckAccept
@@ -170,7 +170,7 @@ func (c *client) acknowledge(ctx context.Context, s *sharing) error {
 }
 
 // settled reports whether the start offsets of a share group are known to have reached ends.
-func (c *client) settled(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) bool {
+func (c *connection) settled(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	starts, err := c.groupOps().ShareStartOffsets(ctx, s.group)

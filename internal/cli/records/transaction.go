@@ -42,7 +42,7 @@ func (t *transaction) options(cmd *cobra.Command, acks string) ([]kgo.Opt, error
 }
 
 // begin fences earlier producers of the id and starts the transaction.
-func (t *transaction) begin(ctx context.Context, c *client) error {
+func (t *transaction) begin(ctx context.Context, c *connection) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	_, _, err := c.Kafka.ProducerID(ctx)
@@ -56,7 +56,7 @@ func (t *transaction) begin(ctx context.Context, c *client) error {
 }
 
 // end commits the transaction, or aborts it if there was a failure, which it then returns.
-func (t *transaction) end(ctx context.Context, c *client, failure error) error {
+func (t *transaction) end(ctx context.Context, c *connection, failure error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
 	defer cancel()
 	if failure != nil {

@@ -12,7 +12,7 @@ import (
 
 // Write is "produce --quiet" for a command with another input format. It writes the records of next until io.EOF.
 func Write(cmd *cobra.Command, to *command.Client, topic, codec, acks string, next func() (*kgo.Record, error)) error {
-	c, p := &client{to}, producing{partition: -1, codec: codec, acks: acks}
+	c, p := &connection{to}, producing{partition: -1, codec: codec, acks: acks}
 	opts, err := p.options(c.Timeout)
 	if err != nil {
 		return err

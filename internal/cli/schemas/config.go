@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
 // configChange has the flags of schema config.
@@ -20,7 +20,7 @@ type configChange struct {
 	normalize, force, reset    bool
 }
 
-func (c client) config() *cobra.Command {
+func (c connection) config() *cobra.Command {
 	var change configChange
 	cmd := &cobra.Command{
 		Use:   "config [SUBJECT]",
@@ -125,7 +125,7 @@ type setting struct {
 	Source string `json:"source"` // subject or global
 }
 
-func (c client) printConfig(ctx context.Context, registry *subjects.Client, subject string) error {
+func (c connection) printConfig(ctx context.Context, registry *subjects.Client, subject string) error {
 	own, errOwn := registry.Config(ctx, subject, false)
 	effective, errEffective := registry.Config(ctx, subject, true)
 	ownMode, errOwnMode := registry.Mode(ctx, subject, false)

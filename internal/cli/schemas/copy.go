@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/config/properties"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/schemacopy"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/properties"
+	"github.com/chronik-stream/chronik/internal/client/schemacopy"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
@@ -25,7 +25,7 @@ type copySource struct {
 	topic, config string
 }
 
-func (c client) copy() *cobra.Command {
+func (c connection) copy() *cobra.Command {
 	var (
 		from   = copySource{registry: command.RegistryAddress{Flag: "--from"}}
 		to     = command.RegistryAddress{Flag: "--to"}
@@ -76,7 +76,7 @@ func (c client) copy() *cobra.Command {
 }
 
 // planCopy reads the source and the destination.
-func (c client) planCopy(cmd *cobra.Command, from copySource, destination *subjects.Client) (*schemacopy.Plan, error) {
+func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *subjects.Client) (*schemacopy.Plan, error) {
 	sourceProperties, cluster := &properties.Properties{}, c.Client
 	if cmd.Flags().Changed("from-config") {
 		if err := sourceProperties.File("--from-config", from.config, c.Environ); err != nil {
@@ -105,9 +105,9 @@ func (c client) planCopy(cmd *cobra.Command, from copySource, destination *subje
 	return plan, c.ExplainRegistry(err)
 }
 
-func (c client) runCopy(ctx context.Context, plan *schemacopy.Plan, destination *subjects.Client, dryRun bool) error {
+func (c connection) runCopy(ctx context.Context, plan *schemacopy.Plan, destination *subjects.Client, dryRun bool) error {
 	if len(plan.Skipped) > 0 {
-		c.Warn("not copying the subjects of named contexts: " + text.Printable(ops.Some(plan.Skipped)))
+		c.Warn("not copying the subjects of named contexts: " + text.Printable(client.Some(plan.Skipped)))
 	}
 	var err error
 	if len(plan.Conflicts) == 0 && !dryRun {
@@ -129,7 +129,7 @@ func (c client) runCopy(ctx context.Context, plan *schemacopy.Plan, destination 
 	if err := c.Print(copyResult(plan, dryRun)); err != nil || len(plan.Conflicts) == 0 {
 		return err
 	}
-	return fmt.Errorf("found %s, and wrote nothing; resolve them, or copy to an empty registry", ops.Plural(len(plan.Conflicts), "conflict"))
+	return fmt.Errorf("found %s, and wrote nothing; resolve them, or copy to an empty registry", client.Plural(len(plan.Conflicts), "conflict"))
 }
 
 // copyReport is the result of schema copy.
@@ -147,8 +147,8 @@ type copyReport struct {
 
 func copyResult(p *schemacopy.Plan, dryRun bool) command.Result {
 	report := copyReport{
-		!dryRun && len(p.Conflicts) == 0, rows(p.Imports), rows(p.Deletions), ops.NonNil(p.Settings), p.ReservedID, p.Unchanged,
-		ops.NonNil(p.Conflicts), ops.NonNil(p.Skipped), ops.NonNil(p.Warnings),
+		!dryRun && len(p.Conflicts) == 0, rows(p.Imports), rows(p.Deletions), client.NonNil(p.Settings), p.ReservedID, p.Unchanged,
+		client.NonNil(p.Conflicts), client.NonNil(p.Skipped), client.NonNil(p.Warnings),
 	}
 	var names []string
 	for _, v := range p.Imports {
@@ -191,5 +191,5 @@ func (r copyReport) table(t *command.Table) {
 	if !r.Applied {
 		verb = "dry run: would copy"
 	}
-	t.Line("%s %s; %d already up to date", verb, ops.Plural(len(r.Imports), "version"), r.Unchanged)
+	t.Line("%s %s; %d already up to date", verb, client.Plural(len(r.Imports), "version"), r.Unchanged)
 }

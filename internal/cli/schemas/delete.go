@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
 // deletion is the result of schema delete.
@@ -20,7 +20,7 @@ type deletion struct {
 	Permanent bool   `json:"permanent"`
 }
 
-func (c client) delete() *cobra.Command {
+func (c connection) delete() *cobra.Command {
 	var (
 		version        versionFlag
 		permanent, yes bool

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/term"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
-func (c client) list() *cobra.Command {
+func (c connection) list() *cobra.Command {
 	var deleted bool
 	cmd := &cobra.Command{
 		Use: "list [SUBJECT]", Aliases: []string{"ls"},
@@ -93,7 +93,7 @@ func listing(entries []subjects.Entry, name func(subjects.Entry) string) command
 	return result
 }
 
-func (c client) get() *cobra.Command {
+func (c connection) get() *cobra.Command {
 	var (
 		version versionFlag
 		id      string

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/config/properties"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client/properties"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -91,7 +91,7 @@ func resolveReference(ctx context.Context, registry *subjects.Client, value stri
 	return subjects.Reference{Name: parts[1], Subject: parts[2], Version: number}, nil
 }
 
-func (c client) register() *cobra.Command {
+func (c connection) register() *cobra.Command {
 	var file schemaFile
 	cmd := &cobra.Command{
 		Use:   "register SUBJECT FILE",
@@ -119,7 +119,7 @@ func (c client) register() *cobra.Command {
 	})
 }
 
-func (c client) check() *cobra.Command {
+func (c connection) check() *cobra.Command {
 	var (
 		file    schemaFile
 		version versionFlag

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
 // client has the flags that all schema commands share.
-type client struct{ *command.Client }
+type connection struct{ *command.Client }
 
 // Command returns the schema command.
 func Command(g *command.Globals) *cobra.Command {
@@ -25,12 +25,12 @@ func Command(g *command.Globals) *cobra.Command {
 			"Credentials come from the URL, basic.auth.user.info or bearer.auth.token. With\n" +
 			"-X basic.auth.credentials.source=SASL_INHERIT, the registry gets the SASL credentials instead.",
 	}
-	c := client{command.NewRegistryClient(g, cmd)}
+	c := connection{command.NewRegistryClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.list(), c.get(), c.register(), c.check(), c.delete(), c.config(), c.copy())
 }
 
 // withRegistry completes a command that works on one registry, and whose first argument is a subject.
-func (c client) withRegistry(cmd *cobra.Command, run func(ctx context.Context, registry *subjects.Client, args []string) error) *cobra.Command {
+func (c connection) withRegistry(cmd *cobra.Command, run func(ctx context.Context, registry *subjects.Client, args []string) error) *cobra.Command {
 	var address command.RegistryAddress
 	address.Add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/txns"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // abortion is a checked request to abort a transaction.
@@ -19,7 +19,7 @@ type abortion struct {
 	run  func(context.Context) (command.Result, error)
 }
 
-func (c *client) abort() *cobra.Command {
+func (c *connection) abort() *cobra.Command {
 	var target hanging
 	var yes bool
 	cmd := &cobra.Command{
@@ -72,7 +72,7 @@ func (c *client) abort() *cobra.Command {
 }
 
 // planFencing checks that an id has a transaction to abort.
-func (c *client) planFencing(ctx context.Context, id string) (abortion, error) {
+func (c *connection) planFencing(ctx context.Context, id string) (abortion, error) {
 	described, err := c.describeAll(ctx, id)
 	if err != nil {
 		return abortion{}, err
@@ -87,13 +87,13 @@ func (c *client) planFencing(ctx context.Context, id string) (abortion, error) {
 			return command.Result{
 				Value: map[string]string{"transactionalId": id}, Names: []string{id},
 				Table: func(t *command.Table) { t.Line("fenced the producer of %s; no transaction is open", id) },
-			}, txns.Fence(ctx, c.Kafka, t)
+			}, client.FenceProducer(ctx, c.Kafka, t)
 		},
 	}, nil
 }
 
 // planHanging checks that a hanging transaction starts at the target's offset.
-func (c *client) planHanging(ctx context.Context, target hanging) (abortion, error) {
+func (c *connection) planHanging(ctx context.Context, target hanging) (abortion, error) {
 	topics, err := c.FindTopics(ctx, []string{target.Topic})
 	if err == nil {
 		err = command.CheckPartitions(topics, []string{target.Topic}, []int32{target.Partition})
@@ -133,7 +133,7 @@ func (c *client) planHanging(ctx context.Context, target hanging) (abortion, err
 }
 
 // writeAbortMarker aborts a producer's transaction on one partition, unless that transaction has ended meanwhile.
-func (c *client) writeAbortMarker(ctx context.Context, p kadm.DescribedProducer, partition kadm.TopicsSet) error {
+func (c *connection) writeAbortMarker(ctx context.Context, p kadm.DescribedProducer, partition kadm.TopicsSet) error {
 	open, err := c.openTransactions(ctx, partition)
 	if err != nil {
 		return err

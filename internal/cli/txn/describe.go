@@ -14,8 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/txns"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // description is a transactional id with its current or last transaction.
@@ -27,7 +26,7 @@ type description struct {
 	Partitions    map[string][]int32 `json:"partitions"`
 }
 
-func (c *client) describe() *cobra.Command {
+func (c *connection) describe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "describe TRANSACTIONAL-ID...", Short: "Show the state, age and partitions of transactions",
 		Args: command.RangeArgs(1, 0, "a transactional id"), ValidArgsFunction: c.CompleteArgs(transactionalIDs),
@@ -49,7 +48,7 @@ func (c *client) describe() *cobra.Command {
 }
 
 // describeAll returns an error unless every id exists.
-func (c *client) describeAll(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
+func (c *connection) describeAll(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
 	for _, id := range ids {
 		if id == "" {
 			return nil, command.Usagef("the transactional id is empty")
@@ -76,7 +75,7 @@ func newDescription(t kadm.DescribedTransaction) description {
 		listed:        listed{t.TxnID, t.State, t.ProducerID, t.Coordinator},
 		ProducerEpoch: t.ProducerEpoch, TimeoutMillis: t.TimeoutMillis, Partitions: map[string][]int32{},
 	}
-	if txns.IsOpen(t.State) && t.StartTimestamp >= 0 {
+	if client.IsOpenTransaction(t.State) && t.StartTimestamp >= 0 {
 		d.Started = new(time.UnixMilli(t.StartTimestamp).UTC())
 	}
 	for _, topic := range t.Topics.Sorted() {
@@ -94,7 +93,7 @@ func describeTable(t *command.Table, list []description) {
 		}
 		var partitions []string
 		for _, topic := range slices.Sorted(maps.Keys(d.Partitions)) {
-			partitions = append(partitions, fmt.Sprintf("%s:%s", topic, ops.IDs(d.Partitions[topic])))
+			partitions = append(partitions, fmt.Sprintf("%s:%s", topic, client.IDs(d.Partitions[topic])))
 		}
 		timeout := time.Duration(d.TimeoutMillis) * time.Millisecond
 		t.Row(d.ID, d.State, d.ProducerID, d.ProducerEpoch, d.Coordinator, timeout, open, command.OrDash(strings.Join(partitions, " ")))

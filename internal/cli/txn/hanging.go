@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/txns"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // hanging is a transaction that is open on a partition, and that no coordinator will end.
@@ -26,7 +26,7 @@ type hanging struct {
 	LastWrite     time.Time `json:"lastWrite"`
 }
 
-func (c *client) findHanging() *cobra.Command {
+func (c *connection) findHanging() *cobra.Command {
 	var topics []string
 	var minAge time.Duration
 	cmd := &cobra.Command{
@@ -67,7 +67,7 @@ func (c *client) findHanging() *cobra.Command {
 
 // hangingIn returns the hanging transactions of partitions. It reads the partitions again after the coordinators,
 // because a healthy transaction may end between the first two reads.
-func (c *client) hangingIn(ctx context.Context, partitions kadm.TopicsSet, minAge time.Duration) ([]hanging, error) {
+func (c *connection) hangingIn(ctx context.Context, partitions kadm.TopicsSet, minAge time.Duration) ([]hanging, error) {
 	open, err := c.openTransactions(ctx, partitions)
 	if err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func newHanging(p kadm.DescribedProducer) hanging {
 }
 
 // openTransactions returns the producers that have an open transaction on the partitions, in order.
-func (c *client) openTransactions(ctx context.Context, partitions kadm.TopicsSet) (open []kadm.DescribedProducer, _ error) {
+func (c *connection) openTransactions(ctx context.Context, partitions kadm.TopicsSet) (open []kadm.DescribedProducer, _ error) {
 	if len(partitions) == 0 {
 		return nil, nil // kadm would describe all partitions
 	}
@@ -123,7 +123,7 @@ func (c *client) openTransactions(ctx context.Context, partitions kadm.TopicsSet
 
 // owners returns what the coordinators know about the producers, by producer id. It fails unless all coordinators
 // respond, because a missing response would make healthy transactions look hanging.
-func (c *client) owners(ctx context.Context, producers []kadm.DescribedProducer) (map[int64]kadm.DescribedTransaction, error) {
+func (c *connection) owners(ctx context.Context, producers []kadm.DescribedProducer) (map[int64]kadm.DescribedTransaction, error) {
 	if len(producers) == 0 {
 		return nil, nil
 	}
@@ -132,7 +132,7 @@ func (c *client) owners(ctx context.Context, producers []kadm.DescribedProducer)
 		ids = append(ids, p.ProducerID)
 	}
 	slices.Sort(ids)
-	if err := txns.CheckCoordinators(ctx, c.Admin); err != nil {
+	if err := client.CheckCoordinators(ctx, c.Admin); err != nil {
 		return nil, err
 	}
 	listed, err := c.Admin.ListTransactions(ctx, slices.Compact(ids), nil)
@@ -156,7 +156,7 @@ func (c *client) owners(ctx context.Context, producers []kadm.DescribedProducer)
 
 // owns reports whether a coordinator's transaction will write a marker to the producer's partition.
 func owns(t kadm.DescribedTransaction, p kadm.DescribedProducer) bool {
-	return txns.IsOpen(t.State) && t.Topics.Lookup(p.Topic, p.Partition)
+	return client.IsOpenTransaction(t.State) && t.Topics.Lookup(p.Topic, p.Partition)
 }
 
 func hangingResult(found []hanging, minAge time.Duration) command.Result {

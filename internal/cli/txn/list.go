@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/ops/txns"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // states are Kafka's names of the transaction states. The first three are those of an open transaction.
@@ -23,7 +23,7 @@ type listed struct {
 	Coordinator int32  `json:"coordinator"`
 }
 
-func (c *client) list() *cobra.Command {
+func (c *connection) list() *cobra.Command {
 	var wanted []string
 	var producers []int64
 	cmd := &cobra.Command{
@@ -48,7 +48,7 @@ func (c *client) list() *cobra.Command {
 				}
 				incomplete = command.ErrReported
 			} else {
-				incomplete = txns.CheckCoordinators(ctx, c.Admin)
+				incomplete = client.CheckCoordinators(ctx, c.Admin)
 			}
 			rows := []listed{}
 			for _, t := range found.Sorted() {

@@ -10,12 +10,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 )
 
-type client struct{ *command.Client }
+type connection struct{ *command.Client }
 
 // Command returns the txn command.
 func Command(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{Use: "txn", Short: "List, describe and abort transactions"}
-	c := &client{command.NewClient(g, cmd)}
+	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.list(), c.describe(), c.findHanging(), c.abort())
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/console/series"
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
 )
 
 const (
@@ -19,12 +19,12 @@ const (
 )
 
 // backfill returns the sample that a monitor would hold if it had been running, so that charts are not empty at first.
-func (s sampler) backfill(ctx context.Context, details kadm.TopicDetails, current []topicops.Offsets, now time.Time) *Topics {
-	var past [][]topicops.Offsets // the newest first
+func (s sampler) backfill(ctx context.Context, details kadm.TopicDetails, current []client.Offsets, now time.Time) *Topics {
+	var past [][]client.Offsets // the newest first
 	for ago := backfillStep; ago <= series.Window && time.Since(now) < backfillBudget; ago += backfillStep {
 		then := s.offsetsAt(ctx, current, now.Add(-ago))
 		past = append(past, then)
-		if !slices.ContainsFunc(then, func(o topicops.Offsets) bool { return *o.End > *o.Start }) {
+		if !slices.ContainsFunc(then, func(o client.Offsets) bool { return *o.End > *o.Start }) {
 			break
 		}
 	}
@@ -37,8 +37,8 @@ func (s sampler) backfill(ctx context.Context, details kadm.TopicDetails, curren
 
 // includeNew adds topics that have just appeared to the previous sample, so that their first records count as written.
 // They cannot be assumed to have been empty: an old topic appears when an ACL is granted.
-func (s sampler) includeNew(ctx context.Context, details kadm.TopicDetails, current []topicops.Offsets, previous *Topics) *Topics {
-	added := slices.DeleteFunc(slices.Clone(current), func(o topicops.Offsets) bool { return previous.byName[o.Topic] != nil })
+func (s sampler) includeNew(ctx context.Context, details kadm.TopicDetails, current []client.Offsets, previous *Topics) *Topics {
+	added := slices.DeleteFunc(slices.Clone(current), func(o client.Offsets) bool { return previous.byName[o.Topic] != nil })
 	if len(added) == 0 {
 		return previous
 	}
@@ -49,7 +49,7 @@ func (s sampler) includeNew(ctx context.Context, details kadm.TopicDetails, curr
 }
 
 // offsetsAt returns the partitions with their end offsets at an earlier time, judging by record timestamps.
-func (s sampler) offsetsAt(ctx context.Context, current []topicops.Offsets, at time.Time) (then []topicops.Offsets) {
+func (s sampler) offsetsAt(ctx context.Context, current []client.Offsets, at time.Time) (then []client.Offsets) {
 	var topics kadm.TopicsSet
 	for _, o := range current {
 		if o.Records != nil && *o.Records > 0 {

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -85,7 +85,7 @@ func (s sampler) findBroker(ctx context.Context, preferred *kgo.Broker) (_ *kgo.
 			return b, mayDescribe, nil
 		}
 	}
-	return nil, false, fmt.Errorf("no node responds: %w; check that the nodes are running", ops.Cause(err))
+	return nil, false, fmt.Errorf("no node responds: %w; check that the nodes are running", client.Cause(err))
 }
 
 func (s sampler) moves(ctx context.Context, brokers []*kgo.Broker) []health.Move {
@@ -124,7 +124,7 @@ func withLoad(nodes []health.Node, balance *clusterv1.BalanceStatus) []Node {
 func newJob(balance *clusterv1.BalanceStatus, previous *Job) *Job {
 	job := &Job{Title: "Rebalancing", Remaining: balance.GetAll(), Total: balance.GetAll().GetPartitions()}
 	if draining := health.Draining(balance); len(draining) > 0 {
-		job.Title = "Draining node " + ops.IDs(draining)
+		job.Title = "Draining node " + client.IDs(draining)
 	} else if !balance.GetRebalancing() {
 		return nil
 	}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/console/series"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
 )
 
 // Groups is a sample of the groups that the user may describe.
@@ -87,11 +87,11 @@ func (g *Group) Stalled() bool {
 
 func (s sampler) groups(ctx context.Context, previous *Groups) (*Groups, error) {
 	all := &Groups{}
-	client := groups.Client{Kafka: s.kafka, Admin: s.admin, AllowPartial: func(err error, what string) error {
+	cl := groups.Client{Kafka: s.kafka, Admin: s.admin, AllowPartial: func(err error, what string) error {
 		all.Incomplete = all.Incomplete || err != nil
-		return ops.AllowPartial(err, what)
+		return client.AllowPartial(err, what)
 	}}
-	listed, err := client.List(ctx, groups.Filter{})
+	listed, err := cl.List(ctx, groups.Filter{})
 	if err != nil {
 		return nil, err
 	}
@@ -99,11 +99,11 @@ func (s sampler) groups(ctx context.Context, previous *Groups) (*Groups, error) 
 	for i, g := range listed {
 		names[i] = g.Name
 	}
-	described, err := client.Describe(ctx, names...)
+	described, err := cl.Describe(ctx, names...)
 	if err == nil {
-		err = client.AddLag(ctx, described)
+		err = cl.AddLag(ctx, described)
 	}
-	if err != nil && !ops.Denied(err) { // the permission to describe the cluster suffices only to list groups
+	if err != nil && !client.Denied(err) { // the permission to describe the cluster suffices only to list groups
 		return nil, err
 	}
 	rows, now, total := make(map[string]*Group, len(listed)), time.Now(), 0.0

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
@@ -41,11 +41,11 @@ func TestReadersWaitOnlyAfterAnInvalidation(t *testing.T) {
 func TestThroughputSurvivesOutagesAndRecreation(t *testing.T) {
 	details, sample := kadm.TopicDetails{"orders": {Topic: "orders", Partitions: kadm.PartitionDetails{0: {}}}}, &Topics{}
 	for i, step := range []struct{ end, written int64 }{{1000, 0}, {1010, 10}, {-1, 10}, {1030, 30}, {0, 30}, {5, 35}} {
-		o := topicops.Offsets{Topic: "orders"}
+		o := client.Offsets{Topic: "orders"}
 		if step.end >= 0 {
 			o.End, o.Records = &step.end, &step.end
 		}
-		sample = summarize(details, []topicops.Offsets{o}, sample, time.Unix(int64(i), 0))
+		sample = summarize(details, []client.Offsets{o}, sample, time.Unix(int64(i), 0))
 		if got := sample.Total.Written.Last(); got != float64(step.written) {
 			t.Errorf("at end offset %d: %v records written, want %d", step.end, got, step.written)
 		}

@@ -8,9 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/console/series"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
 )
 
 // Topics is a sample of the topics that the user may describe.
@@ -63,16 +62,16 @@ func (s sampler) topics(ctx context.Context, previous *Topics) (*Topics, error) 
 }
 
 // offsets returns the offsets and sizes of all partitions, as far as they are known.
-func (s sampler) offsets(ctx context.Context, details kadm.TopicDetails) ([]topicops.Offsets, error) {
+func (s sampler) offsets(ctx context.Context, details kadm.TopicDetails) ([]client.Offsets, error) {
 	allowed, err := mayDescribeCluster(ctx, s.kafka)
 	if err != nil || len(details) == 0 {
 		return nil, err
 	}
-	client := topicops.Client{Admin: s.admin, AllowPartial: ops.IgnoreFailures, SkipSizes: !allowed}
-	return client.Offsets(ctx, details, details.Names(), nil, -1)
+	cl := client.Topics{Admin: s.admin, AllowPartial: client.IgnoreFailures, SkipSizes: !allowed}
+	return cl.Offsets(ctx, details, details.Names(), nil, -1)
 }
 
-func summarize(details kadm.TopicDetails, offsets []topicops.Offsets, previous *Topics, now time.Time) *Topics {
+func summarize(details kadm.TopicDetails, offsets []client.Offsets, previous *Topics, now time.Time) *Topics {
 	rows := make(map[string]*Topic, len(details))
 	for name, d := range details {
 		rows[name] = newTopic(d, previous.Find(name))
@@ -122,7 +121,7 @@ func newTopic(d kadm.TopicDetail, previous *Topic) *Topic {
 }
 
 // add includes a partition, and returns the number of records written to it since the previous sample.
-func (t *Topic) add(o topicops.Offsets) (written int64) {
+func (t *Topic) add(o client.Offsets) (written int64) {
 	if o.Size != nil {
 		t.addSize(*o.Size)
 	}

@@ -18,8 +18,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/serde"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/serde"
 )
 
 //go:embed templates static
@@ -46,7 +46,7 @@ func New(base string) (*View, error) {
 		"static": func(name string) string { return v.URL("/static/"+name, "v", version) },
 		"list":   func(items ...any) []any { return items },
 		"count":  numeric(count), "short": numeric(short), "bytes": numeric(size), "seconds": numeric(Seconds),
-		"plural": plural, "trend": trend, "unit": unit, "ids": ops.IDs, "word": word, "tone": tone, "sentence": sentence,
+		"plural": plural, "trend": trend, "unit": unit, "ids": client.IDs, "word": word, "tone": tone, "sentence": sentence,
 		"sub":   func(a, b int64) int64 { return a - b },
 		"chart": newChart, "sparkline": sparkline, "line": line, "document": newDocument, "detect": serde.Detect, "isLong": isLong,
 	}).ParseFS(files, "templates/*.html")

@@ -12,10 +12,10 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
-	"github.com/chronik-stream/chronik/internal/ops"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -80,7 +80,7 @@ func (s *Service) probeAll(ctx context.Context, img *metadata.Image, mirror stri
 			nodes = append(nodes, b.ID)
 		}
 	}
-	req := &adminv1.ProbeSourceRequest{Mirror: mirror, TimeoutMs: ops.MillisLeft(ctx)}
+	req := &adminv1.ProbeSourceRequest{Mirror: mirror, TimeoutMs: client.MillisLeft(ctx)}
 	results := make([]*adminv1.ProbeSourceResponse, len(nodes))
 	var all sync.WaitGroup
 	for i, node := range nodes {
@@ -105,7 +105,7 @@ func agreedSource(mirror string, nodes []int32, results []*adminv1.ProbeSourceRe
 	}
 	if len(failed) > 0 {
 		slices.Sort(failed)
-		return "", invalidf("node %s cannot read the source of mirror %s: %s", ops.IDs(failed), mirror, cause)
+		return "", invalidf("node %s cannot read the source of mirror %s: %s", client.IDs(failed), mirror, cause)
 	}
 	id := results[0].GetClusterId()
 	for i, r := range results {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -75,7 +75,7 @@ func topicProblems(t *adminv1.MirroredTopic, state clusterv1.MirrorState, now in
 }
 
 func describeLag(p *adminv1.MirroredPartition) string {
-	records, span := ops.Plural(p.GetLagRecords(), "record"), time.Duration(p.GetLagMs()/1000)*time.Second
+	records, span := client.Plural(p.GetLagRecords(), "record"), time.Duration(p.GetLagMs()/1000)*time.Second
 	switch {
 	case p.GetLagRecords() < 0 && p.GetLagMs() < 0:
 		return "(lag unknown)"

@@ -12,12 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -85,11 +84,11 @@ func (s *Service) checkCompaction(ctx context.Context, client *source.Client, im
 	return nil
 }
 
-func requestCutovers(ctx context.Context, client *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {
+func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {
 	describe := &adminv1.DescribeCutoversRequest{SourceClusterId: ownID}
-	resp, err := envelope.Call(ctx, client, &adminv1.Request{Operation: &adminv1.Request_DescribeCutovers{DescribeCutovers: describe}})
+	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_DescribeCutovers{DescribeCutovers: describe}})
 	switch {
-	case errors.Is(err, envelope.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) || ops.Unserved(err):
+	case errors.Is(err, client.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) || client.Unserved(err):
 		return nil, invalidf("the source of mirror %s is not a Chronik cluster with mirroring enabled, so it has no cutover to reverse", name)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return nil, invalidf("the source of mirror %s denies access to its cutover points; grant DESCRIBE on that cluster to the mirror's user", name)
@@ -161,7 +160,7 @@ func requestedCutovers(other *adminv1.DescribeCutoversResponse, names []string) 
 	}
 	if len(missing) > 0 {
 		return nil, metadata.Errorf(metadata.CodeResourceNotFound, "cluster %s has not mirrored %s from this cluster",
-			other.GetClusterId(), ops.Some(slices.Sorted(maps.Keys(missing))))
+			other.GetClusterId(), client.Some(slices.Sorted(maps.Keys(missing))))
 	}
 	return topics, nil
 }

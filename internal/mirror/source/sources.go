@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/config/properties"
+	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 )
 

@@ -30,12 +30,12 @@ var outside = []struct {
 	{"go.etcd.io/bbolt", []string{"internal/raftstore"}},
 	{"google.golang.org/grpc", []string{"proto/", "internal/mirror/service", "internal/mirror/mirrorrpc", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/coordinator/txnrpc", "internal/coordinator/sharerpc", "internal/registry/rpc", "internal/rpc/exchange"}},
 	{"google.golang.org/grpc/", []string{"proto/", "internal/mirror/service", "internal/backup", "internal/replication/repair", "internal/rpc", "internal/raftrpc", "internal/cluster", "internal/rpc/exchange"}},
-	{"google.golang.org/protobuf/", []string{"proto/", "internal/controller", "internal/mirror/", "internal/backup/point", "internal/ops/serde", "internal/schema/protobuf", "internal/broker/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/mirror/", "internal/wire", "internal/listener", "internal/replication/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/mirror/", "internal/cli/", "internal/ops", "internal/ops/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/", "internal/config/properties"}},
+	{"google.golang.org/protobuf/", []string{"proto/", "internal/controller", "internal/mirror/", "internal/backup/point", "internal/client/serde", "internal/schema/protobuf", "internal/broker/telemetry", "internal/wire", "internal/replication", "internal/metadata", "internal/controller/loop", "internal/cluster", "internal/rpc/exchange"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/mirror/", "internal/wire", "internal/listener", "internal/replication/peeroffsets", "internal/broker", "internal/coordinator/group", "internal/coordinator/group/consumer", "internal/coordinator/txn", "internal/cli/", "internal/client", "internal/client/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/client", "internal/client/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/client", "internal/client/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/mirror/", "internal/cli/", "internal/client", "internal/client/", "internal/console", "internal/console/"}},
+	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/", "internal/client/properties"}},
 	{"github.com/jhump/", []string{"internal/schema/protobuf"}},
 	{"github.com/dlclark/", []string{"internal/schema/jsonschema"}},
 	{"github.com/santhosh-tekuri/", nil}, // its initialization delays every start, so only tests use it
@@ -44,7 +44,7 @@ var outside = []struct {
 	{"github.com/Azure/", []string{"internal/objectstore/azure"}},
 	{module + "internal/objectstore/s3", []string{"cmd/"}},
 	{module + "internal/objectstore/azure", []string{"cmd/"}},
-	{"golang.org/x/oauth2", []string{"internal/config/properties"}},
+	{"golang.org/x/oauth2", []string{"internal/client/properties"}},
 	{"github.com/HdrHistogram/", []string{"internal/cli/bench"}},
 	{"github.com/spf13/", []string{"internal/cli", "internal/cli/", "cmd/"}},
 	{"go.yaml.in/yaml/", []string{"internal/config", "internal/cli/command"}},
@@ -67,7 +67,7 @@ var osFiles = []string{
 
 // osAllowed may call them: vfs itself, the command line and the configuration, which read what a person names.
 var osAllowed = []string{
-	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/config/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
+	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/client/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
 	"internal/testutil/mutanttest", "internal/cli/mangen", "chroniktest",
 }
 

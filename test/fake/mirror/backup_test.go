@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -84,7 +84,7 @@ func TestBackupsAfterAFailback(t *testing.T) {
 			}
 			return nil
 		})
-		_, err := envelope.Call(src.Ctx, src.Kafka, &adminv1.Request{Operation: &adminv1.Request_ReverseMirror{
+		_, err := client.Call(src.Ctx, src.Kafka, &adminv1.Request{Operation: &adminv1.Request_ReverseMirror{
 			ReverseMirror: &adminv1.ReverseMirrorRequest{Mirror: &clusterv1.Mirror{Name: mirrorName}, Accept: true},
 		}})
 		testcluster.Must(t, err)
@@ -112,7 +112,7 @@ func TestBackupsAfterAFailback(t *testing.T) {
 func (c *cluster) backUp() {
 	c.T.Helper()
 	wait.For(c.T, "a restore point", func() error {
-		_, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
+		_, err := client.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
 			CreateBackup: &adminv1.CreateBackupRequest{TimeoutMs: 1500},
 		}})
 		return err
@@ -121,7 +121,7 @@ func (c *cluster) backUp() {
 
 func (c *cluster) restoreTopic(topic, as string) {
 	c.T.Helper()
-	_, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{
+	_, err := client.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{
 		RestoreTopic: &adminv1.RestoreTopicRequest{Topic: topic, NewName: as},
 	}})
 	c.Must(err)

@@ -19,7 +19,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
@@ -237,7 +237,7 @@ func TestSourceFilesAreReloaded(t *testing.T) {
 func (s *secured) awaitReloadWarning(present bool) {
 	s.dst.T.Helper()
 	wait.For(s.dst.T, "the node's problems", func() error {
-		resp, err := envelope.Call(s.dst.Ctx, s.dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_ListProblems{
+		resp, err := client.Call(s.dst.Ctx, s.dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_ListProblems{
 			ListProblems: &adminv1.ListProblemsRequest{},
 		}})
 		if err != nil || strings.Contains(resp.String(), "cannot reload the source of mirror") != present {

@@ -3,8 +3,8 @@ package mirror_test
 import (
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -16,7 +16,7 @@ func everything() *clusterv1.Mirror {
 
 // tryCreate requests a mirror, as "mirror create" does.
 func (c *cluster) tryCreate(m *clusterv1.Mirror) error {
-	_, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateMirror{
+	_, err := client.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateMirror{
 		CreateMirror: &adminv1.CreateMirrorRequest{Mirror: m, ProducersRestarted: true},
 	}})
 	return err
@@ -31,7 +31,7 @@ func (c *cluster) mirrorAll() {
 // change pauses, resumes, promotes or fails over some topics, or the whole mirror. It does not wait for a cutover.
 func (c *cluster) change(action clusterv1.ChangeMirror_Action, topics ...string) {
 	c.T.Helper()
-	_, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_ChangeMirror{
+	_, err := client.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_ChangeMirror{
 		ChangeMirror: &adminv1.ChangeMirrorRequest{Mirror: mirrorName, Action: action, Topics: topics},
 	}})
 	c.Must(err)
@@ -45,7 +45,7 @@ func (c *cluster) describe() *adminv1.MirrorDescription {
 
 func (c *cluster) describeAll() []*adminv1.MirrorDescription {
 	c.T.Helper()
-	resp, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_DescribeMirrors{
+	resp, err := client.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_DescribeMirrors{
 		DescribeMirrors: &adminv1.DescribeMirrorsRequest{},
 	}})
 	c.Must(err)

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -217,7 +217,7 @@ func TestFailbackTruncatesEveryReplicaFirst(t *testing.T) {
 		late := a.Nodes[2]
 		late.Kill()
 		wait.For(t, "the failback", func() error {
-			_, err := envelope.Call(a.Ctx, a.Kafka, &adminv1.Request{Operation: &adminv1.Request_ReverseMirror{
+			_, err := client.Call(a.Ctx, a.Kafka, &adminv1.Request{Operation: &adminv1.Request_ReverseMirror{
 				ReverseMirror: &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true},
 			}})
 			return err

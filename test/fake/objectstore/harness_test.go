@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -127,7 +127,7 @@ func (c *cluster) createTiered(name string, replicas int16) (keys []string) {
 func (c *cluster) backUp() (point *adminv1.RestorePoint) {
 	c.T.Helper()
 	wait.For(c.T, "a restore point", func() error {
-		resp, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
+		resp, err := client.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
 			CreateBackup: &adminv1.CreateBackupRequest{TimeoutMs: 1500},
 		}})
 		point = resp.GetCreateBackup().GetPoint()
@@ -219,7 +219,7 @@ func (c *cluster) begin(id string) *kgo.Client {
 
 // problems returns what a node reports as unhealthy, including warnings.
 func (c *cluster) problems(node int32) string {
-	resp, err := envelope.Call(c.Ctx, c.Kafka.Broker(int(node)), &adminv1.Request{Operation: &adminv1.Request_ListProblems{
+	resp, err := client.Call(c.Ctx, c.Kafka.Broker(int(node)), &adminv1.Request{Operation: &adminv1.Request_ListProblems{
 		ListProblems: &adminv1.ListProblemsRequest{},
 	}})
 	return fmt.Sprint(resp.GetListProblems(), err)

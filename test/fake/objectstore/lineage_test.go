@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/ops/backups"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"

@@ -13,10 +13,10 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -76,12 +76,12 @@ func (w *writer) nextPoint(partial bool) (p metadata.BackupPoint) {
 }
 
 func (w *writer) backupStatus() *adminv1.BackupStatusResponse {
-	resp, _ := envelope.Call(w.Ctx, w.Kafka, &adminv1.Request{Operation: &adminv1.Request_BackupStatus{BackupStatus: &adminv1.BackupStatusRequest{}}})
+	resp, _ := client.Call(w.Ctx, w.Kafka, &adminv1.Request{Operation: &adminv1.Request_BackupStatus{BackupStatus: &adminv1.BackupStatusRequest{}}})
 	return resp.GetBackupStatus()
 }
 
 func (w *writer) deletePoint(id int64) error {
-	_, err := envelope.Call(w.Ctx, w.Kafka, &adminv1.Request{Operation: &adminv1.Request_DeleteBackup{DeleteBackup: &adminv1.DeleteBackupRequest{Id: id}}})
+	_, err := client.Call(w.Ctx, w.Kafka, &adminv1.Request{Operation: &adminv1.Request_DeleteBackup{DeleteBackup: &adminv1.DeleteBackupRequest{Id: id}}})
 	return err
 }
 
@@ -498,7 +498,7 @@ func startOnANearlyFullDisk(t *testing.T) (w *writer, topics []string) {
 func TestAManualBackupProgressesOnANearlyFullDiskAndAfterACrash(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		w, topics := startOnANearlyFullDisk(t)
-		_, _ = envelope.Call(w.Ctx, w.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{ // it times out
+		_, _ = client.Call(w.Ctx, w.Kafka, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{ // it times out
 			CreateBackup: &adminv1.CreateBackupRequest{TimeoutMs: 1500},
 		}})
 		w.AwaitImage("progress without a point", func(img *metadata.Image) bool { return img.Backup().Nonce != 0 })

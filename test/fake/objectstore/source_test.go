@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -25,7 +25,7 @@ func numbered(n int) (values []string) {
 // restoredFrom returns what 'backup status' reports about the restore of the cluster.
 func (c *cluster) restoredFrom() *adminv1.ClusterRestore {
 	c.T.Helper()
-	resp, err := envelope.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_BackupStatus{BackupStatus: &adminv1.BackupStatusRequest{}}})
+	resp, err := client.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_BackupStatus{BackupStatus: &adminv1.BackupStatusRequest{}}})
 	c.Must(err)
 	return resp.GetBackupStatus().GetRestoredFrom()
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/client/health"
 	raftcluster "github.com/chronik-stream/chronik/internal/cluster"
-	"github.com/chronik-stream/chronik/internal/ops/health"
 )
 
 func TestARevertedClusterResumesAfterAdoption(t *testing.T) {

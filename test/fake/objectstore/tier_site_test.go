@@ -12,12 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/health"
-	"github.com/chronik-stream/chronik/internal/ops/topicops"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -106,9 +105,9 @@ func (s *site) produce(segments int) {
 	}
 }
 
-func (s *site) usage() topicops.TierUsage {
-	detail, _ := ops.DescribeTopic(s.Ctx, s.Kafka, topic)
-	usage, _ := topicops.Tier(s.Ctx, s.Kafka, detail)
+func (s *site) usage() client.TierUsage {
+	detail, _ := client.DescribeTopic(s.Ctx, s.Kafka, topic)
+	usage, _ := client.DescribeTier(s.Ctx, s.Kafka, detail)
 	return usage[0]
 }
 

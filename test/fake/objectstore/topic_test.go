@@ -16,11 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -31,7 +31,7 @@ import (
 type restoreRequest = adminv1.RestoreTopicRequest
 
 func (c *cluster) tryRestore(k *kgo.Client, req *restoreRequest) (*adminv1.RestoreTopicResponse, error) {
-	resp, err := envelope.Call(c.Ctx, k, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{RestoreTopic: req}})
+	resp, err := client.Call(c.Ctx, k, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{RestoreTopic: req}})
 	return resp.GetRestoreTopic(), err
 }
 
@@ -54,7 +54,7 @@ func (c *cluster) restoreTopic(req *restoreRequest) *adminv1.RestoreTopicRespons
 }
 
 func (c *cluster) describeRestores(to kmsg.Requestor) ([]*adminv1.TopicRestore, error) {
-	resp, err := envelope.Call(c.Ctx, to, &adminv1.Request{Operation: &adminv1.Request_DescribeRestores{
+	resp, err := client.Call(c.Ctx, to, &adminv1.Request{Operation: &adminv1.Request_DescribeRestores{
 		DescribeRestores: &adminv1.DescribeRestoresRequest{},
 	}})
 	return resp.GetDescribeRestores().GetTopics(), err

@@ -61,7 +61,7 @@ func (p *plan) restartClones() {
 		for _, name := range p.w.DataTopics() {
 			req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
 		}
-		k := p.c.Client(client, kgo.SeedBrokers(n.Addr()))
+		k := p.c.Client(clientHost, kgo.SeedBrokers(n.Addr()))
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		_, _ = k.SeedBrokers()[0].Request(ctx, req)
 		cancel()

@@ -19,7 +19,7 @@ func TestWritingToANewTopicAtOnce(t *testing.T) {
 	scenario(t, 3, func(t *testing.T, c *testcluster.Cluster) {
 		ctx, cancel := withTimeout(5 * time.Minute)
 		defer cancel()
-		k := c.Client(client, kgo.ProducerLinger(0))
+		k := c.Client(clientHost, kgo.ProducerLinger(0))
 		defer k.Close()
 		admin := kadm.NewClient(k)
 		var topics []string

@@ -28,7 +28,7 @@ func cutOneLink(t *testing.T, c *testcluster.Cluster, seed uint64, events *timel
 	rng := rand.New(rand.NewPCG(seed, 0x11c))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	k := c.Client(client, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	k := c.Client(clientHost, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	defer k.Close()
 	admin := kadm.NewClient(k)
 	if _, err := admin.CreateTopic(ctx, int32(len(c.Nodes)), 3, nil, topic); err != nil {

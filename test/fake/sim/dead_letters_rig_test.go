@@ -50,7 +50,7 @@ func withJobQueue(t *testing.T, nodes int, test func(q *jobQueue)) {
 		awaitAll(t, c, "formation")
 		ctx, cancel := withTimeout(3 * time.Minute)
 		defer cancel()
-		q := &jobQueue{t, ctx, c, c.Client(client)}
+		q := &jobQueue{t, ctx, c, c.Client(clientHost)}
 		defer q.k.Close()
 		q.create(jobs, []int32{1, 2, 3}[:nodes])
 		q.setGroup("share.auto.offset.reset", "earliest")
@@ -112,7 +112,7 @@ func (q *jobQueue) produce(values ...string) {
 // acknowledge joins the group, acknowledges a number of deliveries, and leaves.
 func (q *jobQueue) acknowledge(deliveries int, status kgo.AckStatus) {
 	q.t.Helper()
-	k := q.c.Client(client, kgo.ShareGroup(jobs), kgo.ConsumeTopics(jobs), kgo.FetchMaxWait(100*time.Millisecond),
+	k := q.c.Client(clientHost, kgo.ShareGroup(jobs), kgo.ConsumeTopics(jobs), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
 				q.t.Errorf("acknowledgement: %v", err)
@@ -131,7 +131,7 @@ func (q *jobQueue) acknowledge(deliveries int, status kgo.AckStatus) {
 // letters waits for the dead letters of the first n offsets, and returns them by source offset.
 func (q *jobQueue) letters(topic string, n int) map[int]*kgo.Record {
 	q.t.Helper()
-	k := q.c.Client(client, kgo.ConsumeTopics(topic))
+	k := q.c.Client(clientHost, kgo.ConsumeTopics(topic))
 	defer k.Close()
 	letters := map[int]*kgo.Record{}
 	for len(letters) < n {
@@ -197,7 +197,7 @@ func (q *jobQueue) awaitStart(want int) {
 	q.t.Helper()
 	q.await(fmt.Sprint([]int{want}), func() (any, error) {
 		req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: jobs}}}
-		k := q.c.Client(client) // for this request, kgo keeps a cached coordinator that it cannot dial
+		k := q.c.Client(clientHost) // for this request, kgo keeps a cached coordinator that it cannot dial
 		defer k.Close()
 		resp, err := req.RequestWith(q.ctx, k)
 		if err != nil {

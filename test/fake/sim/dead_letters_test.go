@@ -157,7 +157,7 @@ func TestDeletingATopicRemovesItsShareState(t *testing.T) {
 		time.Sleep(5 * time.Second) // past the sweep that follows the coordinator's start
 		_, err := kadm.NewClient(q.k).DeleteTopic(q.ctx, jobs)
 		q.must(err)
-		k := q.c.Client(client, kgo.ConsumeTopics(metadata.ShareGroupStateTopic))
+		k := q.c.Client(clientHost, kgo.ConsumeTopics(metadata.ShareGroupStateTopic))
 		defer k.Close()
 		for !slices.ContainsFunc(k.PollFetches(q.ctx).Records(), func(r *kgo.Record) bool { return r.Value == nil }) {
 			q.must(q.ctx.Err())

@@ -45,7 +45,7 @@ type deletedKeys struct {
 
 func startDeletedKeys(t *testing.T, c *testcluster.Cluster) *deletedKeys {
 	ctx, cancel := context.WithCancel(t.Context())
-	k := c.Client(client, kgo.DefaultProduceTopic(deletedKeysTopic), kgo.ProducerLinger(0))
+	k := c.Client(clientHost, kgo.DefaultProduceTopic(deletedKeysTopic), kgo.ProducerLinger(0))
 	configs := map[string]*string{
 		"cleanup.policy": new("compact"), "delete.retention.ms": new("100"), "segment.ms": new("500"), "min.cleanable.dirty.ratio": new("0"),
 	}

@@ -156,7 +156,7 @@ func reboots(want int) effect {
 
 // connectAll connects to every node from every other host. It reports whether all links have their usual latency.
 func connectAll(t *testing.T, c *testcluster.Cluster) (conns []net.Conn, fast bool) {
-	hosts := []string{client}
+	hosts := []string{clientHost}
 	for _, n := range c.Nodes {
 		hosts = append(hosts, n.Name)
 	}

@@ -58,7 +58,7 @@ type replicaState struct {
 }
 
 func newAsker(c *testcluster.Cluster, seed uint64) *asker {
-	return &asker{c: c, k: c.Client(client), rng: rand.New(rand.NewPCG(seed, 3)), topics: map[metadata.ID]string{}, judged: map[string]int{}}
+	return &asker{c: c, k: c.Client(clientHost), rng: rand.New(rand.NewPCG(seed, 3)), topics: map[metadata.ID]string{}, judged: map[string]int{}}
 }
 
 func (a *asker) close() {

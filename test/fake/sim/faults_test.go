@@ -17,8 +17,8 @@ import (
 	"github.com/chronik-stream/chronik/test/harness/history"
 )
 
-// client is the host of all clients.
-const client = "client"
+// clientHost is the host of all clients.
+const clientHost = "client"
 
 // event is one fault or repair.
 type event struct {
@@ -226,7 +226,7 @@ func (p *plan) isolate(a *testcluster.Node) event {
 
 // link draws a direction between a and another node, or the clients.
 func (p *plan) link(a *testcluster.Node) (from, to string) {
-	others := []string{client}
+	others := []string{clientHost}
 	for _, n := range p.c.Nodes {
 		if n != a {
 			others = append(others, n.Name, n.Name)

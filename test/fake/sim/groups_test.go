@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/test/harness/history"
 )
@@ -65,7 +65,7 @@ func withFleet(t *testing.T, test func(*fleet)) {
 		defer c.Close()
 		c.Start()
 		awaitAll(t, c, "formation")
-		f := &fleet{t: t, c: c, k: c.Client(client, kgo.RecordPartitioner(kgo.ManualPartitioner())), stop: map[int]func(){}}
+		f := &fleet{t: t, c: c, k: c.Client(clientHost, kgo.RecordPartitioner(kgo.ManualPartitioner())), stop: map[int]func(){}}
 		defer f.k.Close()
 		if _, err := kadm.NewClient(f.k).CreateTopic(t.Context(), fleetPartitions, 3, nil, fleetName); err != nil {
 			t.Fatal(err)
@@ -111,7 +111,7 @@ func (f *fleet) run(i int, protocol string) {
 }
 
 func (f *fleet) consume(ctx context.Context, opts []kgo.Opt) {
-	k := f.c.Client(client, append(opts, kgo.BlockRebalanceOnPoll())...)
+	k := f.c.Client(clientHost, append(opts, kgo.BlockRebalanceOnPoll())...)
 	defer k.CloseAllowingRebalance()
 	for ; ctx.Err() == nil; k.AllowRebalance() {
 		if records := f.process(k.PollFetches(ctx)); len(records) > 0 && k.CommitRecords(f.t.Context(), records...) == nil {
@@ -121,7 +121,7 @@ func (f *fleet) consume(ctx context.Context, opts []kgo.Opt) {
 }
 
 func (f *fleet) transact(ctx context.Context, opts []kgo.Opt) {
-	template := f.c.Client(client)
+	template := f.c.Client(clientHost)
 	defer template.Close()
 	session, err := kgo.NewGroupTransactSession(append(template.Opts(), opts...)...)
 	if err != nil {
@@ -190,7 +190,7 @@ func (f *fleet) load(what string, done func() bool) {
 
 func (f *fleet) describe() groups.Description {
 	f.t.Helper()
-	list, err := groups.Client{Kafka: f.k, Admin: kadm.NewClient(f.k), AllowPartial: ops.AllowPartial}.Describe(f.t.Context(), fleetName)
+	list, err := groups.Client{Kafka: f.k, Admin: kadm.NewClient(f.k), AllowPartial: client.AllowPartial}.Describe(f.t.Context(), fleetName)
 	if err != nil || list[0].Err != nil && !errors.Is(list[0].Err, kerr.GroupIDNotFound) {
 		f.t.Fatalf("describe: %+v, %v", list, err)
 	}

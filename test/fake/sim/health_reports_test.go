@@ -32,7 +32,7 @@ func TestClusterStatusCollectsEveryReport(t *testing.T) {
 				ctx, cancel := withTimeout(time.Hour)
 				defer cancel()
 				seed := kgo.SeedBrokers(c.Node(1).Addr())
-				q := &jobQueue{t, ctx, c, c.Client(client, seed)}
+				q := &jobQueue{t, ctx, c, c.Client(clientHost, seed)}
 				defer q.k.Close()
 				q.grow()
 				q.awaitHealthy()
@@ -45,7 +45,7 @@ func TestClusterStatusCollectsEveryReport(t *testing.T) {
 				c.Node(tc.node).Disk().SetUsage(100<<30, 2<<30)
 
 				wait.For(t, "the node's report", func() error {
-					q.k = c.Client(client, seed) // like a command, it has not discovered the brokers yet
+					q.k = c.Client(clientHost, seed) // like a command, it has not discovered the brokers yet
 					defer q.k.Close()
 					status, err := q.status()
 					if err != nil {

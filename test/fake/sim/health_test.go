@@ -15,12 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/objectstore"
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
-	"github.com/chronik-stream/chronik/internal/ops/health"
-	"github.com/chronik-stream/chronik/internal/ops/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -76,7 +76,7 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		return q.c.Node(1)
 	},
 	problem.Transactions: func(q *jobQueue) *testcluster.Node {
-		k := q.c.Client(client, kgo.TransactionalID("till"), kgo.TransactionTimeout(10*time.Second))
+		k := q.c.Client(clientHost, kgo.TransactionalID("till"), kgo.TransactionTimeout(10*time.Second))
 		defer k.Close()
 		q.must(k.BeginTransaction())
 		q.must(k.ProduceSync(q.ctx, &kgo.Record{Topic: jobs}).FirstErr())
@@ -90,7 +90,7 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		n.Properties = map[string]string{"remote.storage.url": "file:///not-mounted"}
 		n.Start()
 		q.must(q.c.AwaitReady(q.ctx))
-		admin := kadm.NewClient(q.c.Client(client))
+		admin := kadm.NewClient(q.c.Client(clientHost))
 		defer admin.Close()
 		_, err := admin.CreateTopic(q.ctx, 1, 1, map[string]*string{"remote.storage.enable": new("true")}, "history")
 		q.must(err)
@@ -104,7 +104,7 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		n.Start()
 		q.must(q.c.AwaitReady(q.ctx))
 		wait.For(q.t, "a restore point", func() error {
-			_, err := envelope.Call(q.ctx, q.k, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
+			_, err := client.Call(q.ctx, q.k, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{
 				CreateBackup: &adminv1.CreateBackupRequest{TimeoutMs: 1500},
 			}})
 			return err
@@ -115,7 +115,7 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 				q.must(store.Delete(q.ctx, info.Key))
 			}
 		}
-		_, err := envelope.Call(q.ctx, q.k, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{
+		_, err := client.Call(q.ctx, q.k, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{
 			RestoreTopic: &adminv1.RestoreTopicRequest{Topic: jobs, NewName: "restored"},
 		}})
 		q.must(err)
@@ -155,7 +155,7 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		defer source.Close()
 		source.Start()
 		q.must(source.AwaitReady(q.ctx))
-		admin := kadm.NewClient(source.Client(client))
+		admin := kadm.NewClient(source.Client(clientHost))
 		defer admin.Close()
 		_, err := admin.CreateTopic(q.ctx, 1, 1, nil, "orders")
 		q.must(err)
@@ -210,7 +210,7 @@ func checkHealthFault(t *testing.T, kind problem.Kind) {
 	c.Node(1).Start()
 	ctx, cancel := withTimeout(time.Hour)
 	defer cancel()
-	q := &jobQueue{t, ctx, c, c.Client(client, kgo.SeedBrokers(c.Node(1).Addr()))}
+	q := &jobQueue{t, ctx, c, c.Client(clientHost, kgo.SeedBrokers(c.Node(1).Addr()))}
 	defer q.k.Close()
 	q.awaitHealthy()
 	q.create(jobs, []int32{1})
@@ -248,7 +248,7 @@ func (q *jobQueue) grow() {
 }
 
 func (q *jobQueue) status() (*health.Status, error) {
-	return health.CheckOver(q.ctx, q.c.Net.Host(client), q.k, q.k.SeedBrokers(), time.Second)
+	return health.CheckOver(q.ctx, q.c.Net.Host(clientHost), q.k, q.k.SeedBrokers(), time.Second)
 }
 
 func (q *jobQueue) awaitHealthy() {
@@ -262,7 +262,7 @@ func (q *jobQueue) awaitHealthy() {
 }
 
 func (q *jobQueue) probe(n *testcluster.Node, endpoint string) (report adminhttp.Report, err error) {
-	web := &http.Client{Transport: &http.Transport{DialContext: q.c.Net.Host(client).DialContext, DisableKeepAlives: true}}
+	web := &http.Client{Transport: &http.Transport{DialContext: q.c.Net.Host(clientHost).DialContext, DisableKeepAlives: true}}
 	resp, err := web.Get("http://" + n.Name + ":9644/" + endpoint + "?format=json")
 	if err != nil {
 		return report, err

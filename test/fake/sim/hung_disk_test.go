@@ -144,7 +144,7 @@ func TestHungDiskAtAStart(t *testing.T) {
 // wantProbes checks the answers of /livez and /readyz.
 func wantProbes(t *testing.T, n *testcluster.Node, c *testcluster.Cluster, want string) {
 	t.Helper()
-	k := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: c.Net.Host(client).DialContext}}
+	k := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: c.Net.Host(clientHost).DialContext}}
 	for _, path := range []string{"livez", "readyz"} {
 		r, err := k.Get("http://" + net.JoinHostPort(n.Name, "9644") + "/" + path)
 		if err != nil {

@@ -109,7 +109,7 @@ func TestLagWhereClientsLogIn(t *testing.T) {
 		awaitAll(t, c, "the start")
 		ctx, cancel := withTimeout(time.Minute)
 		defer cancel()
-		k := c.Client(client, kgo.SASL(plain.Auth{User: "ada", Pass: "secret"}.AsMechanism()))
+		k := c.Client(clientHost, kgo.SASL(plain.Auth{User: "ada", Pass: "secret"}.AsMechanism()))
 		defer k.Close()
 		admin := kadm.NewClient(k)
 		if _, err := admin.CreateTopic(ctx, 3, 1, nil, "spread"); err != nil {

@@ -159,7 +159,7 @@ func newSite(t *testing.T, name string, beside *testcluster.Cluster, rng *rand.R
 func (s *site) mirrors(source *site) { s.source, s.faults.remote = source, source.Cluster }
 
 func (s *site) forDrill() cutover.Site {
-	return cutover.Site{Name: s.name, Client: func(opts ...kgo.Opt) *kgo.Client { return s.Client(client, opts...) }}
+	return cutover.Site{Name: s.name, Client: func(opts ...kgo.Opt) *kgo.Client { return s.Client(clientHost, opts...) }}
 }
 
 // look checks the invariants. It also gives each new process the source's file, which a crash may have lost.

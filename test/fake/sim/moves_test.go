@@ -28,7 +28,7 @@ type mover struct {
 }
 
 func newMover(c *testcluster.Cluster, w *history.Workload) *mover {
-	m := &mover{c: c, w: w, k: c.Client(client)}
+	m := &mover{c: c, w: w, k: c.Client(clientHost)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }

@@ -30,7 +30,7 @@ func TestOffsetsDoNotGoBackWhenTheCoordinatorIsCutOff(t *testing.T) {
 				if addrs != nil {
 					opts = append(opts, kgo.SeedBrokers(addrs...))
 				}
-				return c.Client(client, opts...)
+				return c.Client(clientHost, opts...)
 			},
 		}
 		load := startLoad(w)

@@ -32,7 +32,7 @@ func (p *plan) pauseCoordinator(a *testcluster.Node) event {
 		time.AfterFunc(d, func() { p.c.Net.Between(host, other, vnet.Up) })
 	}
 	return event{fmt.Sprintf("pause %s, a coordinator of %s, for %v; it hears its peers %v later", host, name, paused, deaf), func() {
-		hold(client, paused)
+		hold(clientHost, paused)
 		for _, n := range p.c.Nodes {
 			if n != a {
 				hold(n.Name, paused+deaf)

@@ -58,7 +58,7 @@ func TestQueueAfterALostTail(t *testing.T) {
 func TestShareLocksSurviveAFollowerMove(t *testing.T) {
 	testcluster.SkipShort(t)
 	withJobQueue(t, 3, func(q *jobQueue) {
-		k := q.c.Client(client, kgo.ShareGroup(jobs), kgo.ConsumeTopics(jobs), kgo.FetchMaxWait(100*time.Millisecond),
+		k := q.c.Client(clientHost, kgo.ShareGroup(jobs), kgo.ConsumeTopics(jobs), kgo.FetchMaxWait(100*time.Millisecond),
 			kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 				if err := results.Error(); err != nil {
 					q.t.Errorf("acknowledgement: %v", err)

@@ -38,7 +38,7 @@ func setQuota(ctx context.Context, t *testing.T, c *testcluster.Cluster, admin *
 // there are new tokens. The quota survives a restart of all nodes.
 func TestQuotaOfMutations(t *testing.T) {
 	scenario(t, 3, func(t *testing.T, c *testcluster.Cluster) {
-		k := c.Client(client, kgo.ClientID("ops"))
+		k := c.Client(clientHost, kgo.ClientID("ops"))
 		defer k.Close()
 		ctx, cancel := withTimeout(10 * time.Minute)
 		defer cancel()
@@ -48,7 +48,7 @@ func TestQuotaOfMutations(t *testing.T) {
 		c.Start()
 		awaitAll(t, c, "the second start")
 		create := func(n *testcluster.Node, topic string, partitions int32) error {
-			one := c.Client(client, kgo.ClientID("ops"), kgo.SeedBrokers(n.Addr()))
+			one := c.Client(clientHost, kgo.ClientID("ops"), kgo.SeedBrokers(n.Addr()))
 			defer one.Close()
 			_, err := kadm.NewClient(one).CreateTopic(ctx, partitions, 1, nil, topic)
 			return err
@@ -65,7 +65,7 @@ func TestQuotaOfMutations(t *testing.T) {
 		if err := create(c.Nodes[1], "later", 1); err != nil {
 			t.Errorf("when the quota allows it again: %v", err)
 		}
-		others := c.Client(client)
+		others := c.Client(clientHost)
 		defer others.Close()
 		if _, err := kadm.NewClient(others).CreateTopic(ctx, 50, 1, nil, "free"); err != nil {
 			t.Errorf("a client without a quota: %v", err)
@@ -76,7 +76,7 @@ func TestQuotaOfMutations(t *testing.T) {
 // Each broker throttles a client to its quota, and every record arrives.
 func TestQuotaOfBytes(t *testing.T) {
 	scenario(t, 2, func(t *testing.T, c *testcluster.Cluster) {
-		k := c.Client(client, kgo.ClientID("slow"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(10_000), kgo.ConsumeTopics("t"))
+		k := c.Client(clientHost, kgo.ClientID("slow"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(10_000), kgo.ConsumeTopics("t"))
 		defer k.Close()
 		ctx, cancel := withTimeout(10 * time.Minute)
 		defer cancel()
@@ -145,7 +145,7 @@ func TestQuotaOfConnections(t *testing.T) {
 		if n, _ := served("crowd", 10); n != 1+int(time.Since(began)/time.Second) {
 			t.Errorf("%d connections in %s at one a second", n, time.Since(began))
 		}
-		if n, _ := served(client, 100); n != 100 {
+		if n, _ := served(clientHost, 100); n != 100 {
 			t.Errorf("%d of 100 connections of another address are answered", n)
 		}
 	})

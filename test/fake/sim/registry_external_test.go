@@ -15,7 +15,7 @@ import (
 // The topic appears after the registry's first use, on another node than its leader, and then grows.
 func TestTheRegistryAvoidsTheIDsOfAnExternalOne(t *testing.T) {
 	withRegistryNodes(t, 3, func(r registryNodes) {
-		ctx, n, k := r.t.Context(), r.Nodes[0], r.Client(client)
+		ctx, n, k := r.t.Context(), r.Nodes[0], r.Client(clientHost)
 		defer k.Close()
 		r.want(n, registerFixed("own", "1"), `"id":1,`)
 		r.recover()

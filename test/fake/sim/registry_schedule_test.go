@@ -13,7 +13,7 @@ var registryOnly = os.Getenv("TEST_LOAD") == "registry"
 
 // registryOf locates the schema registry of a cluster whose nodes listen on history.RegistryListener.
 func registryOf(c *testcluster.Cluster) *history.Registry {
-	r := &history.Registry{Pace: 800 * time.Millisecond, Dial: c.Net.Host(client).DialContext}
+	r := &history.Registry{Pace: 800 * time.Millisecond, Dial: c.Net.Host(clientHost).DialContext}
 	for _, n := range c.Nodes {
 		r.Hosts = append(r.Hosts, n.Name)
 	}

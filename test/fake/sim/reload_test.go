@@ -46,7 +46,7 @@ func withReloading(t *testing.T, more map[string]string, test func(*testing.T, *
 		r.replace(keyStore, "node", "old.example")
 		r.c.Start()
 		awaitAll(t, r.c, "the start")
-		r.admin = kadm.NewClient(r.c.Client(client))
+		r.admin = kadm.NewClient(r.c.Client(clientHost))
 		defer r.admin.Close()
 		test(t, r)
 	})
@@ -78,7 +78,7 @@ func (r *reloading) set(property, value string) error {
 func (r *reloading) serves(ends time.Time) {
 	r.t.Helper()
 	n := r.c.Nodes[0]
-	conn, err := r.c.Net.Host(client).DialContext(r.t.Context(), "tcp", n.Name+":9093")
+	conn, err := r.c.Net.Host(clientHost).DialContext(r.t.Context(), "tcp", n.Name+":9093")
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ func withTieredCluster(t *testing.T, nodes int, test func(q *coldTopic)) {
 		awaitAll(t, c, "formation")
 		ctx, cancel := withTimeout(3 * time.Minute)
 		defer cancel()
-		k := c.Client(client, kgo.ProducerBatchCompression(kgo.NoCompression()))
+		k := c.Client(clientHost, kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer k.Close()
 		test(&coldTopic{jobQueue: &jobQueue{t, ctx, c, k}, store: store})
 	})

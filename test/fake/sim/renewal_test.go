@@ -42,7 +42,7 @@ func TestRenewalsUnderLoad(t *testing.T) {
 		var dials atomic.Int32
 		var failed atomic.Value
 		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-			conn, err := c.Net.Host(client).DialContext(ctx, "tcp", address)
+			conn, err := c.Net.Host(clientHost).DialContext(ctx, "tcp", address)
 			if err != nil {
 				return nil, err
 			}
@@ -54,7 +54,7 @@ func TestRenewalsUnderLoad(t *testing.T) {
 			dials.Add(1)
 			return secure, nil
 		}
-		producer := c.Client(client, kgo.Dialer(dial), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"), kgo.RecordRetries(0))
+		producer := c.Client(clientHost, kgo.Dialer(dial), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"), kgo.RecordRetries(0))
 		defer producer.Close()
 		produce := func() {
 			t.Helper()

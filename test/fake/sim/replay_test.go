@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/messages"
-	"github.com/chronik-stream/chronik/internal/ops/replay"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/replay"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
@@ -51,7 +51,7 @@ func (f replayNode) produce(client *kgo.Client, partition int32, values ...strin
 
 func (f replayNode) plan(from, to string) (replay.Replay, replay.Progress) {
 	reader := orPanic(messages.NewReader(f.T.Context(), f.Kafka, from, false))
-	ranges, _, err := reader.Ranges(f.T.Context(), nil, ops.OffsetSpec{Kind: ops.AtStart}, ops.OffsetSpec{Kind: ops.AtEnd})
+	ranges, _, err := reader.Ranges(f.T.Context(), nil, client.OffsetSpec{Kind: client.AtStart}, client.OffsetSpec{Kind: client.AtEnd})
 	f.Must(err)
 	route := orPanic(replay.NewRoute(f.T.Context(), f.Kafka, from, to, ""))
 	return replay.Replay{Query: messages.Query{Reader: reader}, Route: route, Timeout: 10 * time.Second}, replay.Progress{Rest: ranges}

@@ -92,7 +92,7 @@ func (d *restoreDrill) restore(t *testing.T, w *history.Workload, events *timeli
 	awaitAll(t, c, "the start of the restore")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	s, err := w.CheckRestored(ctx, func(_ []string, opts ...kgo.Opt) *kgo.Client { return c.Client(client, opts...) }, d.backup.Time())
+	s, err := w.CheckRestored(ctx, func(_ []string, opts ...kgo.Opt) *kgo.Client { return c.Client(clientHost, opts...) }, d.backup.Time())
 	events.add(fmt.Sprintf("restored on %d nodes: %v", nodes, s))
 	if err != nil {
 		t.Errorf("read the restored cluster: %v", err)

@@ -200,7 +200,7 @@ func (w *revocation) ask(n *testcluster.Node, change func(context.Context, *kadm
 }
 
 func (w *revocation) client(n *testcluster.Node, m sasl.Mechanism) *kgo.Client {
-	return w.c.Client(client, kgo.SeedBrokers(n.Addr()), kgo.SASL(m), kgo.RequestRetries(0))
+	return w.c.Client(clientHost, kgo.SeedBrokers(n.Addr()), kgo.SASL(m), kgo.RequestRetries(0))
 }
 
 // allowed asks a node for a topic as alice, on the connection that she has there, if it is still open.

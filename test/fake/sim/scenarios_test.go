@@ -49,7 +49,7 @@ func produce(k *kgo.Client, topic string, p int32, value string) error {
 
 // clientWithoutRetries makes a client that does not retry, so that a test sees the broker's first answer.
 func clientWithoutRetries(c *testcluster.Cluster) *kgo.Client {
-	return c.Client(client, kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	return c.Client(clientHost, kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 }
 
 // A log whose flush has failed refuses writes until the node is restarted, even if the disk works
@@ -96,7 +96,7 @@ func TestFailedLogUntilRestart(t *testing.T) {
 // readAll returns the values of a partition up to its end.
 func readAll(ctx context.Context, t *testing.T, c *testcluster.Cluster, topic string, p int32) (values []string) {
 	t.Helper()
-	k := c.Client(client, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().AtStart()}}))
+	k := c.Client(clientHost, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().AtStart()}}))
 	defer k.Close()
 	ends, err := kadm.NewClient(k).ListEndOffsets(ctx, topic)
 	if err != nil {
@@ -125,7 +125,7 @@ func TestNoTopicWithoutMajority(t *testing.T) {
 		}
 		for name, cut := range cuts {
 			cut()
-			k := c.Client(client, kgo.SeedBrokers(c.Nodes[0].Addr()))
+			k := c.Client(clientHost, kgo.SeedBrokers(c.Nodes[0].Addr()))
 			ctx, cancel := withTimeout(8 * time.Second)
 			// The client may know other nodes, but this request goes only to node 1.
 			err := createAt(ctx, k, c.Nodes[0].ID, name)
@@ -209,7 +209,7 @@ func TestTrap20_NoAnswerBeforeTheMetadataIsKnown(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			scenario(t, nodes, func(t *testing.T, c *testcluster.Cluster) {
 				away := c.Nodes[nodes-1]
-				k := c.Client(client)
+				k := c.Client(clientHost)
 				defer k.Close()
 				ctx, cancel := withTimeout(time.Minute)
 				defer cancel()
@@ -231,7 +231,7 @@ func TestTrap20_NoAnswerBeforeTheMetadataIsKnown(t *testing.T) {
 				away.Start()
 				answers := 0
 				for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-					first := c.Client(client, kgo.SeedBrokers(away.Addr()), kgo.RequestRetries(0))
+					first := c.Client(clientHost, kgo.SeedBrokers(away.Addr()), kgo.RequestRetries(0))
 					resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, first)
 					first.Close()
 					if err != nil {

@@ -311,7 +311,7 @@ func clientsOf(c *testcluster.Cluster) func([]string, ...kgo.Opt) *kgo.Client {
 		if addrs != nil {
 			opts = append([]kgo.Opt{kgo.SeedBrokers(addrs...)}, opts...)
 		}
-		return c.Client(client, opts...)
+		return c.Client(clientHost, opts...)
 	}
 }
 

@@ -44,7 +44,7 @@ func withValidation(t *testing.T, properties map[string]string, test func(v vali
 		awaitAll(t, c, "formation")
 		ctx, cancel := withTimeout(5 * time.Minute)
 		defer cancel()
-		k := c.Client(client, kgo.DefaultProduceTopic(validated))
+		k := c.Client(clientHost, kgo.DefaultProduceTopic(validated))
 		defer k.Close()
 		test(validatedCluster{&jobQueue{t, ctx, c, k}})
 	})
@@ -57,7 +57,7 @@ func (v validatedCluster) request(method, path, body string) (id int32) {
 		ctx, cancel := context.WithTimeout(v.ctx, 5*time.Second)
 		req, _ := http.NewRequestWithContext(ctx, method, v.c.Nodes[i%2].RegistryURL()+path, strings.NewReader(body))
 		req.Header.Set("Content-Type", "application/json")
-		resp, err := v.c.HTTPClient(client).Do(req)
+		resp, err := v.c.HTTPClient(clientHost).Do(req)
 		var reply struct{ ID int32 }
 		if err == nil {
 			_ = json.NewDecoder(resp.Body).Decode(&reply) // a deletion returns no object
@@ -90,7 +90,7 @@ func (v validatedCluster) registryLeader() *testcluster.Node {
 
 func (v validatedCluster) want(want error, value []byte) {
 	v.t.Helper()
-	k := v.c.Client(client, kgo.DisableIdempotentWrite(), kgo.RecordRetries(3))
+	k := v.c.Client(clientHost, kgo.DisableIdempotentWrite(), kgo.RecordRetries(3))
 	defer k.Close()
 	if err := k.ProduceSync(v.ctx, &kgo.Record{Topic: validated, Value: value}).FirstErr(); !errors.Is(err, want) {
 		v.t.Fatalf("%q: got %v, want %v", value, err, want)
@@ -122,7 +122,7 @@ func TestNoInvalidRecordIsStored(t *testing.T) {
 
 		end := &kgo.Record{Key: []byte("valid")} // a null value
 		v.must(v.k.ProduceSync(v.ctx, end).FirstErr())
-		k := v.c.Client(client, kgo.ConsumeTopics(validated), kgo.WithDecompressor(bubbleDecompressor{})) // also reads aborted records
+		k := v.c.Client(clientHost, kgo.ConsumeTopics(validated), kgo.WithDecompressor(bubbleDecompressor{})) // also reads aborted records
 		defer k.Close()
 		kinds := map[string]bool{}
 		for next := int64(0); next <= end.Offset && v.ctx.Err() == nil; {
@@ -163,7 +163,7 @@ func (v validatedCluster) produceMixed(loading context.Context, name string, cod
 	}
 	padding := strings.Repeat(" ", 500) // kgo compresses only if that saves space
 	for round := 0; loading.Err() == nil || round < 4; round++ {
-		k := v.c.Client(client, opts...)
+		k := v.c.Client(clientHost, opts...)
 		if transactional && k.BeginTransaction() != nil {
 			k.Close()
 			continue

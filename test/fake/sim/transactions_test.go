@@ -39,7 +39,7 @@ func TestEveryReplicaDescribesOpenTransactions(t *testing.T) {
 		defer c.Close()
 		c.Start()
 		awaitAll(t, c, "formation")
-		k := c.Client(client, kgo.TransactionalID("till"))
+		k := c.Client(clientHost, kgo.TransactionalID("till"))
 		defer k.Close()
 		_, err := kadm.NewClient(k).CreateTopic(t.Context(), 1, 3, nil, "payments")
 		if err := errors.Join(err, k.BeginTransaction(), k.ProduceSync(t.Context(), &kgo.Record{Topic: "payments"}).FirstErr()); err != nil {

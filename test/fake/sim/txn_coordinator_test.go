@@ -39,7 +39,7 @@ func withLedger(t *testing.T, replicas int16, test func(l *ledger), opts ...kgo.
 		awaitAll(t, c, "formation")
 		ctx, cancel := withTimeout(2 * time.Minute)
 		defer cancel()
-		l := &ledger{t, ctx, c, c.Client(client, append(opts, kgo.TransactionalID(ledgerName), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)}
+		l := &ledger{t, ctx, c, c.Client(clientHost, append(opts, kgo.TransactionalID(ledgerName), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)}
 		defer l.k.Close()
 		_, err := kadm.NewClient(l.k).CreateTopic(ctx, 3, replicas, nil, ledgerName)
 		l.must(err)
@@ -73,7 +73,7 @@ func (l *ledger) end(commit kgo.TransactionEndTry) {
 // wantCommitted checks the first records that a read_committed consumer gets from each partition.
 func (l *ledger) wantCommitted(want ...string) {
 	l.t.Helper()
-	k := l.c.Client(client, kgo.ConsumeTopics(ledgerName), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	k := l.c.Client(clientHost, kgo.ConsumeTopics(ledgerName), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer k.Close()
 	got := make([][]string, 3)
 	for l.ctx.Err() == nil && slices.ContainsFunc(got, func(values []string) bool { return len(values) < len(want) }) {

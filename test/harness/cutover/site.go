@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
+	"github.com/chronik-stream/chronik/internal/client"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -97,7 +97,7 @@ type mirror struct{ source, target *Site }
 
 // describe returns the state of every partition. A stopped topic is a violation, because no fault loses records.
 func (m mirror) describe(ctx context.Context) (map[partition]*clusterv1.MirrorPartition, error) {
-	resp, err := envelope.Call(ctx, m.target.k, &adminv1.Request{Operation: &adminv1.Request_DescribeMirrors{
+	resp, err := client.Call(ctx, m.target.k, &adminv1.Request{Operation: &adminv1.Request_DescribeMirrors{
 		DescribeMirrors: &adminv1.DescribeMirrorsRequest{Mirror: m.source.Name},
 	}})
 	if err != nil {
@@ -127,7 +127,7 @@ func (m mirror) reach(ctx context.Context, phase clusterv1.MirrorPhase, req *adm
 	err := until(ctx, func(ctx context.Context) (err error) {
 		var rejection error // it may be that of a retry whose first attempt has succeeded
 		if !accepted {
-			_, rejection = envelope.Call(ctx, m.target.k, req)
+			_, rejection = client.Call(ctx, m.target.k, req)
 			accepted = rejection == nil
 		}
 		if states, err = m.describe(ctx); err != nil {

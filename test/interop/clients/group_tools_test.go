@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
@@ -151,7 +151,7 @@ func TestCommandsOnStreamsGroups(t *testing.T) {
 	heartbeat := func() {
 		resp, err := req.RequestWith(patient(t), g.client.Kafka.SeedBrokers()[0])
 		if err == nil {
-			err = ops.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+			err = client.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			t.Fatal(err)

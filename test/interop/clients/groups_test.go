@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/test/harness/kafka"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
@@ -195,7 +195,7 @@ func newGroupFixture(t *testing.T, nodes int) *groupFixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(k.Close)
-	return &groupFixture{Cluster: cl, t: t, client: groups.Client{Kafka: k, Admin: kadm.NewClient(k), AllowPartial: ops.AllowPartial}}
+	return &groupFixture{Cluster: cl, t: t, client: groups.Client{Kafka: k, Admin: kadm.NewClient(k), AllowPartial: client.AllowPartial}}
 }
 
 func (g *groupFixture) spec(protocol, instance string) memberSpec {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops/serde"
-	"github.com/chronik-stream/chronik/internal/ops/subjects"
+	"github.com/chronik-stream/chronik/internal/client/serde"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
 // serialized is the output of python/serialized.py.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/ops/envelope"
+	"github.com/chronik-stream/chronik/internal/client"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
@@ -26,11 +26,11 @@ func TestStreamsOnARestoredCluster(t *testing.T) {
 	t.Parallel()
 	store := "file://" + t.TempDir()
 	r := newRun(t, application{"streams", streams}, "-o", "remote.storage.url="+store)
-	client := newClient(t, r.cluster)
+	cl := newClient(t, r.cluster)
 	backUp := func() {
 		r.await("a restore point is written", func(ctx context.Context) error {
 			create := &adminv1.Request_CreateBackup{CreateBackup: &adminv1.CreateBackupRequest{TimeoutMs: 5000}}
-			_, err := envelope.Call(ctx, client, &adminv1.Request{Operation: create})
+			_, err := client.Call(ctx, cl, &adminv1.Request{Operation: create})
 			return err
 		})
 	}

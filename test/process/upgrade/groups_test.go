@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/ops"
-	"github.com/chronik-stream/chronik/internal/ops/groups"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/test/harness/history"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
@@ -73,7 +73,7 @@ func (r *rolling) awaitGroup(groupType string, members int) groups.Description {
 	r.t.Helper()
 	k := r.client(nil)
 	defer k.Close()
-	c := groups.Client{Kafka: k, Admin: r.adm, AllowPartial: ops.AllowPartial}
+	c := groups.Client{Kafka: k, Admin: r.adm, AllowPartial: client.AllowPartial}
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		list, err := c.Describe(r.ctx, probes)
 		if err == nil && c.AddLag(r.ctx, list) == nil {

@@ -1,0 +1,69 @@
+package groups
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/client"
+)
+
+// Condition is a relation between a group's position and a log that the lag alone would misrepresent.
+type Condition string
+
+const (
+	// PastEnd means that the committed offset exceeds the log end offset. The lag is then unknown.
+	PastEnd Condition = "past-end"
+	// BeforeStart means that the lag includes deleted offsets.
+	BeforeStart Condition = "before-start"
+	// OpenTransaction means that the group has reached the last stable offset, and has waited there for a while.
+	OpenTransaction Condition = "open-transaction"
+	// NoRecords means that the lag has only transaction markers, aborted records and compacted offsets.
+	NoRecords Condition = "no-records"
+)
+
+// NormalLagSeconds is the lag that the interval between automatic commits explains.
+const NormalLagSeconds = 10
+
+// Notes explains each of the given conditions that occurs, by its first partition.
+func (d *Description) Notes(conditions ...Condition) (notes []string) {
+	for _, condition := range conditions {
+		affected := slices.DeleteFunc(slices.Clone(d.Partitions), func(p Partition) bool { return p.Condition != condition })
+		switch n := len(affected); {
+		case n == 1:
+			notes = append(notes, affected[0].explain())
+		case n > 1:
+			notes = append(notes, fmt.Sprintf("%s (likewise in %s)", affected[0].explain(), client.Plural(n-1, "more partition")))
+		}
+	}
+	return notes
+}
+
+// explain describes the partition's condition with its remedy, or returns "".
+func (p Partition) explain() string {
+	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+	switch p.Condition {
+	case PastEnd:
+		return fmt.Sprintf("offset %d is past the end of %s, which is %d; the log was truncated or the commit is wrong; "+
+			"reset the offset, or the group may skip new records", *p.Committed, name, *p.End)
+	case BeforeStart:
+		return fmt.Sprintf("offsets %d to %d of %s were deleted before the group committed them; auto.offset.reset decides where it continues",
+			*p.Committed, *p.Start-1, name)
+	case OpenTransaction:
+		return fmt.Sprintf("an open transaction blocks read_committed consumers of %s; 'chronik-server txn list' shows it", name)
+	case NoRecords:
+		return fmt.Sprintf("the lag on %s consists of transaction markers, aborted records or compacted offsets", name)
+	}
+	return ""
+}
+
+// refine sets the conditions that depend on the lag in time and on the last stable offset.
+func (p *Partition) refine(stable int64) {
+	const marker = 1 // a commit of the last record's offset plus one lies before its transaction's marker
+	switch next := *p.End - *p.Lag; {
+	case p.Condition != "":
+	case *p.LagSeconds == 0:
+		p.Condition = NoRecords
+	case stable >= 0 && stable < *p.End && next <= stable && stable <= next+marker && *p.LagSeconds >= NormalLagSeconds:
+		p.Condition = OpenTransaction
+	}
+}

@@ -1,0 +1,167 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/client"
+)
+
+// Placement is where the replicas of a cluster are.
+type Placement struct {
+	Nodes  []Node
+	Closed []int32 // the nodes that are cordoned or draining
+	Topics kadm.TopicDetails
+	Moving map[string]map[int32]kmsg.ListPartitionReassignmentsResponseTopicPartition
+}
+
+// DescribePlacement requests the nodes from one of brokers, and the replicas and reassignments of all topics.
+func DescribePlacement(ctx context.Context, cl *kgo.Client, brokers []*kgo.Broker) (*Placement, error) {
+	m := &Placement{Moving: map[string]map[int32]kmsg.ListPartitionReassignmentsResponseTopicPartition{}}
+	var err error
+	if m.Nodes, m.Closed, err = Nodes(ctx, brokers); err != nil {
+		return nil, err
+	}
+	if m.Topics, err = kadm.NewClient(cl).ListTopicsWithInternal(ctx); err != nil {
+		return nil, err
+	}
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, cl) // without topics: of all
+	if err == nil {
+		err = client.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if client.Unserved(err) { // then nothing can be on its way
+		return m, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range resp.Topics {
+		m.Moving[t.Topic] = map[int32]kmsg.ListPartitionReassignmentsResponseTopicPartition{}
+		for _, p := range t.Partitions {
+			m.Moving[t.Topic][p.Partition] = p
+		}
+	}
+	return m, nil
+}
+
+// Down lists the nodes of a list that do not serve.
+func (m *Placement) Down(ids []int32) (list []int32) {
+	for _, id := range ids {
+		if !slices.ContainsFunc(m.Nodes, func(n Node) bool { return n.ID == id && !n.Fenced }) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// Move is a partition that is being reassigned.
+type Move struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Replicas  []int32 `json:"replicas"` // with those that are added and removed
+	ISR       []int32 `json:"isr"`
+	Adding    []int32 `json:"adding"`
+	Removing  []int32 `json:"removing"`
+	Copied    *int64  `json:"copied"` // bytes that the added replicas have; null: not known
+	Size      *int64  `json:"size"`   // bytes that they will have
+	WaitsFor  string  `json:"waitsFor"`
+}
+
+// Moves returns the progress of the given partitions that are being reassigned.
+func (m *Placement) Moves(ctx context.Context, adm *kadm.Client, partitions []kadm.PartitionDetail) []Move {
+	list := []Move{}
+	var set kadm.TopicsSet
+	for _, p := range partitions {
+		if moving, ok := m.Moving[p.Topic][p.Partition]; ok {
+			list = append(list, Move{
+				Topic: p.Topic, Partition: p.Partition, Replicas: client.NonNil(moving.Replicas), ISR: client.NonNil(p.ISR),
+				Adding: client.NonNil(moving.AddingReplicas), Removing: client.NonNil(moving.RemovingReplicas), WaitsFor: m.waitsFor(p, moving),
+			})
+			set.Add(p.Topic, p.Partition)
+		}
+	}
+	if len(list) == 0 {
+		return list
+	}
+	dirs, _ := adm.DescribeAllLogDirs(ctx, set) // what is not told is shown as a dash
+	for i := range list {
+		p := &list[i]
+		p.measure(m.Topics[p.Topic].Partitions[p.Partition].Leader, dirs)
+	}
+	return list
+}
+
+// waitsFor says what the end of a move waits for.
+func (m *Placement) waitsFor(p kadm.PartitionDetail, moving kmsg.ListPartitionReassignmentsResponseTopicPartition) string {
+	if p.Leader < 0 {
+		return "a leader: 'chronik-server cluster status' shows which node is down"
+	}
+	missing := client.Without(moving.AddingReplicas, p.ISR)
+	what := "copying to node"
+	if len(missing) == 0 { // replicas that stay may have fallen behind
+		missing = client.Without(client.Without(moving.Replicas, moving.RemovingReplicas), p.ISR)
+		what = "catching up on node"
+	}
+	down := m.Down(missing)
+	var reasons []string
+	if len(down) > 0 {
+		reasons = append(reasons, fmt.Sprintf("node %s, which is down", client.IDs(down)))
+	}
+	if up := client.Without(missing, down); len(up) > 0 {
+		reasons = append(reasons, fmt.Sprintf("%s %s", what, client.IDs(up)))
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// measure compares the logs of the added replicas with that of the leader.
+func (p *Move) measure(leader int32, dirs kadm.DescribedAllLogDirs) {
+	of, ok := dirs[leader].LookupPartition(p.Topic, p.Partition)
+	if !ok {
+		return
+	}
+	size, copied := of.Size*int64(len(p.Adding)), int64(0)
+	for _, b := range p.Adding {
+		log, _ := dirs[b].LookupPartition(p.Topic, p.Partition)
+		if slices.Contains(p.ISR, b) {
+			log.Size = of.Size
+		}
+		copied += min(log.Size, of.Size)
+	}
+	p.Copied, p.Size = &copied, &size
+}
+
+// Nodes lists the brokers by id, including those that are down. closed are those that are cordoned or draining.
+func Nodes(ctx context.Context, brokers []*kgo.Broker) (nodes []Node, closed []int32, err error) {
+	s := &Status{}
+	for _, b := range brokers {
+		if err = s.brokers(ctx, b); err == nil {
+			break
+		}
+	}
+	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	return s.Nodes, s.closed, err
+}
+
+// FailedLogs returns the partitions whose leader cannot use their log, by leader.
+func (m *Placement) FailedLogs(ctx context.Context, cl *kgo.Client, partitions []kadm.PartitionDetail, patience time.Duration) map[int32][]Leaderless {
+	s := &Status{Nodes: m.Nodes, led: map[int32][]kmsg.ListOffsetsRequestTopic{}}
+	for _, p := range partitions {
+		s.leads(p.Leader, p.Topic, p.Partition)
+	}
+	s.collectLogs(ctx, cl, patience)
+	byLeader := map[int32][]Leaderless{}
+	for _, p := range partitions {
+		if _, offline := slices.BinarySearch(s.Offline, fmt.Sprintf("%s-%d", p.Topic, p.Partition)); offline {
+			byLeader[p.Leader] = append(byLeader[p.Leader], Leaderless{Topic: p.Topic, Partition: p.Partition})
+		}
+	}
+	return byLeader
+}

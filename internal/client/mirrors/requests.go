@@ -1,0 +1,94 @@
+// Package mirrors creates, describes and cuts over mirrors, as a client.
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// timeout returns the timeout of a request, or 0 for the broker's default.
+func timeout(ctx context.Context) int32 {
+	if _, ok := ctx.Deadline(); !ok {
+		return 0
+	}
+	return client.MillisLeft(ctx)
+}
+
+// Create creates a mirror. It sets the request's timeout, unless it has one.
+func Create(ctx context.Context, cl kmsg.Requestor, req *adminv1.CreateMirrorRequest) (*adminv1.CreateMirrorResponse, error) {
+	req.TimeoutMs = cmp.Or(req.TimeoutMs, timeout(ctx))
+	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_CreateMirror{CreateMirror: req}})
+	return resp.GetCreateMirror(), err
+}
+
+// Alter replaces the selection and the rate limit of a mirror.
+func Alter(ctx context.Context, cl kmsg.Requestor, m *clusterv1.Mirror) error {
+	req := &adminv1.AlterMirrorRequest{Mirror: m, TimeoutMs: timeout(ctx)}
+	_, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_AlterMirror{AlterMirror: req}})
+	return err
+}
+
+// Delete deletes a mirror whose topics are all cut over.
+func Delete(ctx context.Context, cl kmsg.Requestor, name string) error {
+	req := &adminv1.DeleteMirrorRequest{Mirror: name, TimeoutMs: timeout(ctx)}
+	_, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_DeleteMirror{DeleteMirror: req}})
+	return err
+}
+
+// Change changes the state of some topics of a mirror, or of all. It does not wait for a cutover.
+func Change(ctx context.Context, cl kmsg.Requestor, name string, action clusterv1.ChangeMirror_Action, topics ...string) error {
+	req := &adminv1.ChangeMirrorRequest{Mirror: name, Action: action, Topics: topics, TimeoutMs: timeout(ctx)}
+	_, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_ChangeMirror{ChangeMirror: req}})
+	return err
+}
+
+// Describe returns the state of a mirror. The error is kerr.ResourceNotFound if it does not exist.
+func Describe(ctx context.Context, cl kmsg.Requestor, name string) (*adminv1.MirrorDescription, error) {
+	if name == "" {
+		return nil, client.Invalidf("the name of the mirror is empty")
+	}
+	list, err := health.DescribeMirrors(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	if len(list) != 1 {
+		return nil, errors.New("the broker's response does not describe the mirror")
+	}
+	return list[0], nil
+}
+
+// Reverse plans a failback, and starts it if the request accepts it. It sets the request's timeout.
+func Reverse(ctx context.Context, cl kmsg.Requestor, req *adminv1.ReverseMirrorRequest) (*adminv1.ReverseMirrorResponse, error) {
+	req.TimeoutMs = timeout(ctx)
+	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_ReverseMirror{ReverseMirror: req}})
+	return resp.GetReverseMirror(), err
+}
+
+// Resync deletes a stopped topic and copies it again. Without accept, it only checks that this is possible.
+func Resync(ctx context.Context, cl kmsg.Requestor, name, topic string, accept bool) error {
+	req := &adminv1.ResyncMirrorRequest{Mirror: name, Topic: topic, Accept: accept, TimeoutMs: timeout(ctx)}
+	_, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_ResyncMirror{ResyncMirror: req}})
+	return err
+}
+
+// Inspect reads the source's metadata through a broker. It sets the request's timeout.
+func Inspect(ctx context.Context, cl kmsg.Requestor, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error) {
+	req.TimeoutMs = timeout(ctx)
+	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_InspectSource{InspectSource: req}})
+	return resp.GetInspectSource(), err
+}
+
+// Read fetches the source's records through a broker. It sets the request's timeout.
+func Read(ctx context.Context, cl kmsg.Requestor, req *adminv1.ReadSourceRequest) (*adminv1.ReadSourceResponse, error) {
+	req.TimeoutMs = timeout(ctx)
+	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_ReadSource{ReadSource: req}})
+	return resp.GetReadSource(), err
+}

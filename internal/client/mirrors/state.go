@@ -1,0 +1,276 @@
+package mirrors
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// The states of a topic. Truncating and Opening are transitions of its partitions.
+const (
+	Truncating = "truncating"
+	Mirroring  = "mirroring"
+	Paused     = "paused"
+	Stopped    = "stopped"
+	Promoting  = "promoting"
+	Opening    = "opening"
+	Promoted   = "promoted"
+	FailedOver = "failed-over"
+)
+
+// Mirror is the state of a mirror, as the command line and the console show it.
+type Mirror struct {
+	health.Mirror
+	Settings             Settings   `json:"settings"`
+	Topics               []Topic    `json:"topics"`
+	MetadataCopied       *time.Time `json:"metadataCopied"` // when the last complete pass started; nil if unknown
+	Notes                []Note     `json:"notes"`
+	UnreachableNodes     []int32    `json:"unreachableNodes"`
+	HiddenReadOnlyTopics int32      `json:"hiddenReadOnlyTopics"`
+}
+
+// Settings select what a mirror copies.
+type Settings struct {
+	Topics            []string `json:"topics"`
+	ExcludeTopics     []string `json:"excludeTopics"`
+	Groups            []string `json:"groups"`
+	ExcludeGroups     []string `json:"excludeGroups"`
+	ACLs              bool     `json:"acls"`
+	Quotas            bool     `json:"quotas"`
+	MaxBytesPerSecond int64    `json:"maxBytesPerSecond"` // of each broker; 0: no limit
+}
+
+// Topic is a mirrored topic. After its cutover, the lag is the last known one.
+type Topic struct {
+	Name          string    `json:"name"`
+	State         string    `json:"state"`
+	Since         time.Time `json:"since"`
+	Reason        string    `json:"reason,omitempty"` // why it has stopped
+	SourceTopicID []byte    `json:"-"`                // empty if the source has no topic IDs
+	health.MirrorLag
+	AbortedTransactions int32       `json:"abortedTransactions"` // by a failover, counted in each partition
+	Partitions          []Partition `json:"partitions"`
+}
+
+// Partition is a partition of a mirrored topic.
+type Partition struct {
+	Partition int32  `json:"partition"`
+	Leader    int32  `json:"leader"`
+	Phase     string `json:"phase"`
+	Start     *int64 `json:"startOffset"`     // nil after the cutover, or if the leader does not respond
+	End       *int64 `json:"endOffset"`       // of the mirrored records
+	SourceEnd *int64 `json:"sourceEndOffset"` // the last known one
+	health.MirrorLag
+	Error               string        `json:"error,omitempty"` // why it makes no progress
+	AbortedTransactions int32         `json:"abortedTransactions"`
+	Aborted             []Transaction `json:"aborted"` // the first 100
+}
+
+// Transaction is a transaction that a failover has aborted.
+type Transaction struct {
+	ProducerID    int64 `json:"producerId"`
+	ProducerEpoch int32 `json:"producerEpoch"`
+	FirstOffset   int64 `json:"firstOffset"`
+}
+
+// Note is a finding of the metadata copy.
+type Note struct {
+	Kind    string `json:"kind"`
+	Topic   string `json:"topic,omitempty"`
+	Group   string `json:"group,omitempty"`
+	Message string `json:"message"`
+}
+
+// String returns the note without its kind.
+func (n Note) String() string {
+	var subject []string
+	if n.Topic != "" {
+		subject = append(subject, "topic "+n.Topic)
+	}
+	if n.Group != "" {
+		subject = append(subject, "group "+n.Group)
+	}
+	if len(subject) == 0 {
+		return n.Message
+	}
+	return strings.Join(subject, ", ") + ": " + n.Message
+}
+
+// StateName returns the name of a state in output and metrics.
+func StateName(s clusterv1.MirrorState) string { return enumName(s, "MIRROR_STATE_") }
+
+// KindName returns the name of a kind of note in output and metrics.
+func KindName(k mirrorv1.SyncStatus_Note_Kind) string { return enumName(k, "KIND_") }
+
+func enumName(value fmt.Stringer, prefix string) string {
+	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(value.String(), prefix)), "_", "-")
+}
+
+// SettingsOf converts the settings of a mirror.
+func SettingsOf(m *clusterv1.Mirror) Settings {
+	return Settings{
+		client.NonNil(m.GetTopics()), client.NonNil(m.GetExcludeTopics()), client.NonNil(m.GetGroups()), client.NonNil(m.GetExcludeGroups()),
+		m.GetAcls(), m.GetQuotas(), m.GetMaxBytesPerSecond(),
+	}
+}
+
+// Of converts a description.
+func Of(d *adminv1.MirrorDescription) Mirror {
+	m := Mirror{
+		Mirror: health.MirrorOf(d), Settings: SettingsOf(d.GetMirror()), Topics: []Topic{}, Notes: []Note{},
+		UnreachableNodes: client.NonNil(d.GetUnreachableNodes()), HiddenReadOnlyTopics: d.GetHiddenReadOnly(),
+	}
+	for _, t := range d.GetTopics() {
+		m.Topics = append(m.Topics, topicOf(d.GetMirror(), t))
+	}
+	if ms := d.GetSync().GetSyncedMs(); ms > 0 {
+		m.MetadataCopied = new(time.UnixMilli(ms).UTC())
+	}
+	for _, n := range d.GetSync().GetNotes() {
+		m.Notes = append(m.Notes, Note{KindName(n.GetKind()), n.GetTopic(), string(n.GetGroup()), string(n.GetMessage())})
+	}
+	return m
+}
+
+// StateOf returns the state of a topic, which is also paused while its mirror is.
+func StateOf(m *clusterv1.Mirror, t *adminv1.MirroredTopic) clusterv1.MirrorState {
+	state := t.GetOrigin().GetState()
+	if m.GetPaused() && (state == clusterv1.MirrorState_MIRROR_STATE_MIRRORING || state == clusterv1.MirrorState_MIRROR_STATE_PROMOTING) {
+		return clusterv1.MirrorState_MIRROR_STATE_PAUSED
+	}
+	return state
+}
+
+func topicOf(m *clusterv1.Mirror, t *adminv1.MirroredTopic) Topic {
+	origin := t.GetOrigin()
+	topic := Topic{
+		Name: t.GetName(), State: StateName(StateOf(m, t)), Since: time.UnixMilli(origin.GetSinceMs()).UTC(), Reason: origin.GetReason(),
+		SourceTopicID: origin.GetSourceTopicId(), MirrorLag: health.MirrorLagOf(t.GetPartitions()...),
+	}
+	for i, p := range t.GetPartitions() {
+		switch phase := p.GetState().GetPhase(); {
+		case phase == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING && topic.State == Mirroring:
+			topic.State = Truncating
+		case phase != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN && topic.Writable():
+			topic.State = Opening
+		}
+		topic.AbortedTransactions += p.GetState().GetAbortedCount()
+		topic.Partitions = append(topic.Partitions, partitionOf(int32(i), p))
+	}
+	return topic
+}
+
+func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
+	state, status := p.GetState(), p.GetStatus()
+	partition := Partition{
+		Partition: index, Leader: p.GetLeader(), Phase: enumName(state.GetPhase(), "MIRROR_PHASE_"), MirrorLag: health.MirrorLagOf(p),
+		Error: status.GetError(), AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{},
+	}
+	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= 0 {
+		partition.SourceEnd = new(progress.GetSourceEnd())
+	}
+	if status != nil {
+		partition.Start, partition.End = new(status.GetLogStart()), new(status.GetHighWatermark())
+		if status.GetSourceEnd() >= 0 {
+			partition.SourceEnd = new(status.GetSourceEnd())
+		}
+	}
+	switch open := state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_OPEN; {
+	case open && state.GetPoint() != nil:
+		partition.End = new(state.GetPoint().GetOffset())
+	case !open && p.GetLeader() < 0:
+		partition.Error = "no leader; check 'chronik-server cluster status'"
+	case len(state.GetUnconfirmed()) > 0 && partition.Error == "":
+		partition.Error = fmt.Sprintf("node %s has not confirmed the truncation", client.IDs(state.GetUnconfirmed()))
+	}
+	for _, a := range state.GetAborted() {
+		partition.Aborted = append(partition.Aborted, Transaction{a.GetProducerId(), a.GetProducerEpoch(), a.GetFirstOffset()})
+	}
+	return partition
+}
+
+// Writable reports whether the topic's cutover is complete.
+func (t Topic) Writable() bool { return t.State == Promoted || t.State == FailedOver }
+
+// Errors returns a line for each stopped topic, and for each cause that keeps partitions from making progress.
+func Errors(topics []Topic) (lines []string) {
+	affected := map[string][]string{}
+	for _, t := range topics {
+		if t.State == Stopped {
+			lines = append(lines, fmt.Sprintf("topic %s has stopped: %s", t.Name, t.Reason))
+			continue
+		}
+		for _, p := range t.Partitions {
+			if p.Error != "" && t.State != Paused {
+				affected[p.Error] = append(affected[p.Error], fmt.Sprintf("%s-%d", t.Name, p.Partition))
+			}
+		}
+	}
+	for _, cause := range slices.Sorted(maps.Keys(affected)) {
+		lines = append(lines, client.Some(affected[cause])+": "+cause)
+	}
+	return lines
+}
+
+// Healthy reports whether nothing is stopped, failing, in conflict or written to after its promotion.
+func (m Mirror) Healthy() bool {
+	return len(Errors(m.Topics)) == 0 && !slices.ContainsFunc(m.Notes, Note.Serious)
+}
+
+// Unmirrored returns a note for each selected topic of the source that has no copy.
+func (m Mirror) Unmirrored() (notes []Note) {
+	seen := map[string]bool{"": true, metadata.SchemaRegistryTopic: true} // "schema copy" copies that
+	for _, t := range m.Topics {
+		seen[t.Name] = true
+	}
+	for _, n := range m.Notes {
+		if !seen[n.Topic] {
+			seen[n.Topic], notes = true, append(notes, n)
+		}
+	}
+	return notes
+}
+
+// Serious reports whether records or metadata are missing from the copy because of the note's cause.
+func (n Note) Serious() bool {
+	return n.Is(mirrorv1.SyncStatus_Note_KIND_CONFLICT) || n.Is(mirrorv1.SyncStatus_Note_KIND_LATE_WRITES) || n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR)
+}
+
+// Is reports whether the note is of a kind.
+func (n Note) Is(kind mirrorv1.SyncStatus_Note_Kind) bool { return n.Kind == KindName(kind) }
+
+// Only restricts the topics and notes to the named topics, unless there are none. It fails for an unknown name.
+func (m Mirror) Only(names []string) (Mirror, error) {
+	if len(names) == 0 {
+		return m, nil
+	}
+	found := map[string]bool{}
+	for _, name := range names {
+		found[name] = false
+	}
+	m.Topics = slices.DeleteFunc(slices.Clone(m.Topics), func(t Topic) bool {
+		_, named := found[t.Name]
+		if named {
+			found[t.Name] = true
+		}
+		return !named
+	})
+	m.Notes = slices.DeleteFunc(slices.Clone(m.Notes), func(n Note) bool { return n.Topic != "" && !found[n.Topic] })
+	for _, name := range names {
+		if !found[name] {
+			return m, client.WithMessage(kerr.ResourceNotFound, fmt.Sprintf("mirror %s has no topic %q that you may describe", m.Name, name))
+		}
+	}
+	return m, nil
+}

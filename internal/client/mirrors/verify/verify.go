@@ -1,0 +1,296 @@
+// Package verify compares a mirror with its source, as a client of the mirroring cluster. It reads the copy as any
+// consumer does, and the source through the brokers.
+//
+// Both sides may change meanwhile. Whatever the copy merely lacks so far is a note and not a difference.
+package verify
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// Options control a verification.
+type Options struct {
+	// AllTopics means that the mirror has all its topics, so that a selected topic that it lacks is a difference.
+	AllTopics   bool
+	SkipRecords bool
+	Timeout     time.Duration // of each request
+	Progress    func(*Report) // called after each read
+}
+
+// Report is the result of a verification.
+type Report struct {
+	Topics      int       `json:"topics"`
+	Partitions  int       `json:"partitions"`
+	Groups      int       `json:"groups"`
+	Bytes       int64     `json:"bytes"`       // read from the source
+	Differences []Finding `json:"differences"` // of a partition's records, only the first
+	Notes       []Finding `json:"notes"`       // lag, and what was not compared
+}
+
+// Finding is a difference or a note.
+type Finding struct {
+	Topic     string `json:"topic,omitempty"`
+	Partition *int32 `json:"partition,omitempty"`
+	Group     string `json:"group,omitempty"`
+	Message   string `json:"message"`
+}
+
+// String returns the finding in one line.
+func (f Finding) String() string {
+	var subject []string
+	if f.Group != "" {
+		subject = append(subject, "group "+f.Group)
+	}
+	if f.Partition != nil {
+		subject = append(subject, fmt.Sprintf("%s-%d", f.Topic, *f.Partition))
+	} else if f.Topic != "" {
+		subject = append(subject, "topic "+f.Topic)
+	}
+	if len(subject) == 0 {
+		return f.Message
+	}
+	return strings.Join(subject, ", ") + ": " + f.Message
+}
+
+// DifferentTopics returns the sorted names of the topics with a difference.
+func (r *Report) DifferentTopics() (names []string) {
+	for _, f := range r.Differences {
+		names = append(names, f.Topic)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+type verifier struct {
+	Options
+	kafka   *kgo.Client
+	admin   *kadm.Client
+	fetcher mirrors.Fetcher
+	mirror  string
+	report  *Report
+	ends    map[string][]int64 // the copy's high watermarks, of the topics before their cutover
+}
+
+// Run compares the topics of m. An error means that the comparison is incomplete.
+func Run(ctx context.Context, cl *kgo.Client, m mirrors.Mirror, o Options) (*Report, error) {
+	v := &verifier{
+		Options: o, kafka: cl, admin: kadm.NewClient(cl), mirror: m.Name,
+		report: &Report{Differences: []Finding{}, Notes: []Finding{}}, ends: map[string][]int64{},
+	}
+	listing, err := v.inspect(ctx, &adminv1.InspectSourceRequest{})
+	if err != nil {
+		return nil, err
+	}
+	if o.AllTopics {
+		v.findMissingTopics(m, listing.GetTopics())
+	}
+	for _, t := range m.Topics {
+		if err := v.topic(ctx, t); err != nil {
+			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
+		}
+		v.report.Topics++
+	}
+	return v.report, v.groups(ctx, listing.GetGroups())
+}
+
+func (v *verifier) differ(f Finding, format string, args ...any) {
+	f.Message = fmt.Sprintf(format, args...)
+	v.report.Differences = append(v.report.Differences, f)
+}
+
+func (v *verifier) note(f Finding, format string, args ...any) {
+	f.Message = fmt.Sprintf(format, args...)
+	v.report.Notes = append(v.report.Notes, f)
+}
+
+func (v *verifier) inspect(ctx context.Context, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
+	defer cancel()
+	req.Mirror = v.mirror
+	return mirrors.Inspect(ctx, v.kafka, req)
+}
+
+func (v *verifier) findMissingTopics(m mirrors.Mirror, selected []*adminv1.InspectSourceResponse_Topic) {
+	mirrored := map[string]bool{}
+	for _, t := range m.Topics {
+		mirrored[t.Name] = true
+	}
+	for _, t := range selected {
+		if !mirrored[t.GetName()] {
+			v.differ(Finding{Topic: t.GetName()}, "selected at the source, but not mirrored")
+		}
+	}
+	if m.HiddenTopics > 0 {
+		v.note(Finding{}, "not compared: %s on which you lack DESCRIBE permission", client.Plural(m.HiddenTopics, "topic"))
+	}
+}
+
+// local is the metadata of a topic's copy.
+type local struct {
+	starts, ends map[int32]kadm.ListedOffset
+	configs      map[string]string
+}
+
+func (v *verifier) describeLocal(ctx context.Context, topic string) (local, error) {
+	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
+	defer cancel()
+	starts, err1 := v.admin.ListStartOffsets(ctx, topic)
+	ends, err2 := v.admin.ListEndOffsets(ctx, topic)
+	described, err := v.admin.DescribeTopicConfigs(ctx, topic)
+	l := local{starts[topic], ends[topic], map[string]string{}}
+	for _, r := range described {
+		err = cmp.Or(err, r.Err)
+		for _, c := range r.Configs {
+			l.configs[c.Key] = c.MaybeValue()
+		}
+	}
+	return l, cmp.Or(err1, err2, err, starts.Error(), ends.Error())
+}
+
+func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
+	about := Finding{Topic: t.Name}
+	if t.State == mirrors.Truncating || t.State == mirrors.Opening {
+		return fmt.Errorf("it is %s; try again when that has finished", t.State)
+	}
+	if t.State == mirrors.Stopped {
+		v.differ(about, "stopped: %s", t.Reason)
+	}
+	copied, err := v.describeLocal(ctx, t.Name) // first, so that the source is at least as far
+	if err != nil {
+		return err
+	}
+	inspected, err := v.inspect(ctx, &adminv1.InspectSourceRequest{Topics: []string{t.Name}})
+	if err != nil {
+		return err
+	}
+	if len(inspected.GetTopics()) != 1 || inspected.GetTopics()[0].GetTopic() == nil {
+		v.differ(about, "the source does not have it")
+		return nil
+	}
+	original := inspected.GetTopics()[0]
+	if id := original.GetTopic().GetSourceTopicId(); len(t.SourceTopicID) > 0 && !bytes.Equal(id, t.SourceTopicID) {
+		v.differ(about, "the source has deleted it and created it again")
+		return nil
+	}
+	count := min(len(original.GetLogStarts()), len(original.GetHighWatermarks()))
+	if !t.Writable() {
+		if count != len(t.Partitions) {
+			v.differ(about, "%s at the source, but %d here", client.Plural(count, "partition"), len(t.Partitions))
+		}
+		v.configs(t.Name, original, copied)
+	}
+	for _, p := range t.Partitions[:min(count, len(t.Partitions))] {
+		if err := v.partition(ctx, t, p, original, copied); err != nil {
+			return fmt.Errorf("partition %d: %w", p.Partition, err)
+		}
+	}
+	return nil
+}
+
+func (v *verifier) configs(topic string, original *adminv1.InspectSourceResponse_Topic, copied local) {
+	normal := func(list string) string { return strings.ReplaceAll(list, " ", "") }
+	for _, c := range original.GetTopic().GetConfigs() {
+		if value := copied.configs[c.GetName()]; c.Value != nil && normal(value) != normal(c.GetValue()) {
+			v.differ(Finding{Topic: topic}, "%s is %q at the source, but %q here", c.GetName(), c.GetValue(), value)
+		}
+	}
+}
+
+func (v *verifier) partition(ctx context.Context, t mirrors.Topic, p mirrors.Partition, original *adminv1.InspectSourceResponse_Topic, copied local) error {
+	about := Finding{Topic: t.Name, Partition: &p.Partition}
+	sourceStart, sourceEnd := original.GetLogStarts()[p.Partition], original.GetHighWatermarks()[p.Partition]
+	start, end := copied.starts[p.Partition].Offset, copied.ends[p.Partition].Offset
+	switch {
+	case !t.Writable():
+		v.ends[t.Name] = append(v.ends[t.Name], end)
+	case p.End == nil: // added after the cutover
+		return nil
+	default:
+		end = *p.End
+	}
+	switch beyond := client.Plural(sourceEnd-max(end, sourceStart), "offset"); {
+	case sourceEnd < end:
+		v.differ(about, "the source ends at offset %d, before the copy at %d", sourceEnd, end)
+	case sourceEnd > max(end, sourceStart) && t.Writable():
+		v.differ(about, "the source has %s after the cutover at offset %d", beyond, end)
+	case sourceEnd > max(end, sourceStart):
+		v.note(about, "the copy is %s behind", beyond)
+	}
+	if start > sourceStart && !t.Writable() {
+		v.differ(about, "the source starts at offset %d, but the copy at %d", sourceStart, start)
+	}
+	v.report.Partitions++
+	if v.SkipRecords {
+		return nil
+	}
+	logs := pair{source: v.sourceReader(t.Name, p.Partition), copied: v.copyReader(t.Name, p.Partition), from: max(start, sourceStart), to: min(end, sourceEnd)}
+	return v.records(ctx, about, logs, strings.Contains(copied.configs["cleanup.policy"], "compact"))
+}
+
+// records starts again at a later offset if retention overtakes it.
+func (v *verifier) records(ctx context.Context, about Finding, logs pair, compacted bool) error {
+	for {
+		difference, err := logs.compareBatches(ctx)
+		if difference != "" && compacted {
+			difference, err = logs.compareLive(ctx, maxKeys)
+		}
+		if difference != "" {
+			v.differ(about, "%s", difference)
+		}
+		if !errors.Is(err, kerr.OffsetOutOfRange) {
+			return err
+		}
+		from, startErr := v.commonStart(ctx, about.Topic, *about.Partition)
+		if startErr != nil || from <= logs.from {
+			return cmp.Or(startErr, err)
+		}
+		logs.from = from
+	}
+}
+
+func (v *verifier) commonStart(ctx context.Context, topic string, partition int32) (int64, error) {
+	copied, err1 := v.describeLocal(ctx, topic)
+	inspected, err2 := v.inspect(ctx, &adminv1.InspectSourceRequest{Topics: []string{topic}})
+	start := copied.starts[partition].Offset
+	for _, t := range inspected.GetTopics() {
+		if int(partition) < len(t.GetLogStarts()) {
+			start = max(start, t.GetLogStarts()[partition])
+		}
+	}
+	return start, cmp.Or(err1, err2)
+}
+
+func (v *verifier) sourceReader(topic string, partition int32) reader {
+	return func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, v.Timeout)
+		defer cancel()
+		req := &adminv1.ReadSourceRequest{Mirror: v.mirror, Topic: topic, Partition: partition, Offset: offset, ReadCommitted: committed}
+		resp, err := mirrors.Read(ctx, v.kafka, req)
+		v.report.Bytes += int64(len(resp.GetBatches()))
+		v.Progress(v.report)
+		return resp, err
+	}
+}
+
+func (v *verifier) copyReader(topic string, partition int32) reader {
+	return func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, v.Timeout)
+		defer cancel()
+		return v.fetcher.Fetch(ctx, v.kafka, mirrors.Log{Topic: topic, Partition: partition}, offset, committed)
+	}
+}

@@ -1,0 +1,209 @@
+package schemacopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+)
+
+// placeholder is the subject that briefly holds a reserved ID. The API has no other way to advance the counter.
+const placeholder = "chronik-schema-copy-placeholder"
+
+// Apply writes a plan to the destination, and then verifies that the destination matches what was read from the source.
+// Only the subjects that change are in the mode IMPORT meanwhile, so the others remain writable.
+func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
+	if len(p.Conflicts) > 0 {
+		return errors.New("the plan has conflicts")
+	}
+	if err := p.reserveID(ctx, destination); err != nil {
+		return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
+	}
+	if p.Empty() {
+		return nil
+	}
+	changed := p.changedSubjects()
+	var rejected []error
+	for _, name := range changed {
+		if err := destination.SetMode(ctx, name, subjects.Import, true); err != nil {
+			if !isRejection(err) {
+				return fmt.Errorf("cannot set the mode IMPORT for %s: %w", describe(name), err)
+			}
+			rejected = append(rejected, fmt.Errorf("%s: %w", describe(name), err))
+			p.omit(name)
+		}
+	}
+	rejectedVersions, err := p.writeVersions(ctx, destination)
+	if err != nil {
+		return err
+	}
+	rejected = append(rejected, rejectedVersions...)
+	for _, name := range append(changed, subjects.Global) {
+		if err := p.writeSettings(ctx, destination, name); err != nil {
+			return fmt.Errorf("cannot configure %s: %w", describe(name), err)
+		}
+	}
+	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return len(s.Config) == 0 && s.Mode == "" })
+	if len(rejected) > 0 {
+		return &RejectedError{rejected}
+	}
+	return p.verify(ctx, destination)
+}
+
+// RejectedError lists the subjects and versions that the destination does not accept. Everything else was copied.
+type RejectedError struct{ Rejections []error }
+
+// Error implements error.
+func (e *RejectedError) Error() string {
+	return fmt.Sprintf("the destination has rejected %d of the subjects and versions, and has all others", len(e.Rejections))
+}
+
+// isRejection reports whether an error concerns only the content of one request, so that the copy can continue.
+func isRejection(err error) bool {
+	return slices.Contains([]int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity}, subjects.Status(err))
+}
+
+// omit removes a subject from the plan.
+func (p *Plan) omit(name string) {
+	isOmitted := func(v subjects.Entry) bool { return v.Subject == name }
+	p.Imports, p.Deletions = slices.DeleteFunc(p.Imports, isOmitted), slices.DeleteFunc(p.Deletions, isOmitted)
+	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return s.Subject == name })
+	delete(p.from.subjects, name)
+}
+
+func (p *Plan) changedSubjects() []string {
+	changed := map[string]bool{}
+	for _, v := range slices.Concat(p.Imports, p.Deletions) {
+		changed[v.Subject] = true
+	}
+	for _, s := range p.Settings {
+		changed[s.Subject] = true
+	}
+	delete(changed, subjects.Global)
+	return slices.Sorted(maps.Keys(changed))
+}
+
+func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) (rejected []error, _ error) {
+	for _, s := range p.Settings { // a reference may name an alias
+		if alias, ok := s.Config["alias"]; ok && len(p.from.subjects[s.Subject].versions) == 0 {
+			if err := p.configure(ctx, destination, s.Subject, subjects.Config{"alias": alias}); err != nil {
+				return nil, fmt.Errorf("cannot configure %s: %w", describe(s.Subject), err)
+			}
+		}
+	}
+	for _, v := range p.Imports {
+		if err := destination.Import(ctx, v); isRejection(err) {
+			rejected = append(rejected, fmt.Errorf("%v (ID %d): %w", keyOf(v), v.ID, err))
+		} else if err != nil {
+			return nil, fmt.Errorf("cannot import %v: %w", keyOf(v), err)
+		}
+	}
+	for _, v := range p.Deletions { // Chronik has imported some as deleted, and no longer finds them
+		if _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); isRejection(err) {
+			rejected = append(rejected, fmt.Errorf("the deletion of %v: %w", keyOf(v), err))
+		} else if err != nil && !subjects.IsNotFound(err) {
+			return nil, fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
+		}
+	}
+	return rejected, nil
+}
+
+// configure writes settings. It drops those that the destination rejects from the plan, with a warning, because a source
+// that has stopped cannot be corrected.
+func (p *Plan) configure(ctx context.Context, destination *subjects.Client, name string, config subjects.Config) error {
+	if len(config) == 0 {
+		return nil
+	}
+	if err := destination.UpdateConfig(ctx, name, config); !isRejection(err) {
+		return err
+	}
+	for _, setting := range slices.Sorted(maps.Keys(config)) {
+		err := destination.UpdateConfig(ctx, name, subjects.Config{setting: config[setting]})
+		if isRejection(err) {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("not copying %s of %s: %v", setting, describe(name), err))
+			p.dropSetting(name, setting)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *Plan) dropSetting(name, setting string) {
+	delete(p.from.subjects[name].config, setting)
+	for _, s := range p.Settings {
+		if s.Subject == name {
+			delete(s.Config, setting)
+		}
+	}
+}
+
+// writeSettings writes all settings of a subject, because deleting its last version may have removed them.
+func (p *Plan) writeSettings(ctx context.Context, destination *subjects.Client, name string) error {
+	if name == subjects.Global {
+		if len(p.Settings) == 0 || p.Settings[0].Subject != name {
+			return nil
+		}
+		return p.configure(ctx, destination, name, p.Settings[0].Config)
+	}
+	source, included := p.from.subjects[name]
+	if !included {
+		return nil
+	}
+	if err := p.configure(ctx, destination, name, source.config); err != nil {
+		return err
+	}
+	return destination.SetMode(ctx, name, p.finalMode(name), true)
+}
+
+// reserveID imports and permanently deletes a schema with the reserved ID. It also removes the remains of an earlier attempt.
+func (p *Plan) reserveID(ctx context.Context, destination *subjects.Client) error {
+	remove := func() error {
+		for _, permanent := range []bool{false, true} {
+			if _, err := destination.DeleteSubject(ctx, placeholder, permanent); err != nil && !subjects.IsNotFound(err) {
+				return err
+			}
+		}
+		return destination.SetMode(ctx, placeholder, "", false)
+	}
+	if _, remains := p.to.subjects[placeholder]; remains {
+		if err := remove(); err != nil {
+			return err
+		}
+	}
+	if p.ReservedID == 0 {
+		return nil
+	}
+	if err := destination.SetMode(ctx, placeholder, subjects.Import, true); err != nil {
+		return err
+	}
+	text := fmt.Sprintf(`{"type":"record","name":"Reserved%d","fields":[]}`, p.ReservedID)
+	v := subjects.Version{Subject: placeholder, Number: 1, ID: p.ReservedID, Schema: subjects.Schema{Text: text}}
+	return cmp.Or(destination.Import(ctx, subjects.Entry{Version: v}), remove())
+}
+
+// verify detects a destination that accepts an import, but stores something else.
+func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
+	to, err := read(ctx, destination)
+	if err != nil {
+		return err
+	}
+	switch rest := newPlan(p.from, to); {
+	case len(rest.Conflicts) > 0:
+		err = errors.New(rest.Conflicts[0])
+	case len(rest.Imports) > 0:
+		err = fmt.Errorf("%v is missing", keyOf(rest.Imports[0]))
+	case len(rest.Deletions) > 0:
+		err = fmt.Errorf("%v is not soft-deleted", keyOf(rest.Deletions[0]))
+	case len(rest.Settings) > 0:
+		err = fmt.Errorf("%s has other settings", describe(rest.Settings[0].Subject))
+	default:
+		return nil
+	}
+	return fmt.Errorf("the destination differs from the source after the copy: %w", err)
+}

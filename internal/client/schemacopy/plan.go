@@ -1,0 +1,208 @@
+package schemacopy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+)
+
+// Plan holds the writes that give a destination the content of a source. It never removes a version or a setting that
+// only the destination has.
+type Plan struct {
+	// Imports are the missing versions, each after those that it references.
+	Imports []subjects.Entry
+	// Deletions are the versions to soft-delete, each before those that it references.
+	Deletions []subjects.Entry
+	// Settings are the subjects whose configuration or mode changes. They may include Global.
+	Settings []Setting
+	// ReservedID, unless it is 0, is an ID that the source has deleted permanently. The destination must assign higher ones.
+	ReservedID int
+	// Unchanged counts the versions that the destination already has.
+	Unchanged int
+	// Conflicts explain why the plan cannot be applied.
+	Conflicts []string
+	// Skipped lists the source's subjects in named contexts.
+	Skipped []string
+	// Warnings describe what arrives incompletely. Apply adds the settings that the destination has rejected.
+	Warnings []string
+
+	from, to *snapshot
+}
+
+// Setting is a change of the settings of a subject.
+type Setting struct {
+	Subject string          `json:"subject"`
+	Config  subjects.Config `json:"config,omitempty"` // only the settings that change
+	Mode    string          `json:"mode,omitempty"`   // the new mode, if it changes
+}
+
+// Prepare reads both registries, and writes nothing.
+func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, error) {
+	from, err := read(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	isKarapace, err := source.IsKarapace(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
+	}
+	return prepare(ctx, from, func(int) bool { return isKarapace }, destination)
+}
+
+func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, destination *subjects.Client) (*Plan, error) {
+	from.pinReferences()
+	from.adaptKarapace(byKarapace)
+	to, err := read(ctx, destination)
+	if err != nil {
+		return nil, err
+	}
+	return newPlan(from, to), nil
+}
+
+func newPlan(from, to *snapshot) *Plan {
+	p := &Plan{from: from, to: to, Skipped: from.skipped, Warnings: slices.Clone(from.warnings)}
+	byID, byGUID := map[int]subjects.Entry{}, map[string]subjects.Entry{}
+	for _, v := range to.ordered() {
+		byID[v.ID], byGUID[v.GUID] = v, v
+	}
+	highest := to.maxID
+	for _, v := range from.ordered() {
+		highest = max(highest, v.ID)
+		if existing, ok := to.versions[keyOf(v)]; ok {
+			p.compare(v, existing)
+		} else {
+			p.add(v, byID, byGUID)
+		}
+	}
+	slices.Reverse(p.Deletions)
+	if from.maxID > highest {
+		p.ReservedID = from.maxID
+	}
+	for _, name := range append([]string{subjects.Global}, from.names...) {
+		p.compareSettings(name)
+	}
+	if mode := to.subjects[subjects.Global].mode; strings.HasPrefix(mode, subjects.ReadOnly) && !p.Empty() {
+		p.conflictf("the destination is in the mode %s", mode)
+	}
+	return p
+}
+
+// Empty reports whether the plan has no writes.
+func (p *Plan) Empty() bool {
+	return len(p.Imports)+len(p.Deletions)+len(p.Settings)+p.ReservedID == 0
+}
+
+func (p *Plan) conflictf(format string, args ...any) {
+	p.Conflicts = append(p.Conflicts, fmt.Sprintf(format, args...))
+}
+
+// compare plans for a version that both registries have.
+func (p *Plan) compare(v, existing subjects.Entry) {
+	switch {
+	case v.ID != existing.ID:
+		p.conflictf("%v has ID %d in the source, and ID %d in the destination", keyOf(v), v.ID, existing.ID)
+	case !sameContent(p.from, v, p.to, existing):
+		p.conflictf("%v (ID %d) is a different schema in the destination", keyOf(v), v.ID)
+	case differentGUIDs(v, existing):
+		p.conflictf("%v has GUID %s in the source, and GUID %s in the destination", keyOf(v), v.GUID, existing.GUID)
+	case existing.Deleted && !v.Deleted:
+		p.conflictf("%v is soft-deleted in the destination, but not in the source", keyOf(v))
+	case v.Deleted && !existing.Deleted && p.to.subjects[v.Subject].isAlias():
+		p.conflictf("%v cannot be soft-deleted, because its subject is an alias in the destination", keyOf(v))
+	case v.Deleted && !existing.Deleted:
+		p.Deletions = append(p.Deletions, v)
+	default:
+		p.Unchanged++
+	}
+}
+
+func differentGUIDs(a, b subjects.Entry) bool {
+	return a.GUID != "" && b.GUID != "" && !strings.EqualFold(a.GUID, b.GUID)
+}
+
+// add plans for a version that the destination lacks. The maps hold the destination's versions.
+func (p *Plan) add(v subjects.Entry, byID map[int]subjects.Entry, byGUID map[string]subjects.Entry) {
+	if _, err := p.from.parse(v); err != nil {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
+	}
+	if other, taken := byID[v.ID]; taken && (!sameContent(p.from, v, p.to, other) || differentGUIDs(v, other)) {
+		p.conflictf("ID %d is %v in the source, but a different schema in the destination: %v", v.ID, keyOf(v), keyOf(other))
+	}
+	if guid, retired := p.to.retired[v.ID]; retired && v.GUID != "" && !strings.EqualFold(guid, v.GUID) {
+		p.conflictf("ID %d is %v in the source, but a permanently deleted schema in the destination", v.ID, keyOf(v))
+	}
+	if other, taken := byGUID[v.GUID]; taken && v.GUID != "" && other.ID != v.ID && !sameContent(p.from, v, p.to, other) {
+		p.conflictf("GUID %s is %v in the source, but a different schema in the destination: %v", v.GUID, keyOf(v), keyOf(other))
+	}
+	if p.to.subjects[v.Subject].isAlias() {
+		p.conflictf("%v cannot be imported, because its subject is an alias in the destination", keyOf(v))
+	}
+	if p.Imports = append(p.Imports, v); v.Deleted {
+		p.Deletions = append(p.Deletions, v)
+	}
+}
+
+func (p *Plan) compareSettings(name string) {
+	source, destination := p.from.subjects[name], p.to.subjects[name]
+	change := Setting{Subject: name, Config: maps.Clone(source.config)}
+	maps.DeleteFunc(change.Config, func(setting string, value any) bool {
+		existing, ok := destination.config[setting]
+		return ok && sameValue(value, existing)
+	})
+	if source.isAlias() && len(destination.versions) > len(source.versions) {
+		p.conflictf("%s is an alias in the source, but has versions in the destination", describe(name))
+	}
+	// The global mode is left alone, because it is how an operator freezes the source.
+	if mode := p.finalMode(name); name != subjects.Global && mode != destination.mode {
+		if change.Mode = mode; mode == "" {
+			change.Mode = Inherited
+		}
+	}
+	if len(change.Config) > 0 || change.Mode != "" {
+		p.Settings = append(p.Settings, change)
+	}
+}
+
+// Inherited is the Mode of a Setting that removes a subject's own mode.
+const Inherited = "inherited"
+
+// finalMode returns the mode that a subject has after the copy, or "" if it has none.
+func (p *Plan) finalMode(name string) string {
+	mode, global := p.from.subjects[name].mode, p.from.subjects[subjects.Global].mode
+	// Karapace reports its global mode for each subject, and every registry reports an override.
+	if mode != "" && (mode != global || mode != subjects.ReadWrite && mode != subjects.ReadOnlyOverride) {
+		return mode
+	}
+	if mode = p.to.subjects[name].mode; mode != subjects.Import { // which an interrupted copy leaves behind
+		return mode
+	}
+	return ""
+}
+
+// ordered returns all versions, each after those that it references, and otherwise in the order of subjects and numbers.
+func (s *snapshot) ordered() (list []subjects.Entry) {
+	next := map[string]int{} // by subject, the index of the first version that has not been visited
+	var visit func(subject string, upTo int)
+	visit = func(subject string, upTo int) {
+		for versions := s.subjects[subject].versions; next[subject] < len(versions) && versions[next[subject]].Number <= upTo; {
+			v := versions[next[subject]]
+			next[subject]++
+			for _, r := range v.References {
+				if used, ok := s.referenced(r.Subject, r.Version); ok {
+					visit(used.Subject, used.Number)
+				}
+			}
+			list = append(list, v)
+		}
+	}
+	for _, name := range s.names {
+		if versions := s.subjects[name].versions; len(versions) > 0 {
+			visit(name, versions[len(versions)-1].Number)
+		}
+	}
+	return list
+}

@@ -1,0 +1,205 @@
+// Package schemacopy copies the subjects of one schema registry to another, with their IDs, GUIDs, version numbers and
+// settings. It reads the source or its topic, plans the writes that the destination lacks, and applies a plan only if it
+// has no conflicts. Because a plan follows from the two registries alone, repeating a copy resumes or updates it.
+package schemacopy
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// key names a version.
+type key struct {
+	subject string
+	number  int
+}
+
+func (k key) String() string { return fmt.Sprintf("version %d of %q", k.number, k.subject) }
+
+func keyOf(e subjects.Entry) key { return key{e.Subject, e.Number} }
+
+// subject is what a registry holds under one name.
+type subject struct {
+	name     string
+	config   subjects.Config
+	mode     string
+	versions []subjects.Entry
+}
+
+// snapshot is the content of a registry's default context.
+type snapshot struct {
+	names    []string           // in order, without Global
+	subjects map[string]subject // with Global
+	versions map[key]subjects.Entry
+	retired  map[int]string // the GUIDs of permanently deleted IDs, if the registry reports them
+	maxID    int
+	skipped  []string // subjects of named contexts, which have separate IDs
+	warnings []string
+}
+
+func newSnapshot() *snapshot {
+	return &snapshot{subjects: map[string]subject{}, versions: map[key]subjects.Entry{}}
+}
+
+// replace stores a changed version.
+func (s *snapshot) replace(v subjects.Entry) {
+	versions := s.subjects[v.Subject].versions
+	versions[slices.IndexFunc(versions, func(old subjects.Entry) bool { return old.Number == v.Number })] = v
+	s.versions[keyOf(v)] = v
+}
+
+func read(ctx context.Context, c *subjects.Client) (*snapshot, error) {
+	s := newSnapshot()
+	if err := s.load(ctx, c); err != nil {
+		return nil, fmt.Errorf("cannot read the registry at %s: %w", c.Host(), err)
+	}
+	return s, nil
+}
+
+func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
+	names, err := c.Names(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if strings.HasPrefix(name, ":.") {
+			s.skipped = append(s.skipped, name)
+		} else if name != subjects.Global {
+			s.names = append(s.names, name)
+		}
+	}
+	all, err := subjects.Each(ctx, append([]string{subjects.Global}, s.names...), func(ctx context.Context, name string) (subject, error) {
+		return readSubject(ctx, c, name)
+	})
+	if err != nil {
+		return err
+	}
+	for _, one := range all {
+		s.subjects[one.name] = one
+		for _, v := range one.versions {
+			s.versions[keyOf(v)], s.maxID = v, max(s.maxID, v.ID)
+		}
+	}
+	if s.maxID > 0 {
+		assigned, err := c.MaxID(ctx, s.maxID)
+		if s.maxID = max(s.maxID, assigned); err != nil {
+			return err
+		}
+	}
+	s.retired, err = c.RetiredIDs(ctx)
+	for id := range s.retired {
+		s.maxID = max(s.maxID, id)
+	}
+	return err
+}
+
+func readSubject(ctx context.Context, c *subjects.Client, name string) (s subject, _ error) {
+	var errConfig, errMode, errVersions error
+	s.name = name
+	s.config, errConfig = c.Config(ctx, name, false)
+	s.mode, errMode = c.Mode(ctx, name, false)
+	switch {
+	case name == subjects.Global:
+	case s.isAlias(): // other requests would return the versions of its target
+		s.versions, errVersions = c.HiddenVersions(ctx, name)
+	default:
+		if _, errVersions = c.Versions(ctx, name, true); errVersions == nil {
+			s.versions, errVersions = c.History(ctx, name, true)
+		} else if subjects.IsNotFound(errVersions) {
+			errVersions = nil
+		}
+	}
+	if err := cmp.Or(errConfig, errMode, errVersions); err != nil {
+		return s, fmt.Errorf("%s: %w", describe(name), err)
+	}
+	return s, nil
+}
+
+func describe(name string) string {
+	if name == subjects.Global {
+		return "the global settings"
+	}
+	return fmt.Sprintf("subject %q", name)
+}
+
+func (s subject) isAlias() bool { return s.config["alias"] != nil && s.config["alias"] != "" }
+
+// parse compiles a version with the versions that it references.
+func (s *snapshot) parse(v subjects.Entry) (*schema.Schema, error) {
+	dependencies, err := schema.Resolve(v.References, func(subject string, number int) (string, []schema.Reference, error) {
+		used, ok := s.referenced(subject, number)
+		if !ok {
+			return "", nil, fmt.Errorf("it references %v, which does not exist", key{subject, number})
+		}
+		return used.Text, used.References, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return schema.Parse(schema.Type(v.Type), v.Text, dependencies)
+}
+
+func (s *snapshot) referenced(subject string, number int) (subjects.Entry, bool) {
+	if target, ok := s.subjects[subject].config["alias"].(string); ok && target != "" && len(s.subjects[subject].versions) == 0 {
+		subject = target
+	}
+	v, ok := s.versions[key{subject, number}]
+	return v, ok
+}
+
+// sameContent reports whether two registries hold the same schema, although each may format it in its own way.
+func sameContent(from *snapshot, a subjects.Entry, to *snapshot, b subjects.Entry) bool {
+	if a.Type != b.Type || !slices.Equal(a.References, b.References) || !sameJSON(a.Metadata, b.Metadata) || !sameJSON(a.RuleSet, b.RuleSet) {
+		return false
+	}
+	if a.Text == b.Text {
+		return true
+	}
+	parsedA, errA := from.parse(a)
+	parsedB, errB := to.parse(b)
+	return errA == nil && errB == nil && (parsedA.Text() == parsedB.Text() || parsedB.Reprints(parsedA, a.Text))
+}
+
+func sameJSON(a, b json.RawMessage) bool {
+	var valueA, valueB any
+	_, _ = json.Unmarshal(a, &valueA), json.Unmarshal(b, &valueB) // each is valid or absent
+	return sameValue(valueA, valueB)
+}
+
+// sameValue compares JSON values. Registries differ in whether they omit null, false and empty members.
+func sameValue(a, b any) bool { return reflect.DeepEqual(pruned(a), pruned(b)) }
+
+func pruned(value any) any {
+	switch v := value.(type) {
+	case map[string]any:
+		members := map[string]any{}
+		for name, member := range v {
+			members[name] = pruned(member)
+		}
+		if maps.DeleteFunc(members, func(_ string, member any) bool { return member == nil }); len(members) > 0 {
+			return members
+		}
+	case []any:
+		var elements []any
+		for _, element := range v {
+			elements = append(elements, pruned(element))
+		}
+		if elements != nil {
+			return elements
+		}
+	default:
+		if value != false {
+			return value
+		}
+	}
+	return nil
+}

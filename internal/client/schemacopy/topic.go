@@ -1,0 +1,74 @@
+package schemacopy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+// ReadTopic replays the topic of Confluent Schema Registry or Karapace up to its current end.
+func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Log, error) {
+	reader, err := messages.NewReader(ctx, cl, topic, true)
+	if err != nil {
+		return nil, err
+	}
+	ranges, unavailable, err := reader.Ranges(ctx, nil, client.OffsetSpec{Kind: client.AtStart}, client.OffsetSpec{Kind: client.AtEnd})
+	if err != nil {
+		return nil, err
+	}
+	if len(unavailable) > 0 {
+		return nil, fmt.Errorf("cannot read partition %d of topic %s; check that it has a leader, and that you may read it", unavailable[0], topic)
+	}
+	log := schemalog.New()
+	for _, span := range ranges {
+		err := reader.Read(ctx, span, func(r messages.Record) error {
+			log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
+			return nil
+		})
+		if err != nil {
+			return nil, fmt.Errorf("topic %s: %w", topic, err)
+		}
+	}
+	if warnings := log.Warnings(); log.MaxID == 0 && len(warnings) > 0 {
+		return nil, fmt.Errorf("topic %s has no schemas (%s); name the registry's topic, which is usually _schemas", topic, warnings[0])
+	}
+	return log, nil
+}
+
+// PrepareFromLog is Prepare for the topic of a registry.
+func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjects.Client) (*Plan, error) {
+	from := newSnapshot()
+	from.maxID, from.skipped, from.warnings = int(log.MaxID), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
+	versions, sorted := map[string][]subjects.Entry{}, map[int]bool{}
+	for _, v := range log.Versions() {
+		content := subjects.Schema{Type: string(v.Type), Text: v.Text, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet}
+		entry := subjects.Entry{Deleted: v.Deleted, Version: subjects.Version{
+			Subject: v.Subject, Number: int(v.Number), ID: int(v.ID), GUID: v.GUID, Millis: max(v.Millis, 0), Schema: content,
+		}}
+		versions[v.Subject] = append(versions[v.Subject], entry)
+		from.versions[keyOf(entry)] = entry
+		sorted[entry.ID] = v.Sorted
+	}
+	names := slices.Concat([]string{subjects.Global},
+		slices.Collect(maps.Keys(versions)), slices.Collect(maps.Keys(log.Configs)), slices.Collect(maps.Keys(log.Modes)))
+	slices.Sort(names)
+	names = slices.Compact(names)
+	for _, name := range names {
+		one := subject{name: name, config: subjects.ConfigOf(log.Configs[name]), mode: log.Modes[name], versions: versions[name]}
+		if name == subjects.Global {
+			one.mode = cmp.Or(one.mode, subjects.ReadWrite)
+		}
+		from.subjects[name] = one
+	}
+	from.names = names[1:] // Global sorts first
+	return prepare(ctx, from, func(id int) bool { return sorted[id] }, destination)
+}

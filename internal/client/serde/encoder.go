@@ -1,0 +1,107 @@
+package serde
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// Selection names a registered schema. The zero value selects none.
+type Selection struct {
+	Subject string
+	Version int    // 0 is the latest
+	Message string // of a Protobuf schema; "" is the first
+}
+
+// Encoder converts JSON keys and values to Confluent's wire format.
+type Encoder struct {
+	key, value *partEncoder // nil leaves the part as it is
+}
+
+// partEncoder encodes with one schema.
+type partEncoder struct {
+	name   string
+	prefix []byte
+	append appendFunc
+}
+
+// appendFunc appends the encoding of a JSON document.
+type appendFunc func(to, document []byte) ([]byte, error)
+
+// NewEncoder loads the selected schemas. It registers nothing.
+func NewEncoder(ctx context.Context, registry *subjects.Client, key, value Selection) (*Encoder, error) {
+	keys, errKey := key.load(ctx, registry)
+	values, errValue := value.load(ctx, registry)
+	return &Encoder{keys, values}, cmp.Or(errKey, errValue)
+}
+
+func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEncoder, error) {
+	if s.Subject == "" {
+		return nil, nil
+	}
+	v, err := registry.Version(ctx, s.Subject, cmp.Or(s.Version, subjects.Latest), false)
+	e := &partEncoder{name: fmt.Sprintf("version %d of %q", v.Number, s.Subject), prefix: schema.AppendPrefix(nil, int32(v.ID))}
+	var used []schema.Dependency
+	if err == nil {
+		used, err = dependencies(ctx, registry, v.Schema)
+	}
+	if err == nil {
+		e.append, err = compileEncoding(v.Schema, used, s.Message)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot load the schema of subject %q: %w", s.Subject, err)
+	}
+	return e, nil
+}
+
+func compileEncoding(s subjects.Schema, used []schema.Dependency, message string) (appendFunc, error) {
+	switch kind := schema.Type(s.Type); {
+	case kind == schema.Protobuf:
+		return protobufEncoding(s.Text, used, message)
+	case message != "":
+		return nil, client.Invalidf("its type is %s, and only Protobuf schemas have messages", kind)
+	case kind == schema.Avro:
+		return avroEncoding(s.Text, used)
+	}
+	parsed, err := schema.Parse(schema.Type(s.Type), s.Text, used)
+	return func(to, document []byte) ([]byte, error) {
+		return append(to, document...), parsed.Validate(schema.Frame{}, document)
+	}, err
+}
+
+// Encode replaces the key and the value of a record by their encodings. Null stays null.
+func (e *Encoder) Encode(r *kgo.Record) error {
+	if err := e.key.replace(&r.Key, r, schema.KeyHeader); err != nil {
+		return client.Invalidf("the key does not match %s: %v", e.key.name, err)
+	}
+	if err := e.value.replace(&r.Value, r, schema.ValueHeader); err != nil {
+		return client.Invalidf("the value does not match %s: %v", e.value.name, err)
+	}
+	return nil
+}
+
+// replace encodes a part of a record. It removes the header that names a schema, which would override the prefix.
+func (e *partEncoder) replace(part *[]byte, r *kgo.Record, header string) (err error) {
+	if e == nil || *part == nil {
+		return nil
+	}
+	if len(bytes.TrimSpace(*part)) == 0 {
+		return errors.New("it is empty instead of JSON; remove empty lines from the input")
+	}
+	if !utf8.Valid(*part) {
+		return errors.New("the JSON is not valid UTF-8")
+	}
+	*part, err = e.append(slices.Clone(e.prefix), *part)
+	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == header })
+	return err
+}

@@ -1,0 +1,140 @@
+package serde
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
+)
+
+const (
+	lookupTimeout = 5 * time.Second
+	// retryAfter is how long failures are remembered, so that a search does not wait for the registry at each record.
+	retryAfter = 30 * time.Second
+	// maxFailures bounds the failed lookups of one origin within retryAfter. Binary data may look like any number of
+	// schema ids, and must not stop the lookups for other data.
+	maxFailures = 200
+	maxSchemas  = 1000
+)
+
+// Registry is a caching client of a schema registry.
+type Registry struct {
+	client *subjects.Client
+
+	lookups sync.Mutex // held during a lookup, which therefore does not delay cached schemas
+
+	mu       sync.Mutex
+	schemas  map[schema.Key]*Schema
+	failures map[schema.Key]error
+	misses   map[origin]int
+	down     error     // applies to all ids that are not cached
+	retryAt  time.Time // when failures, misses and down expire
+}
+
+// NewRegistry returns an empty cache of a client's schemas.
+func NewRegistry(client *subjects.Client) *Registry {
+	return &Registry{client: client, schemas: map[schema.Key]*Schema{}, failures: map[schema.Key]error{}, misses: map[origin]int{}}
+}
+
+// Client returns the client that fills the cache.
+func (r *Registry) Client() *subjects.Client { return r.client }
+
+func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Schema, error) {
+	if s, err := r.cached(id, from); s != nil || err != nil {
+		return s, err
+	}
+	r.lookups.Lock()
+	defer r.lookups.Unlock()
+	if s, err := r.cached(id, from); s != nil || err != nil {
+		return s, err
+	}
+	// The result is shared, so one caller's cancellation must not be remembered as a failure.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+	defer cancel()
+	s, err := r.fetch(ctx, id)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil {
+		r.misses[from]++
+		return nil, r.recordFailure(id, err)
+	}
+	if len(r.schemas) >= maxSchemas {
+		clear(r.schemas)
+	}
+	r.schemas[id] = s
+	return s, nil
+}
+
+// cached returns neither a schema nor an error if the id needs a lookup.
+func (r *Registry) cached(id schema.Key, from origin) (*Schema, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.schemas[id]; s != nil {
+		return s, nil
+	}
+	if time.Now().After(r.retryAt) {
+		clear(r.failures)
+		clear(r.misses)
+		r.down = nil
+	}
+	if r.misses[from] >= maxFailures && r.failures[id] == nil {
+		return nil, fmt.Errorf("schema %v was not requested from the registry, after %d failed lookups for similar data within %v", id, maxFailures, retryAfter)
+	}
+	return nil, cmp.Or(r.failures[id], r.down)
+}
+
+func (r *Registry) recordFailure(id schema.Key, err error) error {
+	if len(r.failures) == 0 {
+		r.retryAt = time.Now().Add(retryAfter)
+	}
+	if unreachable, ok := errors.AsType[*subjects.UnreachableError](err); ok {
+		r.down = fmt.Errorf("%w; check that it is running", unreachable)
+		return r.down
+	}
+	r.failures[id] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", id, r.client.Host(), err)
+	return r.failures[id]
+}
+
+func (r *Registry) lookup(ctx context.Context, key schema.Key) (subjects.Version, error) {
+	if key.ID != 0 {
+		return r.client.ByID(ctx, int(key.ID))
+	}
+	return r.client.ByGUID(ctx, key.GUID.String())
+}
+
+func (r *Registry) fetch(ctx context.Context, id schema.Key) (*Schema, error) {
+	stored, err := r.lookup(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	s, kind := &Schema{Name: "schema " + id.String(), Source: stored.Text}, schema.Type(stored.Type)
+	if kind == schema.JSON {
+		s.Format, s.decode = JSONSchema, decodeJSON
+		return s, nil
+	}
+	used, err := dependencies(ctx, r.client, stored.Schema)
+	switch {
+	case err != nil:
+		return nil, err
+	case kind == schema.Avro:
+		return s, s.compileAvro(used)
+	case kind == schema.Protobuf:
+		return s, s.compileProtobuf("", protobuf.Imports(used))
+	}
+	return nil, fmt.Errorf("its type %.40q is not supported", kind)
+}
+
+func dependencies(ctx context.Context, client *subjects.Client, s subjects.Schema) ([]schema.Dependency, error) {
+	return schema.Resolve(s.References, func(subject string, version int) (string, []schema.Reference, error) {
+		// Old records may need a version that has since been soft-deleted.
+		used, err := client.Version(ctx, subject, version, true)
+		return used.Text, used.References, err
+	})
+}

@@ -1,0 +1,125 @@
+package serde
+
+import (
+	"encoding/binary"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+const (
+	cityAvro  = `{"type":"record","name":"City","fields":[{"name":"name","type":["null","string"]}]}`
+	cityProto = `syntax = "proto3"; package geo; import "google/protobuf/duration.proto";
+		message City { string name = 1; google.protobuf.Duration zone = 2 [deprecated = true]; }`
+	tripProto = `syntax = "proto3"; package geo; import "geo/city.proto"; import "google/protobuf/duration.proto";
+		message Wait { google.protobuf.Duration time = 7; } message Trip { message Leg { City to_city = 1; } }`
+	leg, legJSON = "\x0a\x06\x0a\x04Lima", `{"to_city":{"name":"Lima"}}`
+)
+
+func framed(id uint32, payload string) string {
+	return string(binary.BigEndian.AppendUint32([]byte{0}, id)) + payload
+}
+
+// expect checks the decoded JSON, or a part of the error.
+func expect(t *testing.T, d *Decoder, value, want string) {
+	t.Helper()
+	p := d.Value(t.Context(), &kgo.Record{Value: []byte(value)})
+	if p.Err == nil && string(p.Data) != want || p.Err != nil && (!strings.Contains(p.Err.Error(), want) || string(p.Data) != value) {
+		t.Errorf("%q: got %q, %v; want %s", value, p.Data, p.Err, want)
+	}
+}
+
+func withRegistry(t *testing.T, address string) *Decoder {
+	t.Helper()
+	client, err := subjects.New(address, subjects.Access{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Decoder{Registry: NewRegistry(client)}
+}
+
+func TestRegistrySchemas(t *testing.T) {
+	registry := srfake.New()
+	defer registry.Close()
+	for i, s := range []sr.Schema{
+		{Schema: cityAvro},
+		{Schema: `{"type":"array","items":"City"}`, References: []sr.SchemaReference{{Name: "City", Subject: "1", Version: 1}}},
+		{Type: sr.TypeProtobuf, Schema: cityProto},
+		{Type: sr.TypeProtobuf, Schema: tripProto, References: []sr.SchemaReference{{Name: "geo/city.proto", Subject: "3", Version: 1}}},
+	} {
+		registry.SeedSchema(strconv.Itoa(i+1), 1, i+1, s)
+	}
+	d := withRegistry(t, registry.URL())
+	expect(t, d, framed(2, "\x02\x02\x08Lima\x00"), `[{"name":"Lima"}]`)
+	expect(t, d, framed(2, "\xfe\xff\xff\xff\x7f"), "does not match schema 2")
+	expect(t, d, framed(2, "\x00more"), "4 bytes left over")
+	expect(t, d, framed(4, "\x04\x02\x00"+leg), legJSON)
+	expect(t, d, framed(4, "\x00"+leg), "no field belongs to geo.Wait")
+	expect(t, d, framed(4, "\x02\x0a"), "no message at index [5]")
+	expect(t, d, framed(4, ""), "does not match schema 4")
+	expect(t, d, framed(9, ""), "HTTP 404")
+	expect(t, d, framed(0, "\x00\x00\x07"), framed(0, "\x00\x00\x07"))
+}
+
+func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
+	var lookups atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password == "s3cret" {
+			lookups.Add(1)
+		}
+		http.NotFound(w, r)
+	}))
+	defer server.Close()
+	address := strings.Replace(server.URL, "//", "//user:s3cret@", 1)
+	d := withRegistry(t, address)
+	for id := range uint32(4 * maxFailures) {
+		expect(t, d, framed(1+id/2, ""), "registry")
+	}
+	if n := lookups.Load(); n != maxFailures {
+		t.Errorf("%d lookups, want %d", n, maxFailures)
+	}
+	server.Close()
+	if _, err := withRegistry(t, address).Registry.schema(t.Context(), schema.Key{ID: 1}, origin{}); err == nil || strings.Contains(err.Error(), "s3cret") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestLocalSchemas(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "geo")
+	for name, content := range map[string]string{
+		"loop.proto": `import "loop.proto";`, "City.AVSC": "\uFEFF" + cityAvro + "\r\n", "city.proto": cityProto, "trip.proto": "\uFEFF" + tripProto,
+	} {
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ file, value, want string }{
+		{"City.AVSC", "\x00", `{"name":null}`},
+		{"City.AVSC", framed(5, "\x02\x08Lima"), `{"name":"Lima"}`},
+		{"trip.proto", "\x3a\x02\x08\x05", `{"time":"5s"}`},
+		{"trip.proto", framed(5, "\x04\x02\x00"+leg), legJSON},
+		{"trip.proto#Trip.Leg", leg, legJSON},
+		{"trip.proto#geo.Trip.Leg", leg, legJSON},
+		{"loop.proto", "", "the imports form a cycle"},
+		{"trip.proto#Missing", "", "the schema has no message Missing"},
+	} {
+		if s, err := Load(t.Context(), filepath.Join(dir, c.file)); err == nil {
+			expect(t, &Decoder{Values: map[string]*Schema{"": s}}, c.value, c.want)
+		} else if !strings.HasSuffix(err.Error(), c.want) {
+			t.Errorf("%s: %v", c.file, err)
+		}
+	}
+}
