@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -40,7 +40,7 @@ func (r *soleReplica) KeepTombstones(_ int64, d time.Duration) { r.lease = d }
 
 func withReplica(t *testing.T, test func(*soleReplica)) {
 	synctest.Test(t, func(t *testing.T) {
-		r, files := &soleReplica{t: t, clock: clock.NewManual(1_700_000_000_000)}, vfs.NewMem()
+		r, files := &soleReplica{t: t, clock: clock.NewManual(1_700_000_000_000)}, vfstest.NewMem()
 		r.must(files.MkdirAll("/data"))
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{FS: files, Path: "/data", Clock: r.clock})
 		r.must(err)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 )
@@ -298,7 +298,7 @@ func TestUnfinishedDeletionsOfGroupsAreAudited(t *testing.T) {
 		b.commitAndFetch(c, 9, "g", "", -1)
 		b.commitAndFetch(c, 9, "h", "", -1)
 		out.Reset()
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: time.Second})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: time.Second})
 		answers := make(chan int16, 2)
 		go func() { answers <- deleteGroups(c, 3, "h")[0] }()
 		go func() {

@@ -32,6 +32,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -47,9 +48,9 @@ import (
 type box struct {
 	t       testing.TB
 	net     *vnet.Network
-	fs      *vfs.Mem
-	disk    *vfs.Faults   // fs, as the broker sees it
-	flush   time.Duration // how long a flush of it takes; see mount
+	fs      *vfstest.Mem
+	disk    *vfstest.Faults // fs, as the broker sees it
+	flush   time.Duration   // how long a flush of it takes; see mount
 	clock   *clock.Manual
 	ctl     *boxController
 	set     Settings
@@ -105,7 +106,7 @@ func overTCP(t testing.TB, change ...func(b *box)) *box {
 	b := newBox(t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	b.must(err)
-	b.tcp, b.path, b.disk = ln, t.TempDir(), vfs.NewFaults(vfs.OS{})
+	b.tcp, b.path, b.disk = ln, t.TempDir(), vfstest.NewFaults(vfs.OS{})
 	for _, c := range change {
 		c(b)
 	}
@@ -133,7 +134,7 @@ func (b *box) connect(ctx context.Context, network, address string) (net.Conn, e
 
 func newBox(t testing.TB) *box {
 	b := &box{
-		t: t, net: vnet.New(nil), path: "/data", fs: vfs.NewMem(), clock: clock.NewManual(1_700_000_000_000),
+		t: t, net: vnet.New(nil), path: "/data", fs: vfstest.NewMem(), clock: clock.NewManual(1_700_000_000_000),
 		set: Settings{
 			AutoCreateTopics: true, DeleteTopics: true, NumPartitions: 2, DefaultReplicationFactor: 1,
 			RequestMaxBytes: 100 << 20, FetchMaxBytes: 55 << 20, FetchSessions: 1000, DescribedPartitions: 2000,
@@ -150,7 +151,7 @@ func newBox(t testing.TB) *box {
 		offsets: binding.TopicSettings{Partitions: 5, ReplicationFactor: 1, SegmentBytes: 100 << 20, WriteTimeout: 5 * time.Second},
 	}
 	b.loggers = logging.New(slog.DiscardHandler, slog.LevelInfo)
-	b.disk = vfs.NewFaults(b.fs)
+	b.disk = vfstest.NewFaults(b.fs)
 	b.must(b.fs.MkdirAll("/data"))
 	b.must(b.fs.SyncDir("/"))
 	b.ctl = newBoxController(t)
@@ -254,10 +255,10 @@ func (r boxReconfigurer) OnImage(img *metadata.Image, d *metadata.Delta) {
 }
 
 // mount gives the next life of the broker a disk.
-func (b *box) mount(fs *vfs.Mem) {
-	b.fs, b.disk = fs, vfs.NewFaults(fs)
+func (b *box) mount(fs *vfstest.Mem) {
+	b.fs, b.disk = fs, vfstest.NewFaults(fs)
 	if b.flush > 0 {
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: b.flush})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: b.flush})
 	}
 }
 

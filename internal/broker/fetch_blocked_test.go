@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func withTailCache(b *box) { b.tails = 1 << 20 }
@@ -23,7 +23,7 @@ func fetchedOffsets(t *testing.T, resp kmsg.Response) []int64 {
 
 // othersProceed waits until a read of topic is blocked. It then checks that another client can write to the
 // same partition, and that its waiting fetch of the new record completes.
-func othersProceed(t *testing.T, b *box, blocked *vfs.Injection, topic topicRef, end int64) {
+func othersProceed(t *testing.T, b *box, blocked *vfstest.Injection, topic topicRef, end int64) {
 	t.Helper()
 	defer blocked.Heal()
 	<-blocked.First()
@@ -36,7 +36,7 @@ func othersProceed(t *testing.T, b *box, blocked *vfs.Injection, topic topicRef,
 	wantEqual(t, "blocked reads", blocked.Waiting(), 1)
 }
 
-var blockOneRead = vfs.Rule{Ops: vfs.OpRead, Path: "t-0/*.log", Stall: true, Times: 1}
+var blockOneRead = vfstest.Rule{Ops: vfstest.OpRead, Path: "t-0/*.log", Stall: true, Times: 1}
 
 // These tests use TCP, because only real sockets are written by the goroutine that completes a response.
 func TestBlockedReadDelaysNoOtherClient(t *testing.T) {
@@ -59,8 +59,8 @@ func TestBlockedReadBehindAProduceResponse(t *testing.T) {
 	topic, signal, c := b.topicOf("t", 1), b.topicOf("signal", 1), b.dial()
 	produceTo(c, 9, produceOf(topic, acksAll, batchOf(t, nil, strings.Repeat("x", 100_000))))
 	blocked := b.disk.Inject(blockOneRead)
-	flush := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/*.log", Stall: true})
-	served := b.disk.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "signal-0/*.log"})
+	flush := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Stall: true})
+	served := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "signal-0/*.log"})
 
 	produced := c.send(produceOf(topic, acksAll, batchOf(t, nil, "x")), 9)
 	<-flush.First()

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
 	"github.com/chronik-stream/chronik/internal/wire"
@@ -522,7 +522,7 @@ func TestAnUnreadablePartitionHidesNoOther(t *testing.T) {
 				both := func() *kmsg.FetchRequest {
 					return fetchOf(topic, 0, func(q *kmsg.FetchRequest) { addPart(q, topic, 1, 0) })
 				}
-				b.disk.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "t-0/*.log", Err: syscall.EIO})
+				b.disk.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "t-0/*.log", Err: syscall.EIO})
 				if size > copyBelow {
 					c.send(both(), 11)
 					c.conn.SetReadDeadline(time.Now().Add(time.Minute))

@@ -14,7 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -178,7 +178,7 @@ func TestAFailedDiskEndsTheCoordinator(t *testing.T) {
 		b.groupTopic()
 		c := b.dial()
 		wantEqual(t, "before", do[*kmsg.OffsetCommitResponse](c, commitOf("g", 1, ""), 7).Topics[0].Partitions[0].ErrorCode, 0)
-		fault := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: fmt.Sprintf("%s-%d/*.log", group.Topic, coordinator.PartitionFor("g", 5)), Err: errors.New("EIO")})
+		fault := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: fmt.Sprintf("%s-%d/*.log", group.Topic, coordinator.PartitionFor("g", 5)), Err: errors.New("EIO")})
 		wantEqual(t, "commit", do[*kmsg.OffsetCommitResponse](c, commitOf("g", 2, ""), 7).Topics[0].Partitions[0].ErrorCode, codeNotCoordinator)
 		fault.Heal()
 		time.Sleep(10 * time.Second)

@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -80,7 +80,7 @@ func TestTrap45_TheCoordinatorThatIsFoundIsLoaded(t *testing.T) {
 			}
 			b.stop()
 			b.mount(b.fs)
-			b.disk.Inject(vfs.Rule{Ops: vfs.OpRead | vfs.OpOpen, Path: "*.log", Delay: 100 * time.Millisecond})
+			b.disk.Inject(vfstest.Rule{Ops: vfstest.OpRead | vfstest.OpOpen, Path: "*.log", Delay: 100 * time.Millisecond})
 			b.start()
 		}
 	}, func(b *box) {
@@ -217,7 +217,7 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 		c, other := b.dial(), b.dial()
 		j := joinUntil(c, 9, consumerJoin("g", ""))
 		syncAs(c, 5, "g", j.MemberID, 1, map[string]string{j.MemberID: "share"})
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 4 * time.Second})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 4 * time.Second})
 		begin := time.Now()
 		cm := kmsg.NewPtrOffsetCommitRequest()
 		cm.Group, cm.MemberID, cm.Generation = "g", j.MemberID, 1
@@ -255,7 +255,7 @@ func TestOffsetsBehindACommitThatTakesTooLong(t *testing.T) {
 			return cm
 		}
 		wantEqual(t, "a commit", do[*kmsg.OffsetCommitResponse](c, commit(), 8).Topics[0].Partitions[0].ErrorCode, 0)
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 9 * time.Second})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 9 * time.Second})
 		for _, v := range []int16{1, 7, 9} {
 			committed := c.send(commit(), 8)
 			synctest.Wait()

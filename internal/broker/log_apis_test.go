@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -143,10 +143,10 @@ func TestDeleteRecordsSharesAWrite(t *testing.T) {
 		produceTo(c, 9, produceOf(topic, acksAll, batches...))
 		b.must(b.broker.opts.Replicas.Directory().Flush(t.Context()))
 		time.Sleep(time.Minute) // until the checkpoints have come to rest
-		before := b.disk.Count(vfs.OpSync)
+		before := b.disk.Count(vfstest.OpSync)
 		got := deleted(c, 2, deleteRecordsOf("t", slices.Repeat([]int64{1}, n)...))
 		wantEqual(t, "all", got, slices.Repeat([]any{0, 1}, n))
-		if syncs := b.disk.Count(vfs.OpSync) - before; syncs > 3 {
+		if syncs := b.disk.Count(vfstest.OpSync) - before; syncs > 3 {
 			t.Errorf("%d syncs for one request", syncs)
 		}
 	})

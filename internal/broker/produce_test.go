@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -323,7 +323,7 @@ func TestTrap31_Idempotence(t *testing.T) {
 
 		// All in one read: they are appended together, and each has its own result.
 		reads := []func() kmsg.Response{}
-		b.disk.Count(vfs.OpWrite)
+		b.disk.Count(vfstest.OpWrite)
 		for i, sequence := range []int32{1, 2, 1, 9, 3} {
 			req := produceOf(topic, acksAll, batchOf(t, producer(100, 1, sequence), fmt.Sprint(i)))
 			reads = append(reads, c.send(req, 9))
@@ -378,7 +378,7 @@ func TestPipelinedRequestsAreAppendedTogether(t *testing.T) {
 			topic := b.topicOf("t", 2, fmt.Sprint("write.caching=", caching))
 			c := b.dial()
 			produceTo(c, 9, produceOf(topic, acksAll, batchOf(t, nil, "first"), batchOf(t, nil, "first")))
-			before := b.disk.Count(vfs.OpWrite)
+			before := b.disk.Count(vfstest.OpWrite)
 			var reqs []kmsg.Request
 			const n = 40
 			for i := range n {
@@ -388,7 +388,7 @@ func TestPipelinedRequestsAreAppendedTogether(t *testing.T) {
 				got := read().(*kmsg.ProduceResponse).Topics[0].Partitions
 				wantEqual(t, fmt.Sprint("request ", i), []any{got[0].ErrorCode, got[0].BaseOffset, got[1].ErrorCode, got[1].BaseOffset}, []any{0, 1 + i, 0, 1 + 2*i})
 			}
-			if writes := b.disk.Count(vfs.OpWrite) - before; writes > n/2 {
+			if writes := b.disk.Count(vfstest.OpWrite) - before; writes > n/2 {
 				t.Errorf("%d writes for %d requests of two partitions", writes, n)
 			}
 			got := consumeAll(t, b, "t")
@@ -432,7 +432,7 @@ func TestAcksWaitForTheFlush(t *testing.T) {
 		topic := b.topicOf("t", 2)
 		cached := b.topicOf("cached", 1, "write.caching=true")
 		c, other := b.dial(), b.dial()
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		waiting := c.send(produceOf(topic, acksLeader, batchOf(t, nil, "a"), batchOf(t, nil, "b")), 9)
 		synctest.Wait()
 		wantEqual(t, "readable before the flush", one(t, fetchFrom(other, 11, fetchOf(topic, 0))).HighWatermark, 0)
@@ -465,7 +465,7 @@ func TestTrap32_TimeoutIsRequestTimedOut(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		topic := b.topicOf("t", 1)
 		c := b.dial()
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		req := produceOf(topic, acksAll, batchOf(t, producer(5, 0, 0), "a"))
 		req.TimeoutMillis = 1500
 		begin := time.Now()
@@ -485,7 +485,7 @@ func TestShortTimeouts(t *testing.T) {
 		c := b.dial()
 		for _, acks := range []int16{acksLeader, acksAll} {
 			for _, millis := range []int32{-1, 0, 10} {
-				stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+				stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 				req := produceOf(topic, acks, batchOf(t, nil, "a"))
 				req.TimeoutMillis = millis
 				read := c.send(req, 9)
@@ -503,7 +503,7 @@ func TestDuplicateWaitsForTheFlush(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		topic := b.topicOf("t", 1)
 		c, retry := b.dial(), b.dial()
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		first := c.send(produceOf(topic, acksAll, batchOf(t, producer(5, 0, 0), "a")), 9)
 		synctest.Wait()
 		second := retry.send(produceOf(topic, acksAll, batchOf(t, producer(5, 0, 0), "a")), 9)
@@ -527,7 +527,7 @@ func TestFailedFlushIsKafkaStorageError(t *testing.T) {
 		waiting := b.dial()
 		poll := waiting.send(fetchOf(bad, 1, func(q *kmsg.FetchRequest) { q.MaxWaitMillis = 60_000 }), 11)
 		synctest.Wait()
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "bad-0/*.log", Err: errors.New("disk on fire")})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "bad-0/*.log", Err: errors.New("disk on fire")})
 		got := one(t, produceTo(c, 9, produceOf(bad, acksAll, batchOf(t, nil, "lost"))))
 		wantEqual(t, "the append", []any{got.ErrorCode, got.BaseOffset}, []any{codeKafkaStorageError, -1})
 		wantEqual(t, "the next", one(t, produceTo(c, 9, produceOf(bad, acksAll, batchOf(t, nil, "x")))).ErrorCode, codeKafkaStorageError)
@@ -543,7 +543,7 @@ func TestLostLeadershipEndsWaits(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		topic := b.topicOf("t", 1)
 		c, reader := b.dial(), b.dial()
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		append1 := c.send(produceOf(topic, acksAll, batchOf(t, nil, "a")), 9)
 		poll := reader.send(fetchOf(topic, 0, func(q *kmsg.FetchRequest) { q.MaxWaitMillis = 60_000 }), 11)
 		synctest.Wait()
@@ -563,7 +563,7 @@ func TestLostLeadershipEndsWaits(t *testing.T) {
 func TestProduceToATopicThatIsBeingOpened(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		c := b.dial()
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: "t-0/*", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: "t-0/*", Stall: true})
 		go func() {
 			time.Sleep(300 * time.Millisecond)
 			stall.Heal()

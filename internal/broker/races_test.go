@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -49,7 +49,7 @@ func TestAPartitionIsReachedAfterTheTimeout(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		slow, first, second := b.topicOf("slow", 1), b.topicOf("first", 1), b.topicOf("second", 1)
 		c := b.dial()
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "slow-0/*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "slow-0/*.log", Stall: true})
 		c.send(produceOf(slow, acksNone, batchOf(t, nil, "x")), 9)
 		<-stall.First()
 

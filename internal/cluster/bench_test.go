@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -46,7 +46,7 @@ func benchNode(b *testing.B) (*Cluster, int64) {
 	b.Helper()
 	c, err := New(Options{
 		NodeID: 1, DirectoryID: [16]byte{1, 15: 200}, Incarnation: [16]byte{1}, SaveIdentity: func(Identity) error { return nil },
-		FS: vfs.NewMem(), Path: "data", OpenStores: raftstore.NewMemory().Open, Limits: Limits{SnapshotEntries: 1 << 40},
+		FS: vfstest.NewMem(), Path: "data", OpenStores: raftstore.NewMemory().Open, Limits: Limits{SnapshotEntries: 1 << 40},
 	})
 	if err != nil {
 		b.Fatal(err)

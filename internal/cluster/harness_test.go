@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -43,7 +43,7 @@ type node struct {
 	rack      string
 	directory [16]byte
 	peers     []int32
-	fs        *vfs.Mem
+	fs        *vfstest.Mem
 	disk      *raftstore.Memory
 	identity  Identity // as in meta.properties
 	starts    int
@@ -95,7 +95,7 @@ func bubble(t *testing.T, ids []int32, f func(t *testing.T, w *world)) {
 }
 
 func (w *world) newNode(id int32, founders []int32) *node {
-	n := &node{w: w, id: id, name: hostName(id), fs: vfs.NewMem(), disk: raftstore.NewMemory()}
+	n := &node{w: w, id: id, name: hostName(id), fs: vfstest.NewMem(), disk: raftstore.NewMemory()}
 	n.directory = [16]byte{0: 0xd1, 14: byte(id), 15: 1}
 	if err := errors.Join(n.fs.MkdirAll("data"), n.fs.SyncDir(".")); err != nil {
 		w.t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
@@ -24,7 +24,7 @@ func entries(term uint64, from, to uint64) (all []*raft.Log) {
 
 func viewOf(t *testing.T) (logView, func(index, term uint64)) {
 	t.Helper()
-	stores, err := raftstore.NewMemory().Open(raftstore.Options{FS: vfs.NewMem(), Dir: "data/log"})
+	stores, err := raftstore.NewMemory().Open(raftstore.Options{FS: vfstest.NewMem(), Dir: "data/log"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestEmptyLogBehindASnapshot(t *testing.T) {
 
 // A node that has just installed a snapshot still has its old log, and knows of newer changes than those in there.
 func TestLastChangeBehindAnInstalledSnapshot(t *testing.T) {
-	stores, err := raftstore.NewMemory().Open(raftstore.Options{FS: vfs.NewMem(), Dir: "data/log"})
+	stores, err := raftstore.NewMemory().Open(raftstore.Options{FS: vfstest.NewMem(), Dir: "data/log"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -26,7 +27,7 @@ import (
 // leftDisk is the disk of a node that is left of three.
 type leftDisk struct {
 	t     *testing.T
-	fs    *vfs.Mem
+	fs    *vfstest.Mem
 	raft  *raftstore.Memory
 	clock clock.Clock
 }
@@ -53,7 +54,7 @@ var layouts = []layout{
 // newLeftDisk returns a disk whose metadata has the topics "old" and "new". The log also has an entry without effect, as a deposed leader leaves it.
 func newLeftDisk(t *testing.T, l layout) *leftDisk {
 	t.Helper()
-	d := &leftDisk{t: t, fs: vfs.NewMem(), raft: raftstore.NewMemory(), clock: atTheStart{}}
+	d := &leftDisk{t: t, fs: vfstest.NewMem(), raft: raftstore.NewMemory(), clock: atTheStart{}}
 	var founders []metadata.InitialVoter
 	for id := range int32(3) {
 		founders = append(founders, metadata.InitialVoter{Node: id + 1, Directory: metadata.ID{15: byte(id + 1)}})
@@ -161,15 +162,15 @@ func (d *leftDisk) check() {
 
 // The power fails, or a write, at each step of a recovery. The state is then the old or the new one, and the recovery can be repeated.
 func TestARecoveryIsInterrupted(t *testing.T) {
-	const writes = vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpMkdir | vfs.OpRemove | vfs.OpRename | vfs.OpSyncDir
+	const writes = vfstest.OpCreate | vfstest.OpWrite | vfstest.OpSync | vfstest.OpMkdir | vfstest.OpRemove | vfstest.OpRename | vfstest.OpSyncDir
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, l := range layouts {
 		t.Run(l.name, func(t *testing.T) {
 			newLeftDisk(t, l).check()
 			for n, fired := 1, true; fired; n++ {
 				d := newLeftDisk(t, l)
-				faults := vfs.NewFaults(d.fs)
-				fault := faults.Inject(vfs.Rule{Ops: writes, Nth: n, Err: syscall.EIO})
+				faults := vfstest.NewFaults(d.fs)
+				fault := faults.Inject(vfstest.Rule{Ops: writes, Nth: n, Err: syscall.EIO})
 				err := d.recover(faults)
 				if fired = fault.Fired() > 0; !fired && (err != nil || n < 5) {
 					t.Errorf("no write of a file has failed, the %dth neither: %v", n, err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -51,7 +52,7 @@ func (f *fixture) ok(err error) {
 	}
 }
 
-func newFixture(t *testing.T) *fixture { return newFixtureOn(t, vfs.NewMem(), Dirs{Data: "/data"}) }
+func newFixture(t *testing.T) *fixture { return newFixtureOn(t, vfstest.NewMem(), Dirs{Data: "/data"}) }
 
 func newFixtureOn(t *testing.T, fsys vfs.FS, dirs Dirs) *fixture {
 	f := &fixture{T: t, fs: fsys, dirs: dirs, producers: producers.New()}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
@@ -236,8 +237,8 @@ func oldMessage(offset int64, magic byte) string {
 	return string(be.AppendUint32(be.AppendUint32(be.AppendUint64(nil, uint64(offset)), uint32(4+len(body))), crc32.ChecksumIEEE(body))) + string(body)
 }
 
-func (f *fixture) faults() *vfs.Faults {
-	faults := vfs.NewFaults(f.fs)
+func (f *fixture) faults() *vfstest.Faults {
+	faults := vfstest.NewFaults(f.fs)
 	f.fs = faults
 	return faults
 }
@@ -259,12 +260,12 @@ func TestBlockedImportChangesNothing(t *testing.T) {
 		"1 MiB are free":                     func(f *fixture) { f.faults().SetUsage(1<<30, 1<<20) },
 		"is in use":                          func(f *fixture) { must(f.fs.Lock(f.path(lockName))) },
 		"chown": func(f *fixture) {
-			f.faults().Inject(vfs.Rule{Ops: vfs.OpOpen, Path: ordersFile(6, logSuffix), Nth: 2, Err: fs.ErrPermission})
+			f.faults().Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: ordersFile(6, logSuffix), Nth: 2, Err: fs.ErrPermission})
 		},
 		"no hard links": func(f *fixture) {
 			f.segment(18, batches(18, 1000)...)
 			f.faults().SetUsage(1<<30, 129<<20)
-			f.faults().Inject(vfs.Rule{Ops: vfs.OpLink, Err: syscall.EPERM})
+			f.faults().Inject(vfstest.Rule{Ops: vfstest.OpLink, Err: syscall.EPERM})
 		},
 		"unknown KRaft record type 99": func(f *fixture) {
 			b := record.NewBuilder()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/patch"
@@ -23,7 +24,7 @@ func TestUndoAfterWritesTruncationCompactionAndRetention(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixtureOn(t, vfs.OS{}, Dirs{Data: t.TempDir(), Metadata: t.TempDir()})
 			if !links {
-				f.faults().Inject(vfs.Rule{Ops: vfs.OpLink, Err: syscall.EPERM})
+				f.faults().Inject(vfstest.Rule{Ops: vfstest.OpLink, Err: syscall.EPERM})
 			}
 			f.threeSegments()
 			f.segment(0, batch(2))
@@ -60,7 +61,7 @@ func TestUndoListsRecordsOfACrashedNode(t *testing.T) {
 	d, l, _ := f.open(storage.DirectoryOptions{Clean: true})
 	f.append(d, l)
 	f.append(d, must(d.Create(storage.LogID{Topic: "new", TopicID: [16]byte{1}}, storage.LogOptions{})))
-	f.fs = f.fs.(*vfs.Mem).Crash(rand.New(rand.NewPCG(1, 1)))
+	f.fs = f.fs.(*vfstest.Mem).Crash(rand.New(rand.NewPCG(1, 1)))
 	if lost, err := Undo(f.fs, f.dirs, false); !errors.Is(err, ErrNotAccepted) || !slices.Equal(lost, []Written{{"new-0", 0, 1}, {"orders-0", 18, 19}}) {
 		t.Fatal(lost, err)
 	}
@@ -143,16 +144,16 @@ func TestEpochRepairDoesNotWriteTheOriginal(t *testing.T) {
 // atEveryStep interrupts an operation before each of its changes to the disk, and after the last. It calls verify with
 // several outcomes of a power cut there, and with the outcome of a kill.
 func (f *fixture) atEveryStep(operation, verify func(*fixture)) {
-	const changes = vfs.OpAny &^ (vfs.OpOpen | vfs.OpRead | vfs.OpSize | vfs.OpClose | vfs.OpReadDir | vfs.OpStat | vfs.OpUsage)
+	const changes = vfstest.OpAny &^ (vfstest.OpOpen | vfstest.OpRead | vfstest.OpSize | vfstest.OpClose | vfstest.OpReadDir | vfstest.OpStat | vfstest.OpUsage)
 	rng := rand.New(rand.NewPCG(1, 2))
 	for step, interrupted := 0, true; interrupted && !f.Failed(); step++ {
 		f.Run(fmt.Sprint("step ", step), func(t *testing.T) {
-			disk := f.fs.(*vfs.Mem).CrashClone(rng)
-			faults := vfs.NewFaults(disk)
-			cut := faults.Inject(vfs.Rule{Ops: changes, After: step, Err: vfs.ErrCrashed})
+			disk := f.fs.(*vfstest.Mem).CrashClone(rng)
+			faults := vfstest.NewFaults(disk)
+			cut := faults.Inject(vfstest.Rule{Ops: changes, After: step, Err: vfstest.ErrCrashed})
 			operation(&fixture{T: t, fs: faults, dirs: f.dirs})
 			interrupted = cut.Fired() > 0
-			for _, outcome := range []*vfs.Mem{disk.CrashClone(rng), disk.CrashClone(rng), disk.CrashClone(rng), disk.Kill()} {
+			for _, outcome := range []*vfstest.Mem{disk.CrashClone(rng), disk.CrashClone(rng), disk.CrashClone(rng), disk.Kill()} {
 				verify(&fixture{T: t, fs: outcome, dirs: f.dirs})
 			}
 		})
@@ -161,7 +162,7 @@ func (f *fixture) atEveryStep(operation, verify func(*fixture)) {
 
 // crashFixture has a separate metadata directory, a gap and a torn tail.
 func crashFixture(t *testing.T) (f *fixture, log string) {
-	f = newFixtureOn(t, vfs.NewMem(), Dirs{Data: "/data", Metadata: "/metadata"})
+	f = newFixtureOn(t, vfstest.NewMem(), Dirs{Data: "/data", Metadata: "/metadata"})
 	f.segment(0, batch(2))
 	f.write(ordersFile(6, logSuffix), string(batch(6))+"torn")
 	f.write("/data/.lock", "")
@@ -196,7 +197,7 @@ func TestPowerCutDuringImport(t *testing.T) {
 	before := f.tree()
 	start := func(f *fixture) { _, _ = f.tryImport() }
 	startOnBasicDisk := func(f *fixture) {
-		f.faults().Inject(vfs.Rule{Ops: vfs.OpLink, Err: syscall.EPERM})
+		f.faults().Inject(vfstest.Rule{Ops: vfstest.OpLink, Err: syscall.EPERM})
 		f.fs = withoutVolume{f.fs}
 		start(f)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
@@ -270,7 +271,7 @@ func TestConnWriteDeadline(t *testing.T) {
 func files(t *testing.T, content []byte) map[string]vfs.File {
 	t.Helper()
 	out := map[string]vfs.File{}
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	if err := mem.MkdirAll("/d"); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // lines is log output that one goroutine writes and another reads.
@@ -37,7 +37,7 @@ func (l *lines) take() string {
 func TestDiskSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out lines
-		fs := vfs.NewFaults(vfs.NewMem())
+		fs := vfstest.NewFaults(vfstest.NewMem())
 		d := newDiskSpace(fs, "data", 1, slog.New(slog.NewTextHandler(&out, nil)))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 func TestExhaustedInodesAreAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const files = 64
-		fs, log := vfs.NewMem(), slog.New(slog.DiscardHandler)
+		fs, log := vfstest.NewMem(), slog.New(slog.DiscardHandler)
 		for i := range files - 1 { // and the reserve
 			if err := vfs.ReplaceFile(fs, strconv.Itoa(i), nil); err != nil {
 				t.Fatal(err)

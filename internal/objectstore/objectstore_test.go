@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // The behavior that all stores share is tested in test/process/stores.
 
 func TestAnUploadSurvivesAPowerLoss(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	s, err := Open(Options{URL: "file:///mnt/tier", CreateDir: true}, disk)
 	if err != nil {
 		t.Fatal(err)
@@ -34,9 +35,9 @@ func TestAnUploadSurvivesAPowerLoss(t *testing.T) {
 
 func TestAHungMountBlocksNoCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaults(vfs.NewMem())
+		disk := vfstest.NewFaults(vfstest.NewMem())
 		s := NewDir(disk, "/")
-		hang := disk.Inject(vfs.Rule{Stall: true})
+		hang := disk.Inject(vfstest.Rule{Stall: true})
 		source := []byte("first")
 		for range maxFileCalls {
 			for _, request := range []func(context.Context) error{
@@ -65,7 +66,7 @@ func TestAHungMountBlocksNoCaller(t *testing.T) {
 
 func TestListRemovesOnlyAbandonedUploads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewMem()
+		disk := vfstest.NewMem()
 		if err := errors.Join(disk.MkdirAll("/a/b"), vfs.ReplaceFile(disk, "/a/b/"+uploadPrefix+"x", nil)); err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +84,7 @@ func TestListRemovesOnlyAbandonedUploads(t *testing.T) {
 
 func TestAnUnmountedDirectoryHasNoMissingObjects(t *testing.T) {
 	const local = "/dev/sda1 / ext4 rw 0 0\n"
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	must(t, errors.Join(disk.MkdirAll("/proc/self"), disk.MkdirAll("/mnt/a share")))
 	must(t, vfs.ReplaceFile(disk, "/proc/self/mounts", []byte(local+`nas:/kafka /mnt/a\040share nfs rw 0 0`)))
 	s := NewDir(disk, "/mnt/a share")

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 const stallTimeout = time.Minute
@@ -32,7 +32,7 @@ type link struct {
 }
 
 func newLink(t *testing.T, fault func(step int) error) (*link, Store) {
-	l := &link{Store: NewDir(vfs.NewMem(), "/"), fault: fault}
+	l := &link{Store: NewDir(vfstest.NewMem(), "/"), fault: fault}
 	must(t, PutBytes(t.Context(), l.Store, "digits", []byte("0123456789")))
 	return l, WithRetries(l, stallTimeout)
 }
@@ -271,7 +271,7 @@ func (w *writeOnce) Put(ctx context.Context, key string, _ io.ReaderAt, _ int64)
 func TestARetryAcceptsOnlyItsOwnObjectInAWriteOnceBucket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for stored, want := range map[string]error{"abc": nil, "abd": ErrDenied, "ab": ErrDenied, "abcd": ErrDenied} {
-			s := WithRetries(&writeOnce{Store: NewDir(vfs.NewMem(), "/"), stored: stored}, stallTimeout)
+			s := WithRetries(&writeOnce{Store: NewDir(vfstest.NewMem(), "/"), stored: stored}, stallTimeout)
 			if err := PutBytes(t.Context(), s, "a", []byte("abc")); !errors.Is(err, want) {
 				t.Errorf("with %q stored: got %v, want %v", stored, err, want)
 			}

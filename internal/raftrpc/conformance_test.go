@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
@@ -61,7 +61,7 @@ func newSide(t *testing.T, n *vnet.Network, id int32) *side {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.transport, err = New(Options{Book: book, Peers: s.peers, FS: vfs.NewMem(), Spool: "/spool"}); err != nil {
+	if s.transport, err = New(Options{Book: book, Peers: s.peers, FS: vfstest.NewMem(), Spool: "/spool"}); err != nil {
 		t.Fatal(err)
 	}
 	s.transport.Register(server)
@@ -529,7 +529,7 @@ func TestHeartbeatsGoThroughTheConsumer(t *testing.T) {
 
 // A new process removes the partly received snapshots of an earlier one.
 func TestSpoolIsEmptyAtTheStart(t *testing.T) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	if err := fs.MkdirAll("/data/spool"); err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
@@ -219,7 +220,7 @@ func newCluster(t testing.TB, n int) *cluster {
 		hashes: map[uint64]uint64{}, data: map[uint64]string{}, leaders: map[uint64]string{},
 	}}
 	for k := 1; k <= n; k++ {
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		if err := fs.MkdirAll("/data"); err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // disk is the storage of one backend, which keeps its content while the store is closed.
@@ -32,7 +33,7 @@ func kinds(t *testing.T, f func(t *testing.T, d disk)) {
 		}})
 	})
 	t.Run("memory", func(t *testing.T) {
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		if err := fs.MkdirAll("/data"); err != nil {
 			t.Fatal(err)
 		}

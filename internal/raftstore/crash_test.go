@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // nothing is an FSM that ignores all entries.
@@ -43,7 +44,7 @@ func TestVoteSurvivesACrashBetweenAnyTwoWrites(t *testing.T) {
 }
 
 func crashWhileVoting(t *testing.T, crashAt int, seed uint64) {
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	if err := fs.MkdirAll("/data"); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +151,7 @@ func (v *voter) stop() {
 func TestDeleteRangeLeavesNoHole(t *testing.T) {
 	for _, c := range []struct{ low, high uint64 }{{1, 2500}, {500, 3000}} {
 		for crashAt := 1; crashAt <= 5; crashAt++ {
-			fs := vfs.NewMem()
+			fs := vfstest.NewMem()
 			if err := fs.MkdirAll("/data"); err != nil {
 				t.Fatal(err)
 			}
@@ -205,7 +206,7 @@ func TestDeleteRangeLeavesNoHole(t *testing.T) {
 // incomplete one that can be opened.
 func TestSnapshotSurvivesACrash(t *testing.T) {
 	for seed := range uint64(50) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		if err := mem.MkdirAll("/data"); err != nil {
 			t.Fatal(err)
 		}
@@ -213,7 +214,7 @@ func TestSnapshotSurvivesACrash(t *testing.T) {
 			t.Fatal(err)
 		}
 		rng := rand.New(rand.NewPCG(seed, 7))
-		faults := vfs.NewFaults(mem)
+		faults := vfstest.NewFaults(mem)
 		open := func(fs vfs.FS) *Stores {
 			s, err := NewMemory().Open(Options{FS: fs, Dir: "/data/m", WriteDeadline: time.Minute})
 			if err != nil {
@@ -224,7 +225,7 @@ func TestSnapshotSurvivesACrash(t *testing.T) {
 		s := open(faults)
 		old := take(t, s, 10, 1, []byte("the old one"))
 		stop := rng.IntN(16)
-		faults.Inject(vfs.Rule{Ops: vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpSyncDir | vfs.OpRename | vfs.OpMkdir, After: stop, Err: io.ErrClosedPipe})
+		faults.Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpWrite | vfstest.OpSync | vfstest.OpSyncDir | vfstest.OpRename | vfstest.OpMkdir, After: stop, Err: io.ErrClosedPipe})
 		done := false
 		if k, err := s.Snapshots.Create(1, 20, 1, raft.Configuration{}, 1, nil); err == nil {
 			k.Write([]byte("the new one"))
@@ -259,7 +260,7 @@ func TestSnapshotSurvivesACrash(t *testing.T) {
 // A crash while an old snapshot is removed leaves nothing of it that stays for ever.
 func TestRemovalOfASnapshotSurvivesACrash(t *testing.T) {
 	for seed := range uint64(50) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		if err := errors.Join(mem.MkdirAll("/data"), mem.SyncDir("/")); err != nil {
 			t.Fatal(err)
 		}
@@ -308,7 +309,7 @@ func TestATermIsWrittenBeforeWhatItComesWith(t *testing.T) {
 		}
 		m.SetHook(nil)
 		m.Crash(rand.New(rand.NewPCG(1, 1)))
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		if err := fs.MkdirAll("/data"); err != nil {
 			t.Fatal(err)
 		}

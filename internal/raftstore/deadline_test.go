@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // events records the calls that the owner of a store gets.
@@ -43,7 +43,7 @@ func (e *events) cause() error {
 // watched opens an in-memory store in a bubble.
 func watched(t *testing.T) (*Memory, *Stores, *events) {
 	t.Helper()
-	fs := vfs.NewMem()
+	fs := vfstest.NewMem()
 	if err := fs.MkdirAll("/data"); err != nil {
 		t.Fatal(err)
 	}
@@ -265,11 +265,11 @@ func TestSlowDeleteDoesNotPoison(t *testing.T) {
 }
 
 func TestFailedFlushOfASnapshotIsTheEnd(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	if err := mem.MkdirAll("/data"); err != nil {
 		t.Fatal(err)
 	}
-	faults := vfs.NewFaults(mem)
+	faults := vfstest.NewFaults(mem)
 	failed := make(chan error, 1)
 	s, err := NewMemory().Open(Options{
 		FS: faults, Dir: "/data/m", WriteDeadline: time.Minute, HardDeadline: time.Minute, OnFail: func(err error) { failed <- err },
@@ -278,7 +278,7 @@ func TestFailedFlushOfASnapshotIsTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	faults.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: stateFile, Err: syscall.ENOSPC, Times: 1})
+	faults.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: stateFile, Err: syscall.ENOSPC, Times: 1})
 	k, err := s.Snapshots.Create(1, 5, 1, raft.Configuration{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -292,7 +292,7 @@ func TestFailedFlushOfASnapshotIsTheEnd(t *testing.T) {
 	if err := s.Log.StoreLog(entry(1, 1)); err != nil {
 		t.Errorf("a snapshot that finds no room is no reason to stop the log: %v", err)
 	}
-	faults.Inject(vfs.Rule{Ops: vfs.OpSync, Path: stateFile, Err: syscall.EIO})
+	faults.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: stateFile, Err: syscall.EIO})
 	k, err = s.Snapshots.Create(1, 5, 1, raft.Configuration{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)

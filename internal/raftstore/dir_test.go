@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // A process that dies after it has created the directory and before it has synced the parent leaves a
 // name that is not durable. A later vote below it would be lost in a power failure.
 func TestTheDirectoryIsDurableAlsoIfItWasThere(t *testing.T) {
 	for seed := range uint64(50) {
-		f := vfs.NewMem()
+		f := vfstest.NewMem()
 		if err := f.MkdirAll("/data"); err != nil {
 			t.Fatal(err)
 		}

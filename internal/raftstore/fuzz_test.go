@@ -22,6 +22,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
 )
 
@@ -271,7 +272,7 @@ func FuzzSnapshots(f *testing.F) {
 	f.Add(bytes.Replace(meta, []byte(`"Version":1`), []byte(`"Version":0`), 1), []byte("state"), true)
 	f.Add([]byte(`{"Version":1,"Size":9223372036854775807}`), []byte{}, false)
 	f.Fuzz(func(t *testing.T, meta, state []byte, signed bool) {
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		if err := fs.MkdirAll("data"); err != nil {
 			t.Fatal(err)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
@@ -78,7 +78,7 @@ func TestALeadershipBeginsWhileLogsAreCut(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
 		cut, other := b.followed("cut"), b.followed("other")
 		b.take(b.fetched(cut, LeaderLog{End: 5, Watermark: 2}, 2, 3))
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "cut-0/*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "cut-0/*.log", Stall: true})
 		answers := []Fetched{b.fetched(cut, LeaderLog{End: 2, Diverges: true, EpochEnd: 2})}
 		done := make(chan struct{})
 		go func() {
@@ -184,7 +184,7 @@ func TestAFollowerBeginsAnewInsideABatch(t *testing.T) {
 func TestAFollowerWaitsForItsFlush(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
 		p := b.followed("t")
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Stall: true})
 		told := 0
 		list := []Fetched{b.fetched(p, LeaderLog{End: 3}, 3)}
 		if !b.m.TakeFetched(list, func() {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
@@ -26,7 +26,7 @@ func TestALeadershipDoesNotWaitForNewLogs(t *testing.T) {
 		const made = 20 * time.Millisecond
 		b.topic("z")
 		b.settle()
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpMkdir, Delay: made})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Delay: made})
 		for i := range 50 {
 			b.topic(fmt.Sprint("new-", i))
 		}
@@ -74,7 +74,7 @@ func TestAFollowerDoesNotWaitForOtherLogs(t *testing.T) {
 					others = append(others, b.followed(strings.Repeat("a", i+2)))
 				}
 				z := b.followed("z")
-				b.disk.Inject(vfs.Rule{Ops: vfs.OpMkdir | vfs.OpRename, Delay: takes})
+				b.disk.Inject(vfstest.Rule{Ops: vfstest.OpMkdir | vfstest.OpRename, Delay: takes})
 				for _, p := range others {
 					work(b, p)
 				}
@@ -167,7 +167,7 @@ func TestTheWatermarkDoesNotWaitForNewLogs(t *testing.T) {
 		if hw := z.HighWatermark(); hw != 0 {
 			t.Fatalf("the watermark is %d, and broker 2 has nothing", hw)
 		}
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpMkdir, Delay: time.Second})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Delay: time.Second})
 		for i := range 10 {
 			b.topic(fmt.Sprint("new-", i))
 		}
@@ -192,7 +192,7 @@ func TestAFullResponseOpensNoFiles(t *testing.T) {
 		b.settle()
 		b.stop()
 		b.start()
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpOpen, Path: ".log", Err: syscall.EIO})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: ".log", Err: syscall.EIO})
 		z := b.partition("z")
 		if r, err := z.ReadLeader(ReadRequest{LeaderEpoch: -1, LastFetchedEpoch: -1}); err != nil || !r.More || r.HighWatermark != 1 {
 			t.Errorf("%+v, %v", r, err)

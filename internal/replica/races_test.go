@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -25,8 +25,8 @@ func TestReadersAreNotifiedOfAppendsOfALostLeadership(t *testing.T) {
 		r := &reader{}
 		p.Subscribe(&Subscription{Reader: r})
 
-		write := b.disk.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "t-0/*.log", Stall: true})
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/*.log", Delay: time.Second})
+		write := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "t-0/*.log", Stall: true})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Delay: time.Second})
 		refused := make(chan error)
 		go func() {
 			var notify Notifications

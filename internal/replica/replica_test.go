@@ -26,6 +26,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -37,8 +38,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // bed is a manager on a real directory over memory files, and a cluster's metadata beside it.
 type bed struct {
 	t    *testing.T
-	fs   *vfs.Mem
-	disk *vfs.Faults
+	fs   *vfstest.Mem
+	disk *vfstest.Faults
 	log  *bytes.Buffer
 
 	img      *metadata.Image
@@ -63,8 +64,8 @@ var here = metadata.ID{15: 200}
 func inBed(t *testing.T, test func(t *testing.T, b *bed)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bed{t: t, fs: vfs.NewMem(), log: &bytes.Buffer{}, img: metadata.Empty(), rnd: rand.New(rand.NewPCG(1, 2))}
-		b.disk = vfs.NewFaults(b.fs)
+		b := &bed{t: t, fs: vfstest.NewMem(), log: &bytes.Buffer{}, img: metadata.Empty(), rnd: rand.New(rand.NewPCG(1, 2))}
+		b.disk = vfstest.NewFaults(b.fs)
 		b.must(b.fs.MkdirAll("/data"))
 		b.do(&clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: &clusterv1.FormCluster{ClusterId: "cluster-0000000000000"}}})
 		b.do(&clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: &clusterv1.ActivateController{Node: 1, Term: 1}}})
@@ -367,7 +368,7 @@ func TestDeletedTopic(t *testing.T) {
 		first := b.topic("t", "file.delete.delay.ms=0")
 		b.settle()
 		p := b.partition("t")
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Stall: true})
 		target := b.append(p, "x")
 		w := &waiter{}
 		if p.Await(target, true, w) {
@@ -446,7 +447,7 @@ func TestALogOutOfReachIsNoStray(t *testing.T) {
 			if pointsLost {
 				b.must(b.fs.Remove("/data/recovery-point"))
 			}
-			b.disk.Inject(vfs.Rule{Ops: vfs.OpOpen, Path: "t-0/partition.metadata", Err: syscall.EIO, Times: 1})
+			b.disk.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: "t-0/partition.metadata", Err: syscall.EIO, Times: 1})
 			b.start()
 			b.must(b.m.SetStraysAside(b.img))
 			b.expectErr(b.partition("t").CheckLeader(-1), storage.ErrStorage)
@@ -565,7 +566,7 @@ func TestHighWatermarkIsTheFlushedOffset(t *testing.T) {
 		b.topic("t")
 		b.settle()
 		p := b.partition("t")
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		target := b.append(p, "a", "b")
 		if p.HighWatermark() != 0 || p.Acknowledged(target, false) || p.Acknowledged(target, true) || len(b.read(p, 0)) != 0 {
 			t.Errorf("high watermark %d before the flush", p.HighWatermark())
@@ -588,7 +589,7 @@ func TestHighWatermarkWithWriteCaching(t *testing.T) {
 		b.topic("t", "write.caching=true")
 		b.settle()
 		p := b.partition("t")
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		target := b.append(p, "a")
 		if p.HighWatermark() != 1 || !p.Acknowledged(target, true) || len(b.read(p, 0)) == 0 {
 			t.Errorf("high watermark %d", p.HighWatermark())
@@ -602,7 +603,7 @@ func TestCancelAndLostLeadership(t *testing.T) {
 		b.topic("t")
 		b.settle()
 		p := b.partition("t")
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		target := b.append(p, "a")
 		gone, stays := &waiter{}, &waiter{}
 		p.Await(target, true, gone)
@@ -680,7 +681,7 @@ func TestNotificationOrder(t *testing.T) {
 		b.settle()
 		var trace []string
 		one, two := &flusher{&trace, "one"}, &flusher{&trace, "two"}
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		for _, name := range []string{"t", "u"} {
 			p := b.partition(name)
 			p.Subscribe(&Subscription{Reader: &reader{trace: &trace}})
@@ -809,7 +810,7 @@ func TestZeroIsNotUnset(t *testing.T) {
 			t.Errorf("options %+v", o)
 		}
 		// flush.messages=1 is fsync before the acknowledgement, as in Kafka, whatever write.caching says.
-		stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		p := b.partition("u")
 		target := b.append(p, "a")
 		if p.HighWatermark() != 0 || p.Acknowledged(target, false) || p.Acknowledged(target, true) {
@@ -845,7 +846,7 @@ func TestFailedLogTakesItsPartitionOffline(t *testing.T) {
 		b.topic("good")
 		b.settle()
 		bad := b.partition("bad")
-		b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "bad-0/*.log", Err: errors.New("disk on fire")})
+		b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "bad-0/*.log", Err: errors.New("disk on fire")})
 		w := &waiter{}
 		var r Notifications
 		a := []storage.Append{{Batch: b.batch("x")}}

@@ -8,16 +8,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // If the disk refuses a new log, the log is made as soon as the disk takes it, after pauses that get longer.
 func TestALogThatCouldNotBeMadeIsMadeLater(t *testing.T) {
-	for _, rule := range []vfs.Rule{
-		{Ops: vfs.OpMkdir, Path: "t-0", Err: syscall.ENOSPC},
-		{Ops: vfs.OpCreate, Path: "t-0/*", Err: syscall.EIO},
+	for _, rule := range []vfstest.Rule{
+		{Ops: vfstest.OpMkdir, Path: "t-0", Err: syscall.ENOSPC},
+		{Ops: vfstest.OpCreate, Path: "t-0/*", Err: syscall.EIO},
 	} {
 		inBed(t, func(t *testing.T, b *bed) {
 			full := b.disk.Inject(rule)
@@ -67,7 +67,7 @@ func TestALogThatCouldNotBeMadeIsMadeLater(t *testing.T) {
 // After a topic is deleted there are no more attempts to make its log.
 func TestALogThatCouldNotBeMadeIsForgotten(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
-		full := b.disk.Inject(vfs.Rule{Ops: vfs.OpMkdir, Path: "t-0", Err: syscall.ENOSPC})
+		full := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Path: "t-0", Err: syscall.ENOSPC})
 		b.topic("t")
 		b.settle()
 		b.deleteTopic("t")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
@@ -174,7 +174,7 @@ func TestAMarkerIsFlushedDespiteWriteCaching(t *testing.T) {
 			b.acknowledge(p, 1, 0)
 			b.expectCommitted(p.ReadLeader, "hw=1 lso=0 read=0 aborted=[]")
 
-			stall := b.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/*.log", Stall: true})
+			stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Stall: true})
 			written := mark(t.Context(), p, commitMarker)
 			b.acknowledge(p, 2, 2)
 			b.expectCommitted(p.ReadLeader, "hw=1 lso=0 read=0 aborted=[]")

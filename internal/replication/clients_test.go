@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -104,7 +104,7 @@ func TestWritesDoNotWaitForDeletions(t *testing.T) {
 		b.write(1, "other", "1", "2")
 		time.Sleep(2 * time.Second)
 		for _, follower := range []int32{2, 3} {
-			b.nodes[follower].disk.Inject(vfs.Rule{Ops: vfs.OpSyncDir, Delay: takes})
+			b.nodes[follower].disk.Inject(vfstest.Rule{Ops: vfstest.OpSyncDir, Delay: takes})
 		}
 		list := []replica.DeleteRecords{{Partition: b.partition(1, "other"), Offset: 1}}
 		deleted := make(chan struct{})
@@ -223,7 +223,7 @@ func TestTheWatermarkIsToldAgainAfterACut(t *testing.T) {
 		id := b.topic("t", nil)
 		b.acked(id, "t", "a")
 		time.Sleep(time.Second)
-		flush := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/*.log", Stall: true})
+		flush := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Stall: true})
 		b.write(1, "t", "b")
 		time.Sleep(time.Second)
 		b.disconnectFor(1)
@@ -232,7 +232,7 @@ func TestTheWatermarkIsToldAgainAfterACut(t *testing.T) {
 		synctest.Wait()
 		flush.Heal()
 		synctest.Wait()
-		cut := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpTruncate, Path: "t-0/*.log", Stall: true})
+		cut := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpTruncate, Path: "t-0/*.log", Stall: true})
 		b.rejoin(1)
 		<-cut.First()
 		follower := b.partition(1, "t")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -69,11 +69,11 @@ func (b *brokers) setAside(id int32) (n int) {
 func TestALogThatFailsIsCopiedAnew(t *testing.T) {
 	for name, fail := range map[string]func(*node) error{
 		"a flush": func(n *node) error {
-			n.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
+			n.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
 			return nil
 		},
 		"a write": func(n *node) error {
-			n.disk.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
+			n.disk.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
 			return nil
 		},
 		"the directory is removed": func(n *node) error { return n.fs.RemoveAll("/data/orders-0") },
@@ -126,7 +126,7 @@ func TestALogThatFailsKeepsItsRecords(t *testing.T) {
 		b.acked(id, "orders", large)
 		time.Sleep(time.Second)
 		before := b.metric(2, "chronik_replication_received_bytes_total")
-		b.nodes[2].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
+		b.nodes[2].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
 		b.acked(id, "orders", "b")
 		b.untilInSync(id)
 		b.acked(id, "orders", "c")
@@ -149,7 +149,7 @@ func TestFailedLogsStayUntilACopyIsInSync(t *testing.T) {
 				t.Errorf("%s: %d logs are set aside, want %d", when, got, n)
 			}
 		}
-		b.nodes[2].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Err: syscall.EIO})
+		b.nodes[2].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Err: syscall.EIO})
 		b.acked(id, "orders", "b")
 		want("while the disk fails", 1)
 		b.disconnectFor(2)
@@ -164,9 +164,9 @@ func TestFailedLogsStayUntilACopyIsInSync(t *testing.T) {
 // A broker returns, and the log of a replica is missing or damaged.
 func TestALogThatIsLostAtAStartIsCopiedAnew(t *testing.T) {
 	const segment = "/data/orders-0/00000000000000000000.log"
-	for name, damage := range map[string]func(*vfs.Mem) error{
-		"missing": func(disk *vfs.Mem) error { return disk.RemoveAll("/data/orders-0") },
-		"damaged": func(disk *vfs.Mem) error {
+	for name, damage := range map[string]func(*vfstest.Mem) error{
+		"missing": func(disk *vfstest.Mem) error { return disk.RemoveAll("/data/orders-0") },
+		"damaged": func(disk *vfstest.Mem) error {
 			f, err := disk.OpenReadWrite(segment)
 			if err != nil {
 				return err
@@ -209,7 +209,7 @@ func TestTheLastCompleteLogStays(t *testing.T) {
 		b.mu.Lock()
 		clear(b.cut)
 		b.mu.Unlock()
-		b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpSync | vfs.OpWrite, Path: "orders-0/*.log", Err: syscall.EIO})
+		b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpWrite, Path: "orders-0/*.log", Err: syscall.EIO})
 		b.tryToWrite(1, "orders", "not written")
 		time.Sleep(time.Minute)
 		if p := b.image().Partition(id, 0); p.Leader != 1 || !slices.Equal(p.ISR, []int32{1}) || b.setAside(1) != 0 || !b.partition(1, "orders").Offline() {
@@ -228,7 +228,7 @@ func TestALogThatFailsAgainAndAgain(t *testing.T) {
 	threeBrokers(t, func(t *testing.T, b *brokers) {
 		id := b.topic("orders", map[string]string{"retention.ms": "-1"})
 		b.acked(id, "orders", "0")
-		bad := b.nodes[2].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Err: syscall.EIO})
+		bad := b.nodes[2].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Err: syscall.EIO})
 		want := []string{"0"}
 		for range 30 {
 			want = append(want, "x")
@@ -256,7 +256,7 @@ func TestTheOnlyLogOfAPartitionStays(t *testing.T) {
 			Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1),
 		})})
 		synctest.Wait()
-		b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "alone-0/*.log", Err: syscall.EIO, Times: 1})
+		b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "alone-0/*.log", Err: syscall.EIO, Times: 1})
 		b.tryToWrite(1, "alone", "a")
 		time.Sleep(time.Minute)
 		if p := b.image().Partition(id, 0); p.Leader != 1 || b.setAside(1) != 0 || !b.partition(1, "alone").Offline() {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // copied has new replicas copied until a time, by several streams and on a disk that took so long for each MiB, and returns how many MiB that were. clients is
@@ -140,7 +140,7 @@ func TestWritesDoNotWaitForOthersThatCatchUp(t *testing.T) {
 				b.write(1, "large", strings.Repeat("y", 1<<20))
 			}
 		})
-		b.nodes[3].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "large-0/*.log", Delay: 300 * time.Millisecond})
+		b.nodes[3].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "large-0/*.log", Delay: 300 * time.Millisecond})
 		for len(b.image().Partition(orders, 0).ISR) < 3 {
 			began := time.Now()
 			b.acked(orders, "orders", "z")
@@ -170,7 +170,7 @@ func TestWritesDoNotWaitForAThrottledReplica(t *testing.T) {
 					b.write(1, "large", strings.Repeat("y", 1<<20))
 				}
 			})
-			b.nodes[3].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Delay: 8 * time.Millisecond})
+			b.nodes[3].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Delay: 8 * time.Millisecond})
 			for began := time.Now(); len(b.image().Partition(orders, 0).ISR) < 3; time.Sleep(5 * time.Millisecond) {
 				wrote := time.Now()
 				b.acked(orders, "orders", "z")

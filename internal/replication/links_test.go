@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
@@ -66,10 +66,10 @@ func TestABusyFollowerStaysInTheISR(t *testing.T) {
 	}{
 		"slow link": {true, func(b *brokers) { b.write(1, "t", strings.Repeat("x", 2<<20)) }},
 		"hung write": {false, func(b *brokers) {
-			b.nodes[3].disk.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "t-0/*.log", Delay: 5 * time.Second, Times: 1})
+			b.nodes[3].disk.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "t-0/*.log", Delay: 5 * time.Second, Times: 1})
 		}},
 		"hung flush": {false, func(b *brokers) {
-			b.nodes[3].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/*.log", Delay: 5 * time.Second, Times: 1})
+			b.nodes[3].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Delay: 5 * time.Second, Times: 1})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -95,14 +95,14 @@ func TestAFollowerThatStopsFollowingRejectsConsumers(t *testing.T) {
 		stop    func(b *brokers, topic metadata.ID) (resume func())
 	}{
 		"full disk": {nil, func(b *brokers, _ metadata.ID) func() {
-			return b.nodes[3].disk.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "t-0/*.log", Err: syscall.ENOSPC}).Heal
+			return b.nodes[3].disk.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "t-0/*.log", Err: syscall.ENOSPC}).Heal
 		}},
 		"broken link at the min ISR": {map[string]string{"min.insync.replicas": "3"}, func(b *brokers, _ metadata.ID) func() {
 			b.disconnectFor(3)
 			return func() { b.rejoin(3) }
 		}},
 		"out of the ISR": {nil, func(b *brokers, topic metadata.ID) func() {
-			stall := b.nodes[3].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/*.log", Stall: true})
+			stall := b.nodes[3].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Stall: true})
 			b.acked(topic, "t", "waits for the lag")
 			return stall.Heal
 		}},

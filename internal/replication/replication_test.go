@@ -25,7 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -64,8 +64,8 @@ type brokers struct {
 
 type node struct {
 	id       int32
-	fs       *vfs.Mem
-	disk     *vfs.Faults // over fs
+	fs       *vfstest.Mem
+	disk     *vfstest.Faults // over fs
 	dir      *storage.Directory
 	replicas *replica.Manager
 	leader   *Leader
@@ -93,7 +93,7 @@ func threeBrokers(t *testing.T, test func(t *testing.T, b *brokers), change ...f
 		b.do(&clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: &clusterv1.FormCluster{ClusterId: "cluster", Generation: 1}}})
 		b.commit([]*metadatav1.Record{metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelReplication)})
 		for id := int32(1); id <= 3; id++ {
-			b.start(id, vfs.NewMem())
+			b.start(id, vfstest.NewMem())
 		}
 		synctest.Wait()
 		test(t, b)
@@ -143,9 +143,9 @@ func (b *brokers) commitLocked(recs []*metadatav1.Record) {
 }
 
 // start starts a broker on a disk, and registers it.
-func (b *brokers) start(id int32, fsys *vfs.Mem) {
+func (b *brokers) start(id int32, fsys *vfstest.Mem) {
 	b.t.Helper()
-	n := &node{id: id, fs: fsys, disk: vfs.NewFaults(fsys), registry: prometheus.NewRegistry(), conns: map[net.Conn]bool{}, updates: make(chan func(), 1000)}
+	n := &node{id: id, fs: fsys, disk: vfstest.NewFaults(fsys), registry: prometheus.NewRegistry(), conns: map[net.Conn]bool{}, updates: make(chan func(), 1000)}
 	cfg, err := config.Load(config.Sources{})
 	b.must(err)
 	logger := slog.New(slog.DiscardHandler)
@@ -213,7 +213,7 @@ func (b *brokers) start(id int32, fsys *vfs.Mem) {
 }
 
 // kill ends a broker, and the controller notices it.
-func (b *brokers) kill(id int32) *vfs.Mem {
+func (b *brokers) kill(id int32) *vfstest.Mem {
 	n := b.nodes[id]
 	b.mu.Lock()
 	delete(b.nodes, id)
@@ -782,7 +782,7 @@ func TestAFormerLeaderTellsOfItsFlush(t *testing.T) {
 		id := b.topic("orders", nil)
 		b.write(1, "orders", "a")
 		time.Sleep(time.Second)
-		stall := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Stall: true})
+		stall := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Stall: true})
 		b.write(1, "orders", "b")
 		time.Sleep(100 * time.Millisecond)
 		b.lead(id, 2)
@@ -872,7 +872,7 @@ func TestWritesDoNotWaitForCuts(t *testing.T) {
 		for _, id := range []metadata.ID{cut, other} {
 			b.lead(id, 2)
 		}
-		stall := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpTruncate, Path: "cut-0/*.log", Stall: true})
+		stall := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpTruncate, Path: "cut-0/*.log", Stall: true})
 		defer stall.Heal()
 		b.rejoin(1)
 		<-stall.First()
@@ -900,14 +900,14 @@ func TestRecordsAreNotSentToALogThatIsCut(t *testing.T) {
 		id := b.topic("orders", nil)
 		b.acked(id, "orders", "a")
 		time.Sleep(time.Second)
-		flush := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Stall: true})
+		flush := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Stall: true})
 		b.disconnectFor(1)
 		b.write(1, "orders", "lost")
 		b.lead(id, 2)
 		synctest.Wait()
 		large := strings.Repeat("x", 256<<10)
 		b.write(2, "orders", large)
-		cut := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpTruncate, Path: "orders-0/*.log", Stall: true})
+		cut := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpTruncate, Path: "orders-0/*.log", Stall: true})
 		b.rejoin(1)
 		<-cut.First()
 		flush.Heal()
@@ -928,7 +928,7 @@ func TestRecordsAreNotSentToALogThatIsToBeCutTwice(t *testing.T) {
 			id := b.topic("orders", nil)
 			b.acked(id, "orders", "a")
 			time.Sleep(time.Second)
-			flush := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Stall: true})
+			flush := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Stall: true})
 			b.disconnectFor(1)
 			b.write(1, "orders", "lost")
 			lead := func(leader int32) {
@@ -939,7 +939,7 @@ func TestRecordsAreNotSentToALogThatIsToBeCutTwice(t *testing.T) {
 			large := strings.Repeat("x", 256<<10)
 			b.write(2, "orders", large)
 			time.Sleep(time.Second)
-			cut := b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpTruncate, Path: "orders-0/*.log", Stall: true})
+			cut := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpTruncate, Path: "orders-0/*.log", Stall: true})
 			before := b.streamsOpened(1, 2)
 			b.rejoin(1)
 			for b.streamsOpened(1, 2) == before {
@@ -974,8 +974,8 @@ func TestAnUnreadablePartitionIsTheOnlyOne(t *testing.T) {
 		b.disconnectFor(2)
 		b.write(1, "bad", "a")
 		b.write(1, "good", "a")
-		b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "bad-0/*.log", Err: syscall.EIO})
-		b.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "good-0/*.log", Delay: 10 * time.Millisecond})
+		b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "bad-0/*.log", Err: syscall.EIO})
+		b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "good-0/*.log", Delay: 10 * time.Millisecond})
 		b.rejoin(2)
 		for range 2000 {
 			time.Sleep(time.Millisecond)

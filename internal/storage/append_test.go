@@ -9,22 +9,22 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
 const errNoSpace = syscall.ENOSPC
 
 func TestOneCallOneWrite(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 3, simpleBatch(1, 10))
-	before := fsys.Count(vfs.OpAny)
+	before := fsys.Count(vfstest.OpAny)
 	if base := mustAppend(t, l, 3, simpleBatch(2, 10), simpleBatch(3, 10), simpleBatch(1, 10)); base != 1 {
 		t.Errorf("base offset %d", base)
 	}
-	if calls := fsys.Count(vfs.OpAny) - before; calls != 1 {
+	if calls := fsys.Count(vfstest.OpAny) - before; calls != 1 {
 		t.Errorf("%d calls to the file system for three batches", calls)
 	}
 	all, err := readAll(l, 0)
@@ -34,7 +34,7 @@ func TestOneCallOneWrite(t *testing.T) {
 }
 
 func TestACallGoesOverSegments(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1000})
 	in := make([]Append, 20)
 	for i := range in {
@@ -62,7 +62,7 @@ func TestACallGoesOverSegments(t *testing.T) {
 
 func TestSegmentsEnd(t *testing.T) {
 	now := clock.NewManual(1_700_000_000_000)
-	d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
 	byAge := createLog(t, d, "age", LogOptions{SegmentMillis: 1000})
 	byIndex := createLog(t, d, "index", LogOptions{SegmentIndexBytes: 16, IndexIntervalBytes: 100})
 	for i := range 10 {
@@ -85,7 +85,7 @@ func TestSegmentsEnd(t *testing.T) {
 
 func TestLogAppendTime(t *testing.T) {
 	now := clock.NewManual(1_700_000_000_000)
-	d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
 	l := createLog(t, d, "orders", LogOptions{LogAppendTime: true})
 	in := []Append{{Batch: makeBatch(batchSpec{records: 3, valueSize: 10, timestamp: 5, pid: 1})}}
 	if err := l.Append(0, in); err != nil || in[0].LogAppendTime != 1_700_000_000_000 {
@@ -106,7 +106,7 @@ func TestLogAppendTime(t *testing.T) {
 }
 
 func TestLeaderEpochs(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	if e, end := l.EpochEnd(5); e != -1 || end != -1 || l.LatestEpoch() != -1 {
 		t.Errorf("an empty log has epoch %d to %d", e, end)
@@ -140,7 +140,7 @@ func TestLeaderEpochs(t *testing.T) {
 }
 
 func TestReplicatedAppendsContinueTheLog(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	batch := func(base int64, epoch int32) record.Batch {
 		b := simpleBatch(2, 10)
@@ -169,14 +169,14 @@ func TestWritesThatFail(t *testing.T) {
 		final bool
 	}{{"no space", errNoSpace, false}, {"quota", syscall.EDQUOT, false}, {"I/O error", syscall.EIO, true}, {"read-only", syscall.EROFS, true}} {
 		t.Run(c.name, func(t *testing.T) {
-			mem := vfs.NewMem()
-			fsys := vfs.NewFaults(mem)
+			mem := vfstest.NewMem()
+			fsys := vfstest.NewFaults(mem)
 			var failed []*Log
 			d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.OnFail = func(l *Log, _ error) { failed = append(failed, l) } })
 			l, other := createLog(t, d, "orders", LogOptions{}), createLog(t, d, "other", LogOptions{})
 			mustAppend(t, l, 0, simpleBatch(1, 100))
 			mustFlush(t, d)
-			rule := fsys.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "orders-0/*", Err: c.err, Short: 90})
+			rule := fsys.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "orders-0/*", Err: c.err, Short: 90})
 			in := []Append{{Batch: simpleBatch(1, 100)}}
 			err := l.Append(0, in)
 			if !errors.Is(err, ErrStorage) || !errors.Is(err, c.err) || !errors.Is(in[0].Err, ErrStorage) {
@@ -206,16 +206,16 @@ func TestWritesThatFail(t *testing.T) {
 func TestFlushThatFails(t *testing.T) {
 	for _, c := range []struct {
 		volumeSyncLogs int
-		op             vfs.Rule
+		op             vfstest.Rule
 	}{
-		{0, vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log"}},
-		{0, vfs.Rule{Ops: vfs.OpSyncDir, Path: "orders-0"}},
-		{0, vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/partition.metadata"}},
-		{1, vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log"}},
-		{1, vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/partition.metadata"}},
+		{0, vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log"}},
+		{0, vfstest.Rule{Ops: vfstest.OpSyncDir, Path: "orders-0"}},
+		{0, vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/partition.metadata"}},
+		{1, vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log"}},
+		{1, vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/partition.metadata"}},
 	} {
 		op := c.op
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		var failed, flushed []*Log
 		d := memDirectory(t, fsys, func(o *DirectoryOptions) {
 			o.VolumeSyncLogs = c.volumeSyncLogs
@@ -247,7 +247,7 @@ func TestFlushThatFails(t *testing.T) {
 // Appends to many logs are flushed in one round, with one call of OnFlush.
 func TestARoundTellsOnce(t *testing.T) {
 	var rounds [][]string
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys, func(o *DirectoryOptions) {
 		o.OnFlush = func(moved []*Log) {
 			var names []string
@@ -262,7 +262,7 @@ func TestARoundTellsOnce(t *testing.T) {
 		mustAppend(t, a, 0, simpleBatch(1, 10))
 		mustAppend(t, b, 0, simpleBatch(1, 10))
 	}
-	syncs := fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log"})
+	syncs := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log"})
 	d.round()
 	if len(rounds) != 1 || len(rounds[0]) != 2 || syncs.Fired() != 2 {
 		t.Errorf("rounds %v, %d syncs", rounds, syncs.Fired())
@@ -300,7 +300,7 @@ func TestInternalBatchesLargerThanASegment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	follower := createLog(t, memDirectory(t, vfs.NewMem()), "a", LogOptions{SegmentBytes: 400, Internal: true})
+	follower := createLog(t, memDirectory(t, vfstest.NewMem()), "a", LogOptions{SegmentBytes: 400, Internal: true})
 	if err := follower.AppendReplicated(written); err != nil || follower.Segments() != 4 {
 		t.Errorf("a follower: %v, %d segments", err, follower.Segments())
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -40,7 +41,7 @@ func TestWhenAFlushFollows(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var took time.Duration
 				var began time.Time
-				d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.OnFlush = func([]*Log) { took = time.Since(began) } })
+				d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.OnFlush = func([]*Log) { took = time.Since(began) } })
 				l := createLog(t, d, "orders", c.o)
 				r := run(t, d)
 				for round := range 3 {
@@ -79,7 +80,7 @@ func TestWhenAFollowerFlushes(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began, took := time.Now(), time.Duration(-1)
-				d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.OnFlush = func([]*Log) { took = time.Since(began) } })
+				d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.OnFlush = func([]*Log) { took = time.Since(began) } })
 				l := createLog(t, d, "orders", c.o)
 				r := run(t, d)
 				for range c.batches {
@@ -100,7 +101,7 @@ func TestWhenAFollowerFlushes(t *testing.T) {
 // What a log has gathered as a follower counts against the leader's bound as soon as it leads.
 func TestANewLeaderFlushesWhatItHasGathered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := memDirectory(t, vfs.NewMem())
+		d := memDirectory(t, vfstest.NewMem())
 		l := createLog(t, d, "orders", LogOptions{WriteCaching: true})
 		r := run(t, d)
 		mustFollow(t, l, simpleBatch(1, cachingBytes))
@@ -153,8 +154,8 @@ func TestWhenTheNextFlushFollows(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var begins []time.Duration
 				began := time.Now()
-				fsys := vfs.NewFaults(vfs.NewMem())
-				fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Delay: took})
+				fsys := vfstest.NewFaults(vfstest.NewMem())
+				fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Delay: took})
 				d := memDirectory(t, fsys, func(o *DirectoryOptions) {
 					o.OnFlush = func([]*Log) { begins = append(begins, time.Since(began)-took) }
 				})
@@ -179,7 +180,7 @@ func TestWhenTheNextFlushFollows(t *testing.T) {
 // A log that gives write caching up is flushed at once.
 func TestCachingGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := memDirectory(t, vfs.NewMem())
+		d := memDirectory(t, vfstest.NewMem())
 		l := createLog(t, d, "orders", LogOptions{WriteCaching: true})
 		r := run(t, d)
 		mustAppend(t, l, 0, simpleBatch(1, 10))
@@ -200,11 +201,11 @@ func TestCachingGivenUp(t *testing.T) {
 // While a flush hangs other work goes on: appends to the same log, and reads.
 func TestAHangingFlushStopsNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{})
 		r := run(t, d)
-		stall := fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Stall: true})
+		stall := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		mustAppend(t, l, 0, simpleBatch(1, 10))
 		synctest.Wait()
 		if stall.Waiting() != 1 {
@@ -269,7 +270,7 @@ func TestRetention(t *testing.T) {
 		{"retention.bytes=0, and a young segment", LogOptions{RetentionMillis: -1, RetentionBytes: RetainNothing, SegmentMillis: 1000 * hour}, 10, 10},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			now := clock.NewManual(1_700_000_000_000)
 			d, l := retentionLog(t, now, fsys, c.o)
 			l.SetRetentionBound(c.bound)
@@ -288,7 +289,7 @@ func TestRetention(t *testing.T) {
 // Records that were trimmed take no space for longer than segment.ms, in a log that keeps its records for ever too.
 func TestRetentionAfterATrim(t *testing.T) {
 	now := clock.NewManual(1_700_000_000_000)
-	d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
 	l := createLog(t, d, "orders", LogOptions{RetentionMillis: -1, RetentionBytes: -1, SegmentMillis: time.Minute.Milliseconds()})
 	for range 3 {
 		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, valueSize: 100, timestamp: now.NowMillis()}))
@@ -330,7 +331,7 @@ func TestSegmentMillis(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			now := clock.NewManual(begin)
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.Clock = now })
 			l := createLog(t, d, "orders", c.o)
 			for i, at := range c.times {
@@ -359,7 +360,7 @@ func TestSegmentMillis(t *testing.T) {
 func TestSegmentMillisAfterSeveralBatches(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	now := clock.NewManual(1_700_000_000_000)
-	d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
 	l := createLog(t, d, "orders", LogOptions{SegmentMillis: 3 * hour})
 	old := func(hours int64) record.Batch {
 		return makeBatch(batchSpec{records: 1, valueSize: 100, timestamp: now.NowMillis() - hours*hour})
@@ -383,7 +384,7 @@ func TestSegmentMillisAfterSeveralBatches(t *testing.T) {
 func TestSegmentJitter(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	now := clock.NewManual(1_700_000_000_000)
-	d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
 	l := createLog(t, d, "orders", LogOptions{SegmentMillis: 100 * hour, SegmentJitter: 50 * hour})
 	for range 2000 {
 		mustAppend(t, l, 0, simpleBatch(1, 10))
@@ -406,7 +407,7 @@ func TestSegmentJitter(t *testing.T) {
 // A record that claims to be of the far future does not keep its segment for ever.
 func TestRetentionDoesNotBelieveTheFuture(t *testing.T) {
 	now := clock.NewManual(time.Now().UnixMilli())
-	d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
 	l := createLog(t, d, "orders", LogOptions{RetentionMillis: time.Hour.Milliseconds(), SegmentBytes: 300})
 	for range 4 {
 		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, valueSize: 100, timestamp: now.NowMillis() + 1e12}))
@@ -429,7 +430,7 @@ func TestRetentionAndClockJumps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := clock.NewManual(1_700_000_000_000)
 		var out bytes.Buffer
-		d, l := retentionLog(t, now, vfs.NewMem(), LogOptions{RetentionMillis: 24 * time.Hour.Milliseconds()}, func(o *DirectoryOptions) {
+		d, l := retentionLog(t, now, vfstest.NewMem(), LogOptions{RetentionMillis: 24 * time.Hour.Milliseconds()}, func(o *DirectoryOptions) {
 			o.RetentionInterval = time.Minute
 			o.Logger = slog.New(slog.NewTextHandler(&out, nil))
 		})
@@ -455,7 +456,7 @@ func TestRetentionAndClockJumps(t *testing.T) {
 // Producer ids that are silent are forgotten, by the clock of the broker and not by their timestamps.
 func TestProducersExpire(t *testing.T) {
 	now := clock.NewManual(1_700_000_000_000)
-	d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, valueSize: 1, timestamp: 5, pid: 1}))
 	now.Add(20 * time.Hour)
@@ -474,7 +475,7 @@ func TestProducersExpire(t *testing.T) {
 // The background keeps the recovery point behind the flushed offset, and the files of deleted segments go.
 func TestTheBackgroundTidiesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500, FileDeleteDelay: time.Minute})
 		r := run(t, d)
@@ -509,7 +510,7 @@ func TestTheBackgroundTidiesUp(t *testing.T) {
 }
 
 func TestTruncation(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500})
 	for range 10 {
 		mustAppend(t, l, 0, simpleBatch(2, 100))
@@ -542,13 +543,13 @@ func TestTruncation(t *testing.T) {
 
 // A truncation that could not lower the recovery point has not happened.
 func TestTruncationThatCannotBegin(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 0, simpleBatch(1, 1), simpleBatch(1, 1))
 	mustFlush(t, d)
 	d.checkpoints.pass(t.Context())
-	fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "recovery-point.tmp", Err: syscall.EIO, Nth: 1})
+	fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "recovery-point.tmp", Err: syscall.EIO, Nth: 1})
 	if err := l.TruncateTo(1); !errors.Is(err, ErrStorage) || l.Err() != nil || l.End() != 2 {
 		t.Fatalf("%v, log %v, end %d", err, l.Err(), l.End())
 	}
@@ -560,7 +561,7 @@ func TestTruncationThatCannotBegin(t *testing.T) {
 
 func TestMetrics(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.Registerer = registry })
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 200})
 	for range 3 {
@@ -590,10 +591,10 @@ func TestMetrics(t *testing.T) {
 }
 
 func TestOpenNeedsADirectory(t *testing.T) {
-	if _, err := OpenDirectory(DirectoryOptions{FS: vfs.NewMem(), Path: "nowhere"}); err == nil {
+	if _, err := OpenDirectory(DirectoryOptions{FS: vfstest.NewMem(), Path: "nowhere"}); err == nil {
 		t.Error("opened a directory that is not there")
 	}
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	createLog(t, d, "orders", LogOptions{})
 	if _, err := d.Create(LogID{Topic: "orders"}, LogOptions{}); !errors.Is(err, ErrExists) {
 		t.Errorf("created twice: %v", err)

@@ -11,22 +11,22 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // While a truncation looks where to cut, retention may find that the last segment is due: it must not end it then.
 func TestNoSegmentBeginsDuringATruncation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
-		fsys := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		fsys := vfstest.NewFaults(mem)
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{SegmentMillis: 1000, RetentionBytes: 1 << 40})
 		for range 6 {
 			mustAppend(t, l, 0, simpleBatch(1, 100))
 		}
 		mustFlush(t, d)
-		slow := fsys.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "*.log", Stall: true, Times: 1})
+		slow := fsys.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "*.log", Stall: true, Times: 1})
 		var running sync.WaitGroup
 		running.Go(func() {
 			if err := l.TruncateTo(3); err != nil {
@@ -58,7 +58,7 @@ func TestNoSegmentBeginsDuringATruncation(t *testing.T) {
 
 // A segment that a truncation has emptied is not ended: the next one would have its name.
 func TestAnEmptySegmentIsNotEnded(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	due := func() bool { return true }
 	mustAppend(t, l, 0, simpleBatch(1, 100))
@@ -77,14 +77,14 @@ func TestAnEmptySegmentIsNotEnded(t *testing.T) {
 // While the records of a segment are read for its time index, which takes as long as the segment is large, the log can be trimmed.
 func TestATrimDoesNotWaitForATimeIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{})
 		mustAppend(t, l, 0, simpleBatch(1, 100))
 		old := l.active()
 		l.seal(old, 0, func() bool { return true })
 		mustAppend(t, l, 0, simpleBatch(1, 100))
-		slow := fsys.Inject(vfs.Rule{Ops: vfs.OpRead, Path: old.path(logSuffix), Stall: true})
+		slow := fsys.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: old.path(logSuffix), Stall: true})
 		old.headerTimes.Store(0)
 		var reading, trimming sync.WaitGroup
 		reading.Go(func() { _ = old.indexTimes() }) // the segment may have gone when it has been read
@@ -120,7 +120,7 @@ func TestATrimBesideTheCleaner(t *testing.T) {
 		for _, s := range *l.segments.Load() {
 			s.closeFile()
 		}
-		slow := l.fs.Inject(vfs.Rule{Ops: vfs.OpOpen, Path: "*.log", Stall: true})
+		slow := l.fs.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: "*.log", Stall: true})
 		var cleaning sync.WaitGroup
 		cleaning.Go(func() { l.dir.cleaner.cleanAll(t.Context()) })
 		synctest.Wait()
@@ -142,20 +142,20 @@ func TestATrimBesideTheCleaner(t *testing.T) {
 
 // A truncation that has begun cannot be taken back, so it waits while too many files are open.
 func TestATruncationWaitsForADescriptor(t *testing.T) {
-	for _, rule := range []vfs.Rule{
-		{Ops: vfs.OpCreate, Path: "*.log"},
-		{Ops: vfs.OpOpen, Path: "*.log"},
-		{Ops: vfs.OpCreate, Path: "leader-epoch-checkpoint*"},
-		{Ops: vfs.OpSyncDir, Path: "orders-0"},
-		{Ops: vfs.OpSyncDir, Path: dataDir},
-		{Ops: vfs.OpCreate, Path: filepath.Join(dataDir, "*")},
+	for _, rule := range []vfstest.Rule{
+		{Ops: vfstest.OpCreate, Path: "*.log"},
+		{Ops: vfstest.OpOpen, Path: "*.log"},
+		{Ops: vfstest.OpCreate, Path: "leader-epoch-checkpoint*"},
+		{Ops: vfstest.OpSyncDir, Path: "orders-0"},
+		{Ops: vfstest.OpSyncDir, Path: dataDir},
+		{Ops: vfstest.OpCreate, Path: filepath.Join(dataDir, "*")},
 	} {
 		some := 0
 		for _, anew := range []bool{false, true} {
 			for n := 1; ; n++ { // the nth of these calls fails, and the next one too
 				fired := 0
 				synctest.Test(t, func(t *testing.T) {
-					fsys := vfs.NewFaults(vfs.NewMem())
+					fsys := vfstest.NewFaults(vfstest.NewMem())
 					d := memDirectory(t, fsys)
 					l := createLog(t, d, "orders", LogOptions{SegmentBytes: 400})
 					for range 6 {
@@ -199,12 +199,12 @@ func TestATruncationWaitsForADescriptor(t *testing.T) {
 
 // The files of a deleted log go later where they cannot go now, and on a full disk no sooner either.
 func TestDeletedFilesGoAtALaterTry(t *testing.T) {
-	for name, rule := range map[string]vfs.Rule{
-		"the directory cannot be synced": {Ops: vfs.OpSyncDir, Path: dataDir, Err: syscall.EMFILE},
-		"a file is in use":               {Ops: vfs.OpRemove, Path: "orders-0*", Err: syscall.ENOTEMPTY},
+	for name, rule := range map[string]vfstest.Rule{
+		"the directory cannot be synced": {Ops: vfstest.OpSyncDir, Path: dataDir, Err: syscall.EMFILE},
+		"a file is in use":               {Ops: vfstest.OpRemove, Path: "orders-0*", Err: syscall.ENOTEMPTY},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			fsys := vfs.NewFaults(vfs.NewMem())
+			fsys := vfstest.NewFaults(vfstest.NewMem())
 			const disk = 1 << 20
 			fsys.SetUsage(disk, disk)
 			d := memDirectory(t, fsys)
@@ -256,7 +256,7 @@ func (c *ticking) NowMillis() int64 {
 
 // With LogAppendTime no record is older than the one before it.
 func TestLogAppendTimeDoesNotFall(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem(), func(o *DirectoryOptions) { o.Clock = &ticking{at: 1_700_000_000_000} })
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = &ticking{at: 1_700_000_000_000} })
 	l := createLog(t, d, "orders", LogOptions{LogAppendTime: true})
 	var running sync.WaitGroup
 	for range 8 {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
@@ -74,11 +74,11 @@ func (w *compacted) choose() {
 }
 
 // moment is a crash at any time, or while segments are being replaced.
-func (w *compacted) moment() vfs.Rule {
+func (w *compacted) moment() vfstest.Rule {
 	if w.rng.IntN(2) == 0 {
-		return vfs.Rule{Nth: 1 + w.rng.IntN(30), Ops: vfs.OpRename | vfs.OpSyncDir | vfs.OpCreate}
+		return vfstest.Rule{Nth: 1 + w.rng.IntN(30), Ops: vfstest.OpRename | vfstest.OpSyncDir | vfstest.OpCreate}
 	}
-	return vfs.Rule{Nth: 1 + w.rng.IntN([]int{100, 400, 1500}[w.rng.IntN(3)])}
+	return vfstest.Rule{Nth: 1 + w.rng.IntN([]int{100, 400, 1500}[w.rng.IntN(3)])}
 }
 
 func (w *compacted) operate() error {
@@ -176,7 +176,7 @@ func (w *compacted) step() error {
 	case n < 95:
 		w.dir.sweepUp()
 	case n < 97:
-		w.faults.Inject(vfs.Rule{Ops: vfs.OpWrite | vfs.OpCreate | vfs.OpRename, Path: "*.cleaned", Err: syscall.ENOSPC, Nth: 1 + w.rng.IntN(3)})
+		w.faults.Inject(vfstest.Rule{Ops: vfstest.OpWrite | vfstest.OpCreate | vfstest.OpRename, Path: "*.cleaned", Err: syscall.ENOSPC, Nth: 1 + w.rng.IntN(3)})
 	default:
 		return w.verify()
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 )
@@ -25,15 +26,15 @@ type cleanable struct {
 	*Log
 	t     *testing.T
 	clock *clock.Manual
-	fs    *vfs.Faults
-	mem   *vfs.Mem
+	fs    *vfstest.Faults
+	mem   *vfstest.Mem
 	epoch int32 // of the leader that appends
 }
 
 func newCleanable(t *testing.T, o LogOptions, c CleanerOptions, change ...func(*DirectoryOptions)) *cleanable {
 	t.Helper()
-	mem := vfs.NewMem()
-	faults := vfs.NewFaults(mem)
+	mem := vfstest.NewMem()
+	faults := vfstest.NewFaults(mem)
 	l := newCleanableOn(t, faults, o, c, change...)
 	l.mem, l.fs = mem, faults
 	return l
@@ -508,12 +509,12 @@ func TestUncleanable(t *testing.T) {
 		other.put(fmt.Sprintf("k=%d", i))
 	}
 	l.seal()
-	l.fs.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "a-0/*.cleaned", Err: syscall.ENOSPC, Nth: 1})
+	l.fs.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "a-0/*.cleaned", Err: syscall.ENOSPC, Nth: 1})
 	l.dir.cleaner.cleanAll(context.Background())
 	if l.Uncleanable() || l.cleaning.point.Load() > 0 {
 		t.Fatalf("no space: uncleanable %v, clean to %d", l.Uncleanable(), l.cleaning.point.Load())
 	}
-	l.fs.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "a-0/*.cleaned", Err: syscall.EIO, Nth: 1})
+	l.fs.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "a-0/*.cleaned", Err: syscall.EIO, Nth: 1})
 	other.seal()
 	l.dir.cleaner.cleanAll(context.Background())
 	if !l.Uncleanable() || l.Err() != nil {
@@ -649,7 +650,7 @@ func TestTheCleanPointOfALogThatIsReopened(t *testing.T) {
 		l.put(fmt.Sprintf("k%d=%d", i%5, i))
 	}
 	l.clean()
-	failure := l.fs.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log*", Err: syscall.EIO})
+	failure := l.fs.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log*", Err: syscall.EIO})
 	if err := l.TruncateTo(9); err == nil {
 		t.Fatal("truncated on a disk that fails")
 	}
@@ -800,7 +801,7 @@ func TestACopyOfACompactedLogKnowsItsEpochs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	copied := createLog(t, memDirectory(t, vfs.NewMem()), "copy", LogOptions{Compacted: true})
+	copied := createLog(t, memDirectory(t, vfstest.NewMem()), "copy", LogOptions{Compacted: true})
 	if err := copied.AppendReplicated(batches); err != nil {
 		t.Fatal(err)
 	}
@@ -822,7 +823,7 @@ func TestConsumersOfACopyAreSparedEmptyBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := createLog(t, memDirectory(t, vfs.NewMem()), "copy", LogOptions{})
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "copy", LogOptions{})
 	if err := l.AppendReplicated(all); err != nil {
 		t.Fatal(err)
 	}

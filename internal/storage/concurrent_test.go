@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -73,7 +73,7 @@ func (p *promised) wait(offset int64) bool {
 
 func powerLossUnderLoad(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 3))
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	promises := map[string]*promised{}
 	d := memDirectory(t, mem, func(o *DirectoryOptions) {
 		o.CheckpointInterval = 1
@@ -170,7 +170,7 @@ func readUntilDown(t *testing.T, l *Log, pr *promised) {
 			continue
 		}
 		if err != nil {
-			if !errors.Is(err, vfs.ErrCrashed) {
+			if !errors.Is(err, vfstest.ErrCrashed) {
 				t.Errorf("read from %d: %v", from, err)
 			}
 			return
@@ -188,7 +188,7 @@ func readUntilDown(t *testing.T, l *Log, pr *promised) {
 			}
 			from = b.LastOffset() + 1
 		}
-		if err != nil && !errors.Is(err, vfs.ErrCrashed) {
+		if err != nil && !errors.Is(err, vfstest.ErrCrashed) {
 			t.Errorf("read from %d: %v", from, err)
 			return
 		}

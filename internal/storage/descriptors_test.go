@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // TestTooManyOpenFiles: that the process has no descriptor left is no failure of the disk, and passes.
@@ -16,7 +16,7 @@ func TestTooManyOpenFiles(t *testing.T) {
 	for _, err := range []error{syscall.EMFILE, syscall.ENFILE} {
 		for _, at := range []string{"the first segment", "a roll", "a closed segment"} {
 			t.Run(err.Error()+" at "+at, func(t *testing.T) {
-				faults := vfs.NewFaults(vfs.NewMem())
+				faults := vfstest.NewFaults(vfstest.NewMem())
 				l := createLog(t, memDirectory(t, faults), "a", LogOptions{SegmentBytes: 1000})
 				size := 800
 				if at != "the first segment" {
@@ -26,7 +26,7 @@ func TestTooManyOpenFiles(t *testing.T) {
 					size = 10
 					l.active().closeFile()
 				}
-				faults.Inject(vfs.Rule{Ops: vfs.OpCreate | vfs.OpOpen, Path: "*.log", Err: err, Times: 1})
+				faults.Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpOpen, Path: "*.log", Err: err, Times: 1})
 				if err := l.Append(0, []Append{{Batch: simpleBatch(1, size)}}); !errors.Is(err, ErrStorage) {
 					t.Fatalf("appended without a file: %v", err)
 				}
@@ -44,7 +44,7 @@ func TestTooManyOpenFiles(t *testing.T) {
 
 // An index that cannot be read for lack of descriptors is made anew as soon as there are some: without it each read of the segment walks through it.
 func TestAnIndexWaitsForADescriptor(t *testing.T) {
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, faults)
 	l := createLog(t, d, "a", LogOptions{SegmentBytes: 2000, IndexIntervalBytes: 1})
 	for range 40 {
@@ -55,7 +55,7 @@ func TestAnIndexWaitsForADescriptor(t *testing.T) {
 	first := (*l.segments.Load())[0]
 	first.ends.clear()
 	first.clearTrailLocked() // as after a restart
-	full := faults.Inject(vfs.Rule{Ops: vfs.OpOpen | vfs.OpCreate, Err: syscall.EMFILE})
+	full := faults.Inject(vfstest.Rule{Ops: vfstest.OpOpen | vfstest.OpCreate, Err: syscall.EMFILE})
 	if s, err := l.Read(5, l.End(), 1, true); err == nil { // its file is open, that of its index is not
 		s.Release()
 	}
@@ -74,16 +74,16 @@ func TestAnIndexWaitsForADescriptor(t *testing.T) {
 // TestAFlushWaitsForADescriptor: a flush that cannot open a file has flushed nothing, does not fence the log, and is tried
 // again.
 func TestAFlushWaitsForADescriptor(t *testing.T) {
-	for name, rule := range map[string]vfs.Rule{
-		"segment":            {Ops: vfs.OpOpen, Path: "a-0/*.log"},
-		"partition.metadata": {Ops: vfs.OpOpen, Path: "a-0/partition.metadata"},
-		"directory":          {Ops: vfs.OpSyncDir, Path: "a-0"},
-		"data directory":     {Ops: vfs.OpSyncDir, Path: "*data*"},
+	for name, rule := range map[string]vfstest.Rule{
+		"segment":            {Ops: vfstest.OpOpen, Path: "a-0/*.log"},
+		"partition.metadata": {Ops: vfstest.OpOpen, Path: "a-0/partition.metadata"},
+		"directory":          {Ops: vfstest.OpSyncDir, Path: "a-0"},
+		"data directory":     {Ops: vfstest.OpSyncDir, Path: "*data*"},
 	} {
 		for _, volumeSyncLogs := range []int{1, 16} {
 			t.Run(name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					faults := vfs.NewFaults(vfs.NewMem())
+					faults := vfstest.NewFaults(vfstest.NewMem())
 					d := memDirectory(t, faults, func(o *DirectoryOptions) { o.VolumeSyncLogs = volumeSyncLogs })
 					l := createLog(t, d, "a", LogOptions{})
 					ctx, cancel := context.WithCancel(t.Context())

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // Pages that were not flushed are lost though the machine stays up: an unmount by force, a device that came back, a snapshot of the
@@ -15,7 +15,7 @@ import (
 func TestUnflushedPagesLostWithinABoot(t *testing.T) {
 	for _, boot := range []string{"one", "two"} {
 		for seed := range uint64(60) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.BootID = "one" })
 			l := createLog(t, d, "orders", LogOptions{})
 			mustAppend(t, l, 0, simpleBatch(10, 500))
@@ -41,7 +41,7 @@ func TestUnflushedPagesLostWithinABoot(t *testing.T) {
 // The flushed offset in the file falls with a truncation, and with the deletion of a log that comes again under the same id.
 func TestFlushedOffsetsFall(t *testing.T) {
 	for seed := range uint64(20) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{})
 		other := createLog(t, d, "audit", LogOptions{})
@@ -78,7 +78,7 @@ func TestTruncationEndsEarly(t *testing.T) {
 			l.put(fmt.Sprintf("k%d=%d", i%3, i), fmt.Sprintf("m=%d", i))
 		}
 		l.clean()
-		l.fs.Inject(vfs.Rule{Nth: nth, Err: syscall.EIO})
+		l.fs.Inject(vfstest.Rule{Nth: nth, Err: syscall.EIO})
 		err := l.TruncateFullyAndStartAt(1000)
 		if after := memDirectory(t, l.mem.Kill()).Log("a", 0); after.Err() != nil {
 			t.Fatalf("after an end at call %d: %v", nth, after.Err())
@@ -94,7 +94,7 @@ func TestTruncationEndsEarly(t *testing.T) {
 
 // A deleted log gives its place in the file to another, and its offset does not count for a new log with the same id.
 func TestFlushedPlaces(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	mustAppend(t, createLog(t, d, "orders", LogOptions{}), 0, simpleBatch(10, 50))
 	mustFlush(t, d)
@@ -121,7 +121,7 @@ func TestFlushedPlaces(t *testing.T) {
 
 // A file that cannot be read is not left for the next start, which would find it out of date.
 func TestFlushedUnreadable(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	for range 5 {
@@ -129,8 +129,8 @@ func TestFlushedUnreadable(t *testing.T) {
 	}
 	mustFlush(t, d)
 	fsys = fsys.Kill()
-	faults := vfs.NewFaults(fsys)
-	faults.Inject(vfs.Rule{Path: flushedName, Ops: vfs.OpRead, Times: 1, Err: syscall.EIO})
+	faults := vfstest.NewFaults(fsys)
+	faults.Inject(vfstest.Rule{Path: flushedName, Ops: vfstest.OpRead, Times: 1, Err: syscall.EIO})
 	l = memDirectory(t, faults).Log("orders", 0)
 	if err := l.TruncateTo(20); err != nil {
 		t.Fatal(err)
@@ -143,7 +143,7 @@ func TestFlushedUnreadable(t *testing.T) {
 // A replica that was removed comes back to its broker with the same id. Nothing is expected of the new log that only the old one had.
 func TestFlushedOffsetOfALogThatWasRemovedBeforeARestart(t *testing.T) {
 	for seed := range uint64(20) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		d := memDirectory(t, mem)
 		l := createLog(t, d, "a", LogOptions{})
 		for range 9 {

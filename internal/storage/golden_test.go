@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
@@ -111,7 +112,7 @@ func TestGoldenFilesAreWhatIsWritten(t *testing.T) {
 		}
 		writeGolden(t, vfs.OS{}, goldenDir)
 	}
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	if err := fsys.MkdirAll(dataDir); err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +133,7 @@ func TestGoldenFilesAreWhatIsWritten(t *testing.T) {
 func TestGoldenFilesAreRead(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		t.Run(fmt.Sprint("clean=", clean), func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			for name, p := range files(t, vfs.OS{}, goldenDir) {
 				path := filepath.Join(dataDir, filepath.FromSlash(name))
 				if err := fsys.MkdirAll(filepath.Dir(path)); err != nil {

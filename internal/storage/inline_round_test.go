@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func TestOnlyQuickRoundsRunInline(t *testing.T) {
@@ -15,7 +15,7 @@ func TestOnlyQuickRoundsRunInline(t *testing.T) {
 	}{
 		{"quick", func(*walFixture) {}, true},
 		{"slow disk", func(w *walFixture) {
-			w.fs.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 2 * quickRound})
+			w.fs.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 2 * quickRound})
 			w.write(1, w.other)
 		}, false},
 		{"large appends", func(w *walFixture) {

@@ -3,11 +3,11 @@ package storage
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func TestAppendAndReadBack(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1000})
 	for i := range 20 {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -69,8 +70,8 @@ func eachSeed(t *testing.T, seeds int, run func(seed uint64, verbose bool) error
 // embeds it, does random operations, and knows what was promised about the logs.
 type machine struct {
 	rng    *rand.Rand
-	mem    *vfs.Mem
-	faults *vfs.Faults // of the disk; dir is reached through it
+	mem    *vfstest.Mem
+	faults *vfstest.Faults // of the disk; dir is reached through it
 	clock  *clock.Manual
 	logger *slog.Logger
 	dir    *Directory
@@ -86,7 +87,7 @@ type machine struct {
 
 func newMachine(seed, stream uint64, verbose bool) *machine {
 	m := &machine{
-		rng: rand.New(rand.NewPCG(seed, stream)), mem: vfs.NewMem(), clock: clock.NewManual(1_700_000_000_000),
+		rng: rand.New(rand.NewPCG(seed, stream)), mem: vfstest.NewMem(), clock: clock.NewManual(1_700_000_000_000),
 		logger: slog.New(slog.DiscardHandler), boot: 1, marker: "gone", verbose: verbose,
 	}
 	if verbose {
@@ -103,7 +104,7 @@ func newMachine(seed, stream uint64, verbose bool) *machine {
 // run lets the machine live several times. In each life operate starts the directory, checks what is there, and works until
 // it has enough or the machine has crashed: at a call to the file system that moment chooses, afterwards, or not
 // at all. The last life ends with a clean stop.
-func (m *machine) run(lives int, moment func() vfs.Rule, operate func() error) error {
+func (m *machine) run(lives int, moment func() vfstest.Rule, operate func() error) error {
 	if err := errors.Join(m.mem.MkdirAll(dataDir), m.mem.SyncDir(".")); err != nil {
 		return err
 	}
@@ -117,8 +118,8 @@ func (m *machine) run(lives int, moment func() vfs.Rule, operate func() error) e
 	return nil
 }
 
-func (m *machine) live(last bool, moment func() vfs.Rule, operate func() error) error {
-	m.faults = vfs.NewFaults(m.mem)
+func (m *machine) live(last bool, moment func() vfstest.Rule, operate func() error) error {
+	m.faults = vfstest.NewFaults(m.mem)
 	m.crashed.Store(false)
 	ending, kill := m.rng.IntN(10), m.rng.IntN(3) == 0
 	if last || ending >= 8 {
@@ -129,7 +130,7 @@ func (m *machine) live(last bool, moment func() vfs.Rule, operate func() error) 
 	}
 	done := make(chan error, 1)
 	var crash <-chan struct{}
-	var at *vfs.Injection
+	var at *vfstest.Injection
 	if ending < 6 {
 		rule := moment()
 		rule.Stall = true

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -22,7 +22,7 @@ import (
 func TestPowerLoss(t *testing.T) {
 	eachSeed(t, 1000, func(seed uint64, verbose bool) error {
 		w := &world{machine: newMachine(seed, 7, verbose), logs: map[string]*mlog{}, gone: map[[16]byte]bool{}}
-		return w.run(2+w.rng.IntN(4), func() vfs.Rule { return vfs.Rule{Nth: 1 + w.rng.IntN([]int{40, 400, 1500}[w.rng.IntN(3)])} }, w.operate)
+		return w.run(2+w.rng.IntN(4), func() vfstest.Rule { return vfstest.Rule{Nth: 1 + w.rng.IntN([]int{40, 400, 1500}[w.rng.IntN(3)])} }, w.operate)
 	})
 }
 
@@ -550,20 +550,20 @@ func (w *world) retain() {
 
 // disturb makes one of the coming calls fail.
 func (w *world) disturb() {
-	rules := []vfs.Rule{
-		{Ops: vfs.OpSync, Err: syscall.EIO},
-		{Ops: vfs.OpSync, Path: "*.log", Err: syscall.EIO},
-		{Ops: vfs.OpWrite, Path: "*.log", Err: syscall.ENOSPC, Short: -1},
-		{Ops: vfs.OpWrite, Path: "*.log", Err: syscall.EIO, Short: -1},
-		{Ops: vfs.OpWrite, Err: syscall.ENOSPC, Short: -1},
-		{Ops: vfs.OpSync, Path: "*.wal", Err: syscall.EIO},
-		{Ops: vfs.OpWrite, Path: "*.wal*", Err: syscall.ENOSPC, Short: -1},
-		{Ops: vfs.OpCreate, Err: syscall.ENOSPC},
-		{Ops: vfs.OpSyncDir, Err: syscall.EIO},
-		{Ops: vfs.OpSyncVolume, Err: syscall.EIO},
-		{Ops: vfs.OpRename, Err: syscall.EIO},
-		{Ops: vfs.OpTruncate, Err: syscall.EIO},
-		{Ops: vfs.OpRead, Path: "*index", Err: syscall.EIO},
+	rules := []vfstest.Rule{
+		{Ops: vfstest.OpSync, Err: syscall.EIO},
+		{Ops: vfstest.OpSync, Path: "*.log", Err: syscall.EIO},
+		{Ops: vfstest.OpWrite, Path: "*.log", Err: syscall.ENOSPC, Short: -1},
+		{Ops: vfstest.OpWrite, Path: "*.log", Err: syscall.EIO, Short: -1},
+		{Ops: vfstest.OpWrite, Err: syscall.ENOSPC, Short: -1},
+		{Ops: vfstest.OpSync, Path: "*.wal", Err: syscall.EIO},
+		{Ops: vfstest.OpWrite, Path: "*.wal*", Err: syscall.ENOSPC, Short: -1},
+		{Ops: vfstest.OpCreate, Err: syscall.ENOSPC},
+		{Ops: vfstest.OpSyncDir, Err: syscall.EIO},
+		{Ops: vfstest.OpSyncVolume, Err: syscall.EIO},
+		{Ops: vfstest.OpRename, Err: syscall.EIO},
+		{Ops: vfstest.OpTruncate, Err: syscall.EIO},
+		{Ops: vfstest.OpRead, Path: "*index", Err: syscall.EIO},
 	}
 	r := rules[w.rng.IntN(len(rules))]
 	r.Nth = 1 + w.rng.IntN(5)

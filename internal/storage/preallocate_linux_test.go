@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // preallocatedOnDisk returns the space of the active segments beyond their first 64 KiB, according to the kernel.
@@ -28,11 +29,11 @@ func TestPreallocationIsBoundedAndReleased(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		logs    int
-		release func(*testing.T, *Directory, *vfs.Faults)
+		release func(*testing.T, *Directory, *vfstest.Faults)
 	}{
-		{"idle", 1000, func(*testing.T, *Directory, *vfs.Faults) { time.Sleep(2 * preallocateIdle) }},
-		{"nearly full", 20, func(_ *testing.T, d *Directory, _ *vfs.Faults) { d.SetSpace(SpaceForFollowers, syscall.ENOSPC) }},
-		{"filling up", 20, func(t *testing.T, d *Directory, fsys *vfs.Faults) {
+		{"idle", 1000, func(*testing.T, *Directory, *vfstest.Faults) { time.Sleep(2 * preallocateIdle) }},
+		{"nearly full", 20, func(_ *testing.T, d *Directory, _ *vfstest.Faults) { d.SetSpace(SpaceForFollowers, syscall.ENOSPC) }},
+		{"filling up", 20, func(t *testing.T, d *Directory, fsys *vfstest.Faults) {
 			fsys.SetUsage(disk, disk/12)
 			mustAppend(t, createLog(t, d, "late", LogOptions{Preallocate: true}), 0, simpleBatch(1, 100))
 		}},
@@ -40,7 +41,7 @@ func TestPreallocationIsBoundedAndReleased(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			synctest.Test(t, func(t *testing.T) {
-				fsys := vfs.NewFaults(vfs.OS{})
+				fsys := vfstest.NewFaults(vfs.OS{})
 				fsys.SetUsage(disk, disk)
 				d := memDirectory(t, fsys)
 				defer d.shutAll()

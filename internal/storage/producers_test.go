@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
@@ -24,7 +24,7 @@ func TestForgottenProducerGoesOn(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			d := memDirectory(t, fsys)
 			l := createLog(t, d, "orders", LogOptions{})
 			mustAppend(t, l, 0, makeBatch(batchSpec{records: 5, valueSize: 16, timestamp: 1, pid: 9}))
@@ -49,11 +49,11 @@ func TestForgottenProducerGoesOn(t *testing.T) {
 
 // A retry in the same call as its first try must not be taken for new, nor for a duplicate if the write fails.
 func TestRetryWithinOneCall(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	batch := func() record.Batch { return makeBatch(batchSpec{records: 2, valueSize: 16, timestamp: 1, pid: 9}) }
-	full := fsys.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "*.log", Err: errNoSpace, Short: 70})
+	full := fsys.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "*.log", Err: errNoSpace, Short: 70})
 	in := []Append{{Batch: batch()}, {Batch: batch()}}
 	if err := l.Append(0, in); !errors.Is(err, ErrStorage) || in[0].Err == nil || in[1].Err == nil || in[1].Duplicate {
 		t.Fatalf("%v: %+v", err, in)
@@ -75,7 +75,7 @@ func TestRetriesAtAFormerFollower(t *testing.T) {
 		return makeBatch(batchSpec{records: 1, valueSize: 16, timestamp: 1, pid: 9, seq: int32(n)})
 	}
 	for _, kept := range []int{inFlight, 3} {
-		d := memDirectory(t, vfs.NewMem())
+		d := memDirectory(t, vfstest.NewMem())
 		l := createLog(t, d, "orders", LogOptions{})
 		for n := range inFlight {
 			if err := l.AppendReplicated([]record.Batch{numbered(batch(n), int64(n), 1)}); err != nil {
@@ -97,7 +97,7 @@ func TestRetriesAtAFormerFollower(t *testing.T) {
 
 // The marker that ends a transaction keeps the producer's window, and closes the transaction.
 func TestTransactionMarkers(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	b := record.NewBuilder()
@@ -125,7 +125,7 @@ func TestTransactionMarkers(t *testing.T) {
 // TestProducersAreBounded: a client can make up as many producer ids as it likes. The last ones are remembered, and recovery
 // remembers the same ones.
 func TestProducersAreBounded(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "a", LogOptions{})
 	const n = maxProducers + maxProducers/4
 	made := func(id int) record.Batch {
@@ -167,7 +167,7 @@ func TestProducersAreBounded(t *testing.T) {
 
 // TestProducersOfAllLogs: when the directory has too many, the logs that get new ones are held to their share.
 func TestProducersOfAllLogs(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	d.maxProducers = 100
 	small, large := createLog(t, d, "a", LogOptions{}), createLog(t, d, "bb", LogOptions{})
 	for i := range 30 {
@@ -193,7 +193,7 @@ func TestProducersOfAllLogs(t *testing.T) {
 // A producer whose records were deleted is known by the snapshot only. A truncation that cannot open that for a moment waits, and a retry is still one.
 func TestATruncationWaitsForTheProducers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{SegmentBytes: 400})
 		first := makeBatch(batchSpec{pid: 1, valueSize: 100})
@@ -207,7 +207,7 @@ func TestATruncationWaitsForTheProducers(t *testing.T) {
 		if err := l.TrimBefore(4); err != nil {
 			t.Fatal(err)
 		}
-		full := fsys.Inject(vfs.Rule{Ops: vfs.OpOpen, Path: "*" + snapshotSuffix, Err: syscall.EMFILE, Times: 3})
+		full := fsys.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: "*" + snapshotSuffix, Err: syscall.EMFILE, Times: 3})
 		if err := l.TruncateTo(6); err != nil || full.Fired() == 0 {
 			t.Fatalf("truncated: %v, after %d failures", err, full.Fired())
 		}

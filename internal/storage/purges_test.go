@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -18,7 +18,7 @@ func wantPurgeOffset(t *testing.T, l *Log, want int64) {
 }
 
 // afterPowerLoss recovers the log "a" from what is durable on a disk.
-func afterPowerLoss(t *testing.T, disk *vfs.Mem) *Log {
+func afterPowerLoss(t *testing.T, disk *vfstest.Mem) *Log {
 	t.Helper()
 	return memDirectory(t, disk.CrashClone(rand.New(rand.NewPCG(1, 2)))).Log("a", 0)
 }
@@ -61,7 +61,7 @@ func copyOf(t *testing.T) ([]record.Batch, *cleanable) {
 func TestACopyInheritsThePurgeOffset(t *testing.T) {
 	batches, l := copyOf(t)
 	appends := []Replicated{{Log: l.Log, Batches: batches, LeaderEpoch: anyEpoch, PurgeOffset: 2}}
-	fault := l.fs.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: inheritedPurgesName + "*", Err: syscall.EIO})
+	fault := l.fs.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: inheritedPurgesName + "*", Err: syscall.EIO})
 	if l.dir.AppendReplicated(appends, func() {}); !errors.Is(appends[0].Err, syscall.EIO) || l.End() != 0 {
 		t.Fatalf("without a durable purge offset the append returned %v and the log ends at %d", appends[0].Err, l.End())
 	}

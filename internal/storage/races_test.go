@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // A start that is broken off while the logs are recovered must leave the recovery points of those
@@ -20,7 +20,7 @@ import (
 func TestCloseAfterABrokenRecoveryKeepsTheRecoveryPoints(t *testing.T) {
 	for _, boot := range []string{"same", "another"} {
 		t.Run(boot, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.BootID = "same" })
 			l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1000})
 			for range 20 {
@@ -63,14 +63,14 @@ func TestCloseAfterABrokenRecoveryKeepsTheRecoveryPoints(t *testing.T) {
 // Of two logs with write caching the second falls due while the first is flushed, and no append follows.
 func TestALogThatFallsDueDuringARoundIsFlushed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d := memDirectory(t, fsys)
 		first := createLog(t, d, "first", LogOptions{WriteCaching: true})
 		second := createLog(t, d, "second", LogOptions{WriteCaching: true})
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		go d.committer.run(ctx)
-		slow := fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "first-0/*.log", Delay: 50 * time.Millisecond})
+		slow := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "first-0/*.log", Delay: 50 * time.Millisecond})
 		mustAppend(t, first, 1, simpleBatch(1, 100))
 		time.Sleep(20 * time.Millisecond)
 		mustAppend(t, second, 1, simpleBatch(1, 100))
@@ -84,11 +84,11 @@ func TestALogThatFallsDueDuringARoundIsFlushed(t *testing.T) {
 // A call of which a part was written, and whose second segment could not be begun, returns no error; the
 // failure must be told all the same, or who waits for the first part waits for ever.
 func TestAFailureInTheMiddleOfACallIsTold(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	var told []*Log
 	d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.OnFail = func(l *Log, _ error) { told = append(told, l) } })
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1000})
-	fsys.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: "orders-0/*.log", Nth: 2, Err: errors.New("I/O error")})
+	fsys.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: "orders-0/*.log", Nth: 2, Err: errors.New("I/O error")})
 	in := make([]Append, 12)
 	for i := range in {
 		in[i].Batch = simpleBatch(1, 150)
@@ -103,7 +103,7 @@ func TestAFailureInTheMiddleOfACallIsTold(t *testing.T) {
 
 // Two may set the same log aside: the one that looks for strays, and the one that opens the new topic of its name.
 func TestTheSecondToSetALogAsideFindsItDone(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	for range 2 {
 		if err := d.Stray(l); err != nil {
@@ -118,10 +118,10 @@ func TestTheSecondToSetALogAsideFindsItDone(t *testing.T) {
 // While one sets a log aside, another that wants its name for a new log must wait until the directory has gone.
 func TestANameIsFreeWhenItsDirectoryHasGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{})
-		stall := fsys.Inject(vfs.Rule{Ops: vfs.OpRename, Path: "orders-0", Stall: true})
+		stall := fsys.Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: "orders-0", Stall: true})
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			if err := d.Stray(l); err != nil {
@@ -148,25 +148,25 @@ func TestANameIsFreeWhenItsDirectoryHasGone(t *testing.T) {
 // An append for which there is no space cuts the file back while it is being flushed: the flush has covered the
 // bytes, not the cut. Until the next one has, the bytes could come back behind the end of a segment that is sealed by then.
 func TestACutDuringAFlushIsFlushed(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 1, simpleBatch(1, 100))
-	stall := fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Stall: true})
+	stall := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Stall: true})
 	flushed := make(chan struct{})
 	go func() {
 		defer close(flushed)
 		d.round()
 	}()
 	<-stall.First()
-	full := fsys.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "orders-0/*.log", Err: syscall.ENOSPC, Short: 80})
+	full := fsys.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "orders-0/*.log", Err: syscall.ENOSPC, Short: 80})
 	if err := l.Append(1, []Append{{Batch: simpleBatch(1, 100)}}); !errors.Is(err, ErrStorage) || l.Err() != nil {
 		t.Fatalf("append without space: %v, the log: %v", err, l.Err())
 	}
 	full.Heal()
 	stall.Heal()
 	<-flushed
-	syncs := fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log"})
+	syncs := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log"})
 	mustFlush(t, d)
 	if syncs.Fired() == 0 {
 		t.Error("nothing has flushed the cut")
@@ -181,14 +181,14 @@ func TestACutDuringAFlushIsFlushed(t *testing.T) {
 // under way, and whose file that round has not opened yet, is no disk failure.
 func TestATrimDuringARoundDoesNotFailTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.FlushThreads = 1 })
 		first := createLog(t, d, "first", LogOptions{WriteCaching: true})
 		second := createLog(t, d, "second", LogOptions{WriteCaching: true, SegmentBytes: 1000})
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		go d.committer.run(ctx)
-		fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "first-0/*.log", Delay: 50 * time.Millisecond})
+		fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "first-0/*.log", Delay: 50 * time.Millisecond})
 		mustAppend(t, first, 1, simpleBatch(1, 100))
 		for range 10 {
 			mustAppend(t, second, 1, simpleBatch(1, 300))
@@ -206,7 +206,7 @@ func TestATrimDuringARoundDoesNotFailTheLog(t *testing.T) {
 
 // A read beside a truncation notices it, at the latest when it reads the bytes.
 func TestATruncationIsNoticedByReads(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 1, simpleBatch(1, 100))
 	done := make(chan struct{})
@@ -246,8 +246,8 @@ func TestATruncationIsNoticedByReads(t *testing.T) {
 // first one removes segments. What it removes must lie below a start that is durable: else a start after a crash misses it.
 func TestATrimRemovesNothingForTheNextOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
-		fsys := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		fsys := vfstest.NewFaults(mem)
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1000})
 		for range 40 {
@@ -256,14 +256,14 @@ func TestATrimRemovesNothingForTheNextOne(t *testing.T) {
 		mustFlush(t, d)
 		d.checkpoints.pass(t.Context())
 		var first, second sync.WaitGroup
-		syncing := fsys.Inject(vfs.Rule{Ops: vfs.OpSyncDir, Path: dataDir, Stall: true})
+		syncing := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSyncDir, Path: dataDir, Stall: true})
 		first.Go(func() {
 			if err := l.TrimBefore(10); err != nil {
 				t.Error(err)
 			}
 		})
 		<-syncing.First()
-		writing := fsys.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: checkpointName + tmpSuffix, Stall: true})
+		writing := fsys.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: checkpointName + tmpSuffix, Stall: true})
 		second.Go(func() { _ = l.TrimBefore(30) }) // the process ends before it is done
 		synctest.Wait()
 		syncing.Heal()
@@ -286,10 +286,10 @@ func TestATrimRemovesNothingForTheNextOne(t *testing.T) {
 // another append.
 func TestRetentionThatFailedIsTakenUpAgain(t *testing.T) {
 	now := clock.NewManual(1_700_000_000_000)
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d, l := retentionLog(t, now, fsys, LogOptions{RetentionMillis: 1})
 	l.SetRetentionBound(10)
-	fsys.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: checkpointName + tmpSuffix, Err: syscall.ENOSPC, Times: 1})
+	fsys.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: checkpointName + tmpSuffix, Err: syscall.ENOSPC, Times: 1})
 	d.retain(t.Context(), now.NowMillis())
 	if l.Segments() == 1 {
 		t.Fatal("segments were deleted without a word of it in the recovery points")
@@ -304,14 +304,14 @@ func TestRetentionThatFailedIsTakenUpAgain(t *testing.T) {
 // not pass the begin of the new one, which recovery would then find nowhere.
 func TestTheRecoveryPointStaysBehindTheEpochsThatAreWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
-		fsys := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		fsys := vfstest.NewFaults(mem)
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{})
 		mustAppend(t, l, 1, simpleBatch(1, 100))
 		mustFlush(t, d)
 		var pass sync.WaitGroup
-		naming := fsys.Inject(vfs.Rule{Ops: vfs.OpSyncDir, Path: "orders-0", Stall: true})
+		naming := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSyncDir, Path: "orders-0", Stall: true})
 		pass.Go(func() { d.checkpoints.pass(t.Context()) })
 		<-naming.First()
 		mustAppend(t, l, 2, simpleBatch(1, 100))
@@ -331,7 +331,7 @@ func TestTheRecoveryPointStaysBehindTheEpochsThatAreWritten(t *testing.T) {
 // A truncation that does not come about must not take the flush with it that an append has asked for meanwhile.
 func TestATruncationThatFailsLeavesTheFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d := memDirectory(t, fsys)
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
@@ -340,7 +340,7 @@ func TestATruncationThatFailsLeavesTheFlush(t *testing.T) {
 		mustFlush(t, d)
 		d.checkpoints.pass(t.Context())
 		mustAppend(t, l, 1, simpleBatch(1, 100))
-		writing := fsys.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: checkpointName + tmpSuffix, Stall: true, Err: syscall.ENOSPC})
+		writing := fsys.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: checkpointName + tmpSuffix, Stall: true, Err: syscall.ENOSPC})
 		var cut sync.WaitGroup
 		cut.Go(func() {
 			if err := l.TruncateTo(1); !errors.Is(err, syscall.ENOSPC) {
@@ -362,7 +362,7 @@ func TestATruncationThatFailsLeavesTheFlush(t *testing.T) {
 // The flush.ms of one topic is shorter than the rest of the wait of another, which was enqueued first.
 func TestTheLogThatIsDueFirstIsFlushedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := memDirectory(t, vfs.NewMem())
+		d := memDirectory(t, vfstest.NewMem())
 		slow := createLog(t, d, "slow", LogOptions{WriteCaching: true})
 		fast := createLog(t, d, "fast", LogOptions{WriteCaching: true, FlushMillis: 5})
 		ctx, cancel := context.WithCancel(context.Background())
@@ -381,7 +381,7 @@ func TestTheLogThatIsDueFirstIsFlushedFirst(t *testing.T) {
 
 // Flush covers all that was appended before it, also while others are about to ask for a flush.
 func TestFlushBesideAppends(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	done := make(chan struct{})
 	var wg sync.WaitGroup
@@ -412,13 +412,13 @@ func TestFlushBesideAppends(t *testing.T) {
 // The clean points were written, and it was not known whether durably: too many files were open. A log that gets the name of a deleted one
 // must not begin with the clean point of that.
 func TestACleanPointDoesNotOutliveItsLog(t *testing.T) {
-	mem := vfs.NewMem()
-	fsys := vfs.NewFaults(mem)
+	mem := vfstest.NewMem()
+	fsys := vfstest.NewFaults(mem)
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{Compacted: true})
 	mustAppend(t, l, 1, simpleBatch(1, 100), simpleBatch(1, 100))
 	p := &cleaningPlan{log: l}
-	full := fsys.Inject(vfs.Rule{Ops: vfs.OpSyncDir, Path: dataDir, Err: syscall.EMFILE})
+	full := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSyncDir, Path: dataDir, Err: syscall.EMFILE})
 	if err := d.cleaner.mark(p, 2); !tooManyFiles(err) {
 		t.Fatal(err)
 	}
@@ -440,11 +440,11 @@ func TestACleanPointDoesNotOutliveItsLog(t *testing.T) {
 func TestWhatATrimHasLeftIsRemoved(t *testing.T) {
 	for _, full := range []string{checkpointName + tmpSuffix, "*" + snapshotSuffix + tmpSuffix} {
 		now := clock.NewManual(1_700_000_000_000)
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d, l := retentionLog(t, now, fsys, LogOptions{})
 		l.SetRetentionBound(10)
 		segments := l.Segments()
-		fsys.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: full, Err: syscall.ENOSPC, Times: 1})
+		fsys.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: full, Err: syscall.ENOSPC, Times: 1})
 		if err := l.TrimBefore(10); err == nil || l.Segments() != segments {
 			t.Fatalf("with no space for %s: %v, %d segments of %d", full, err, l.Segments(), segments)
 		}
@@ -459,8 +459,8 @@ func TestWhatATrimHasLeftIsRemoved(t *testing.T) {
 // must not say that it is there: without it, recovery takes a log whose first segment was trimmed off for one that was never flushed.
 func TestRecoveryPointsNameWhatIsThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
-		fsys := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		fsys := vfstest.NewFaults(mem)
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{SegmentBytes: 400})
 		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, valueSize: 200, timestamp: 1, pid: 1}))
@@ -472,7 +472,7 @@ func TestRecoveryPointsNameWhatIsThere(t *testing.T) {
 		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, valueSize: 200, timestamp: 2, pid: 1, seq: 1}))
 		mustFlush(t, d)
 		var pass sync.WaitGroup
-		naming := fsys.Inject(vfs.Rule{Ops: vfs.OpSyncDir, Path: "orders-0", Stall: true})
+		naming := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSyncDir, Path: "orders-0", Stall: true})
 		pass.Go(func() { d.checkpoints.pass(t.Context()) })
 		<-naming.First()
 		if err := d.SyncCreated(); err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func TestCachedReadsEqualOtherReads(t *testing.T) {
@@ -26,11 +26,11 @@ func TestCachedReadsEqualOtherReads(t *testing.T) {
 		from, below := max(0, l.End()-rng.Int64N(40)), l.End()-rng.Int64N(3)
 		maxBytes, minOne, committed := rng.IntN(2000), rng.IntN(2) == 0, rng.IntN(2) == 0
 
-		calls := l.fs.Count(vfs.OpOpen | vfs.OpRead)
+		calls := l.fs.Count(vfstest.OpOpen | vfstest.OpRead)
 		cached, ok := l.ReadCached(from, below, maxBytes, minOne, committed)
 		got, _ := cached.AppendCached(nil)
 		cached.Release()
-		if l.fs.Count(vfs.OpOpen|vfs.OpRead) != calls {
+		if l.fs.Count(vfstest.OpOpen|vfstest.OpRead) != calls {
 			t.Fatalf("the cached read from %d used the disk", from)
 		}
 		if !ok {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -34,13 +35,13 @@ func TestReadsEqualAScan(t *testing.T) {
 	if testing.Short() {
 		n = 300
 	}
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.MaxOpenFiles = 3 })
 	l, m := filledLog(t, fsys, d, n)
 	look := func(l *Log) {
 		t.Helper()
 		w := &world{machine: newMachine(1, 2, false)}
-		w.faults = vfs.NewFaults(fsys)
+		w.faults = vfstest.NewFaults(fsys)
 		for range n {
 			if err := w.lookOnce(l, m.history); err != nil {
 				t.Fatal(err)
@@ -63,9 +64,9 @@ func TestReadsEqualAScan(t *testing.T) {
 	if err := d.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	reads := vfs.NewFaults(fsys)
+	reads := vfstest.NewFaults(fsys)
 	d = memDirectory(t, reads, func(o *DirectoryOptions) { o.Clean, o.Defaults.IndexIntervalBytes = true, testInterval })
-	data := reads.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "*.log"})
+	data := reads.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "*.log"})
 	l = d.Log("orders", 0)
 	if data.Fired() > 0 {
 		t.Errorf("a clean start has read data %d times", data.Fired())
@@ -80,7 +81,7 @@ func TestReadsEqualAScan(t *testing.T) {
 // Consumers that go through a log find the place where their last read ended without reading the file for it, until a
 // truncation: what stands there then is something else.
 func TestConsumersGoOnWhereTheyEnded(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{IndexIntervalBytes: 1})
 	fill := func(from, to, payload int) {
@@ -97,7 +98,7 @@ func TestConsumersGoOnWhereTheyEnded(t *testing.T) {
 		}
 		return reads
 	}
-	searches := fsys.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "*.log"})
+	searches := fsys.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "*.log"})
 	var a, b int64
 	b = 30
 	n := consume(&a, 30_000) + consume(&b, 18_000)
@@ -119,14 +120,14 @@ func TestConsumersGoOnWhereTheyEnded(t *testing.T) {
 // Consumers that lag further behind than the tail are spared the index and the file, too, as long as their place is among what was
 // written last.
 func TestConsumersFollowTrails(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 4 << 20})
 	for range 400 {
 		mustAppend(t, l, 1, simpleBatch(3, 10_000))
 	}
 	mustFlush(t, d)
-	data, indexes := fsys.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "*.log"}), fsys.Inject(vfs.Rule{Ops: vfs.OpOpen, Path: "*.index"})
+	data, indexes := fsys.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "*.log"}), fsys.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: "*.index"})
 	slices := 0
 	for at := int64(0); at < l.End(); slices++ {
 		at = readOn(t, l, at, 64<<10)
@@ -147,7 +148,7 @@ func TestConsumersFollowTrails(t *testing.T) {
 
 // All trails together have a limited size; the oldest parts go.
 func TestTrailsAreBounded(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	d.trails.parts = d.trails.parts[:5]
 	logs := []*Log{createLog(t, d, "orders", LogOptions{}), createLog(t, d, "payments", LogOptions{})}
 	held := func(l *Log) int { return len((*l.segments.Load())[0].trail.parts) }
@@ -201,7 +202,7 @@ func greatest(m *mlog) int64 {
 }
 
 func TestReadBounds(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 0, simpleBatch(5, 10), simpleBatch(5, 10))
 	if err := l.TrimBefore(3); err != nil {
@@ -229,7 +230,7 @@ func TestReadBounds(t *testing.T) {
 
 // A slice stays valid after a roll, after retention, and after the deletion of its log.
 func TestSlicesKeepTheirFiles(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.MaxOpenFiles = 1 })
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500, RetentionBytes: 1})
 	for range 10 {
@@ -271,7 +272,7 @@ func TestSlicesKeepTheirFiles(t *testing.T) {
 }
 
 func TestATruncatedSliceSaysSo(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 0, simpleBatch(1, 100), simpleBatch(1, 100))
 	s, err := l.Read(0, 2, 1000, true)
@@ -290,7 +291,7 @@ func TestATruncatedSliceSaysSo(t *testing.T) {
 
 // Only reads of the damaged batch fail. Appends go on.
 func TestDamageIsAnError(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l, m := filledLog(t, fsys, d, 600)
 	mustFlush(t, d)
@@ -348,7 +349,7 @@ func TestWrongIndexesAreMadeAnew(t *testing.T) {
 				continue
 			}
 			t.Run(name+suffix, func(t *testing.T) {
-				fsys := vfs.NewMem()
+				fsys := vfstest.NewMem()
 				d := memDirectory(t, fsys)
 				l, m := filledLog(t, fsys, d, 2200)
 				looks := 40
@@ -366,7 +367,7 @@ func TestWrongIndexesAreMadeAnew(t *testing.T) {
 				d = memDirectory(t, fsys, func(o *DirectoryOptions) { o.Clean, o.Defaults.IndexIntervalBytes = true, testInterval })
 				l = d.Log("orders", 0)
 				w := &world{machine: newMachine(1, 2, false)}
-				w.faults = vfs.NewFaults(fsys)
+				w.faults = vfstest.NewFaults(fsys)
 				check := func() {
 					t.Helper()
 					for range looks {
@@ -401,7 +402,7 @@ func TestWrongIndexesAreMadeAnew(t *testing.T) {
 
 // A batch larger than the interval has no entry within it, and is no damage. Nor is one that follows it.
 func TestAnIndexOfLargeBatchesIsWhole(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	for _, size := range []int{1 << 20, 10, 300 << 10, 300 << 10, 10, 10, 1 << 20, 4000, 1 << 20, 1 << 20, 10} {
@@ -452,13 +453,13 @@ func overwrite(fsys vfs.FS, path string, change func(p []byte)) error {
 
 // A read that the disk fails does not fence the log.
 func TestReadsThatFail(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	for range tailLen + 10 {
 		mustAppend(t, l, 0, simpleBatch(1, 10))
 	}
-	bad := fsys.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "*.log", Err: syscall.EIO})
+	bad := fsys.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "*.log", Err: syscall.EIO})
 	if _, err := l.Read(0, 5, 1000, true); !errors.Is(err, ErrStorage) || !errors.Is(err, syscall.EIO) {
 		t.Errorf("read: %v", err)
 	}

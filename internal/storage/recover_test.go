@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -52,9 +53,9 @@ func boot(id string) func(*DirectoryOptions) {
 
 // tenBatches makes a log of ten batches of 161 bytes, flushed, in one segment; the recovery point is
 // behind the first five.
-func tenBatches(t *testing.T) *vfs.Mem {
+func tenBatches(t *testing.T) *vfstest.Mem {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys, boot("one"))
 	l := createLog(t, d, "orders", LogOptions{})
 	for i := range 10 {
@@ -160,7 +161,7 @@ func TestTornAndDamaged(t *testing.T) {
 // Whose first segments have gone is not taken for whole after a clean stop either.
 func TestLostSegmentsAfterACleanStop(t *testing.T) {
 	for _, lost := range []int{0, 1, 2, 3} {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1 << 20})
 		for range 3 {
@@ -191,7 +192,7 @@ func TestLostSegmentsAfterACleanStop(t *testing.T) {
 // either. A new log that takes its name has nothing of it.
 func TestACompactedLogThatComesBack(t *testing.T) {
 	for _, again := range []bool{false, true} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		d := memDirectory(t, mem)
 		l := createLog(t, d, "orders", LogOptions{})
 		l.SetReplicated(true)
@@ -241,17 +242,17 @@ func TestACompactedLogThatComesBack(t *testing.T) {
 // A log that failed while its start was changed is whole after a kill too, once it was recovered: the start may not have been written before that.
 func TestTheStartOfALogThatIsReopened(t *testing.T) {
 	for name, c := range map[string]struct {
-		fault      vfs.Rule
+		fault      vfstest.Rule
 		change     func(l *Log) error
 		start, end int64
 	}{
-		"trimmed":                {vfs.Rule{Ops: vfs.OpRename, Path: "*" + checkpointName}, func(l *Log) error { return l.TrimBefore(20) }, 20, 30},
-		"emptied":                {vfs.Rule{Ops: vfs.OpSync, Path: "*.log"}, func(l *Log) error { return l.TruncateFullyAndStartAt(1000) }, 1000, 1000},
-		"emptied, and not noted": {vfs.Rule{Ops: vfs.OpRename, Path: "*" + checkpointName, Nth: 2}, func(l *Log) error { return l.TruncateFullyAndStartAt(1000) }, 1000, 1000},
+		"trimmed":                {vfstest.Rule{Ops: vfstest.OpRename, Path: "*" + checkpointName}, func(l *Log) error { return l.TrimBefore(20) }, 20, 30},
+		"emptied":                {vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log"}, func(l *Log) error { return l.TruncateFullyAndStartAt(1000) }, 1000, 1000},
+		"emptied, and not noted": {vfstest.Rule{Ops: vfstest.OpRename, Path: "*" + checkpointName, Nth: 2}, func(l *Log) error { return l.TruncateFullyAndStartAt(1000) }, 1000, 1000},
 	} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
-			faults := vfs.NewFaults(mem)
+			mem := vfstest.NewMem()
+			faults := vfstest.NewFaults(mem)
 			d := memDirectory(t, faults)
 			l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1000})
 			for range 30 {
@@ -282,11 +283,11 @@ func TestTheStartOfALogThatIsReopened(t *testing.T) {
 // The file with the topic id is not written again after a failed flush. Records that the log takes after its recovery are not lost with it.
 func TestTheTopicIDOfALogThatIsReopened(t *testing.T) {
 	for seed := range uint64(20) {
-		mem := vfs.NewMem()
-		faults := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		faults := vfstest.NewFaults(mem)
 		d := memDirectory(t, faults)
 		l := createLog(t, d, "orders", LogOptions{})
-		failure := faults.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*" + partitionName, Err: syscall.EIO})
+		failure := faults.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*" + partitionName, Err: syscall.EIO})
 		mustAppend(t, l, 1, simpleBatch(1, 100))
 		mustFlush(t, d)
 		failure.Heal()
@@ -306,7 +307,7 @@ func TestTheTopicIDOfALogThatIsReopened(t *testing.T) {
 // A log that nobody has written to is whole after a clean stop, also if retention has just begun a new segment.
 func TestASegmentThatBeginsBeforeACleanStop(t *testing.T) {
 	now := clock.NewManual(1_700_000_000_000)
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	open := func(clean bool) (*Directory, *Log) {
 		d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.Clock, o.Clean = now, clean })
 		return d, d.Log("orders", 0)
@@ -331,7 +332,7 @@ func TestASegmentThatBeginsBeforeACleanStop(t *testing.T) {
 // need their space.
 func TestDeletedSegmentsDoNotHoldUpACleanStart(t *testing.T) {
 	for _, clean := range []bool{true, false} {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500, FileDeleteDelay: time.Minute})
 		for range 20 {
@@ -362,7 +363,7 @@ func TestDeletedSegmentsDoNotHoldUpACleanStart(t *testing.T) {
 }
 
 // stillOffline looks whether a damaged log is found damaged at every later start, after a clean stop and another boot too.
-func stillOffline(t *testing.T, d *Directory, fsys *vfs.Mem, end int64) {
+func stillOffline(t *testing.T, d *Directory, fsys *vfstest.Mem, end int64) {
 	t.Helper()
 	if err := d.Close(t.Context()); err != nil {
 		t.Fatal(err)
@@ -377,7 +378,7 @@ func stillOffline(t *testing.T, d *Directory, fsys *vfs.Mem, end int64) {
 
 // Recovery reads only the part of a log that may not have been flushed.
 func TestRecoveryReadsLittle(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1 << 20})
 	other := createLog(t, d, "other", LogOptions{})
@@ -407,7 +408,7 @@ func TestRecoveryReadsLittle(t *testing.T) {
 
 // A start that has to read all of a log does not keep the indexes and the producer state of every segment in memory.
 func TestRecoveryKeepsLittleInMemory(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	d := memDirectory(t, mem)
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500})
 	for i := range 200 {
@@ -419,9 +420,9 @@ func TestRecoveryKeepsLittleInMemory(t *testing.T) {
 	}
 	flip(t, mem, "data/recovery-point", 60)
 
-	fsys := vfs.NewFaults(mem)
-	written := fsys.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: "*.snapshot.tmp"})
-	reached := fsys.Inject(vfs.Rule{Ops: vfs.OpOpen, Path: offsetName(last, logSuffix), Stall: true})
+	fsys := vfstest.NewFaults(mem)
+	written := fsys.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: "*.snapshot.tmp"})
+	reached := fsys.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: offsetName(last, logSuffix), Stall: true})
 	d, err := OpenDirectory(DirectoryOptions{FS: fsys, Path: dataDir})
 	if err != nil {
 		t.Fatal(err)
@@ -452,7 +453,7 @@ func TestRecoveryKeepsLittleInMemory(t *testing.T) {
 
 // The producer state is bounded work too: inside a large segment it is saved now and then.
 func TestSnapshotsInsideASegment(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{WriteCaching: true})
 	if testing.Short() {
@@ -503,19 +504,19 @@ func TestLogsThatAreGoneAreMissed(t *testing.T) {
 // A log that was created, durably, and never flushed keeps its topic id when its files are lost.
 func TestCreationsAreDurableTogether(t *testing.T) {
 	for seed := range uint64(6) {
-		mem := vfs.NewMem()
-		fsys := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		fsys := vfstest.NewFaults(mem)
 		d := memDirectory(t, fsys)
 		for i := range 50 {
 			if _, err := d.Create(LogID{Topic: "t", Partition: int32(i), TopicID: [16]byte{7, byte(i)}}, LogOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		syncs := fsys.Count(vfs.OpSync | vfs.OpSyncDir)
+		syncs := fsys.Count(vfstest.OpSync | vfstest.OpSyncDir)
 		if err := d.SyncCreated(); err != nil {
 			t.Fatal(err)
 		}
-		if n := fsys.Count(vfs.OpSync|vfs.OpSyncDir) - syncs; n != 2 {
+		if n := fsys.Count(vfstest.OpSync|vfstest.OpSyncDir) - syncs; n != 2 {
 			t.Fatalf("%d syncs for 50 logs", n)
 		}
 		back := memDirectory(t, mem.Crash(rand.New(rand.NewPCG(seed, seed))))
@@ -533,7 +534,7 @@ func TestCreationsAreDurableTogether(t *testing.T) {
 // Records survive that were flushed to a log which was emptied at the offset where it began, before any further checkpoint.
 func TestRecoveryAfterEmptyingAtTheStart(t *testing.T) {
 	for seed := range uint64(20) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		d := memDirectory(t, mem)
 		l := createLog(t, d, "orders", LogOptions{})
 		mustAppend(t, l, 0, simpleBatch(1, 10))
@@ -556,7 +557,7 @@ func TestRecoveryAfterEmptyingAtTheStart(t *testing.T) {
 // A topic that was deleted and made again under its name is not taken for the old one.
 func TestDeleteAndCreateAgain(t *testing.T) {
 	for seed := range uint64(20) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		d := memDirectory(t, mem)
 		old := createLog(t, d, "orders", LogOptions{})
 		mustAppend(t, old, 0, simpleBatch(10, 100), simpleBatch(10, 100))
@@ -583,7 +584,7 @@ func TestDeleteAndCreateAgain(t *testing.T) {
 }
 
 func TestWhatIsLeftOfDeletionsGoesAtTheNextStart(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	a, b := createLog(t, d, "a", LogOptions{}), createLog(t, d, "b", LogOptions{})
 	mustAppend(t, a, 0, simpleBatch(1, 1))
@@ -614,7 +615,7 @@ func TestWhatIsLeftOfDeletionsGoesAtTheNextStart(t *testing.T) {
 
 // The files of a log that was set aside are there for as long as they are needed, also if it cannot be read for a moment whose they are.
 func TestNeededFilesStay(t *testing.T) {
-	fsys, needed := vfs.NewFaults(vfs.NewMem()), true
+	fsys, needed := vfstest.NewFaults(vfstest.NewMem()), true
 	d := memDirectory(t, fsys, func(o *DirectoryOptions) {
 		o.Needed = func(id LogID) bool { return needed && id.Topic == "orders" }
 	})
@@ -624,7 +625,7 @@ func TestNeededFilesStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, err := range []error{nil, syscall.EMFILE, syscall.EIO} {
-		failure := fsys.Inject(vfs.Rule{Ops: vfs.OpOpen, Path: "*" + partitionName, Err: err})
+		failure := fsys.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: "*" + partitionName, Err: err})
 		d.remover.remove(t.Context(), []removal{{path: l.dirPath(), tree: true}})
 		failure.Heal()
 		if there, _ := vfs.Exists(fsys, l.file(offsetName(0, logSuffix))); !there {
@@ -640,7 +641,7 @@ func TestNeededFilesStay(t *testing.T) {
 
 // The recovery points of all logs are written once for all logs that are deleted together, and not before their space is free.
 func TestManyDeletions(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	for i := range 1000 {
 		l, err := d.Create(LogID{Topic: "t", Partition: int32(i), TopicID: [16]byte{7}}, LogOptions{})
@@ -654,9 +655,9 @@ func TestManyDeletions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	unlinked := fsys.Inject(vfs.Rule{Ops: vfs.OpRemove, Path: "*.log"})
-	written := fsys.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: "recovery-point.tmp"})
-	first := fsys.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: "recovery-point.tmp", Stall: true})
+	unlinked := fsys.Inject(vfstest.Rule{Ops: vfstest.OpRemove, Path: "*.log"})
+	written := fsys.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: "recovery-point.tmp"})
+	first := fsys.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: "recovery-point.tmp", Stall: true})
 	done := make(chan struct{})
 	go func() { defer close(done); d.sweepUp() }()
 	<-first.First()
@@ -676,10 +677,10 @@ func TestManyDeletions(t *testing.T) {
 
 // A start that the disk fails leaves the log offline, and the next one finds it as it was.
 func TestRecoveryThatFails(t *testing.T) {
-	for _, rule := range []vfs.Rule{
-		{Ops: vfs.OpReadDir, Path: "orders-0"}, {Ops: vfs.OpRead, Path: "*.log"}, {Ops: vfs.OpSync, Path: "*.log"}, {Ops: vfs.OpOpen, Path: "*.log"},
+	for _, rule := range []vfstest.Rule{
+		{Ops: vfstest.OpReadDir, Path: "orders-0"}, {Ops: vfstest.OpRead, Path: "*.log"}, {Ops: vfstest.OpSync, Path: "*.log"}, {Ops: vfstest.OpOpen, Path: "*.log"},
 	} {
-		fsys := vfs.NewFaults(tenBatches(t))
+		fsys := vfstest.NewFaults(tenBatches(t))
 		rule.Err = syscall.EIO
 		bad := fsys.Inject(rule)
 		d := memDirectory(t, fsys, boot("two"))
@@ -701,13 +702,13 @@ func TestRecoveryThatFails(t *testing.T) {
 // What a failed start cannot read of a log is still expected of it at the next one: which topic it belongs to, where it begins, what its producers have
 // sent, and its high watermark.
 func TestALogOutOfReachStaysAsItWas(t *testing.T) {
-	for _, rule := range []vfs.Rule{
-		{Ops: vfs.OpReadDir, Path: "orders-0"}, {Ops: vfs.OpOpen, Path: partitionName}, {Ops: vfs.OpRead, Path: "*.log"}, {Ops: vfs.OpSync, Path: "*.log"},
+	for _, rule := range []vfstest.Rule{
+		{Ops: vfstest.OpReadDir, Path: "orders-0"}, {Ops: vfstest.OpOpen, Path: partitionName}, {Ops: vfstest.OpRead, Path: "*.log"}, {Ops: vfstest.OpSync, Path: "*.log"},
 	} {
 		for _, pointsLost := range []bool{false, true} {
 			name := fmt.Sprintf("%+v, recovery points lost: %v", rule, pointsLost)
-			mem := vfs.NewMem()
-			fsys := vfs.NewFaults(mem)
+			mem := vfstest.NewMem()
+			fsys := vfstest.NewFaults(mem)
 			d := memDirectory(t, fsys)
 			l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500})
 			for i := range 9 {
@@ -805,8 +806,8 @@ func TestDirectoriesOfOthersStay(t *testing.T) {
 
 // While the logs are recovered, other parts of the node write files of their own.
 func TestRecoveryLeavesFilesAloneThatAreBeingWritten(t *testing.T) {
-	fsys := vfs.NewFaults(tenBatches(t))
-	writing := fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "meta.properties.tmp", Stall: true})
+	fsys := vfstest.NewFaults(tenBatches(t))
+	writing := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "meta.properties.tmp", Stall: true})
 	written := make(chan error, 1)
 	go func() { written <- datadir.SaveMeta(fsys, dataDir, &datadir.Meta{ClusterID: "founded"}) }()
 	<-writing.First()
@@ -821,24 +822,24 @@ func TestRecoveryLeavesFilesAloneThatAreBeingWritten(t *testing.T) {
 func TestLogsOpenOnAFullDisk(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		crash func(t *testing.T, fsys *vfs.Faults, l *Log) // leaves something undone
+		crash func(t *testing.T, fsys *vfstest.Faults, l *Log) // leaves something undone
 		start int64
 	}{
-		{"segments below the start", func(t *testing.T, fsys *vfs.Faults, l *Log) {
-			fsys.Inject(vfs.Rule{Ops: vfs.OpCreate, Path: "*.snapshot.tmp", Err: syscall.EIO}) // the last step before they go
+		{"segments below the start", func(t *testing.T, fsys *vfstest.Faults, l *Log) {
+			fsys.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: "*.snapshot.tmp", Err: syscall.EIO}) // the last step before they go
 			if err := l.TrimBefore(7); !errors.Is(err, syscall.EIO) {
 				t.Fatal(err)
 			}
 		}, 7},
-		{"a cleaned segment without its name", func(t *testing.T, fsys *vfs.Faults, l *Log) {
+		{"a cleaned segment without its name", func(t *testing.T, fsys *vfstest.Faults, l *Log) {
 			if err := vfs.ReplaceFile(fsys, at(0, logSuffix+swapSuffix), fileContent(t, fsys, at(0, logSuffix))); err != nil {
 				t.Fatal(err)
 			}
 		}, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			mem := vfs.NewMem()
-			fsys := vfs.NewFaults(mem)
+			mem := vfstest.NewMem()
+			fsys := vfstest.NewFaults(mem)
 			d := memDirectory(t, fsys)
 			l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500})
 			for range 9 {
@@ -848,8 +849,8 @@ func TestLogsOpenOnAFullDisk(t *testing.T) {
 			c.crash(t, fsys, l)
 
 			mem = mem.Kill()
-			fsys = vfs.NewFaults(mem)
-			full := fsys.Inject(vfs.Rule{Ops: vfs.OpCreate | vfs.OpWrite, Err: syscall.ENOSPC})
+			fsys = vfstest.NewFaults(mem)
+			full := fsys.Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpWrite, Err: syscall.ENOSPC})
 			d = memDirectory(t, fsys)
 			l = d.Log("orders", 0)
 			if l.Err() != nil || l.Start() != c.start || l.End() != 9 {
@@ -895,7 +896,7 @@ func TestSpaceThatAKilledProcessHasReserved(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				mem := vfs.NewMem()
+				mem := vfstest.NewMem()
 				d := memDirectory(t, mem)
 				l := createLog(t, d, "orders", LogOptions{Preallocate: true})
 				mustAppend(t, l, 0, makeBatch(batchSpec{timestamp: time.Now().UnixMilli()}))
@@ -907,8 +908,8 @@ func TestSpaceThatAKilledProcessHasReserved(t *testing.T) {
 				}
 				time.Sleep(time.Hour)
 
-				fsys := vfs.NewFaults(mem)
-				given := fsys.Inject(vfs.Rule{Ops: vfs.OpTruncate, Path: "*.log"})
+				fsys := vfstest.NewFaults(mem)
+				given := fsys.Inject(vfstest.Rule{Ops: vfstest.OpTruncate, Path: "*.log"})
 				d = memDirectory(t, fsys)
 				if err := c.end(d, d.Log("orders", 0)); err != nil {
 					t.Fatal(err)
@@ -927,7 +928,7 @@ func TestSpaceThatAKilledProcessHasReserved(t *testing.T) {
 
 // What the recovery points say of an older log does not hide that another one of its name is damaged.
 func TestTheLineOfAnOlderLog(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500})
 	for range 9 {
@@ -950,12 +951,12 @@ func TestTheLineOfAnOlderLog(t *testing.T) {
 
 // A log that cannot be created takes nothing away that had its name.
 func TestACreationThatFailsRemovesNothingElse(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
 	if err := errors.Join(fsys.MkdirAll("data/orders-0"), vfs.ReplaceFile(fsys, "data/orders-0/notes", []byte("text"))); err != nil {
 		t.Fatal(err)
 	}
-	fsys.Inject(vfs.Rule{Ops: vfs.OpRename, Path: "orders-0", Err: syscall.EIO})
+	fsys.Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: "orders-0", Err: syscall.EIO})
 	if _, err := d.Create(LogID{Topic: "orders", TopicID: [16]byte{1}}, LogOptions{}); !errors.Is(err, syscall.EIO) {
 		t.Fatal(err)
 	}
@@ -968,12 +969,12 @@ func TestACreationThatFailsRemovesNothingElse(t *testing.T) {
 func TestALogThatIsMovedBackIsWhole(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		fails   vfs.Rule // at the first start with it
+		fails   vfstest.Rule // at the first start with it
 		prepare func(l *Log) error
 	}{
-		{"whole", vfs.Rule{Ops: vfs.OpOpen, Path: partitionName}, func(*Log) error { return nil }},
-		{"trimmed", vfs.Rule{Ops: vfs.OpOpen, Path: epochsName}, func(l *Log) error { return l.TrimBefore(l.End() - 2) }},
-		{"copied anew", vfs.Rule{Ops: vfs.OpCreate, Path: "orders-0/*"}, func(l *Log) error {
+		{"whole", vfstest.Rule{Ops: vfstest.OpOpen, Path: partitionName}, func(*Log) error { return nil }},
+		{"trimmed", vfstest.Rule{Ops: vfstest.OpOpen, Path: epochsName}, func(l *Log) error { return l.TrimBefore(l.End() - 2) }},
+		{"copied anew", vfstest.Rule{Ops: vfstest.OpCreate, Path: "orders-0/*"}, func(l *Log) error {
 			if err := l.TruncateFullyAndStartAt(500); err != nil {
 				return err
 			}
@@ -982,7 +983,7 @@ func TestALogThatIsMovedBackIsWhole(t *testing.T) {
 			b.SetLeaderEpoch(4)
 			return l.AppendReplicated([]record.Batch{b})
 		}},
-		{"copied anew, with holes", vfs.Rule{Ops: vfs.OpRead, Path: "*" + logSuffix}, func(l *Log) error {
+		{"copied anew, with holes", vfstest.Rule{Ops: vfstest.OpRead, Path: "*" + logSuffix}, func(l *Log) error {
 			if err := l.TruncateFullyAndStartAt(500); err != nil {
 				return err
 			}
@@ -995,7 +996,7 @@ func TestALogThatIsMovedBackIsWhole(t *testing.T) {
 			}
 			return l.AppendReplicated(batches)
 		}},
-		{"with holes", vfs.Rule{Ops: vfs.OpRead, Path: "*" + logSuffix}, func(l *Log) error {
+		{"with holes", vfstest.Rule{Ops: vfstest.OpRead, Path: "*" + logSuffix}, func(l *Log) error {
 			var batches []record.Batch
 			for i := range int64(3) {
 				b := makeBatch(batchSpec{records: 1, valueSize: 10})
@@ -1007,7 +1008,7 @@ func TestALogThatIsMovedBackIsWhole(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			d := memDirectory(t, fsys)
 			l := createLog(t, d, "orders", LogOptions{SegmentBytes: 500})
 			for range 9 {
@@ -1034,7 +1035,7 @@ func TestALogThatIsMovedBackIsWhole(t *testing.T) {
 			if err := fsys.Rename(l.dirPath(), "data/orders-0"); err != nil {
 				t.Fatal(err)
 			}
-			faults := vfs.NewFaults(fsys)
+			faults := vfstest.NewFaults(fsys)
 			c.fails.Err = syscall.EIO
 			fault := faults.Inject(c.fails)
 			d = memDirectory(t, faults)
@@ -1065,7 +1066,7 @@ func TestALogThatIsMovedBackIsWhole(t *testing.T) {
 func FuzzRecovery(f *testing.F) {
 	f.Add([]byte(makeBatch(batchSpec{records: 2, valueSize: 20, pid: 1})), []byte{0, 0, 0, 1, 0, 0, 0, 0}, []byte{}, []byte("0\n1\n0 0\n"), []byte{})
 	f.Fuzz(func(t *testing.T, data, index, times, epochs, point []byte) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		if err := fsys.MkdirAll("data/orders-0"); err != nil {
 			t.Fatal(err)
 		}
@@ -1107,7 +1108,7 @@ func FuzzRecoveryKeepsThePrefix(f *testing.F) {
 	f.Add([]byte(next)[:len(next)-3], []byte{0, 0, 0, 1, 0, 0, 0, 0}, []byte{1}, []byte("0\n1\n0 0\n"))
 	f.Add(append(bytes.Repeat([]byte{0}, 100), next...), []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, []byte{}, []byte("0\n1\n-1 -1\n"))
 	f.Fuzz(func(t *testing.T, tail, index, times, epochs []byte) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		if err := fsys.MkdirAll("data/orders-0"); err != nil {
 			t.Fatal(err)
 		}

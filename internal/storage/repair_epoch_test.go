@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func TestRepairLastEpoch(t *testing.T) {
@@ -18,7 +18,7 @@ func TestRepairLastEpoch(t *testing.T) {
 		{[]int32{2, raised, raised}, ErrFencedEpoch}, // two batches show that the log is newer than the metadata
 		{[]int32{current + 1, raised}, ErrFencedEpoch},
 	} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		l := createLog(t, memDirectory(t, mem), "orders", LogOptions{})
 		for _, epoch := range c.epochs {
 			mustAppend(t, l, epoch, simpleBatch(1, 16))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/patch"
 )
@@ -31,8 +32,8 @@ func noError(t *testing.T, err error) {
 }
 
 // twelveBatches returns a closed data directory with three segments of four batches of two records.
-func twelveBatches(t *testing.T) (mem *vfs.Mem, size int64) {
-	mem, size = vfs.NewMem(), int64(len(simpleBatch(2, 16)))
+func twelveBatches(t *testing.T) (mem *vfstest.Mem, size int64) {
+	mem, size = vfstest.NewMem(), int64(len(simpleBatch(2, 16)))
 	d := memDirectory(t, mem)
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: int32(4 * size), IndexIntervalBytes: 1})
 	for i := range 12 {
@@ -104,12 +105,12 @@ func TestRepairSurvivesPowerLoss(t *testing.T) {
 			} else {
 				cutFile(t, mem, at(8, logSuffix), length)
 			}
-			faults := vfs.NewFaults(mem)
+			faults := vfstest.NewFaults(mem)
 			l := reopened(t, faults)
 			if got := unreadableOffsets(t, l, intact); int64(len(got)) != 8-length/size*2 {
 				t.Fatalf("length %d: unreadable offsets %v", length, got)
 			}
-			faults.Inject(vfs.Rule{Ops: vfs.OpCreate | vfs.OpSync | vfs.OpSyncDir | vfs.OpRename, Nth: step, Err: errors.New("injected")})
+			faults.Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpSync | vfstest.OpSyncDir | vfstest.OpRename, Nth: step, Err: errors.New("injected")})
 			done = l.Repair(t.Context(), sourcesOf(intact)) == nil && step > 30
 			l = memDirectory(t, mem.Crash(rand.New(rand.NewPCG(uint64(step), 1)))).Logs()[0]
 			if left := unreadableOffsets(t, l, intact); done && left != nil {
@@ -262,7 +263,7 @@ func TestRepairRestoresAbortedTransactions(t *testing.T) {
 
 func TestOldWritesAreVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		l, size, _ := segmented(t, mem)
 		go l.dir.runAging(t.Context())
 		flip(t, mem, at(8, logSuffix), size+80)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // A damaged log is opened again after a repair. The records that it loses are reported before, and kept.
@@ -141,7 +142,7 @@ func TestRepairCompacted(t *testing.T) {
 
 // A log whose first segment is lost begins with the next one.
 func TestRepairWithoutFirstSegment(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 3 * 600})
 	for range 10 {
@@ -162,7 +163,7 @@ func TestRepairWithoutFirstSegment(t *testing.T) {
 
 // Surplus bytes after a segment are moved aside, and cost no record.
 func TestRepairKeepsAll(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 1100})
 	for range 3 {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -35,7 +35,7 @@ func TestAFollowerOfACompactedLog(t *testing.T) {
 	if err != nil || len(batches) > 20 {
 		t.Fatalf("%d batches, %v", len(batches), err)
 	}
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "copy", LogOptions{SegmentBytes: 600, IndexIntervalBytes: 100})
 	check := func(when string) {
@@ -114,7 +114,7 @@ func TestTheFirstBatchMayBeginBelowTheStart(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			d := memDirectory(t, fsys)
 			l := createLog(t, d, "orders", LogOptions{})
 			if err := empty(l); err != nil {
@@ -151,7 +151,7 @@ func TestTheFirstBatchMayBeginBelowTheStart(t *testing.T) {
 
 // A log that is emptied forgets the leader epochs of what it had: the new leader's first batch may be of an older one.
 func TestAnEmptiedLogTakesAnyEpoch(t *testing.T) {
-	l := createLog(t, memDirectory(t, vfs.NewMem()), "orders", LogOptions{})
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "orders", LogOptions{})
 	mustAppend(t, l, 7, simpleBatch(5, 10))
 	if err := l.TruncateFullyAndStartAt(100); err != nil {
 		t.Fatal(err)
@@ -164,7 +164,7 @@ func TestAnEmptiedLogTakesAnyEpoch(t *testing.T) {
 // A truncation into a hole leaves no hole at the end of the log, and one into the hole that has the start leaves nothing.
 func TestTruncationIntoAHole(t *testing.T) {
 	for _, c := range []struct{ start, to, end int64 }{{0, 15, 10}, {0, 20, 10}, {12, 15, 12}, {12, 12, 12}, {3, 35, 30}, {0, 30, 30}} {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{})
 		for _, base := range []int64{0, 20, 40} {
@@ -187,7 +187,7 @@ func TestTruncationIntoAHole(t *testing.T) {
 
 // An append to many logs asks for one round, and tells once when all of them are flushed.
 func TestAppendToManyLogs(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	var rounds []int
 	d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.OnFlush = func(moved []*Log) { rounds = append(rounds, len(moved)) } })
 	var appends []Replicated
@@ -203,11 +203,11 @@ func TestAppendToManyLogs(t *testing.T) {
 		next += 8
 	}
 	fill()
-	before := fsys.Count(vfs.OpSync)
+	before := fsys.Count(vfstest.OpSync)
 	if !d.AppendReplicated(appends, func() { told++ }) || told > 0 {
 		t.Fatal("nothing to wait for")
 	}
-	if syncs := fsys.Count(vfs.OpSync) - before; syncs > 2 {
+	if syncs := fsys.Count(vfstest.OpSync) - before; syncs > 2 {
 		t.Errorf("%d syncs for the first holes of 10 logs", syncs)
 	}
 	d.round()
@@ -223,7 +223,7 @@ func TestAppendToManyLogs(t *testing.T) {
 	// A log that fails, one that is truncated, and one that is deleted are not waited for. A batch that does not fit is an error of its log alone.
 	fill()
 	appends[3].Batches[0].SetBaseOffset(0)
-	fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders0-0/*.log", Err: syscall.EIO})
+	fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders0-0/*.log", Err: syscall.EIO})
 	if !d.AppendReplicated(appends, func() { told++ }) {
 		t.Fatal("nothing to wait for")
 	}
@@ -268,7 +268,7 @@ func TestAppendToManyLogsAllocations(t *testing.T) {
 // A leader epoch in which this replica wrote nothing gives way to an earlier one of the present leader's log, of which the records were not replicated
 // when this replica led. An epoch with records does not.
 func TestAnEpochWithoutRecordsGivesWay(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "t", LogOptions{})
 	mustAppend(t, l, 3, makeBatch(batchSpec{records: 2}))
 	if err := l.BeginEpoch(5); err != nil {
@@ -287,8 +287,8 @@ func TestAnEpochWithoutRecordsGivesWay(t *testing.T) {
 
 // The number of syncs does not grow with the logs that are truncated together. One that cannot be truncated has an error of its own.
 func TestTruncationOfManyLogs(t *testing.T) {
-	mem := vfs.NewMem()
-	fsys := vfs.NewFaults(mem)
+	mem := vfstest.NewMem()
+	fsys := vfstest.NewFaults(mem)
 	d := memDirectory(t, fsys)
 	var cuts []Truncation
 	for i := range 100 {
@@ -304,7 +304,7 @@ func TestTruncationOfManyLogs(t *testing.T) {
 	mustFlush(t, d)
 	d.checkpoints.pass(t.Context())
 	cuts[13].Offset = 15
-	syncs := vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncVolume
+	syncs := vfstest.OpSync | vfstest.OpSyncDir | vfstest.OpSyncVolume
 	before := fsys.Count(syncs)
 	d.TruncateTo(cuts)
 	if n := fsys.Count(syncs) - before; n > 10 {
@@ -327,16 +327,16 @@ func TestTruncationOfManyLogs(t *testing.T) {
 func TestALeaderEpochBeginsUnderATruncation(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		stall vfs.Rule
+		stall vfstest.Rule
 		end   int64
 	}{
-		{"planned", vfs.Rule{Ops: vfs.OpCreate, Path: checkpointName + tmpSuffix, Stall: true}, 3},
-		{"begun", vfs.Rule{Ops: vfs.OpTruncate, Path: "orders-0/*.log", Stall: true}, 1},
+		{"planned", vfstest.Rule{Ops: vfstest.OpCreate, Path: checkpointName + tmpSuffix, Stall: true}, 3},
+		{"begun", vfstest.Rule{Ops: vfstest.OpTruncate, Path: "orders-0/*.log", Stall: true}, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				mem := vfs.NewMem()
-				fsys := vfs.NewFaults(mem)
+				mem := vfstest.NewMem()
+				fsys := vfstest.NewFaults(mem)
 				d := memDirectory(t, fsys)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
@@ -388,7 +388,7 @@ func TestALeaderEpochBeginsUnderATruncation(t *testing.T) {
 
 // What the leader of an earlier epoch has asked for does not change the log: another fetch has told a later leader what the log has.
 func TestAnEarlierLeaderIsFenced(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 3, simpleBatch(1, 10), simpleBatch(1, 10))
 	l.Follow(5)
@@ -415,7 +415,7 @@ func TestAnEarlierLeaderIsFenced(t *testing.T) {
 
 // What a follower tells of its log is never a part of a truncation.
 func TestTheTailIsThatOfOneMoment(t *testing.T) {
-	l := createLog(t, memDirectory(t, vfs.NewMem()), "orders", LogOptions{})
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "orders", LogOptions{})
 	if err := l.AppendReplicated([]record.Batch{numbered(simpleBatch(10, 10), 0, 1)}); err != nil {
 		t.Fatal(err)
 	}

@@ -6,13 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // The scrub continues after a corrupt batch, and covers the active segment.
 func TestScrub(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		l, size, _ := segmented(t, mem)
 		l.SetReplicated(true)
 		mustFlush(t, l.dir)

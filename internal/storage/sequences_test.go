@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -20,7 +20,7 @@ func wantAppendError(t *testing.T, l *Log, b record.Batch, want error) {
 
 // A new replica copies a log from which compaction has removed the last batches of producer 1.
 func TestProducerContinuesAfterItsBatchesWereCompacted(t *testing.T) {
-	l := createLog(t, memDirectory(t, vfs.NewMem()), "t", LogOptions{Compacted: true})
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "t", LogOptions{Compacted: true})
 	batch := func(producer int64, sequence int32) record.Batch {
 		return makeBatch(batchSpec{pid: producer, seq: sequence})
 	}
@@ -44,7 +44,7 @@ func TestProducerContinuesAfterItsBatchesWereCompacted(t *testing.T) {
 }
 
 func TestMarkersAreAcceptedOnAFullDisk(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	leader, follower := createLog(t, d, "leader", LogOptions{}), createLog(t, d, "follower", LogOptions{})
 	leader.replicated.Store(true)
 	follower.replicated.Store(true)

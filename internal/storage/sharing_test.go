@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // sharing is a file system that treats open files as Windows does, if who opens them lets others rename and remove them: one may be
@@ -30,7 +31,7 @@ type sharedFile struct {
 }
 
 func newSharing() *sharing {
-	return &sharing{FS: vfs.NewMem(), open: map[*sharedFile]struct{}{}}
+	return &sharing{FS: vfstest.NewMem(), open: map[*sharedFile]struct{}{}}
 }
 
 func (f *sharedFile) Close() error {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // FuzzSideFiles gives arbitrary bytes to all that reads the small files beside the segments, as they stand and, where a file has a
@@ -53,7 +54,7 @@ func FuzzSideFiles(f *testing.F) {
 // snapshots of any content, all with right checksums. The log is there; what can be read of it are batches that were written, in their order;
 // and what it takes then is there at the next start.
 func FuzzRecoveryPoint(f *testing.F) {
-	written := vfs.NewMem()
+	written := vfstest.NewMem()
 	d := memDirectory(f, written)
 	l := createLog(f, d, "orders", LogOptions{SegmentBytes: 400})
 	for i := range 9 {

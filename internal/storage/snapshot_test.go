@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
@@ -41,7 +42,7 @@ func openSnapshot(t *testing.T, snap *Snapshot) *Log {
 		}
 		files[offsetName(s.Base, logSuffix)] = p
 	}
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	err := mem.MkdirAll(dataDir + "/a-0")
 	for name, p := range files {
 		err = errors.Join(err, vfs.ReplaceFile(mem, dataDir+"/a-0/"+name, p))

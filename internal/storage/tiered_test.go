@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // tieredLog returns a committed log of ten segments. Each has one record, with its own leader epoch and producer.
@@ -42,7 +43,7 @@ func wantStarts(t *testing.T, l *Log, start, local int64) {
 }
 
 func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	d, l := tieredLog(t, disk, 1)
 	d.retain(t.Context(), d.clock.NowMillis())
 	wantStarts(t, l, 0, 0)
@@ -74,7 +75,7 @@ func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
 func TestFutureTimestampsDoNotDelayLocalRetention(t *testing.T) {
 	const minute = 60_000
 	for tiered, wantLocalStart := range map[bool]int64{true: 1, false: 0} {
-		d := memDirectory(t, vfs.NewMem())
+		d := memDirectory(t, vfstest.NewMem())
 		l := createLog(t, d, "t", LogOptions{Tiered: tiered, RetentionMillis: 5 * minute})
 		now := d.clock.NowMillis()
 		mustAppend(t, l, 0, makeBatch(batchSpec{valueSize: 10, timestamp: now + 50*minute}))
@@ -101,7 +102,7 @@ func TestEvictionKeepsTheEpochsOfRemoteRecordsAcrossACrash(t *testing.T) {
 		"full disk": func(d *Directory) { d.reclaim(1 << 30) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk := vfs.NewMem()
+			disk := vfstest.NewMem()
 			disk.SetCapacity(1<<30, 0)
 			d, l := tieredLog(t, disk, 1)
 			for epoch := int32(10); epoch < 13; epoch++ { // above the recovery point
@@ -127,7 +128,7 @@ func TestEvictionKeepsTheEpochsOfRemoteRecordsAcrossACrash(t *testing.T) {
 }
 
 func TestCorruptEpochsOfRemoteRecordsAreDiscarded(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	d, l := tieredLog(t, disk, 1)
 	l.SetTiered(0, 6)
 	d.retain(t.Context(), d.clock.NowMillis())
@@ -141,7 +142,7 @@ func TestCorruptEpochsOfRemoteRecordsAreDiscarded(t *testing.T) {
 }
 
 func TestReclaimDropsTheCacheAndThenUploadedSegments(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	disk.SetCapacity(1<<30, 0)
 	d, l := tieredLog(t, disk, -1)
 	l.SetTiered(0, 6)
@@ -158,7 +159,7 @@ func TestReclaimDropsTheCacheAndThenUploadedSegments(t *testing.T) {
 }
 
 func TestRepairEvictsCorruptRecordsThatWereUploaded(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	_, l := tieredLog(t, disk, -1)
 	l.SetTiered(0, 6)
 	for _, offset := range []int64{3, 6} {
@@ -182,15 +183,15 @@ func TestRepairEvictsCorruptRecordsThatWereUploaded(t *testing.T) {
 
 // The power fails after each disk operation of a restart. A log that has the new epochs must have the new producers.
 func TestARestartFromAPrefixSurvivesPowerLoss(t *testing.T) {
-	_, leader := tieredLog(t, vfs.NewMem(), -1)
+	_, leader := tieredLog(t, vfstest.NewMem(), -1)
 	prefix, err := leader.Prefix(8)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, start := range []int64{0, 8, 20} {
 		for step, done := 0, false; !done; step++ {
-			disk := vfs.NewMem()
-			faults := vfs.NewFaults(disk)
+			disk := vfstest.NewMem()
+			faults := vfstest.NewFaults(disk)
 			d := memDirectory(t, faults)
 			l := createLog(t, d, "t", LogOptions{})
 			if err := l.TruncateFullyAndStartAt(start); err != nil {
@@ -198,7 +199,7 @@ func TestARestartFromAPrefixSurvivesPowerLoss(t *testing.T) {
 			}
 			mustAppend(t, l, 0, makeBatch(batchSpec{pid: 99}))
 			mustFlush(t, d)
-			faults.Inject(vfs.Rule{After: step, Err: syscall.EIO})
+			faults.Inject(vfstest.Rule{After: step, Err: syscall.EIO})
 			cut := []Truncation{{Log: l, Prefix: prefix, LeaderEpoch: anyEpoch}}
 			d.TruncateTo(cut)
 			done = cut[0].Err == nil

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
 )
@@ -37,7 +37,7 @@ func claiming(t *testing.T, at int64, n int) record.Batch {
 // TestATimeThatNoRecordHas: the greatest timestamp of a header is the producer's claim. A search does not open every batch for it, and
 // its answer lies before whatever has the time.
 func TestATimeThatNoRecordHas(t *testing.T) {
-	l := createLog(t, memDirectory(t, vfs.NewMem()), "a", LogOptions{SegmentBytes: 100_000})
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "a", LogOptions{SegmentBytes: 100_000})
 	const n, holds, at = 20, 30 << 20, 1_700_000_000_000
 	bomb := claiming(t, at, holds)
 	for range n {
@@ -61,7 +61,7 @@ func TestATimeThatNoRecordHas(t *testing.T) {
 // TestSearchesEnd: searches wait for one another to open batches, and end when the directory is to be closed.
 func TestSearchesEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := memDirectory(t, vfs.NewMem())
+		d := memDirectory(t, vfstest.NewMem())
 		l := createLog(t, d, "a", LogOptions{})
 		mustAppend(t, l, 0, claiming(t, 1000, 10))
 		for range openedAtOnce {
@@ -97,7 +97,7 @@ func TestTimesEqualAScan(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		now := clock.NewManual(epoch)
 		o := LogOptions{SegmentBytes: 1500, IndexIntervalBytes: 100, Compacted: rng.IntN(2) == 0, LogAppendTime: rng.IntN(4) == 0}
-		d := memDirectory(t, vfs.NewMem(), func(d *DirectoryOptions) { d.Clock = now })
+		d := memDirectory(t, vfstest.NewMem(), func(d *DirectoryOptions) { d.Clock = now })
 		l := createLog(t, d, "a", o)
 		doubted := rng.IntN(3) == 0 && !o.LogAppendTime // headers are as earlier versions have left them
 		for range 60 {
@@ -143,7 +143,7 @@ func TestTimesEqualAScan(t *testing.T) {
 // before a restart and after it. That is so if they come while the index is made, too, and if the index was made for another reason.
 func TestTimesOfACopiedLog(t *testing.T) {
 	const at = 1_700_000_000_000
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "a", LogOptions{})
 	add := func() {
@@ -218,7 +218,7 @@ func TestRetentionDoubtsHeaders(t *testing.T) {
 		{"in the future", now + 400*day, []int64{now + 400*day}, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := vfstest.NewMem()
 			o := LogOptions{RetentionMillis: 7 * day, SegmentMillis: math.MaxInt64, RetentionBytes: -1}
 			d := memDirectory(t, fsys)
 			l := createLog(t, d, "a", o)
@@ -253,14 +253,14 @@ func TestRetentionDoubtsHeaders(t *testing.T) {
 func TestRetentionCannotReadRecords(t *testing.T) {
 	const day = int64(24 * time.Hour / time.Millisecond)
 	now := time.Now().UnixMilli() // the files' times are of this clock
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := LogOptions{RetentionMillis: 7 * day}
 	d := memDirectory(t, mem)
 	l := createLog(t, d, "a", o)
 	mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, timestamp: now - 30*day}))
 	mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, timestamp: record.NoTimestamp}))
 	mustFlush(t, d)
-	faults := vfs.NewFaults(mem.Kill())
+	faults := vfstest.NewFaults(mem.Kill())
 	d = memDirectory(t, faults)
 	l = d.Log("a", 0)
 	l.SetOptions(o)
@@ -268,7 +268,7 @@ func TestRetentionCannotReadRecords(t *testing.T) {
 	if _, err := l.active().greatestTimestamp(); err != nil { // which is by the headers
 		t.Fatal(err)
 	}
-	fault := faults.Inject(vfs.Rule{Ops: vfs.OpRead, Path: "a-0/*.log", Err: syscall.EIO, Times: 1})
+	fault := faults.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "a-0/*.log", Err: syscall.EIO, Times: 1})
 	for range 2 {
 		d.retain(t.Context(), now+1000)
 		if l.Start() != 0 || fault.Fired() != 1 {

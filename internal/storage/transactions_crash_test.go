@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
@@ -45,11 +45,11 @@ type transacted struct {
 	bound   int64       // the high watermark
 }
 
-func (w *transacted) moment() vfs.Rule {
+func (w *transacted) moment() vfstest.Rule {
 	if w.rng.IntN(2) == 0 {
-		return vfs.Rule{Nth: 1 + w.rng.IntN(40), Ops: vfs.OpRename | vfs.OpSyncDir | vfs.OpCreate}
+		return vfstest.Rule{Nth: 1 + w.rng.IntN(40), Ops: vfstest.OpRename | vfstest.OpSyncDir | vfstest.OpCreate}
 	}
-	return vfs.Rule{Nth: 1 + w.rng.IntN([]int{100, 400, 1500}[w.rng.IntN(3)])}
+	return vfstest.Rule{Nth: 1 + w.rng.IntN([]int{100, 400, 1500}[w.rng.IntN(3)])}
 }
 
 func (w *transacted) operate() error {

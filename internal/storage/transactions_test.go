@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -272,7 +272,7 @@ func TestARepairReopensTransactionsWhoseMarkersItCuts(t *testing.T) {
 func TestAFailedWriteLeavesTransactionsUnchanged(t *testing.T) {
 	l := newCleanable(t, LogOptions{}, CleanerOptions{})
 	l.transact(1, 0, "a=1")
-	full := l.fs.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "*.log", Err: syscall.ENOSPC})
+	full := l.fs.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "*.log", Err: syscall.ENOSPC})
 	in := []Append{{Batch: record.NewMarker(1, 0, record.Marker{}, 1)}, verified(l.Log, keyedBatch(2, "b", 1))}
 	if err := l.Append(0, in); err == nil && in[0].Err == nil {
 		t.Fatal("the append succeeded on a full disk")

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
@@ -115,7 +116,7 @@ func cannotRead(t *testing.T, l *Log, maxBytes int, kind error) (offsets []int64
 func TestUnreadableRecords(t *testing.T) {
 	const name = "00000000000000000008" // the third segment, offsets 8 to 11
 	third := "data/orders-0/" + name + ".log"
-	mem, faults := vfs.NewMem(), (*vfs.Faults)(nil)
+	mem, faults := vfstest.NewMem(), (*vfstest.Faults)(nil)
 	var disk *badDisk
 	for _, c := range []struct {
 		what      string
@@ -129,9 +130,9 @@ func TestUnreadableRecords(t *testing.T) {
 	}{
 		{
 			what: "files of another user",
-			fs:   func() vfs.FS { faults = vfs.NewFaults(mem); return faults },
+			fs:   func() vfs.FS { faults = vfstest.NewFaults(mem); return faults },
 			hurt: func(int64) error {
-				faults.Inject(vfs.Rule{Ops: vfs.OpOpen, Path: name + ".log", Err: fs.ErrPermission})
+				faults.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: name + ".log", Err: fs.ErrPermission})
 				return nil
 			},
 			heal: func() error { faults.Heal(); return nil },
@@ -161,7 +162,7 @@ func TestUnreadableRecords(t *testing.T) {
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				mem = vfs.NewMem()
+				mem = vfstest.NewMem()
 				l, size, told := segmented(t, c.fs())
 				if err := c.hurt(size); err != nil {
 					t.Fatal(err)
@@ -199,7 +200,7 @@ func TestUnreadableRecords(t *testing.T) {
 // TestRecordsBehindDamage: an index that is made anew beside damaged batches leads to all that is intact.
 func TestRecordsBehindDamage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		d := memDirectory(t, mem)
 		l := createLog(t, d, "orders", LogOptions{IndexIntervalBytes: 1})
 		for range 40 {
@@ -231,7 +232,7 @@ func TestRecordsBehindDamage(t *testing.T) {
 func TestARecordThatConsumersAskForAgainAndAgain(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			l, size, told := segmented(t, mem)
 			flip(t, mem, "data/orders-0/00000000000000000008.log", size+80)
 			read := func(offset int64) int64 {
@@ -366,7 +367,7 @@ func TestABatchWithoutAHeaderBehindAnEmptyOne(t *testing.T) {
 // TestAReplicaThatGetsDamagedRecords: the leader looks at its own. If these are sound, it does not look at any for that replica for a while.
 func TestAReplicaThatGetsDamagedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		l, size, _ := segmented(t, mem)
 		flip(t, mem, "data/orders-0/00000000000000000008.log", size+80)
 		unreadable := func() error {
@@ -392,7 +393,7 @@ func TestAReplicaThatGetsDamagedRecords(t *testing.T) {
 // TestManyUnreadableLogsAreNotAllNamed: after a restore to the wrong user each consumer meets another one.
 func TestManyUnreadableLogsAreNotAllNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, _, told := segmented(t, vfs.NewMem())
+		l, _, told := segmented(t, vfstest.NewMem())
 		fail := func(n int) {
 			for range n {
 				other := newLog(l.dir, l.id, l.dirPath(), LogOptions{})
@@ -414,7 +415,7 @@ func TestManyUnreadableLogsAreNotAllNamed(t *testing.T) {
 
 // A log that can be read again may be looked at once more, because a reader has noted it late.
 func TestAReadableLogIsCheckedForNothing(t *testing.T) {
-	d := memDirectory(t, vfs.NewMem())
+	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "orders", LogOptions{})
 	d.reads.enqueue(l)
 	if d.reads.pass(t.Context()) || len(d.reads.logs) > 0 {

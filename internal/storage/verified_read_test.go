@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // meteredDisk counts the bytes that are read from segments.
@@ -37,7 +38,7 @@ func TestBacklogIsVerifiedOnce(t *testing.T) {
 	const total, fetch = 8 << 20, 1 << 20
 	for _, size := range []int{16_000, 150_000, 1_000_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			disk := &meteredDisk{FS: vfs.NewMem()}
+			disk := &meteredDisk{FS: vfstest.NewMem()}
 			l := createLog(t, memDirectory(t, disk.FS), "orders", LogOptions{SegmentBytes: 2 * total, IndexIntervalBytes: 4096})
 			for range total / size {
 				mustAppend(t, l, 0, simpleBatch(1, size))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // manyLogs is a directory with a record in each of so many logs.
@@ -34,11 +35,11 @@ func appendToAll(t *testing.T, logs []*Log) {
 // Many logs are made durable by one sync of the volume, few by a sync for each.
 func TestVolumeSync(t *testing.T) {
 	for _, n := range []int{defaultVolumeSyncLogs - 1, defaultVolumeSyncLogs} {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d, logs := manyLogs(t, fsys, n)
-		files, volume := fsys.Count(vfs.OpSync), fsys.Count(vfs.OpSyncVolume)
+		files, volume := fsys.Count(vfstest.OpSync), fsys.Count(vfstest.OpSyncVolume)
 		mustFlush(t, d)
-		files, volume = fsys.Count(vfs.OpSync)-files, fsys.Count(vfs.OpSyncVolume)-volume
+		files, volume = fsys.Count(vfstest.OpSync)-files, fsys.Count(vfstest.OpSyncVolume)-volume
 		if n < defaultVolumeSyncLogs && (volume != 0 || files < int64(n)) || n == defaultVolumeSyncLogs && (volume != 1 || files > 1) {
 			t.Errorf("%d logs: %d syncs of files, %d of the volume", n, files, volume)
 		}
@@ -53,8 +54,8 @@ func TestVolumeSync(t *testing.T) {
 // When many logs have begun a new leader epoch, the next checkpoint syncs the volume twice, and few files. A crash loses no epoch.
 func TestEpochsOfManyLogs(t *testing.T) {
 	for _, n := range []int{defaultVolumeSyncLogs - 1, defaultVolumeSyncLogs} {
-		mem := vfs.NewMem()
-		fsys := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		fsys := vfstest.NewFaults(mem)
 		d, logs := manyLogs(t, fsys, n)
 		mustFlush(t, d)
 		d.checkpoints.pass(t.Context())
@@ -62,9 +63,9 @@ func TestEpochsOfManyLogs(t *testing.T) {
 			mustAppend(t, l, int32(5+i), simpleBatch(1, 10))
 		}
 		mustFlush(t, d)
-		files, volume := fsys.Count(vfs.OpSync|vfs.OpSyncDir), fsys.Count(vfs.OpSyncVolume)
+		files, volume := fsys.Count(vfstest.OpSync|vfstest.OpSyncDir), fsys.Count(vfstest.OpSyncVolume)
 		d.checkpoints.pass(t.Context())
-		files, volume = fsys.Count(vfs.OpSync|vfs.OpSyncDir)-files, fsys.Count(vfs.OpSyncVolume)-volume
+		files, volume = fsys.Count(vfstest.OpSync|vfstest.OpSyncDir)-files, fsys.Count(vfstest.OpSyncVolume)-volume
 		if n < defaultVolumeSyncLogs && (volume != 0 || files < int64(2*n)) || n == defaultVolumeSyncLogs && (volume != 2 || files > 3) {
 			t.Errorf("%d logs: %d syncs of files, %d of the volume", n, files, volume)
 		}
@@ -83,9 +84,9 @@ func TestEpochsOfManyLogs(t *testing.T) {
 
 // A disk error under one log fails only that log, however many are flushed with it.
 func TestVolumeSyncFailsOneLog(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d, logs := manyLogs(t, fsys, 2*defaultVolumeSyncLogs)
-	fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "topic3-0/*.log", Err: syscall.EIO, Times: 1})
+	fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "topic3-0/*.log", Err: syscall.EIO, Times: 1})
 	mustFlush(t, d)
 	for i, l := range logs {
 		if failed := l.Err() != nil; failed != (i == 3) || l.Flushed() == 1 == failed {
@@ -97,11 +98,11 @@ func TestVolumeSyncFailsOneLog(t *testing.T) {
 // A failed sync may have lost data of a log that was not to be flushed yet: its own flush must not believe a later
 // sync that is successful.
 func TestVolumeSyncFailureReachesLaterFlush(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d, logs := manyLogs(t, fsys, defaultVolumeSyncLogs)
 	late := createLog(t, d, "late", LogOptions{WriteCaching: true})
 	mustAppend(t, late, 0, simpleBatch(1, 10))
-	fsys.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "late-0/*.log", Err: syscall.EIO, Times: 1})
+	fsys.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "late-0/*.log", Err: syscall.EIO, Times: 1})
 	d.round()
 	for _, l := range append(logs, late) {
 		if l.Err() != nil {
@@ -118,16 +119,16 @@ func TestVolumeSyncFailureReachesLaterFlush(t *testing.T) {
 // While other processes keep the disk busy, logs are synced one by one, and the volume is tried again ever more rarely.
 func TestSlowVolumeSyncIsAvoided(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewFaults(vfs.NewMem())
+		fsys := vfstest.NewFaults(vfstest.NewMem())
 		d, logs := manyLogs(t, fsys, defaultVolumeSyncLogs)
-		busy := fsys.Inject(vfs.Rule{Ops: vfs.OpSyncVolume, Delay: time.Second})
+		busy := fsys.Inject(vfstest.Rule{Ops: vfstest.OpSyncVolume, Delay: time.Second})
 		calls := func(during time.Duration) (n int64) {
-			before := fsys.Count(vfs.OpSyncVolume)
+			before := fsys.Count(vfstest.OpSyncVolume)
 			for began := time.Now(); time.Since(began) < during; time.Sleep(100 * time.Millisecond) {
 				appendToAll(t, logs)
 				mustFlush(t, d)
 			}
-			return fsys.Count(vfs.OpSyncVolume) - before
+			return fsys.Count(vfstest.OpSyncVolume) - before
 		}
 		if n := calls(time.Minute); n < 3 || n > 6 {
 			t.Errorf("%d slow calls in the first minute", n)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
 
@@ -14,7 +15,7 @@ const walCheckpointPath = dataDir + "/" + wal.CheckpointName
 
 // worstCrash returns a disk that has lost all unsynced records and the flushed offsets. change then edits one file,
 // and deletes it by returning nil.
-func (w *walFixture) worstCrash(path string, change func([]byte) []byte) *vfs.Mem {
+func (w *walFixture) worstCrash(path string, change func([]byte) []byte) *vfstest.Mem {
 	w.t.Helper()
 	mem := w.crashed(0)
 	edit := func(path string, change func([]byte) []byte) {

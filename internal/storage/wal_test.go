@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
@@ -67,7 +68,7 @@ func (w *walFixture) write(rounds int, logs ...*Log) {
 // failWriteBack makes the background sync of the first log fail, which loses its unsynced pages.
 func (w *walFixture) failWriteBack() {
 	w.t.Helper()
-	w.fs.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "a-0/*.log", Err: syscall.EIO, Times: 1})
+	w.fs.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "a-0/*.log", Err: syscall.EIO, Times: 1})
 	w.write(3*walFrames, w.other)
 	if !errors.Is(w.Err(), syscall.EIO) || w.other.Flushed() != w.other.End() {
 		w.t.Fatalf("error %v; the other log is flushed to %d of %d", w.Err(), w.other.Flushed(), w.other.End())
@@ -75,7 +76,7 @@ func (w *walFixture) failWriteBack() {
 }
 
 // crashed returns a disk after a power loss.
-func (w *walFixture) crashed(seed uint64) *vfs.Mem {
+func (w *walFixture) crashed(seed uint64) *vfstest.Mem {
 	return w.mem.CrashClone(rand.New(rand.NewPCG(seed, 0)))
 }
 
@@ -122,7 +123,7 @@ func TestWALReplacesTheSyncsOfSmallAppends(t *testing.T) {
 		{"not enabled", false, 8, 100, 8},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			fsys := vfs.NewFaults(vfs.NewMem())
+			fsys := vfstest.NewFaults(vfstest.NewMem())
 			d := memDirectory(t, fsys, withWAL)
 			if c.enabled {
 				d.EnableWAL()
@@ -132,13 +133,13 @@ func TestWALReplacesTheSyncsOfSmallAppends(t *testing.T) {
 			}
 			var before int64
 			for range 3 {
-				before = fsys.Count(vfs.OpSync | vfs.OpSyncDir)
+				before = fsys.Count(vfstest.OpSync | vfstest.OpSyncDir)
 				for _, l := range d.Logs() {
 					mustAppend(t, l, 0, simpleBatch(1, c.size))
 				}
 				d.round()
 			}
-			if got := fsys.Count(vfs.OpSync|vfs.OpSyncDir) - before; got != c.syncs {
+			if got := fsys.Count(vfstest.OpSync|vfstest.OpSyncDir) - before; got != c.syncs {
 				t.Errorf("%d syncs in a round, want %d", got, c.syncs)
 			}
 			wantWAL(t, fsys, c.syncs == 1)
@@ -153,7 +154,7 @@ func TestWALReplacesTheSyncsOfSmallAppends(t *testing.T) {
 func TestTailIsReadWithoutIO(t *testing.T) {
 	w := newWALFixture(t)
 	want := fileContent(t, w.mem, w.active().path(logSuffix))
-	w.fs.Inject(vfs.Rule{Ops: vfs.OpRead, Err: syscall.EIO})
+	w.fs.Inject(vfstest.Rule{Ops: vfstest.OpRead, Err: syscall.EIO})
 	if got, err := readAll(w.Log, 0); err != nil || !bytes.Equal(slices.Concat(got...), want) {
 		t.Errorf("read %d batches that differ from the file; error %v", len(got), err)
 	}
@@ -192,7 +193,7 @@ func TestWALDoesNotUndoLaterChanges(t *testing.T) {
 func TestWALRoundInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWALFixture(t)
-		stall := w.fs.Inject(vfs.Rule{Ops: vfs.OpWrite, Path: wal.FileName, Stall: true})
+		stall := w.fs.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: wal.FileName, Stall: true})
 		go w.write(1, w.Log, w.other)
 		<-stall.First()
 		w.must(w.dir.Delete(w.other))
@@ -242,10 +243,10 @@ func TestWALCompletesAStrayLog(t *testing.T) {
 }
 
 func TestWALFailureFallsBackToTheSegments(t *testing.T) {
-	for _, rule := range []vfs.Rule{
-		{Ops: vfs.OpSync, Path: wal.FileName, Err: syscall.EIO},
-		{Ops: vfs.OpWrite, Path: wal.FileName, Err: syscall.ENOSPC, Short: 100},
-		{Ops: vfs.OpWrite, Path: wal.CheckpointName + "*", Err: syscall.ENOSPC},
+	for _, rule := range []vfstest.Rule{
+		{Ops: vfstest.OpSync, Path: wal.FileName, Err: syscall.EIO},
+		{Ops: vfstest.OpWrite, Path: wal.FileName, Err: syscall.ENOSPC, Short: 100},
+		{Ops: vfstest.OpWrite, Path: wal.CheckpointName + "*", Err: syscall.ENOSPC},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWALFixture(t)
@@ -270,12 +271,12 @@ func TestWALFailureFallsBackToTheSegments(t *testing.T) {
 func TestWALIsKeptUntilItsReplaySucceeds(t *testing.T) {
 	w := newWALFixture(t)
 	w.failWriteBack()
-	for _, rule := range []vfs.Rule{
-		{Ops: vfs.OpWrite, Path: "a-0/*.log", Err: syscall.ENOSPC},
-		{Ops: vfs.OpSync, Path: "a-0/*.log", Err: syscall.EIO, Times: 1},
+	for _, rule := range []vfstest.Rule{
+		{Ops: vfstest.OpWrite, Path: "a-0/*.log", Err: syscall.ENOSPC},
+		{Ops: vfstest.OpSync, Path: "a-0/*.log", Err: syscall.EIO, Times: 1},
 	} {
 		mem := w.crashed(0)
-		fsys := vfs.NewFaults(mem)
+		fsys := vfstest.NewFaults(mem)
 		fsys.Inject(rule)
 		d := memDirectory(t, fsys)
 		w.must(d.Log("other", 0).Err())
@@ -331,8 +332,8 @@ func TestWALDrainsWhenIdle(t *testing.T) {
 }
 
 // afterEachCall runs work, and calls check before each of its calls that can change the disk, and at the end.
-func afterEachCall(fsys *vfs.Faults, work, check func()) {
-	rule := vfs.Rule{Ops: vfs.OpAny &^ (vfs.OpRead | vfs.OpOpen | vfs.OpClose | vfs.OpStat | vfs.OpSize), Stall: true}
+func afterEachCall(fsys *vfstest.Faults, work, check func()) {
+	rule := vfstest.Rule{Ops: vfstest.OpAny &^ (vfstest.OpRead | vfstest.OpOpen | vfstest.OpClose | vfstest.OpStat | vfstest.OpSize), Stall: true}
 	stall, done := fsys.Inject(rule), make(chan struct{})
 	defer func() { fsys.Heal(); <-done }()
 	go func() {
@@ -400,7 +401,7 @@ func TestWALPowerLossDuringTheReplay(t *testing.T) {
 		w := newWALFixture(t)
 		w.failWriteBack()
 		mem, rng := w.crashed(0), rand.New(rand.NewPCG(0, 0))
-		fsys := vfs.NewFaults(mem)
+		fsys := vfstest.NewFaults(mem)
 		afterEachCall(fsys, func() { memDirectory(t, fsys, withWAL) }, func() {
 			for range 3 {
 				w.wantSame(memDirectory(t, mem.CrashClone(rng)))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -29,7 +30,7 @@ func storedWatermarks(t *testing.T, fsys vfs.FS) string {
 // High watermarks are stored a few seconds after they have moved, and at a stop. The file is made for logs that have replicas elsewhere.
 func TestWatermarksAreStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
 		orders, single := createLog(t, d, "orders", LogOptions{}), createLog(t, d, "single", LogOptions{})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -72,7 +73,7 @@ func TestWatermarksAreStored(t *testing.T) {
 
 func TestWatermarkInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.WatermarkInterval = time.Minute })
 		l := createLog(t, d, "orders", LogOptions{})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -97,8 +98,8 @@ func TestWatermarkInterval(t *testing.T) {
 
 // A stored watermark lies within the log, also after a later start: what takes the place of lost or truncated records is not below it.
 func TestStoredWatermarksAreNotTooHigh(t *testing.T) {
-	write := func(t *testing.T) (*vfs.Mem, *Directory, *Log) {
-		fsys := vfs.NewMem()
+	write := func(t *testing.T) (*vfstest.Mem, *Directory, *Log) {
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", LogOptions{WriteCaching: true})
 		mustAppend(t, l, 1, simpleBatch(4, 10))
@@ -111,8 +112,8 @@ func TestStoredWatermarksAreNotTooHigh(t *testing.T) {
 		}
 		return fsys, d, l
 	}
-	for name, lose := range map[string]func(fsys *vfs.Mem, d *Directory, l *Log) *vfs.Mem{
-		"records lost with the power": func(fsys *vfs.Mem, _ *Directory, _ *Log) *vfs.Mem {
+	for name, lose := range map[string]func(fsys *vfstest.Mem, d *Directory, l *Log) *vfstest.Mem{
+		"records lost with the power": func(fsys *vfstest.Mem, _ *Directory, _ *Log) *vfstest.Mem {
 			for seed := range uint64(1000) {
 				crashed := fsys.CrashClone(rand.New(rand.NewPCG(seed, 1)))
 				if l := memDirectory(t, crashed).Log("orders", 0); l.End() == 4 {
@@ -122,13 +123,13 @@ func TestStoredWatermarksAreNotTooHigh(t *testing.T) {
 			t.Fatal("no crash loses the last batch")
 			return nil
 		},
-		"truncation": func(fsys *vfs.Mem, _ *Directory, l *Log) *vfs.Mem {
+		"truncation": func(fsys *vfstest.Mem, _ *Directory, l *Log) *vfstest.Mem {
 			if err := l.TruncateTo(4); err != nil {
 				t.Fatal(err)
 			}
 			return fsys
 		},
-		"another log of the name": func(fsys *vfs.Mem, d *Directory, l *Log) *vfs.Mem {
+		"another log of the name": func(fsys *vfstest.Mem, d *Directory, l *Log) *vfstest.Mem {
 			if err := d.Delete(l); err != nil {
 				t.Fatal(err)
 			}
@@ -148,7 +149,7 @@ func TestStoredWatermarksAreNotTooHigh(t *testing.T) {
 
 // A damaged file counts as none, and is replaced.
 func TestDamagedWatermarks(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	d := memDirectory(t, fsys)
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 1, simpleBatch(9, 10))
@@ -175,7 +176,7 @@ func TestRetentionAfterAStartKeepsWhatIsNotCommitted(t *testing.T) {
 		if compacted {
 			o.RetentionBytes = -1
 		}
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
 		l := createLog(t, d, "orders", o)
 		for range 10 {

@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
@@ -43,7 +43,7 @@ func TestACopyOmitsACorruptChunkOnlyWithConsent(t *testing.T) {
 
 	store := storetest.NewFaults(storetest.NewMem())
 	v := viewOf(newLeader(store))
-	v.m.o.FS, v.m.o.SpoolDir, v.m.o.Logger = vfs.NewMem(), "/copies", slog.New(slog.DiscardHandler)
+	v.m.o.FS, v.m.o.SpoolDir, v.m.o.Logger = vfstest.NewMem(), "/copies", slog.New(slog.DiscardHandler)
 	v.m.o.Settings = func() config.Tiering { return config.Tiering{CopyBytesPerSecond: math.MaxInt64} }
 	must(t, objectstore.PutBytes(t.Context(), store, v.id.Key(o.Name, manifest.KindData), content))
 	_, err := v.copyObject(t.Context(), v.id, o, 0)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // FuzzDump gives arbitrary files to dump-log. For machines every line it writes is an object; it shows the same places that cannot be
@@ -27,7 +28,7 @@ func FuzzDump(f *testing.F) {
 		f.Add(p[:len(p)-1], false)
 	}
 	f.Fuzz(func(t *testing.T, p []byte, offsets bool) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		if err := fsys.MkdirAll("d"); err != nil {
 			t.Fatal(err)
 		}

@@ -12,12 +12,12 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func load(t *testing.T, environ []string, files ...txtar.File) (*config.Config, error) {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	for _, f := range files {
 		if err := fsys.MkdirAll(path.Dir(f.Name)); err != nil {
 			t.Fatal(err)

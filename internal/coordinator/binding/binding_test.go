@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
@@ -69,7 +69,7 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 			Lease:      func() bool { return true },
 		})
 		b.must(err)
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		b.must(fs.MkdirAll("/data"))
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{
 			FS: fs, Path: "/data", Clock: wall, Logger: log, OnFlush: b.replicas.OnFlush, OnFail: b.replicas.OnFail,

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
@@ -22,7 +23,7 @@ import (
 // TEST_COMMITS=10000000 makes it so many, on the disk, in segments of the size that they have there.
 func TestOffsetsTopicStaysSmall(t *testing.T) {
 	commits, segment, timed := 20_000, int32(64<<10), false
-	var fs vfs.FS = vfs.NewMem()
+	var fs vfs.FS = vfstest.NewMem()
 	path := "data"
 	if s := os.Getenv("TEST_COMMITS"); s != "" {
 		n, err := strconv.Atoi(s)

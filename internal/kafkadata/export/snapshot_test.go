@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func check(t *testing.T, err error) {
@@ -63,7 +64,7 @@ func TestALargeSnapshotSurvivesItsFile(t *testing.T) {
 	s, err := export.Translate(&export.Metadata{Image: image}, "")
 	check(t, err)
 	s.Findings[0].Detail = strings.Repeat("€", 20_000)
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	check(t, s.Save(disk, "/snapshot"))
 	got, err := export.LoadSnapshot(disk, "/snapshot")
 	check(t, err)

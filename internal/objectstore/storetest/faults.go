@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // NewMem returns an empty directory store on a file system in memory.
-func NewMem() objectstore.Store { return objectstore.NewDir(vfs.NewMem(), "/") }
+func NewMem() objectstore.Store { return objectstore.NewDir(vfstest.NewMem(), "/") }
 
 // ErrInjected is the default error of a rule.
 var ErrInjected = errors.New("injected store failure")

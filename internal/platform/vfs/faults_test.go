@@ -14,56 +14,57 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 var errBroken = errors.New("broken")
 
 // TestEveryCallCanFail fails each call of FS and File by its kind and by no other.
 func TestEveryCallCanFail(t *testing.T) {
-	f := vfs.NewFaults(vfs.NewMem())
+	f := vfstest.NewFaults(vfstest.NewMem())
 	ok(t, f.Mkdir("dir"))
 	file := create(t, f, "dir/file", "content")
 	volume := must(f.Volume("dir"))(t)
 	calls := []struct {
-		op   vfs.Op
+		op   vfstest.Op
 		call func() error
 	}{
-		{vfs.OpCreate, func() error { _, err := f.Create("dir/new"); return err }},
-		{vfs.OpOpen, func() error { _, err := f.Open("dir/file"); return err }},
-		{vfs.OpOpen, func() error { _, err := f.OpenReadWrite("dir/file"); return err }},
-		{vfs.OpRead, func() error { _, err := file.ReadAt(make([]byte, 1), 0); return err }},
-		{vfs.OpWrite, func() error { _, err := file.WriteAt([]byte("x"), 0); return err }},
-		{vfs.OpWrite, func() error { _, err := file.WritevAt([][]byte{[]byte("x")}, 0); return err }},
-		{vfs.OpSync, func() error { return file.Sync() }},
-		{vfs.OpSync, func() error { return file.Datasync() }},
-		{vfs.OpSyncVolume, func() error { return volume.Sync() }}, // there is no file that its rules could fail
-		{vfs.OpTruncate, func() error { return file.Truncate(7) }},
-		{vfs.OpPreallocate, func() error { return file.Preallocate(0, 1) }},
-		{vfs.OpSize, func() error { _, err := file.Size(); return err }},
-		{vfs.OpMkdir, func() error { return f.Mkdir("dir/sub") }},
-		{vfs.OpMkdir, func() error { return f.MkdirAll("dir/sub") }},
-		{vfs.OpRename, func() error { return f.Rename("dir/sub", "dir/sub2") }},
-		{vfs.OpRemove, func() error { return f.Remove("dir/sub2") }},
-		{vfs.OpRemove, func() error { return f.RemoveAll("dir/sub2") }},
-		{vfs.OpLink, func() error { return f.Link("dir/file", "dir/link") }},
-		{vfs.OpReadDir, func() error { _, err := f.ReadDir("dir"); return err }},
-		{vfs.OpStat, func() error { _, err := f.Stat("dir/file"); return err }},
-		{vfs.OpSyncDir, func() error { return f.SyncDir("dir") }},
-		{vfs.OpUsage, func() error { _, _, err := f.Usage("dir"); return err }},
-		{vfs.OpLock, func() error { _, err := f.Lock("dir/lock"); return err }},
-		{vfs.OpClose, func() error { return file.Close() }},
+		{vfstest.OpCreate, func() error { _, err := f.Create("dir/new"); return err }},
+		{vfstest.OpOpen, func() error { _, err := f.Open("dir/file"); return err }},
+		{vfstest.OpOpen, func() error { _, err := f.OpenReadWrite("dir/file"); return err }},
+		{vfstest.OpRead, func() error { _, err := file.ReadAt(make([]byte, 1), 0); return err }},
+		{vfstest.OpWrite, func() error { _, err := file.WriteAt([]byte("x"), 0); return err }},
+		{vfstest.OpWrite, func() error { _, err := file.WritevAt([][]byte{[]byte("x")}, 0); return err }},
+		{vfstest.OpSync, func() error { return file.Sync() }},
+		{vfstest.OpSync, func() error { return file.Datasync() }},
+		{vfstest.OpSyncVolume, func() error { return volume.Sync() }}, // there is no file that its rules could fail
+		{vfstest.OpTruncate, func() error { return file.Truncate(7) }},
+		{vfstest.OpPreallocate, func() error { return file.Preallocate(0, 1) }},
+		{vfstest.OpSize, func() error { _, err := file.Size(); return err }},
+		{vfstest.OpMkdir, func() error { return f.Mkdir("dir/sub") }},
+		{vfstest.OpMkdir, func() error { return f.MkdirAll("dir/sub") }},
+		{vfstest.OpRename, func() error { return f.Rename("dir/sub", "dir/sub2") }},
+		{vfstest.OpRemove, func() error { return f.Remove("dir/sub2") }},
+		{vfstest.OpRemove, func() error { return f.RemoveAll("dir/sub2") }},
+		{vfstest.OpLink, func() error { return f.Link("dir/file", "dir/link") }},
+		{vfstest.OpReadDir, func() error { _, err := f.ReadDir("dir"); return err }},
+		{vfstest.OpStat, func() error { _, err := f.Stat("dir/file"); return err }},
+		{vfstest.OpSyncDir, func() error { return f.SyncDir("dir") }},
+		{vfstest.OpUsage, func() error { _, _, err := f.Usage("dir"); return err }},
+		{vfstest.OpLock, func() error { _, err := f.Lock("dir/lock"); return err }},
+		{vfstest.OpClose, func() error { return file.Close() }},
 	}
-	var all vfs.Op
+	var all vfstest.Op
 	for i, c := range calls {
 		all |= c.op
-		if c.op != vfs.OpClose { // which cannot be tried twice
-			broken := f.Inject(vfs.Rule{Ops: c.op, Err: errBroken})
+		if c.op != vfstest.OpClose { // which cannot be tried twice
+			broken := f.Inject(vfstest.Rule{Ops: c.op, Err: errBroken})
 			if err := c.call(); !errors.Is(err, errBroken) || !strings.Contains(err.Error(), "dir") {
 				t.Errorf("call %d: %v", i, err)
 			}
 			broken.Heal()
 		}
-		other := f.Inject(vfs.Rule{Ops: vfs.OpAny &^ c.op, Err: errBroken})
+		other := f.Inject(vfstest.Rule{Ops: vfstest.OpAny &^ c.op, Err: errBroken})
 		before := f.Count(c.op)
 		if err := c.call(); err != nil {
 			t.Errorf("call %d, when others fail: %v", i, err)
@@ -73,14 +74,14 @@ func TestEveryCallCanFail(t *testing.T) {
 		}
 		other.Heal()
 	}
-	if bits.OnesCount32(uint32(vfs.OpAny)) != 19 || all != vfs.OpAny {
-		t.Errorf("kinds %b, tried %b", vfs.OpAny, all)
+	if bits.OnesCount32(uint32(vfstest.OpAny)) != 19 || all != vfstest.OpAny {
+		t.Errorf("kinds %b, tried %b", vfstest.OpAny, all)
 	}
 	if got := names(t, f, "dir"); fmt.Sprint(got) != "[file link lock new]" {
 		t.Errorf("what failed was done all the same: %v", got)
 	}
 	file = must(f.Open("dir/file"))(t)
-	f.Inject(vfs.Rule{Ops: vfs.OpClose, Err: errBroken})
+	f.Inject(vfstest.Rule{Ops: vfstest.OpClose, Err: errBroken})
 	wantErr(t, file.Close(), errBroken)
 	f.Heal()
 	_, err := file.ReadAt(make([]byte, 1), 0)
@@ -94,28 +95,28 @@ func TestEveryCallCanFail(t *testing.T) {
 // TestWhichCallsFail tells by their numbers which of 20 writes fail.
 func TestWhichCallsFail(t *testing.T) {
 	for _, c := range []struct {
-		rule vfs.Rule
+		rule vfstest.Rule
 		want string
 	}{
-		{vfs.Rule{}, "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20"},
-		{vfs.Rule{Nth: 3}, "3"},
-		{vfs.Rule{After: 17}, "18 19 20"},
-		{vfs.Rule{Every: 6}, "6 12 18"},
-		{vfs.Rule{After: 5, Every: 6}, "11 17"},
-		{vfs.Rule{Times: 2}, "1 2"},
-		{vfs.Rule{After: 3, Times: 2}, "4 5"},
-		{vfs.Rule{Ops: vfs.OpSync}, ""},
-		{vfs.Rule{Ops: vfs.OpWrite | vfs.OpSync, Nth: 20}, "20"},
-		{vfs.Rule{Path: "log"}, "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20"},
-		{vfs.Rule{Path: "*og", Nth: 1}, "1"},
-		{vfs.Rule{Path: "dir-?/log", Nth: 1}, "1"},
-		{vfs.Rule{Path: "dir-1/*", Nth: 1}, "1"},
-		{vfs.Rule{Path: "dir-2/log"}, ""},
-		{vfs.Rule{Path: "dir-1"}, ""},
-		{vfs.Rule{Path: "a/b/c/dir-1/log"}, ""},
-		{vfs.Rule{Path: "[malformed"}, ""},
+		{vfstest.Rule{}, "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20"},
+		{vfstest.Rule{Nth: 3}, "3"},
+		{vfstest.Rule{After: 17}, "18 19 20"},
+		{vfstest.Rule{Every: 6}, "6 12 18"},
+		{vfstest.Rule{After: 5, Every: 6}, "11 17"},
+		{vfstest.Rule{Times: 2}, "1 2"},
+		{vfstest.Rule{After: 3, Times: 2}, "4 5"},
+		{vfstest.Rule{Ops: vfstest.OpSync}, ""},
+		{vfstest.Rule{Ops: vfstest.OpWrite | vfstest.OpSync, Nth: 20}, "20"},
+		{vfstest.Rule{Path: "log"}, "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20"},
+		{vfstest.Rule{Path: "*og", Nth: 1}, "1"},
+		{vfstest.Rule{Path: "dir-?/log", Nth: 1}, "1"},
+		{vfstest.Rule{Path: "dir-1/*", Nth: 1}, "1"},
+		{vfstest.Rule{Path: "dir-2/log"}, ""},
+		{vfstest.Rule{Path: "dir-1"}, ""},
+		{vfstest.Rule{Path: "a/b/c/dir-1/log"}, ""},
+		{vfstest.Rule{Path: "[malformed"}, ""},
 	} {
-		f := vfs.NewFaults(vfs.NewMem())
+		f := vfstest.NewFaults(vfstest.NewMem())
 		ok(t, f.Mkdir("dir-1"))
 		file := create(t, f, "dir-1/log", "")
 		c.rule.Err = errBroken
@@ -134,9 +135,9 @@ func TestWhichCallsFail(t *testing.T) {
 
 func TestProbability(t *testing.T) {
 	run := func(seed uint64) (s string) {
-		f := vfs.NewFaults(vfs.NewMem())
+		f := vfstest.NewFaults(vfstest.NewMem())
 		file := create(t, f, "log", "")
-		f.Inject(vfs.Rule{Ops: vfs.OpWrite, Probability: 0.3, Seed: seed, Err: errBroken})
+		f.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Probability: 0.3, Seed: seed, Err: errBroken})
 		for range 1000 {
 			if _, err := file.WriteAt([]byte("x"), 0); err != nil {
 				s += "x"
@@ -155,10 +156,10 @@ func TestProbability(t *testing.T) {
 }
 
 func TestRenameMatchesEitherName(t *testing.T) {
-	f := vfs.NewFaults(vfs.NewMem())
+	f := vfstest.NewFaults(vfstest.NewMem())
 	save(t, f, "a", "")
 	for _, path := range []string{"a", "b"} {
-		rule := f.Inject(vfs.Rule{Ops: vfs.OpRename, Path: path, Err: errBroken})
+		rule := f.Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: path, Err: errBroken})
 		wantErr(t, f.Rename("a", "b"), errBroken)
 		rule.Heal()
 	}
@@ -166,9 +167,9 @@ func TestRenameMatchesEitherName(t *testing.T) {
 }
 
 func TestShortWritesAndReads(t *testing.T) {
-	f := vfs.NewFaults(vfs.NewMem())
+	f := vfstest.NewFaults(vfstest.NewMem())
 	file := create(t, f, "log", "0123456789")
-	rule := f.Inject(vfs.Rule{Ops: vfs.OpWrite, Err: syscall.ENOSPC, Short: 3})
+	rule := f.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Err: syscall.ENOSPC, Short: 3})
 	if n, err := file.WriteAt([]byte("abcdef"), 0); n != 3 || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("WriteAt: %d, %v", n, err)
 	}
@@ -178,7 +179,7 @@ func TestShortWritesAndReads(t *testing.T) {
 	rule.Heal()
 	wantContent(t, f, "log", "abc345ABC9")
 
-	rule = f.Inject(vfs.Rule{Ops: vfs.OpWrite | vfs.OpRead, Err: syscall.EIO, Short: -1, Seed: 7})
+	rule = f.Inject(vfstest.Rule{Ops: vfstest.OpWrite | vfstest.OpRead, Err: syscall.EIO, Short: -1, Seed: 7})
 	seen := make(map[int]bool)
 	for range 100 {
 		n, err := file.WriteAt([]byte("abc"), 0)
@@ -195,22 +196,22 @@ func TestShortWritesAndReads(t *testing.T) {
 		t.Errorf("lengths %v", seen)
 	}
 	rule.Heal()
-	f.Inject(vfs.Rule{Ops: vfs.OpWrite, Err: syscall.ENOSPC, Short: 100})
+	f.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Err: syscall.ENOSPC, Short: 100})
 	if n, err := file.WriteAt([]byte("xyz"), 0); n != 3 || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("longer than the write: %d, %v", n, err)
 	}
 	f.Heal()
-	f.Inject(vfs.Rule{Ops: vfs.OpRead, Err: syscall.EIO, Short: 5})
+	f.Inject(vfstest.Rule{Ops: vfstest.OpRead, Err: syscall.EIO, Short: 5})
 	if n, err := file.ReadAt(make([]byte, 10), 8); n != 2 || !errors.Is(err, syscall.EIO) {
 		t.Errorf("short read at the end: %d, %v", n, err)
 	}
 }
 
 func TestLostAndFlipped(t *testing.T) {
-	m := vfs.NewMem()
-	f := vfs.NewFaults(m)
+	m := vfstest.NewMem()
+	f := vfstest.NewFaults(m)
 	file := create(t, f, "log", "content")
-	rule := f.Inject(vfs.Rule{Lost: true})
+	rule := f.Inject(vfstest.Rule{Lost: true})
 	if n, err := file.WriteAt([]byte("xyz"), 0); n != 3 || err != nil {
 		t.Errorf("lost write: %d, %v", n, err)
 	}
@@ -225,11 +226,11 @@ func TestLostAndFlipped(t *testing.T) {
 	ok(t, f.Remove("log"))
 	rule.Heal()
 	wantContent(t, f, "log", "content")
-	if seen := outcomes(m, func(m *vfs.Mem) string { return fmt.Sprint(len(names(t, m, "."))) }); seen["0"] == 0 {
+	if seen := outcomes(m, func(m *vfstest.Mem) string { return fmt.Sprint(len(names(t, m, "."))) }); seen["0"] == 0 {
 		t.Error("a lost SyncDir made a name durable")
 	}
 
-	f.Inject(vfs.Rule{Ops: vfs.OpRead, Flip: true})
+	f.Inject(vfstest.Rule{Ops: vfstest.OpRead, Flip: true})
 	p := make([]byte, 7)
 	for range 50 {
 		if _, err := file.ReadAt(p, 0); err != nil {
@@ -250,10 +251,10 @@ func TestLostAndFlipped(t *testing.T) {
 
 func TestDelaysAndStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := vfs.NewFaults(vfs.NewMem())
+		f := vfstest.NewFaults(vfstest.NewMem())
 		file := create(t, f, "log", "content")
-		f.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: time.Second})
-		f.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 2 * time.Second, Times: 1})
+		f.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: time.Second})
+		f.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 2 * time.Second, Times: 1})
 		start := time.Now()
 		ok(t, file.Sync())
 		ok(t, file.Sync())
@@ -262,8 +263,8 @@ func TestDelaysAndStalls(t *testing.T) {
 		}
 		f.Heal()
 
-		hung := f.Inject(vfs.Rule{Ops: vfs.OpSync, Stall: true})
-		failing := f.Inject(vfs.Rule{Ops: vfs.OpSync, Stall: true, Err: errBroken, Nth: 2})
+		hung := f.Inject(vfstest.Rule{Ops: vfstest.OpSync, Stall: true})
+		failing := f.Inject(vfstest.Rule{Ops: vfstest.OpSync, Stall: true, Err: errBroken, Nth: 2})
 		select {
 		case <-hung.First():
 			t.Error("met before any call")
@@ -299,14 +300,14 @@ func TestDelaysAndStalls(t *testing.T) {
 
 // TestFailedSyncLies: after an error of a sync the next is successful, all is still read, and a crash has lost it.
 func TestFailedSyncLies(t *testing.T) {
-	m := vfs.NewMem()
-	f := vfs.NewFaults(vfs.NewFaults(m)) // the hook goes through
+	m := vfstest.NewMem()
+	f := vfstest.NewFaults(vfstest.NewFaults(m)) // the hook goes through
 	file := create(t, f, "log", strings.Repeat("a", page))
 	ok(t, file.Sync())
 	ok(t, f.SyncDir("."))
 	_, err := file.WriteAt(bytes.Repeat([]byte("b"), page), page)
 	ok(t, err)
-	rule := f.Inject(vfs.Rule{Ops: vfs.OpSync, Err: syscall.EIO, Nth: 1})
+	rule := f.Inject(vfstest.Rule{Ops: vfstest.OpSync, Err: syscall.EIO, Nth: 1})
 	wantErr(t, file.Datasync(), syscall.EIO)
 	rule.Heal()
 	_, err = file.WriteAt(bytes.Repeat([]byte("c"), page), 2*page)
@@ -330,11 +331,11 @@ func TestFailedSyncLies(t *testing.T) {
 }
 
 func TestFailedSyncKeepsWhatIsWrittenLater(t *testing.T) {
-	m := vfs.NewMem()
-	f := vfs.NewFaults(m)
+	m := vfstest.NewMem()
+	f := vfstest.NewFaults(m)
 	file := create(t, f, "log", "lost")
 	ok(t, f.SyncDir("."))
-	f.Inject(vfs.Rule{Ops: vfs.OpSync, Err: syscall.EIO, Times: 1})
+	f.Inject(vfstest.Rule{Ops: vfstest.OpSync, Err: syscall.EIO, Times: 1})
 	wantErr(t, file.Sync(), syscall.EIO)
 	_, err := file.WriteAt([]byte("kept"), 4)
 	ok(t, err)
@@ -345,7 +346,7 @@ func TestFailedSyncKeepsWhatIsWrittenLater(t *testing.T) {
 }
 
 func TestUsageSaysWhatItIsTold(t *testing.T) {
-	f := vfs.NewFaults(vfs.NewMem())
+	f := vfstest.NewFaults(vfstest.NewMem())
 	f.SetUsage(100, 5)
 	if total, free, err := f.Usage("."); total != 100 || free != 5 || err != nil {
 		t.Errorf("%d of %d, %v", free, total, err)
@@ -357,15 +358,15 @@ func TestUsageSaysWhatItIsTold(t *testing.T) {
 }
 
 func TestFaultsOnTheRealFileSystem(t *testing.T) {
-	f := vfs.NewFaults(vfs.OS{})
+	f := vfstest.NewFaults(vfs.OS{})
 	file := create(t, f, t.TempDir()+"/log", "content")
-	rule := f.Inject(vfs.Rule{Ops: vfs.OpSync, Err: syscall.EIO})
+	rule := f.Inject(vfstest.Rule{Ops: vfstest.OpSync, Err: syscall.EIO})
 	wantErr(t, file.Datasync(), syscall.EIO)
 	rule.Heal()
 	ok(t, file.Datasync())
 	ok(t, vfs.DropCache(file, 0, 0))
 	ok(t, file.Close())
-	if n := f.Count(vfs.OpSync); n != 2 {
+	if n := f.Count(vfstest.OpSync); n != 2 {
 		t.Errorf("%d syncs counted", n)
 	}
 }

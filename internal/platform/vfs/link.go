@@ -15,34 +15,10 @@ func (o OS) Link(oldname, newname string) error {
 		return err
 	}
 	if info, err := o.Stat(newname); err != nil || !info.Shared {
-		return cmp.Or(os.Remove(newname), err, pathError("link", newname, ErrNotSupported))
+		var unsupported error = &fs.PathError{Op: "link", Path: newname, Err: ErrNotSupported}
+		return cmp.Or(os.Remove(newname), err, unsupported)
 	}
 	return nil
-}
-
-// Link implements FS.
-func (m *Mem) Link(oldname, newname string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f, err := m.file(split(oldname))
-	if err != nil {
-		return pathError("link", oldname, err)
-	}
-	d, base, err := m.parent(split(newname))
-	if err == nil && d.entries[base] != nil {
-		err = fs.ErrExist
-	}
-	if err != nil {
-		return pathError("link", newname, err)
-	}
-	f.links++
-	m.change(memEffect{d, base, f})
-	return nil
-}
-
-// Link implements FS.
-func (f *Faults) Link(oldname, newname string) error {
-	return f.do(OpLink, "link", newname, func(string) error { return f.fs.Link(oldname, newname) })
 }
 
 // Link implements FS.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 const (
@@ -107,7 +108,7 @@ func (m *fileModel) check(t testing.TB, left []byte) {
 func TestCrashKeepsWhatWasSynced(t *testing.T) {
 	for seed := range crashes() {
 		r := rng(seed)
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		var files []*fileModel
 		for i := range 3 {
 			name := fmt.Sprintf("file-%d", i)
@@ -135,7 +136,7 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 func TestCrashOfTheCrashed(t *testing.T) {
 	for seed := range crashes() / 10 {
 		r := rng(seed)
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		f := &fileModel{name: "log", file: create(t, m, "log", ""), versions: [][]byte{{}}}
 		ok(t, m.SyncDir("."))
 		for range 10 {
@@ -143,7 +144,7 @@ func TestCrashOfTheCrashed(t *testing.T) {
 				f.step(t, r)
 			}
 			m = m.Crash(r)
-			wantErr(t, f.file.Sync(), vfs.ErrCrashed)
+			wantErr(t, f.file.Sync(), vfstest.ErrCrashed)
 			left := must(vfs.ReadFile(m, "log"))(t)
 			f.check(t, left)
 			f.file, f.now = must(m.OpenReadWrite("log"))(t), left
@@ -153,7 +154,7 @@ func TestCrashOfTheCrashed(t *testing.T) {
 }
 
 // outcomes crashes m many times and counts what describe says of what is left.
-func outcomes(m *vfs.Mem, describe func(*vfs.Mem) string) map[string]int {
+func outcomes(m *vfstest.Mem, describe func(*vfstest.Mem) string) map[string]int {
 	seen := make(map[string]int)
 	for seed := range uint64(400) {
 		seen[describe(m.CrashClone(rng(seed)))]++
@@ -176,7 +177,7 @@ func wantOutcomes(t *testing.T, seen map[string]int, want ...string) {
 
 // TestCrashOutcomes sees every way in which two unsynced pages can survive.
 func TestCrashOutcomes(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	f := create(t, m, "log", strings.Repeat("d", page))
 	ok(t, f.Sync())
 	ok(t, m.SyncDir("."))
@@ -197,7 +198,7 @@ func TestCrashOutcomes(t *testing.T) {
 			return "garbage"
 		}
 	}
-	seen := outcomes(m, func(m *vfs.Mem) string {
+	seen := outcomes(m, func(m *vfstest.Mem) string {
 		s := content(t, m, "log")
 		if s[:page] != strings.Repeat("d", page) {
 			return "synced page changed"
@@ -221,7 +222,7 @@ func TestCrashOutcomes(t *testing.T) {
 
 // TestCrashChoosesAMoment sees each of several overwrites of one sector, in no page two that never were together.
 func TestCrashChoosesAMoment(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	f := create(t, m, "file", "0000")
 	ok(t, f.Sync())
 	ok(t, m.SyncDir("."))
@@ -229,13 +230,13 @@ func TestCrashChoosesAMoment(t *testing.T) {
 		_, err := f.WriteAt([]byte(s), 0)
 		ok(t, err)
 	}
-	wantOutcomes(t, outcomes(m, func(m *vfs.Mem) string { return content(t, m, "file") }), "0000", "1111", "2222", "3333")
+	wantOutcomes(t, outcomes(m, func(m *vfstest.Mem) string { return content(t, m, "file") }), "0000", "1111", "2222", "3333")
 }
 
 // TestCrashKeepsTruncationsInOrder writes anew what was cut off: after a crash
 // the file is before the cut with the old bytes, or after it with none of them.
 func TestCrashKeepsTruncationsInOrder(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	old, young := strings.Repeat("o", page), strings.Repeat("y", page)
 	f := create(t, m, "log", old+old)
 	ok(t, f.Sync())
@@ -256,7 +257,7 @@ func TestCrashKeepsTruncationsInOrder(t *testing.T) {
 }
 
 func TestCrashOfNames(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	ok(t, m.Mkdir("dir"))
 	ok(t, m.SyncDir("."))
 	for _, name := range []string{"dir/kept", "dir/removed", "dir/old", "dir/replaced"} {
@@ -269,7 +270,7 @@ func TestCrashOfNames(t *testing.T) {
 	ok(t, m.Remove("dir/removed"))
 	ok(t, m.Rename("dir/old", "dir/replaced"))
 
-	seen := outcomes(m, func(m *vfs.Mem) string {
+	seen := outcomes(m, func(m *vfstest.Mem) string {
 		var all []string
 		for _, name := range names(t, m, "dir") {
 			all = append(all, name+"="+strings.TrimPrefix(content(t, m, "dir/"+name), "dir/"))
@@ -300,7 +301,7 @@ func TestCrashOfReplacing(t *testing.T) {
 		{"rename", false, false, []string{"old", "", "new", "\x00\x00\x00"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := vfs.NewMem()
+			m := vfstest.NewMem()
 			f := create(t, m, "checkpoint", "old")
 			ok(t, f.Sync())
 			ok(t, m.SyncDir("."))
@@ -312,7 +313,7 @@ func TestCrashOfReplacing(t *testing.T) {
 			if c.dirs {
 				ok(t, m.SyncDir("."))
 			}
-			seen := outcomes(m, func(m *vfs.Mem) string {
+			seen := outcomes(m, func(m *vfstest.Mem) string {
 				p := content(t, m, "checkpoint")
 				if p != "old" && p != "new" && strings.Trim(p, "\x00") != "" {
 					return "\x00\x00\x00" // garbage is as good as zeros
@@ -326,7 +327,7 @@ func TestCrashOfReplacing(t *testing.T) {
 
 // TestCrashOfTrees loses a directory with all that was synced in it, if its name was not.
 func TestCrashOfTrees(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	ok(t, m.Mkdir("a"))
 	ok(t, m.Mkdir("b"))
 	ok(t, m.SyncDir("."))
@@ -335,7 +336,7 @@ func TestCrashOfTrees(t *testing.T) {
 	ok(t, f.Sync())
 	ok(t, m.SyncDir("a/new/deep"))
 	ok(t, m.SyncDir("a/new"))
-	find := func(m *vfs.Mem) string {
+	find := func(m *vfstest.Mem) string {
 		for _, p := range []string{"a/new/deep/file", "b/moved/deep/file"} {
 			if there := must(vfs.Exists(m, p))(t); there {
 				return p
@@ -365,7 +366,7 @@ func TestCrashOfTrees(t *testing.T) {
 
 // TestSyncDirKeepsTheOrderOfAName makes durable what one directory has got from another, with what came before.
 func TestSyncDirKeepsTheOrderOfAName(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	ok(t, m.Mkdir("a"))
 	ok(t, m.Mkdir("b"))
 	ok(t, m.SyncDir("."))
@@ -375,7 +376,7 @@ func TestSyncDirKeepsTheOrderOfAName(t *testing.T) {
 	f = create(t, m, "a/x", "2")
 	ok(t, f.Sync())
 	ok(t, m.SyncDir("b"))
-	seen := outcomes(m, func(m *vfs.Mem) string {
+	seen := outcomes(m, func(m *vfstest.Mem) string {
 		s := content(t, m, "b/x")
 		if there := must(vfs.Exists(m, "a/x"))(t); there {
 			s += " " + content(t, m, "a/x")
@@ -390,7 +391,7 @@ func TestSyncDirKeepsTheOrderOfAName(t *testing.T) {
 func TestDurableFilesAreNeverLost(t *testing.T) {
 	for seed := range crashes() {
 		r := rng(seed)
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		dirs := []string{"a", "b", "c"}
 		for _, d := range dirs {
 			ok(t, m.Mkdir(d))
@@ -457,9 +458,9 @@ func tree(t testing.TB, f vfs.FS, dir string) string {
 
 // TestASeedIsOneCrash crashes equal file systems by equal seeds.
 func TestASeedIsOneCrash(t *testing.T) {
-	work := func(seed uint64) *vfs.Mem {
+	work := func(seed uint64) *vfstest.Mem {
 		r := rng(seed)
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		for i := range 10 {
 			dir := fmt.Sprintf("dir-%d", r.IntN(4))
 			ok(t, m.MkdirAll(dir))
@@ -484,7 +485,7 @@ func TestASeedIsOneCrash(t *testing.T) {
 }
 
 func TestCrashStopsTheMachine(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	f := create(t, m, "file", "content")
 	lock := must(m.Lock("lock"))(t)
 	ok(t, f.Sync())
@@ -507,7 +508,7 @@ func TestCrashStopsTheMachine(t *testing.T) {
 	_, dead["Lock"] = m.Lock("other")
 	_, _, dead["Usage"] = m.Usage(".")
 	for call, err := range dead {
-		if !errors.Is(err, vfs.ErrCrashed) {
+		if !errors.Is(err, vfstest.ErrCrashed) {
 			t.Errorf("%s after the crash: %v", call, err)
 		}
 	}
@@ -519,17 +520,17 @@ func TestCrashStopsTheMachine(t *testing.T) {
 }
 
 func TestKillKeepsThePageCache(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	f := create(t, m, "file", "unsynced")
 	must(m.Lock("lock"))(t)
 	after := m.Kill()
-	if _, err := f.WriteAt([]byte("late"), 0); !errors.Is(err, vfs.ErrCrashed) {
+	if _, err := f.WriteAt([]byte("late"), 0); !errors.Is(err, vfstest.ErrCrashed) {
 		t.Errorf("the killed process writes: %v", err)
 	}
-	wantErr(t, m.SyncDir("."), vfs.ErrCrashed)
+	wantErr(t, m.SyncDir("."), vfstest.ErrCrashed)
 	_, err := m.CrashClone(rng(0)).Stat("file")
-	wantErr(t, err, vfs.ErrCrashed)
-	wantErr(t, m.Kill().SyncDir("."), vfs.ErrCrashed)
+	wantErr(t, err, vfstest.ErrCrashed)
+	wantErr(t, m.Kill().SyncDir("."), vfstest.ErrCrashed)
 	wantContent(t, after, "file", "unsynced")
 	ok(t, must(after.Lock("lock"))(t).Close())
 	lost := 0
@@ -544,7 +545,7 @@ func TestKillKeepsThePageCache(t *testing.T) {
 }
 
 func TestCapacity(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	if total, free, err := m.Usage("."); total != 0 || free != 0 || err != nil {
 		t.Errorf("without a limit: %d, %d, %v", total, free, err)
 	}
@@ -573,7 +574,7 @@ func TestCapacity(t *testing.T) {
 	ok(t, f.Sync())
 	ok(t, g.Sync())
 	clone := m.CrashClone(rng(0))
-	for _, fs := range []*vfs.Mem{m, clone} {
+	for _, fs := range []*vfstest.Mem{m, clone} {
 		if _, free, _ := fs.Usage("."); free != 8*page {
 			t.Errorf("%d bytes free, want %d", free, 8*page)
 		}
@@ -593,7 +594,7 @@ func TestCapacity(t *testing.T) {
 // TestUnsyncedForEver appends to a file that nobody syncs: what is remembered of
 // it stays bounded, and a crash still loses any part.
 func TestUnsyncedForEver(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	f := create(t, m, "log", "")
 	ok(t, m.SyncDir("."))
 	model := &fileModel{name: "log", file: f, versions: [][]byte{{}}}
@@ -622,7 +623,7 @@ func TestUnsyncedForEver(t *testing.T) {
 // TestUnsyncedTruncation writes much behind a cut that nobody syncs: after a crash
 // what was cut off is there as a whole or not at all.
 func TestUnsyncedTruncation(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	f := create(t, m, "log", strings.Repeat("o", 3*page))
 	ok(t, f.Sync())
 	ok(t, m.SyncDir("."))
@@ -644,7 +645,7 @@ func TestUnsyncedTruncation(t *testing.T) {
 
 func TestMemInABubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		f := create(t, m, "file", "content")
 		start := time.Now()
 		time.Sleep(time.Hour)
@@ -658,7 +659,7 @@ func TestMemInABubble(t *testing.T) {
 }
 
 func TestMemFilesHaveNoDescriptor(t *testing.T) {
-	f := create(t, vfs.NewMem(), "file", "")
+	f := create(t, vfstest.NewMem(), "file", "")
 	_, err := f.SyscallConn()
 	wantErr(t, err, vfs.ErrNotSupported)
 	read := must(vfs.OS{}.Create(filepath.Join(t.TempDir(), "file")))(t)
@@ -667,7 +668,7 @@ func TestMemFilesHaveNoDescriptor(t *testing.T) {
 		t.Error(err)
 	}
 	var pathErr *fs.PathError
-	if _, err := vfs.NewMem().Open("no"); !errors.As(err, &pathErr) || pathErr.Path != "no" {
+	if _, err := vfstest.NewMem().Open("no"); !errors.As(err, &pathErr) || pathErr.Path != "no" {
 		t.Errorf("error without its path: %v", err)
 	}
 }
@@ -675,7 +676,7 @@ func TestMemFilesHaveNoDescriptor(t *testing.T) {
 func BenchmarkCrash(b *testing.B) {
 	for seed := uint64(0); b.Loop(); seed++ { // 200 operations and a crash, as storage's tests do
 		r := rng(seed)
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		f := create(b, m, "log", "")
 		batch := make([]byte, 170)
 		for i := range 200 {
@@ -692,7 +693,7 @@ func BenchmarkCrash(b *testing.B) {
 
 func TestMkdirAllDurableSurvivesACrash(t *testing.T) {
 	for seed := range uint64(50) {
-		m := vfs.NewMem()
+		m := vfstest.NewMem()
 		if err := vfs.MkdirAllDurable(m, "/a/b/c"); err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // Latency tells how long a flush hangs, and for ten seconds that too many were slow.
@@ -18,7 +19,7 @@ func TestLatency(t *testing.T) {
 			}
 		}
 		want("nothing was flushed", 0, 0)
-		slow := w.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Stall: true})
+		slow := w.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Stall: true})
 		go w.file.Datasync()
 		time.Sleep(1200 * time.Millisecond)
 		want("a flush hangs", time.Second, 1200*time.Millisecond)
@@ -29,7 +30,7 @@ func TestLatency(t *testing.T) {
 			ok(t, w.file.Datasync())
 		}
 		want("one of a hundred was slow", 0, 0)
-		slow = w.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 2 * time.Second})
+		slow = w.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 2 * time.Second})
 		ok(t, w.file.Datasync())
 		want("two of a hundred", time.Second, 2*time.Second)
 		slow.Heal()
@@ -41,11 +42,11 @@ func TestLatency(t *testing.T) {
 // A process is stopped during a flush, as by SIGSTOP or the move of a virtual machine. That says nothing of its disk.
 func TestLatencyAfterAStandstill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewFaults(vfs.NewMem())
+		disk := vfstest.NewFaults(vfstest.NewMem())
 		w := vfs.NewWatch(disk, "data", time.Minute) // which does not run: it stands still too
 		ok(t, w.Mkdir("data"))
 		file := must(w.Create("data/log"))(t)
-		disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 5 * time.Second})
+		disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 5 * time.Second})
 		ok(t, file.Datasync())
 		if got := w.Latency(); got > 200*time.Millisecond {
 			t.Errorf("the disk is said to take %v", got)

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -24,8 +25,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestConformance(t *testing.T) {
 	for name, open := range map[string]func(t *testing.T) (vfs.FS, string){
 		"OS":     func(t *testing.T) (vfs.FS, string) { return vfs.OS{}, t.TempDir() },
-		"Mem":    func(t *testing.T) (vfs.FS, string) { return vfs.NewMem(), "/" },
-		"Faults": func(t *testing.T) (vfs.FS, string) { return vfs.NewFaults(vfs.NewMem()), "." },
+		"Mem":    func(t *testing.T) (vfs.FS, string) { return vfstest.NewMem(), "/" },
+		"Faults": func(t *testing.T) (vfs.FS, string) { return vfstest.NewFaults(vfstest.NewMem()), "." },
 		"Watch": func(t *testing.T) (vfs.FS, string) {
 			dir := t.TempDir()
 			return vfs.NewWatch(vfs.OS{}, dir, time.Minute), dir
@@ -459,7 +460,7 @@ func testVolume(t *testing.T, f vfs.FS, dir string) {
 	ok(t, err)
 	file := create(t, f, filepath.Join(dir, "file"), "content")
 	defer file.Close()
-	other := create(t, vfs.NewMem(), "file", "")
+	other := create(t, vfstest.NewMem(), "file", "")
 	defer other.Close()
 	if !v.Holds(file) || v.Holds(other) {
 		t.Errorf("its own file: %v, that of another: %v", v.Holds(file), v.Holds(other))

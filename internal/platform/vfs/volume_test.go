@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // A sync of the volume makes names and contents durable, also in directories that are not.
 func TestVolumeSyncSurvivesCrashes(t *testing.T) {
-	m := vfs.NewMem()
+	m := vfstest.NewMem()
 	v := must(m.Volume("/"))(t)
 	ok(t, m.MkdirAll("a/b"))
 	save(t, m, "a/b/old", "moved")
@@ -33,19 +34,19 @@ func TestVolumeSyncSurvivesCrashes(t *testing.T) {
 		}
 	}
 	m.Crash(rand.New(rand.NewPCG(0, 0)))
-	wantErr(t, v.Sync(), vfs.ErrCrashed)
+	wantErr(t, v.Sync(), vfstest.ErrCrashed)
 }
 
 // A sync of the volume that fails does not tell which file it was; the file's own next sync does, once, and what
 // it had to write is lost.
 func TestVolumeSyncFailure(t *testing.T) {
-	m := vfs.NewMem()
-	f := vfs.NewFaults(m)
+	m := vfstest.NewMem()
+	f := vfstest.NewFaults(m)
 	v := must(f.Volume("."))(t)
 	bad, good := create(t, f, "bad", "bad"), create(t, f, "good", "good")
 	defer bad.Close()
 	defer good.Close()
-	rule := f.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "bad", Err: syscall.EIO})
+	rule := f.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "bad", Err: syscall.EIO})
 	wantErr(t, v.Sync(), syscall.EIO)
 	rule.Heal()
 	ok(t, good.Datasync())

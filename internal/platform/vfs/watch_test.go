@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // watched is a Watch over a disk that can be made to hang, given ten seconds to answer.
 type watched struct {
 	*vfs.Watch
-	disk *vfs.Faults
+	disk *vfstest.Faults
 	file vfs.File
 	ran  chan error
 }
@@ -25,7 +26,7 @@ const patience = 10 * time.Second
 // watch runs f in a bubble with a Watch that runs, and waits for its end.
 func watch(t *testing.T, f func(*testing.T, *watched)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &watched{disk: vfs.NewFaults(vfs.NewMem()), ran: make(chan error, 1)}
+		w := &watched{disk: vfstest.NewFaults(vfstest.NewMem()), ran: make(chan error, 1)}
 		w.Watch = vfs.NewWatch(w.disk, "data", patience)
 		ok(t, w.Mkdir("data"))
 		w.file = must(w.Create("data/log"))(t)
@@ -55,27 +56,27 @@ func (w *watched) wantWell(t *testing.T, lasts time.Duration) {
 // Whatever call hangs, it is told of while there is time, and the watch ends before the time is over.
 func TestWatchTellsOfAnyCall(t *testing.T) {
 	for name, c := range map[string]struct {
-		op   vfs.Op
+		op   vfstest.Op
 		call func(w *watched)
 	}{
-		"write to":           {vfs.OpWrite, func(w *watched) { w.file.WriteAt([]byte("x"), 0) }},
-		"write to ":          {vfs.OpWrite, func(w *watched) { w.file.WritevAt([][]byte{[]byte("x")}, 0) }},
-		"flush of":           {vfs.OpSync, func(w *watched) { w.file.Datasync() }},
-		"flush of ":          {vfs.OpSync, func(w *watched) { w.file.Sync() }},
-		"flush of  ":         {vfs.OpAny, func(w *watched) { vfs.Flushing(w, "data/log", w.file.Sync) }},
-		"truncation of":      {vfs.OpTruncate, func(w *watched) { w.file.Truncate(0) }},
-		"creation of":        {vfs.OpCreate, func(w *watched) { w.Create("data/new") }},
-		"removal of":         {vfs.OpRemove, func(w *watched) { w.Remove("data/log") }},
-		"rename of":          {vfs.OpRename, func(w *watched) { w.Rename("data/log", "data/old") }},
-		"flush of directory": {vfs.OpSyncDir, func(w *watched) { w.SyncDir("data") }},
-		"open of":            {vfs.OpOpen, func(w *watched) { w.Open("data/log") }},
-		"lookup of":          {vfs.OpReadDir, func(w *watched) { w.ReadDir("data") }},
+		"write to":           {vfstest.OpWrite, func(w *watched) { w.file.WriteAt([]byte("x"), 0) }},
+		"write to ":          {vfstest.OpWrite, func(w *watched) { w.file.WritevAt([][]byte{[]byte("x")}, 0) }},
+		"flush of":           {vfstest.OpSync, func(w *watched) { w.file.Datasync() }},
+		"flush of ":          {vfstest.OpSync, func(w *watched) { w.file.Sync() }},
+		"flush of  ":         {vfstest.OpAny, func(w *watched) { vfs.Flushing(w, "data/log", w.file.Sync) }},
+		"truncation of":      {vfstest.OpTruncate, func(w *watched) { w.file.Truncate(0) }},
+		"creation of":        {vfstest.OpCreate, func(w *watched) { w.Create("data/new") }},
+		"removal of":         {vfstest.OpRemove, func(w *watched) { w.Remove("data/log") }},
+		"rename of":          {vfstest.OpRename, func(w *watched) { w.Rename("data/log", "data/old") }},
+		"flush of directory": {vfstest.OpSyncDir, func(w *watched) { w.SyncDir("data") }},
+		"open of":            {vfstest.OpOpen, func(w *watched) { w.Open("data/log") }},
+		"lookup of":          {vfstest.OpReadDir, func(w *watched) { w.ReadDir("data") }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			watch(t, func(t *testing.T, w *watched) {
 				time.Sleep(time.Hour)
 				// A disk that hangs makes nothing durable.
-				w.disk.Inject(vfs.Rule{Ops: c.op | vfs.OpSync, Stall: true})
+				w.disk.Inject(vfstest.Rule{Ops: c.op | vfstest.OpSync, Stall: true})
 				go c.call(w)
 				w.wantWell(t, patience/4)
 				ok(t, w.Err())
@@ -100,7 +101,7 @@ func TestWatchTellsOfAnyCall(t *testing.T) {
 func TestSlowIsNotHung(t *testing.T) {
 	t.Run("flushes of five seconds", func(t *testing.T) {
 		watch(t, func(t *testing.T, w *watched) {
-			w.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: patience / 2})
+			w.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: patience / 2})
 			for range 100 {
 				ok(t, w.file.Datasync())
 			}
@@ -108,11 +109,11 @@ func TestSlowIsNotHung(t *testing.T) {
 		})
 	})
 	for name, c := range map[string]struct {
-		op   vfs.Op
+		op   vfstest.Op
 		call func(w *watched) error
 	}{
-		"a removal": {vfs.OpRemove, func(w *watched) error { return w.Remove("data/log") }},
-		"a sync of the file system": {vfs.OpSyncVolume, func(w *watched) error {
+		"a removal": {vfstest.OpRemove, func(w *watched) error { return w.Remove("data/log") }},
+		"a sync of the file system": {vfstest.OpSyncVolume, func(w *watched) error {
 			v, err := w.Volume("data")
 			if err != nil {
 				return err
@@ -122,8 +123,8 @@ func TestSlowIsNotHung(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			watch(t, func(t *testing.T, w *watched) {
-				w.disk.Inject(vfs.Rule{Ops: c.op, Path: "[!d]*", Delay: 100 * patience})
-				w.disk.Inject(vfs.Rule{Ops: c.op, Path: "data", Delay: 100 * patience})
+				w.disk.Inject(vfstest.Rule{Ops: c.op, Path: "[!d]*", Delay: 100 * patience})
+				w.disk.Inject(vfstest.Rule{Ops: c.op, Path: "data", Delay: 100 * patience})
 				ok(t, c.call(w))
 				ok(t, w.Err())
 				w.wantWell(t, 0)
@@ -135,7 +136,7 @@ func TestSlowIsNotHung(t *testing.T) {
 // A single file that hangs while others do not is noticed too, if late.
 func TestOneFileHangs(t *testing.T) {
 	watch(t, func(t *testing.T, w *watched) {
-		w.disk.Inject(vfs.Rule{Ops: vfs.OpSync, Path: "log", Stall: true})
+		w.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "log", Stall: true})
 		go w.file.Datasync()
 		w.wantWell(t, 10*patience)
 		select {
@@ -152,8 +153,8 @@ func TestOneFileHangs(t *testing.T) {
 // The probe file of Watch is gone when the disk has answered.
 func TestWatchLeavesNothing(t *testing.T) {
 	watch(t, func(t *testing.T, w *watched) {
-		removal := w.disk.Inject(vfs.Rule{Ops: vfs.OpRemove, Path: "log", Stall: true})
-		asked := w.disk.Inject(vfs.Rule{Ops: vfs.OpCreate})
+		removal := w.disk.Inject(vfstest.Rule{Ops: vfstest.OpRemove, Path: "log", Stall: true})
+		asked := w.disk.Inject(vfstest.Rule{Ops: vfstest.OpCreate})
 		done := make(chan error)
 		go func() { done <- w.Remove("data/log") }()
 		<-asked.First()

@@ -22,6 +22,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -37,7 +38,7 @@ type provider struct {
 }
 
 func newProvider(t testing.TB, ids ...string) *provider {
-	p := &provider{t, vfs.NewMem(), map[string]*ecdsa.PrivateKey{}}
+	p := &provider{t, vfstest.NewMem(), map[string]*ecdsa.PrivateKey{}}
 	for _, id := range ids {
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		if err != nil {

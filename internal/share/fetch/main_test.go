@@ -19,7 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -63,7 +63,7 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 			Lease:      func() bool { return !b.leaseLost.Load() },
 		})
 		b.must(err)
-		fs := vfs.NewMem()
+		fs := vfstest.NewMem()
 		b.must(fs.MkdirAll("/data"))
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{
 			FS: fs, Path: "/data", Clock: clock.Wall{}, Logger: logger, OnFlush: b.replicas.OnFlush, OnFail: b.replicas.OnFail,

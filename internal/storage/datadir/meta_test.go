@@ -11,14 +11,15 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 const dataDir = "data"
 
 // emptyDir is a data directory without anything in it.
-func emptyDir(t *testing.T) *vfs.Mem {
+func emptyDir(t *testing.T) *vfstest.Mem {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	if err := fsys.MkdirAll(dataDir); err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +174,7 @@ func TestBootID(t *testing.T) {
 	if (id != "") != (runtime.GOOS == "linux") || len(id) > 0 && len(id) != 36 {
 		t.Errorf("%q", id)
 	}
-	if id := BootID(vfs.NewMem()); id != "" {
+	if id := BootID(vfstest.NewMem()); id != "" {
 		t.Errorf("in memory: %q", id)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 // TestReserve: the space is given up when a write finds the disk full, and taken back when there is room.
@@ -16,7 +16,7 @@ func TestReserve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const disk, size = 1 << 20, 1 << 16
 		mem := emptyDir(t)
-		fsys := vfs.NewFaults(mem)
+		fsys := vfstest.NewFaults(mem)
 		fsys.SetUsage(disk, disk)
 		r := OpenReserve(fsys, dataDir, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -70,7 +70,7 @@ func TestReserve(t *testing.T) {
 		want(false, size)
 
 		// The file cannot be cut. Each write that finds no space tries again.
-		fault := fsys.Inject(vfs.Rule{Ops: vfs.OpTruncate, Path: "*reserve", Err: syscall.ENOSPC})
+		fault := fsys.Inject(vfstest.Rule{Ops: vfstest.OpTruncate, Path: "*reserve", Err: syscall.ENOSPC})
 		fsys.SetUsage(disk, size/4)
 		r.ReportFull()
 		want(false, size)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -59,7 +60,7 @@ func expectEntries(t *testing.T, rng *rand.Rand, x *Index, entries []Entry) {
 
 func TestIndexMatchesItsEntries(t *testing.T) {
 	for seed := range uint64(20) {
-		rng, fsys := rand.New(rand.NewPCG(seed, 1)), vfs.NewMem()
+		rng, fsys := rand.New(rand.NewPCG(seed, 1)), vfstest.NewMem()
 		entries := history(rng, 1+rng.IntN(8*blockEntries))
 		x := newIndex(fsys)
 		for _, e := range entries {
@@ -89,7 +90,7 @@ func TestIndexMatchesItsEntries(t *testing.T) {
 func TestEveryCorruptByteIsDetected(t *testing.T) {
 	entries := history(rand.New(rand.NewPCG(1, 1)), 3)
 	for at := range int64(len(entries) * EntrySize) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		x := newIndex(fsys)
 		x.Replace(slices.Clone(entries), 100)
 		must(t, x.Write(100))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 var orders = Key{Topic: "orders", Partition: 7}
@@ -21,7 +22,7 @@ func must(t *testing.T, err error) {
 
 func create(t *testing.T, size int64) *Log {
 	t.Helper()
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := New(Options{FS: mem, Dir: ".", Size: size, MaxFrame: 1 << 20, MaxHeld: 1000, Replace: func(name string, p []byte) error {
 		return vfs.ReplaceFile(mem, name, p)
 	}})

@@ -17,7 +17,7 @@ import (
 const module = "github.com/chronik-stream/chronik/"
 
 // testOnly packages may be imported by test files and by each other alone.
-var testOnly = []string{"internal/objectstore/storetest", "internal/testutil/wait", "internal/testutil/testcluster", "internal/testutil/vnet", "internal/security/certs/certstest", "internal/testutil/mutanttest", "internal/testutil/cputime", "internal/testutil/alloctest"}
+var testOnly = []string{"internal/platform/vfs/vfstest", "internal/objectstore/storetest", "internal/testutil/wait", "internal/testutil/testcluster", "internal/testutil/vnet", "internal/security/certs/certstest", "internal/testutil/mutanttest", "internal/testutil/cputime", "internal/testutil/alloctest"}
 
 // outside lists the packages that may import a library or standard package; no others may.
 var outside = []struct {

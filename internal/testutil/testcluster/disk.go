@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 )
 
@@ -30,13 +31,13 @@ func (n *Node) noteBoot() error {
 }
 
 // Snapshot returns a copy of the data directory, as a snapshot of the disk has it. The Raft store is not in it.
-func (n *Node) Snapshot() *vfs.Mem { return n.disk.CrashClone(n.c.o.Rand) }
+func (n *Node) Snapshot() *vfstest.Mem { return n.disk.CrashClone(n.c.o.Rand) }
 
 // metadataLog is where a node keeps the snapshots of its Raft store.
 const metadataLog = "/data/__raft_metadata-0"
 
 // Restore puts a snapshot in the place of the data directory of a node that does not run. The metadata log stays as it is.
-func (n *Node) Restore(snapshot *vfs.Mem) {
+func (n *Node) Restore(snapshot *vfstest.Mem) {
 	err := snapshot.RemoveAll(metadataLog)
 	if err == nil {
 		err = copyDir(snapshot, n.disk, metadataLog)
@@ -137,7 +138,7 @@ func (n *Node) Load(dir string) error {
 // the node does not run, exchanges the two disks.
 func (n *Node) LoseDisk() (swap func()) {
 	disk, raft, lost := n.disk, n.raft, n.lost
-	n.disk, n.raft, n.lost = vfs.NewMem(), raftstore.NewMemory(), true
+	n.disk, n.raft, n.lost = vfstest.NewMem(), raftstore.NewMemory(), true
 	n.disk.SetCapacity(n.c.o.Capacity, 0)
 	n.HealRaft()
 	return func() {

@@ -32,6 +32,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/node"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 )
@@ -110,7 +111,7 @@ type Node struct {
 	c     *Cluster
 	first string  // the host that the nodes' peers name
 	peers []*Node // of a clone of the whole cluster; nil: the cluster's Nodes
-	disk  *vfs.Mem
+	disk  *vfstest.Mem
 	boots int // of the machine
 	raft  *raftstore.Memory
 	lost  bool // the disk was replaced by an empty one
@@ -121,8 +122,8 @@ type Node struct {
 // running is one life of a node.
 type running struct {
 	net    *lifeline
-	disk   *vfs.Mem
-	faults *vfs.Faults // of disk
+	disk   *vfstest.Mem
+	faults *vfstest.Faults // of disk
 	cancel context.CancelFunc
 	done   chan struct{}
 	err    error // valid after done
@@ -155,7 +156,7 @@ func New(t testing.TB, o Options) *Cluster {
 			id = i
 		}
 		name := fmt.Sprintf("%s%d", cmp.Or(o.Prefix, "node"), id)
-		n := &Node{ID: id, Name: name, first: name, c: c, disk: vfs.NewMem(), raft: raftstore.NewMemory()}
+		n := &Node{ID: id, Name: name, first: name, c: c, disk: vfstest.NewMem(), raft: raftstore.NewMemory()}
 		c.Net.Host(n.Name).Down()
 		n.disk.SetCapacity(o.Capacity, 0)
 		n.HealRaft()
@@ -348,7 +349,7 @@ func (n *Node) HealRaft() {
 
 // Disk injects faults into the file system of the running node, nil if none runs. A
 // restart ends all of them. What stalls or delays a call must be healed before an orderly stop.
-func (n *Node) Disk() *vfs.Faults {
+func (n *Node) Disk() *vfstest.Faults {
 	if n.run == nil {
 		return nil
 	}
@@ -362,7 +363,7 @@ func (n *Node) HealDisk() {
 }
 
 func (r *running) slowFlushes(d time.Duration) {
-	r.faults.Inject(vfs.Rule{Ops: vfs.OpSync | vfs.OpSyncDir, Delay: d})
+	r.faults.Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpSyncDir, Delay: d})
 }
 
 // Start starts the node on what its disks hold.
@@ -380,7 +381,7 @@ func (n *Node) Start() {
 	host := n.c.Net.Host(n.Name)
 	host.Up()
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &running{net: &lifeline{host: host}, disk: n.disk, faults: vfs.NewFaults(n.disk), cancel: cancel, done: make(chan struct{}), series: prometheus.NewRegistry()}
+	r := &running{net: &lifeline{host: host}, disk: n.disk, faults: vfstest.NewFaults(n.disk), cancel: cancel, done: make(chan struct{}), series: prometheus.NewRegistry()}
 	r.slowFlushes(n.c.o.Flush)
 	n.run = r
 	logger := n.c.o.Logger
@@ -507,14 +508,14 @@ func (r *running) wait() {
 // hung tells whether a life that is done has ended because its disk hung.
 func (r *running) hung() bool { return errors.Is(r.err, vfs.ErrHung) }
 
-func (n *Node) kill() *running { return n.end(func(d *vfs.Mem) *vfs.Mem { return d.Kill() }) }
+func (n *Node) kill() *running { return n.end(func(d *vfstest.Mem) *vfstest.Mem { return d.Kill() }) }
 
 func (n *Node) losePower() *running {
 	n.boots++
-	return n.end(func(d *vfs.Mem) *vfs.Mem { return d.Crash(n.c.o.Rand) })
+	return n.end(func(d *vfstest.Mem) *vfstest.Mem { return d.Crash(n.c.o.Rand) })
 }
 
-func (n *Node) end(crash func(*vfs.Mem) *vfs.Mem) *running {
+func (n *Node) end(crash func(*vfstest.Mem) *vfstest.Mem) *running {
 	r := n.run
 	if r == nil {
 		return nil

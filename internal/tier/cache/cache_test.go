@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
 func oneByte(_ context.Context, w io.Writer) error {
@@ -19,7 +19,7 @@ func oneByte(_ context.Context, w io.Writer) error {
 // withFiles runs a test on a cache with room for two ranges. get requests one, and returns nil if it must wait.
 func withFiles(t *testing.T, test func(t *testing.T, c *Files, get func(key string) *File)) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := OpenFiles(Options{FS: vfs.NewMem(), Dir: "/cache", Capacity: 2 * droppedCapacity, Downloads: func() int { return 4 }})
+		c, err := OpenFiles(Options{FS: vfstest.NewMem(), Dir: "/cache", Capacity: 2 * droppedCapacity, Downloads: func() int { return 4 }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -36,7 +36,7 @@ func withReader(t *testing.T, change func(*Options), test func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, store: storetest.NewFaults(storetest.NewMem())}
 		o := Options{
-			Store: objectstore.WithRetries(r.store, 30*time.Second), FS: vfs.NewMem(), CacheDir: "/cache", CacheBytes: 32 << 20,
+			Store: objectstore.WithRetries(r.store, 30*time.Second), FS: vfstest.NewMem(), CacheDir: "/cache", CacheBytes: 32 << 20,
 			Readers: func() int { return 10 }, BytesPerSecond: func() int64 { return math.MaxInt64 },
 			Suspect: func(manifest.Partition, string) {},
 			Memory:  memory.New(64 << 20), Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),

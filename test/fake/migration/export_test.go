@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
@@ -33,7 +34,7 @@ const ordersSegment = "/data/orders-0/00000000000000000000"
 // stopped is the disk of a node that was shut down cleanly.
 type stopped struct {
 	*testing.T
-	disk     *vfs.Mem
+	disk     *vfstest.Mem
 	dirs     kafkadata.Dirs
 	metadata *export.Metadata
 	snapshot *export.Snapshot // of its own metadata
@@ -178,7 +179,7 @@ func TestACorruptManifestIsRejected(t *testing.T) {
 
 func TestPowerCutAtEveryStep(t *testing.T) {
 	t.Parallel()
-	const writes = vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpMkdir | vfs.OpRemove | vfs.OpRename | vfs.OpSyncDir
+	const writes = vfstest.OpCreate | vfstest.OpWrite | vfstest.OpSync | vfstest.OpMkdir | vfstest.OpRemove | vfstest.OpRename | vfstest.OpSyncDir
 	original := stopCluster(t, 1)[0]
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, original.dirs.Metadata = range []string{"", "/metadata"} {
@@ -187,8 +188,8 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 		want := reference.files("/")
 		for step, done := 0, false; !done; step++ {
 			running := original.clone()
-			faults := vfs.NewFaults(running.disk)
-			faults.Inject(vfs.Rule{Ops: writes, After: step, Err: vfs.ErrCrashed})
+			faults := vfstest.NewFaults(running.disk)
+			faults.Inject(vfstest.Rule{Ops: writes, After: step, Err: vfstest.ErrCrashed})
 			done = running.export(faults, original.snapshot) == nil
 			for range 4 {
 				s := running
@@ -219,7 +220,7 @@ func TestAStaleSnapshotIsRejectedAndReplaced(t *testing.T) {
 	testcluster.Must(t, first.export(first.disk, first.snapshot))
 	last.wantRejected(first.snapshot, "the snapshot is stale")
 
-	transfer := vfs.NewMem()
+	transfer := vfstest.NewMem()
 	testcluster.Must(t, last.snapshot.Save(transfer, "/snapshot"))
 	newest, err := export.LoadSnapshot(transfer, "/snapshot")
 	testcluster.Must(t, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -111,7 +111,7 @@ func TestLogsAreMovedAndTruncatedTogether(t *testing.T) {
 		_, err := src.Admin.DeleteRecords(src.Ctx, starts)
 		testcluster.Must(t, err)
 		countRewrites := func(what string, c *cluster, do func()) {
-			rewrites := c.Nodes[0].Disk().Inject(vfs.Rule{Ops: vfs.OpRename, Path: "recovery-point*"})
+			rewrites := c.Nodes[0].Disk().Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: "recovery-point*"})
 			if do(); rewrites.Fired() == 0 || rewrites.Fired() >= partitions {
 				t.Errorf("%s has rewritten the recovery points %d times", what, rewrites.Fired())
 			}

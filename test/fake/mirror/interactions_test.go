@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -79,7 +79,7 @@ func TestExpiredRecordsCountAsLag(t *testing.T) {
 func TestDeletingRecordsAtTheSourceFreesAFullDisk(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := newPair(t, testcluster.Options{}, testcluster.Options{})
-		dst.Node(1).Files().(*vfs.Mem).SetCapacity(8<<20, 0)
+		dst.Node(1).Files().(*vfstest.Mem).SetCapacity(8<<20, 0)
 		src.StartAll()
 		dst.StartAll()
 		src.CreateTopic("t", 1, -1, "segment.bytes=1048576")

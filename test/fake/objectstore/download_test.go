@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -103,7 +103,7 @@ func TestAPartitionOpensAfterItsISRHasTheRecords(t *testing.T) {
 		c.awaitPending("copy", func(p *adminv1.PartitionRestore) bool { return p.GetState() == "downloading" })
 		p := c.Image().TopicByName("copy").Partitions[0]
 		follower := c.Node(p.Replicas[1])
-		follower.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 500 * time.Millisecond})
+		follower.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 500 * time.Millisecond})
 		download()
 		c.AwaitImage("the end of the restore", func(img *metadata.Image) bool { return !img.TopicByName("copy").Restore.Active() })
 		replica, err := follower.Node().Replicas().ByID(c.Image().TopicByName("copy").ID, 0)

@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -481,7 +481,7 @@ func startOnANearlyFullDisk(t *testing.T) (w *writer, topics []string) {
 		w.CreateTopic(topic, 1, 1)
 		w.fill(topic, 9)
 	}
-	disk := w.Nodes[0].Files().(*vfs.Mem)
+	disk := w.Nodes[0].Files().(*vfstest.Mem)
 	disk.SetCapacity(1<<40, 0)
 	total, free, err := disk.Usage("/")
 	testcluster.Must(t, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -195,7 +196,7 @@ func TestCopyFromACorruptLeader(t *testing.T) {
 				follower := c.Node(leader.ID%3 + 1)
 				c.flip(leader, 9, 6)
 				if !canRepair {
-					leader.Disk().Inject(vfs.Rule{Ops: vfs.OpCreate, Path: "*.log.tmp", Err: errors.New("injected")})
+					leader.Disk().Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: "*.log.tmp", Err: errors.New("injected")})
 				}
 				follower.Kill()
 				follower.LoseLog("t", 0)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
@@ -70,8 +70,8 @@ func TestDiskErrorsAreFailovers(t *testing.T) {
 		stop := c.writeOn()
 		time.Sleep(2 * time.Second)
 		first := c.leader()
-		first.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: wal.FileName, Err: syscall.EIO, Times: 1}) // the flush falls back to the segment
-		first.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
+		first.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: wal.FileName, Err: syscall.EIO, Times: 1}) // the flush falls back to the segment
+		first.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*.log", Err: syscall.EIO, Times: 1})
 		time.Sleep(time.Second)
 		second := c.leader()
 		if second == first {
@@ -106,7 +106,7 @@ func TestAHangingDisk(t *testing.T) {
 		stop := c.writeOn()
 		time.Sleep(2 * time.Second)
 		slow := c.leader()
-		hanging := slow.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Stall: true})
+		hanging := slow.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Stall: true})
 		time.Sleep(3 * time.Second)
 		c.look()
 		for _, p := range c.topic.Partitions {
@@ -137,7 +137,7 @@ func TestAllDisksAreSlow(t *testing.T) {
 		c.look()
 		before := c.topic.Partitions
 		for _, n := range c.Nodes {
-			n.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 1500 * time.Millisecond})
+			n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 1500 * time.Millisecond})
 		}
 		for range 20 {
 			time.Sleep(time.Second)
@@ -174,7 +174,7 @@ func TestAllDisksHangOnce(t *testing.T) {
 		write("busy", 300)
 		before := c.topic.Partitions
 		for _, n := range c.Nodes {
-			time.AfterFunc(3*time.Second, n.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Stall: true}).Heal)
+			time.AfterFunc(3*time.Second, n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Stall: true}).Heal)
 		}
 		write("orders", 1)
 		for range 20 {
@@ -195,7 +195,7 @@ func TestAFollowerIsCutOffWhileAllDisksAreSlow(t *testing.T) {
 	threeNodes(t, map[string]string{"replica.lag.time.max.ms": "4000"}, nil, func(t *testing.T, c *cluster) {
 		partition, leader, follower := c.besideController()
 		for _, n := range c.Nodes {
-			n.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 1500 * time.Millisecond})
+			n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 1500 * time.Millisecond})
 		}
 		k := c.Client("client", kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		defer k.Close()

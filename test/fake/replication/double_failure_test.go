@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -29,7 +29,7 @@ func TestLosingBothReplicasNeedsAnUncleanElection(t *testing.T) {
 		first.Kill()
 		first.LoseLog(orders, 0)
 		first.Start()
-		first.Disk().Inject(vfs.Rule{Ops: vfs.OpCreate | vfs.OpMkdir, Path: "orders-0*", Err: syscall.ENOSPC})
+		first.Disk().Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpMkdir, Path: "orders-0*", Err: syscall.ENOSPC})
 		time.Sleep(5 * time.Second)
 		s.await("node 2 is alone in the ISR", func(p kadm.PartitionDetail) bool { return slices.Equal(p.ISR, []int32{2}) })
 		second.Kill()

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
@@ -196,7 +196,7 @@ func TestAStartOnAFullDiskIsNotedLater(t *testing.T) {
 		n := s.Nodes[2]
 		n.Kill()
 		n.Start()
-		full := n.Disk().Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "registration*", Err: syscall.ENOSPC})
+		full := n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "registration*", Err: syscall.ENOSPC})
 		s.StartNodes()
 		if full.Fired() == 0 {
 			s.T.Fatal("nothing was refused for lack of space: the test shows nothing")
@@ -303,7 +303,7 @@ func TestInterruptedStopKeepsTheLogs(t *testing.T) {
 			n.Restore(then)
 		},
 		"its disk is full": func(s *shop, n *testcluster.Node) {
-			full := n.Disk().Inject(vfs.Rule{Ops: vfs.OpWrite | vfs.OpCreate | vfs.OpMkdir | vfs.OpPreallocate, Err: syscall.ENOSPC})
+			full := n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpWrite | vfstest.OpCreate | vfstest.OpMkdir | vfstest.OpPreallocate, Err: syscall.ENOSPC})
 			if err := n.Stop(); err == nil {
 				s.T.Error("nothing was written at the stop: the test shows nothing")
 			}
@@ -373,7 +373,7 @@ func TestTheLastCompleteLogIsGivenUp(t *testing.T) {
 		first, second := s.Nodes[0], s.Nodes[1]
 		second.Kill()
 		s.await("node 1 is alone in sync", func(p kadm.PartitionDetail) bool { return slices.Equal(p.ISR, []int32{1}) })
-		first.Disk().Inject(vfs.Rule{Ops: vfs.OpSync | vfs.OpWrite, Path: "orders-0/*.log", Err: syscall.EIO})
+		first.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpWrite, Path: "orders-0/*.log", Err: syscall.EIO})
 		once := s.Client("client", kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
 		defer once.Close()
 		if err := once.ProduceSync(s.Ctx, &kgo.Record{Topic: orders, Value: []byte("not written")}).FirstErr(); err == nil {
@@ -402,8 +402,8 @@ func TestFailedFlushThatNobodyHasHeardOf(t *testing.T) {
 		s.write(10)
 		time.Sleep(time.Second) // it is on the disks by then
 		bad := s.Nodes[0]
-		bad.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: wal.FileName, Err: syscall.EIO, Times: 1}) // the flush falls back to the segment
-		bad.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: "*.log", Err: syscall.EIO})
+		bad.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: wal.FileName, Err: syscall.EIO, Times: 1}) // the flush falls back to the segment
+		bad.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Err: syscall.EIO})
 		s.write(10)
 		s.Net.Isolate(bad.Name)
 		time.Sleep(200 * time.Millisecond) // the flush is due after 100 ms

@@ -19,7 +19,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/internal/wire"
@@ -90,9 +90,9 @@ func TestABrokenLinkIsNamed(t *testing.T) {
 
 // With its defaults, franz-go stays at a follower for 30 minutes unless the response sends it elsewhere.
 func TestAConsumerLeavesAFollowerThatStopsFollowing(t *testing.T) {
-	for name, rule := range map[string]vfs.Rule{
-		"full disk":  {Ops: vfs.OpWrite, Path: "t-0/*.log", Err: syscall.ENOSPC},
-		"failed log": {Ops: vfs.OpWrite | vfs.OpCreate, Path: "t-0/*.log", Err: syscall.EIO},
+	for name, rule := range map[string]vfstest.Rule{
+		"full disk":  {Ops: vfstest.OpWrite, Path: "t-0/*.log", Err: syscall.ENOSPC},
+		"failed log": {Ops: vfstest.OpWrite | vfstest.OpCreate, Path: "t-0/*.log", Err: syscall.EIO},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := testcluster.Options{

@@ -10,7 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/node"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
@@ -43,8 +43,8 @@ type plan struct {
 	corrupted map[partition][]int64           // the end offsets of the batches that corrupt has hit; nil disables it
 	damaged   map[*testcluster.Node]time.Time // when the disk of a node has failed; logs that it hit refuse writes until a restart
 
-	injected *vfs.Injection // the last disk fault
-	raftHits atomic.Int64   // the writes to a Raft store that a fault has hit
+	injected *vfstest.Injection // the last disk fault
+	raftHits atomic.Int64       // the writes to a Raft store that a fault has hit
 }
 
 // faultKind is a kind of event, with its maximum weight and whether it takes a node down.
@@ -280,7 +280,7 @@ func (p *plan) failRaft(a *testcluster.Node) event {
 	}}
 }
 
-func (p *plan) inject(a *testcluster.Node, rule vfs.Rule) *vfs.Injection {
+func (p *plan) inject(a *testcluster.Node, rule vfstest.Rule) *vfstest.Injection {
 	p.injected = a.Disk().Inject(rule)
 	return p.injected
 }
@@ -292,15 +292,15 @@ func (p *plan) delayLog(a *testcluster.Node) event {
 	d := time.Duration(p.rng.IntN(3000)) * time.Millisecond
 	files := p.recordFiles()
 	return event{fmt.Sprintf("delay a flush of %s on %s by %v", files, a.Name, d), func() {
-		p.inject(a, vfs.Rule{Ops: vfs.OpSync, Path: files, Delay: d, Times: 1})
+		p.inject(a, vfstest.Rule{Ops: vfstest.OpSync, Path: files, Delay: d, Times: 1})
 	}}
 }
 
 func (p *plan) failLog(a *testcluster.Node) event {
-	rule := vfs.Rule{Ops: vfs.OpSync, Path: p.recordFiles(), Err: syscall.EIO, Times: 1}
+	rule := vfstest.Rule{Ops: vfstest.OpSync, Path: p.recordFiles(), Err: syscall.EIO, Times: 1}
 	what := "flush"
 	if p.rng.IntN(2) == 0 {
-		rule.Ops, rule.Short, what = vfs.OpWrite, -1, "write"
+		rule.Ops, rule.Short, what = vfstest.OpWrite, -1, "write"
 	}
 	if p.rng.IntN(3) == 0 {
 		rule.Err = syscall.ENOSPC
@@ -310,8 +310,8 @@ func (p *plan) failLog(a *testcluster.Node) event {
 
 // failAnything makes one random change of the data directory fail.
 func (p *plan) failAnything(a *testcluster.Node) event {
-	rule := vfs.Rule{
-		Ops: vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpSyncDir | vfs.OpRename | vfs.OpRemove | vfs.OpTruncate | vfs.OpMkdir,
+	rule := vfstest.Rule{
+		Ops: vfstest.OpCreate | vfstest.OpWrite | vfstest.OpSync | vfstest.OpSyncDir | vfstest.OpRename | vfstest.OpRemove | vfstest.OpTruncate | vfstest.OpMkdir,
 		Nth: 1 + p.rng.IntN(50), Err: syscall.EIO, Short: -1, Seed: p.rng.Uint64(),
 	}
 	return p.damage(fmt.Sprintf("fail change %d of the disk of %s", rule.Nth, a.Name), a, rule)
@@ -321,7 +321,7 @@ func (p *plan) failAnything(a *testcluster.Node) event {
 func (p *plan) slowDisk(a *testcluster.Node) event {
 	d := time.Duration(10+p.rng.IntN(300)) * time.Millisecond
 	return event{fmt.Sprintf("every flush on %s takes %v", a.Name, d), func() {
-		p.inject(a, vfs.Rule{Ops: vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncVolume, Delay: d, Times: 20 + p.rng.IntN(200)})
+		p.inject(a, vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpSyncDir | vfstest.OpSyncVolume, Delay: d, Times: 20 + p.rng.IntN(200)})
 	}}
 }
 
@@ -329,7 +329,7 @@ func (p *plan) slowDisk(a *testcluster.Node) event {
 func (p *plan) stallDisk(a *testcluster.Node) event {
 	d := time.Duration(500+p.rng.IntN(4000)) * time.Millisecond
 	return event{fmt.Sprintf("the disk of %s hangs for %v", a.Name, d), func() {
-		stall := p.inject(a, vfs.Rule{Ops: vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncVolume, Stall: true})
+		stall := p.inject(a, vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpSyncDir | vfstest.OpSyncVolume, Stall: true})
 		time.AfterFunc(d, stall.Heal)
 	}}
 }
@@ -338,7 +338,7 @@ func (p *plan) stallDisk(a *testcluster.Node) event {
 func (p *plan) fullDisk(a *testcluster.Node) event {
 	d := time.Duration(500+p.rng.IntN(4000)) * time.Millisecond
 	return event{fmt.Sprintf("the disk of %s is full for %v", a.Name, d), func() {
-		full := p.inject(a, vfs.Rule{Ops: vfs.OpWrite | vfs.OpCreate | vfs.OpMkdir | vfs.OpPreallocate, Err: syscall.ENOSPC})
+		full := p.inject(a, vfstest.Rule{Ops: vfstest.OpWrite | vfstest.OpCreate | vfstest.OpMkdir | vfstest.OpPreallocate, Err: syscall.ENOSPC})
 		time.AfterFunc(d, full.Heal)
 	}}
 }
@@ -347,7 +347,7 @@ func (p *plan) fullDisk(a *testcluster.Node) event {
 type olderDisk struct {
 	node    *testcluster.Node
 	process *node.Node
-	disk    *vfs.Mem
+	disk    *vfstest.Mem
 	soon    bool // or before that
 	lost    bool // the node has lost something, and may not have returned since
 }
@@ -433,7 +433,7 @@ func (p *plan) move(*testcluster.Node) event {
 }
 
 // damage has the disk of a node fail. Not while another one returns without what it had: the controller may not know that yet, and would elect it.
-func (p *plan) damage(name string, a *testcluster.Node, rule vfs.Rule) event {
+func (p *plan) damage(name string, a *testcluster.Node, rule vfstest.Rule) event {
 	if p.older != nil && p.older.lost && p.older.node != a {
 		if !p.older.node.Ready() {
 			return event{"nothing", func() {}}

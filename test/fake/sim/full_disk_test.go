@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -89,7 +90,7 @@ func TestStartWithoutSpace(t *testing.T) {
 					t.Fatal(err)
 				}
 				n := c.Nodes[0]
-				full := vfs.Rule{Ops: vfs.OpWrite, Path: "*.tmp", Err: syscall.ENOSPC}
+				full := vfstest.Rule{Ops: vfstest.OpWrite, Path: "*.tmp", Err: syscall.ENOSPC}
 				if killed {
 					n.Kill()
 				} else {

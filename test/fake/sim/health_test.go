@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
@@ -50,7 +51,7 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		q.must(n.Stop()) // empties the tail cache
 		n.Start()
 		q.awaitHealthy()
-		n.Disk().Inject(vfs.Rule{Ops: vfs.OpRead, Path: jobs + "-0/*.log", Err: syscall.EIO})
+		n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: jobs + "-0/*.log", Err: syscall.EIO})
 		q.k.AddConsumeTopics(jobs)
 		return n
 	},
@@ -58,7 +59,7 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		n := q.c.Node(1)
 		q.grow()
 		q.awaitHealthy()
-		n.Disk().Inject(vfs.Rule{Ops: vfs.OpRead, Path: jobs + "-0/*.log", Err: syscall.EIO})
+		n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: jobs + "-0/*.log", Err: syscall.EIO})
 		var move kadm.AlterPartitionAssignmentsReq
 		move.Assign(jobs, 0, []int32{2})
 		_, err := kadm.NewClient(q.k).AlterPartitionAssignments(q.ctx, move)
@@ -80,7 +81,7 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		defer k.Close()
 		q.must(k.BeginTransaction())
 		q.must(k.ProduceSync(q.ctx, &kgo.Record{Topic: jobs}).FirstErr())
-		q.c.Node(1).Disk().Inject(vfs.Rule{Ops: vfs.OpWrite, Path: "__transaction_state-0/*.log", Err: syscall.EIO})
+		q.c.Node(1).Disk().Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "__transaction_state-0/*.log", Err: syscall.EIO})
 		time.Sleep(5*time.Minute + 10*time.Second)
 		return q.c.Node(1)
 	},

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -20,13 +21,13 @@ const diskStall = 10 * time.Second
 
 // The operations that hang. With a dead device, writes go to the page cache and only flushes hang; with a frozen file system, all changes hang.
 const (
-	dead   = vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncVolume
-	frozen = dead | vfs.OpWrite | vfs.OpCreate | vfs.OpMkdir | vfs.OpRemove | vfs.OpRename | vfs.OpTruncate | vfs.OpPreallocate
+	dead   = vfstest.OpSync | vfstest.OpSyncDir | vfstest.OpSyncVolume
+	frozen = dead | vfstest.OpWrite | vfstest.OpCreate | vfstest.OpMkdir | vfstest.OpRemove | vfstest.OpRename | vfstest.OpTruncate | vfstest.OpPreallocate
 )
 
 // hang makes the disk of a node hang, also for the metadata log. heal ends that.
-func hang(n *testcluster.Node, ops vfs.Op) (heal func()) {
-	stall := n.Disk().Inject(vfs.Rule{Ops: ops, Stall: true})
+func hang(n *testcluster.Node, ops vfstest.Op) (heal func()) {
+	stall := n.Disk().Inject(vfstest.Rule{Ops: ops, Stall: true})
 	hold := make(chan struct{})
 	var write func() error
 	write = func() error {
@@ -66,7 +67,7 @@ func TestHungDisk(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		nodes int
-		ops   vfs.Op
+		ops   vfstest.Op
 		ask   func(*testing.T, world) // sends a request that needs the disk
 	}{
 		"a dead device":        {1, dead, write},

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
@@ -69,8 +69,8 @@ func TestFailedLogUntilRestart(t *testing.T) {
 			}
 		}
 		n := c.Nodes[0]
-		n.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: wal.FileName, Err: syscall.EIO, Times: 1}) // the flush falls back to the segment
-		n.Disk().Inject(vfs.Rule{Ops: vfs.OpSync, Path: path.Join("logs-0", "*.log"), Err: syscall.EIO, Times: 1})
+		n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: wal.FileName, Err: syscall.EIO, Times: 1}) // the flush falls back to the segment
+		n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: path.Join("logs-0", "*.log"), Err: syscall.EIO, Times: 1})
 		for i := range 3 {
 			if err := produce(k, "logs", 0, "refused"); !errors.Is(err, kerr.KafkaStorageError) {
 				t.Errorf("produce %d to the failed log: %v, want KAFKA_STORAGE_ERROR", i, err)

@@ -1,10 +1,12 @@
-package vfs
+package vfstest
 
 import (
 	"io"
 	"io/fs"
 	"syscall"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 const (
@@ -238,7 +240,7 @@ type memHandle struct {
 	closed bool // under m.mu
 }
 
-var _ File = (*memHandle)(nil)
+var _ vfs.File = (*memHandle)(nil)
 
 // usable returns an error if op is not possible.
 func (h *memHandle) usable(op string, write bool) error {
@@ -382,7 +384,7 @@ func (h *memHandle) Sync() error {
 func (h *memHandle) Datasync() error { return h.Sync() }
 
 // SyscallConn implements File: there is no descriptor.
-func (h *memHandle) SyscallConn() (syscall.RawConn, error) { return nil, ErrNotSupported }
+func (h *memHandle) SyscallConn() (syscall.RawConn, error) { return nil, vfs.ErrNotSupported }
 
 // Close implements File.
 func (h *memHandle) Close() error {

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"io"
@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // Op is a set of operation kinds.
@@ -82,7 +84,7 @@ type Rule struct {
 //
 // Its files have no descriptor (SyscallConn is not supported), so that no write bypasses it.
 type Faults struct {
-	fs FS
+	fs vfs.FS
 
 	mu     sync.Mutex
 	rules  []*Injection
@@ -97,10 +99,10 @@ type Faults struct {
 	volumeFailure  error
 }
 
-var _ FS = (*Faults)(nil)
+var _ vfs.FS = (*Faults)(nil)
 
 // NewFaults wraps fs. Without rules it is transparent.
-func NewFaults(fs FS) *Faults {
+func NewFaults(fs vfs.FS) *Faults {
 	return &Faults{fs: fs, counts: make(map[Op]int64), written: make(map[string]bool), owed: make(map[string]error)}
 }
 
@@ -281,19 +283,19 @@ func (i *Injection) wait() {
 }
 
 // Create implements FS.
-func (f *Faults) Create(name string) (File, error) {
+func (f *Faults) Create(name string) (vfs.File, error) {
 	return f.open(OpCreate, "create", name, f.fs.Create)
 }
 
 // OpenReadWrite implements FS.
-func (f *Faults) OpenReadWrite(name string) (File, error) {
+func (f *Faults) OpenReadWrite(name string) (vfs.File, error) {
 	return f.open(OpOpen, "open", name, f.fs.OpenReadWrite)
 }
 
 // Open implements FS.
-func (f *Faults) Open(name string) (File, error) { return f.open(OpOpen, "open", name, f.fs.Open) }
+func (f *Faults) Open(name string) (vfs.File, error) { return f.open(OpOpen, "open", name, f.fs.Open) }
 
-func (f *Faults) open(op Op, verb, name string, open func(string) (File, error)) (File, error) {
+func (f *Faults) open(op Op, verb, name string, open func(string) (vfs.File, error)) (vfs.File, error) {
 	if v := f.call(op, 0, name); v.err != nil {
 		return nil, pathError(verb, name, v.err)
 	}
@@ -352,7 +354,7 @@ func (f *Faults) Rename(oldname, newname string) error {
 }
 
 // ReadDir implements FS.
-func (f *Faults) ReadDir(name string) ([]FileInfo, error) {
+func (f *Faults) ReadDir(name string) ([]vfs.FileInfo, error) {
 	if v := f.call(OpReadDir, 0, name); v.err != nil {
 		return nil, pathError("readdir", name, v.err)
 	}
@@ -360,9 +362,9 @@ func (f *Faults) ReadDir(name string) ([]FileInfo, error) {
 }
 
 // Stat implements FS.
-func (f *Faults) Stat(name string) (FileInfo, error) {
+func (f *Faults) Stat(name string) (vfs.FileInfo, error) {
 	if v := f.call(OpStat, 0, name); v.err != nil {
-		return FileInfo{}, pathError("stat", name, v.err)
+		return vfs.FileInfo{}, pathError("stat", name, v.err)
 	}
 	return f.fs.Stat(name)
 }
@@ -395,4 +397,9 @@ func (f *Faults) Usage(name string) (total, free uint64, err error) {
 		return said[0], said[1], nil
 	}
 	return f.fs.Usage(name)
+}
+
+// Link implements FS.
+func (f *Faults) Link(oldname, newname string) error {
+	return f.do(OpLink, "link", newname, func(string) error { return f.fs.Link(oldname, newname) })
 }

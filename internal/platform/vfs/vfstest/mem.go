@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // ErrCrashed is returned by every call on a Mem, and on its files, after Crash or Kill.
@@ -38,7 +40,7 @@ type Mem struct {
 	dead     error // set by Crash and Kill
 }
 
-var _ FS = (*Mem)(nil)
+var _ vfs.FS = (*Mem)(nil)
 
 // NewMem returns an empty file system. It has a root directory, which "." means too.
 func NewMem() *Mem {
@@ -217,7 +219,7 @@ func (m *Mem) fileOrNew(name string) (*memFile, error) {
 }
 
 // Create implements FS.
-func (m *Mem) Create(name string) (File, error) {
+func (m *Mem) Create(name string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f, err := m.fileOrNew(name)
@@ -229,12 +231,12 @@ func (m *Mem) Create(name string) (File, error) {
 }
 
 // OpenReadWrite implements FS.
-func (m *Mem) OpenReadWrite(name string) (File, error) { return m.open(name, true) }
+func (m *Mem) OpenReadWrite(name string) (vfs.File, error) { return m.open(name, true) }
 
 // Open implements FS.
-func (m *Mem) Open(name string) (File, error) { return m.open(name, false) }
+func (m *Mem) Open(name string) (vfs.File, error) { return m.open(name, false) }
 
-func (m *Mem) open(name string, write bool) (File, error) {
+func (m *Mem) open(name string, write bool) (vfs.File, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	f, err := m.file(split(name))
@@ -414,14 +416,14 @@ func (m *Mem) rename(from, to []string) error {
 }
 
 // ReadDir implements FS.
-func (m *Mem) ReadDir(name string) ([]FileInfo, error) {
+func (m *Mem) ReadDir(name string) ([]vfs.FileInfo, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	d, err := m.dir(split(name))
 	if err != nil {
 		return nil, pathError("readdir", name, err)
 	}
-	infos := make([]FileInfo, 0, len(d.entries))
+	infos := make([]vfs.FileInfo, 0, len(d.entries))
 	for _, e := range slices.Sorted(maps.Keys(d.entries)) {
 		infos = append(infos, nodeInfo(e, d.entries[e]))
 	}
@@ -429,18 +431,18 @@ func (m *Mem) ReadDir(name string) ([]FileInfo, error) {
 }
 
 // Stat implements FS.
-func (m *Mem) Stat(name string) (FileInfo, error) {
+func (m *Mem) Stat(name string) (vfs.FileInfo, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	n, err := m.node(split(name))
 	if err != nil {
-		return FileInfo{}, pathError("stat", name, err)
+		return vfs.FileInfo{}, pathError("stat", name, err)
 	}
 	return nodeInfo(filepath.Base(name), n), nil
 }
 
-func nodeInfo(name string, n memNode) FileInfo {
-	info := FileInfo{Name: name, ModTime: n.modTime()}
+func nodeInfo(name string, n memNode) vfs.FileInfo {
+	info := vfs.FileInfo{Name: name, ModTime: n.modTime()}
 	if f, ok := n.(*memFile); ok {
 		info.Size, info.Shared = f.size, f.links > 1
 	} else {
@@ -464,7 +466,7 @@ func (m *Mem) SyncDir(name string) error {
 }
 
 // Volume implements FS.
-func (m *Mem) Volume(name string) (Volume, error) {
+func (m *Mem) Volume(name string) (vfs.Volume, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if _, err := m.dir(split(name)); err != nil {
@@ -480,7 +482,7 @@ type memVolume struct{ m *Mem }
 func (memVolume) Close() error { return nil }
 
 // Holds implements Volume.
-func (v memVolume) Holds(f File) bool {
+func (v memVolume) Holds(f vfs.File) bool {
 	h, ok := f.(*memHandle)
 	return ok && h.m == v.m
 }
@@ -517,7 +519,7 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 	defer m.mu.Unlock()
 	f, err := m.fileOrNew(name)
 	if err == nil && m.locks[f] {
-		err = ErrLocked
+		err = vfs.ErrLocked
 	}
 	if err != nil {
 		return nil, pathError("lock", name, err)
@@ -565,4 +567,24 @@ func (m *Mem) Usage(name string) (total, free uint64, err error) {
 		return 0, 0, pathError("usage", name, err)
 	}
 	return m.capacity, m.capacity - min(m.used, m.capacity), nil
+}
+
+// Link implements FS.
+func (m *Mem) Link(oldname, newname string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f, err := m.file(split(oldname))
+	if err != nil {
+		return pathError("link", oldname, err)
+	}
+	d, base, err := m.parent(split(newname))
+	if err == nil && d.entries[base] != nil {
+		err = fs.ErrExist
+	}
+	if err != nil {
+		return pathError("link", newname, err)
+	}
+	f.links++
+	m.change(memEffect{d, base, f})
+	return nil
 }

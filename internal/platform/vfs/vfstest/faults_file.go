@@ -1,8 +1,10 @@
-package vfs
+package vfstest
 
 import (
 	"io"
 	"syscall"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // syncFailer is a file that can lose the writes of a failed sync.
@@ -12,7 +14,7 @@ type syncFailer interface {
 
 // faultyFile is an open file of Faults.
 type faultyFile struct {
-	File
+	vfs.File
 	f *Faults
 }
 
@@ -111,7 +113,7 @@ func (file *faultyFile) failSync() {
 }
 
 // dropCache implements cacheDropper.
-func (file *faultyFile) dropCache(off, size int64) error { return DropCache(file.File, off, size) }
+func (file *faultyFile) dropCache(off, size int64) error { return vfs.DropCache(file.File, off, size) }
 
 // Size implements File.
 func (file *faultyFile) Size() (int64, error) {
@@ -142,4 +144,4 @@ func (file *faultyFile) Close() error {
 }
 
 // SyscallConn implements File.
-func (file *faultyFile) SyscallConn() (syscall.RawConn, error) { return nil, ErrNotSupported }
+func (file *faultyFile) SyscallConn() (syscall.RawConn, error) { return nil, vfs.ErrNotSupported }

@@ -1,9 +1,6 @@
-package vfs
+package vfstest
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 // TestUnsyncedOperationsAreBounded writes to files that are never synced.
 func TestUnsyncedOperationsAreBounded(t *testing.T) {
@@ -27,15 +24,4 @@ func TestUnsyncedOperationsAreBounded(t *testing.T) {
 			t.Errorf("%s: %d operations of %d bytes are remembered of a file of %d pages", name, len(f.ops), bytes, pages)
 		}
 	}
-}
-
-// BenchmarkWatchedCall measures the cost of watching a call.
-func BenchmarkWatchedCall(b *testing.B) {
-	w := NewWatch(NewMem(), "", time.Minute)
-	b.RunParallel(func(pb *testing.PB) {
-		name := "log"
-		for pb.Next() {
-			w.begin(callWrite, &name).end()
-		}
-	})
 }

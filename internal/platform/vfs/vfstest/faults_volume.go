@@ -1,20 +1,22 @@
-package vfs
+package vfstest
 
 import (
 	"maps"
 	"slices"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // faultyVolume is a volume of Faults.
 type faultyVolume struct {
-	Volume
+	vfs.Volume
 	f    *Faults
 	name string
 	seen int // of the failures of the volume, those that this descriptor has reported; guarded by f.mu
 }
 
 // Volume implements FS.
-func (f *Faults) Volume(name string) (Volume, error) {
+func (f *Faults) Volume(name string) (vfs.Volume, error) {
 	v, err := f.fs.Volume(name)
 	if err != nil {
 		return nil, err
@@ -25,7 +27,7 @@ func (f *Faults) Volume(name string) (Volume, error) {
 }
 
 // Holds implements Volume.
-func (v *faultyVolume) Holds(file File) bool {
+func (v *faultyVolume) Holds(file vfs.File) bool {
 	f, ok := file.(*faultyFile)
 	return ok && v.Volume.Holds(f.File)
 }
