@@ -67,10 +67,10 @@ func (b *Broker) createACLs(c *call, req *kmsg.CreateACLsRequest) kmsg.Response 
 			Operation: int32(r.Operation), Permission: int32(r.PermissionType),
 		})
 	}
-	answer, err := b.alterACLs(c, &clusterv1.Command{Kind: &clusterv1.Command_CreateAcls{CreateAcls: cmd}}, len(cmd.Acls))
-	results := answer.GetCreateAcls().GetResults()
+	response, err := b.alterACLs(c, &clusterv1.Command{Kind: &clusterv1.Command_CreateAcls{CreateAcls: cmd}}, len(cmd.Acls))
+	results := response.GetCreateAcls().GetResults()
 	if err == nil && len(results) != len(cmd.Acls) {
-		err = errOtherAnswer
+		err = errOtherResponse
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
 	for i := range cmd.Acls {
@@ -93,10 +93,10 @@ func (b *Broker) deleteACLs(c *call, req *kmsg.DeleteACLsRequest) kmsg.Response 
 			Host: optional(r.Host), Operation: int32(r.Operation), Permission: int32(r.PermissionType),
 		})
 	}
-	answer, err := b.alterACLs(c, &clusterv1.Command{Kind: &clusterv1.Command_DeleteAcls{DeleteAcls: cmd}}, len(cmd.Filters))
-	results := answer.GetDeleteAcls().GetResults()
+	response, err := b.alterACLs(c, &clusterv1.Command{Kind: &clusterv1.Command_DeleteAcls{DeleteAcls: cmd}}, len(cmd.Filters))
+	results := response.GetDeleteAcls().GetResults()
 	if err == nil && len(results) != len(cmd.Filters) {
-		err = errOtherAnswer
+		err = errOtherResponse
 	}
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	for i := range cmd.Filters {

@@ -27,9 +27,9 @@ func (b *Broker) addPartitionsToTxn(c *call, req *kmsg.AddPartitionsToTxnRequest
 	}
 	var partitions []txn.Partition
 	var codes []int16
-	refused := c.admitTransactional(acl.Write, req.TransactionalID)
+	rejected := c.admitTransactional(acl.Write, req.TransactionalID)
 	for _, t := range req.Topics {
-		err := refused
+		err := rejected
 		if err == nil {
 			err = c.session.authorize(acl.Write, acl.Topic, t.Topic)
 		}

@@ -20,10 +20,10 @@ import (
 func (b *Broker) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasRequest) kmsg.Response {
 	entries := make([]quotaAlteration, len(req.Entries))
 	times := map[metadata.QuotaEntity]int{}
-	refused := c.session.authorizeCluster(acl.AlterConfigs)
+	rejected := c.session.authorizeCluster(acl.AlterConfigs)
 	for i := range req.Entries {
-		if refused != nil {
-			entries[i].err = metadata.Errorf(code(refused), "%s", refused)
+		if rejected != nil {
+			entries[i].err = metadata.Errorf(code(rejected), "%s", rejected)
 			continue
 		}
 		entries[i].read(c.ctx, &req.Entries[i])
@@ -63,10 +63,10 @@ func (b *Broker) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasRequest) 
 
 // submitQuotas sends the alterations to the controller, and sets the error of each one that fails.
 func (b *Broker) submitQuotas(c *call, cmd *clusterv1.AlterClientQuotas, asked []*quotaAlteration) {
-	answer, err := c.submit(c.ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterClientQuotas{AlterClientQuotas: cmd}})
-	results := answer.GetAlterClientQuotas().GetResults()
+	response, err := c.submit(c.ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterClientQuotas{AlterClientQuotas: cmd}})
+	results := response.GetAlterClientQuotas().GetResults()
 	if err == nil && len(results) != len(asked) {
-		err = errOtherAnswer
+		err = errOtherResponse
 	}
 	for i, e := range asked {
 		switch {

@@ -30,7 +30,7 @@ func (b *Broker) alterConfigs(c *call, req *kmsg.AlterConfigsRequest) kmsg.Respo
 			a.change(e.Name, 0, e.Value)
 		}
 		if a.kind == config.KindBrokerLogger {
-			a.refuse(codeInvalidRequest, "AlterConfigs cannot change logger levels; use IncrementalAlterConfigs")
+			a.reject(codeInvalidRequest, "AlterConfigs cannot change logger levels; use IncrementalAlterConfigs")
 		}
 		alterations = append(alterations, a)
 	}
@@ -57,18 +57,18 @@ func (a *alteration) change(name string, op int8, value *string) {
 	change := &clusterv1.AlterConfigs_Change{Name: name, Op: clusterv1.ConfigOp(op) + 1}
 	switch {
 	case !utf8.ValidString(name) || value != nil && !utf8.ValidString(*value):
-		a.refuse(metadata.CodeInvalidConfig, "a configuration name or value is not valid UTF-8")
+		a.reject(metadata.CodeInvalidConfig, "a configuration name or value is not valid UTF-8")
 	case change.Op == clusterv1.ConfigOp_CONFIG_OP_DELETE: // its value does not matter
 	case value == nil:
-		a.refuse(codeInvalidRequest, name+" has a null value; null is allowed only for DELETE, which resets a property to its default")
+		a.reject(codeInvalidRequest, name+" has a null value; null is allowed only for DELETE, which resets a property to its default")
 	default:
 		change.Value = *value
 	}
 	a.resource.Changes = append(a.resource.Changes, change)
 }
 
-// refuse rejects the alteration, unless it already has an error.
-func (a *alteration) refuse(code int16, why string) {
+// reject rejects the alteration, unless it already has an error.
+func (a *alteration) reject(code int16, why string) {
 	if a.err == nil {
 		a.err = metadata.Errorf(code, "%s", why)
 	}
@@ -114,7 +114,7 @@ func (b *Broker) alter(c *call, alterations []alteration, validateOnly bool) {
 		case a.forbidden(c.session):
 		case a.err != nil:
 		case !utf8.ValidString(a.resource.Name):
-			a.refuse(codeInvalidRequest, "the resource name is not valid UTF-8")
+			a.reject(codeInvalidRequest, "the resource name is not valid UTF-8")
 		case a.kind == config.KindBrokerLogger:
 			a.err = b.alterLoggers(c, a.resource, validateOnly)
 		case a.kind == config.KindBroker:
@@ -130,17 +130,17 @@ func (b *Broker) alter(c *call, alterations []alteration, validateOnly bool) {
 	if len(asked) == 0 {
 		return
 	}
-	answer, err := c.submit(c.ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterConfigs{AlterConfigs: cmd}})
-	results := answer.GetAlterConfigs().GetResources()
+	response, err := c.submit(c.ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterConfigs{AlterConfigs: cmd}})
+	results := response.GetAlterConfigs().GetResources()
 	if err == nil && len(results) != len(asked) {
-		err = errOtherAnswer
+		err = errOtherResponse
 	}
 	for i, a := range asked {
 		switch {
 		case err != nil:
-			a.refuse(submitCode(err), err.Error())
+			a.reject(submitCode(err), err.Error())
 		case results[i].GetCode() != 0:
-			a.refuse(int16(results[i].GetCode()), results[i].GetMessage())
+			a.reject(int16(results[i].GetCode()), results[i].GetMessage())
 		}
 	}
 }

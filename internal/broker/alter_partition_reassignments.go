@@ -53,8 +53,8 @@ func (b *Broker) alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAs
 				Index: p.Partition, Replicas: p.Replicas, Cancel: p.Replicas == nil,
 			})
 		}
-		answer, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: cmd}})
-		for _, t := range answer.GetAlterPartitionReassignments().GetTopics() {
+		response, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{AlterPartitionReassignments: cmd}})
+		for _, t := range response.GetAlterPartitionReassignments().GetTopics() {
 			for _, p := range t.GetPartitions() {
 				if rp := result(part[0]); p.GetCode() != int32(codeNone) {
 					rp.ErrorCode, rp.ErrorMessage = int16(p.GetCode()), &p.Message

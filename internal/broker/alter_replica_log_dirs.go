@@ -15,7 +15,7 @@ import (
 //   - 2: flexible.
 func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-	refused := c.session.authorizeCluster(acl.Alter)
+	rejected := c.session.authorizeCluster(acl.Alter)
 	_, _, failed := b.opts.Replicas.Directory().Usage()
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
@@ -26,8 +26,8 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 				p, missing := b.opts.Replicas.ByName([]byte(t.Topic), index)
 				rp.Partition = index
 				switch {
-				case refused != nil:
-					rp.ErrorCode = code(refused)
+				case rejected != nil:
+					rp.ErrorCode = code(rejected)
 				case filepath.Clean(d.Dir) != b.logDir():
 					rp.ErrorCode = codeLogDirNotFound
 				case missing != nil || p.LocalLog() == nil && !p.Offline():

@@ -38,14 +38,14 @@ func (b *Broker) alterUserScramCredentials(c *call, req *kmsg.AlterUserSCRAMCred
 	if len(users) == 0 {
 		return resp
 	}
-	var answer *clusterv1.Answer
+	var response *clusterv1.Answer
 	err := c.session.authorizeCluster(acl.Alter)
 	if err == nil {
-		answer, err = c.submit(c.ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterScramCredentials{AlterScramCredentials: cmd}})
+		response, err = c.submit(c.ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterScramCredentials{AlterScramCredentials: cmd}})
 	}
-	results := answer.GetAlterScramCredentials().GetResults()
+	results := response.GetAlterScramCredentials().GetResults()
 	if err == nil && len(results) != len(users) {
-		err = errOtherAnswer
+		err = errOtherResponse
 	}
 	for i, user := range users {
 		r := kmsg.NewAlterUserSCRAMCredentialsResponseResult()

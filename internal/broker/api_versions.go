@@ -76,8 +76,8 @@ func (r *row) versions() kmsg.ApiVersionsResponseApiKey {
 	return k
 }
 
-// refuseApiVersions responds to an ApiVersions request of an unsupported version.
-func (s *session) refuseApiVersions(h wire.Header) {
+// rejectApiVersions responds to an ApiVersions request of an unsupported version.
+func (s *session) rejectApiVersions(h wire.Header) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
 	resp.ApiKeys = append(resp.ApiKeys, s.broker.rows[apiVersionsKey].versions())

@@ -15,15 +15,15 @@ func (s *session) who() audit.Who {
 	return audit.Who{User: s.user, Address: s.host, Listener: s.client.Endpoint().Name}
 }
 
-// refused records that the client was denied an operation on a resource, and by which rule. Every authorization
+// rejected records that the client was denied an operation on a resource, and by which rule. Every authorization
 // failure on a Kafka connection goes through here.
-func (s *session) refused(op acl.Operation, on acl.ResourceType, name, rule string) {
-	s.broker.Refused(s.who(), op, on, name, rule)
+func (s *session) rejected(op acl.Operation, on acl.ResourceType, name, rule string) {
+	s.broker.Rejected(s.who(), op, on, name, rule)
 }
 
-// Refused records a denied operation, from any port, in the audit log and in the metrics.
-func (b *Broker) Refused(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
-	b.metrics.refused.WithLabelValues(op.String(), on.String()).Inc()
+// Rejected records a denied operation, from any port, in the audit log and in the metrics.
+func (b *Broker) Rejected(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
+	b.metrics.rejected.WithLabelValues(op.String(), on.String()).Inc()
 	b.opts.Audit.Refused(who, op.String(), resource(on, name), rule)
 }
 
@@ -34,21 +34,21 @@ func resource(on acl.ResourceType, name string) string {
 // audit logs the changes that a command made or, if answer is nil, may have made. a is the authorizer that
 // allowed the command. repeats marks a command that clients retry automatically, whose possible changes are
 // only counted.
-func (s *session) audit(a *acl.Authorizer, cmd *clusterv1.Command, answer *clusterv1.Answer, repeats bool) {
+func (s *session) audit(a *acl.Authorizer, cmd *clusterv1.Command, response *clusterv1.Answer, repeats bool) {
 	switch {
-	case answer != nil:
-		s.changed(a, changes(cmd, answer)...)
+	case response != nil:
+		s.changed(a, changes(cmd, response)...)
 	case repeats:
 		for _, c := range possibleChanges(cmd) {
 			s.broker.opts.Audit.UnansweredAgain(s.who(), c.action, c.name, s.rule(a, c))
 		}
 	default:
-		s.unanswered(a, possibleChanges(cmd)...)
+		s.outstanding(a, possibleChanges(cmd)...)
 	}
 }
 
-// unanswered writes changes with an unknown outcome to the audit log.
-func (s *session) unanswered(a *acl.Authorizer, list ...change) {
+// outstanding writes changes with an unknown outcome to the audit log.
+func (s *session) outstanding(a *acl.Authorizer, list ...change) {
 	for _, c := range list {
 		s.broker.opts.Audit.Unanswered(s.who(), c.action, c.name, s.rule(a, c), c.more...)
 	}

@@ -237,10 +237,10 @@ func (s *session) recordAuthFailure(why error) {
 		return
 	}
 	s.auth.failureLogged = true
-	var refused *sasl.Refused
+	var rejected *sasl.Refused
 	user := ""
-	if errors.As(why, &refused) {
-		user = refused.User
+	if errors.As(why, &rejected) {
+		user = rejected.User
 	}
 	s.broker.metrics.authentications.WithLabelValues(s.client.Endpoint().Name, s.auth.state.Mechanism(), "refused").Inc()
 	who := s.who()

@@ -45,7 +45,7 @@ func (s *session) allowed(op acl.Operation, on acl.ResourceType, name string) bo
 // denied records a denial, and returns the error for the response.
 func (s *session) denied(a *acl.Authorizer, op acl.Operation, on acl.ResourceType, name string) error {
 	_, rule := a.Explain(s.subject, op, on, name)
-	s.refused(op, on, name, rule)
+	s.rejected(op, on, name, rule)
 	code := codeClusterAuthorizationFailed
 	switch on {
 	case acl.Topic:

@@ -71,7 +71,7 @@ type Controller interface {
 	// Unregister removes a dead node without replicas from the cluster. A rejection is reported in answer, not
 	// in err. tried reports that an earlier attempt got no response, so that attempt may have succeeded and
 	// caused the rejection.
-	Unregister(ctx context.Context, node int32) (answer *clusterv1.Answer, tried bool, err error)
+	Unregister(ctx context.Context, node int32) (response *clusterv1.Answer, tried bool, err error)
 	// Quorum describes the voters of __raft_metadata. It may call other nodes.
 	Quorum(ctx context.Context) (Quorum, error)
 }
@@ -194,7 +194,7 @@ type Broker struct {
 	openBatches      *memory.Account // batches that are being decompressed and checked
 	openLargeBatches *memory.Account // those of them that are larger than openFreely
 	overdraft        *memory.Account // large requests that are served although the memory account is exhausted
-	largeAnswers     *memory.Account // responses about many topics that are being built
+	largeResponses   *memory.Account // responses about many topics that are being built
 	hashing          *turns.Turns    // passwords and signatures that are being checked
 
 	topicCreations *semaphore.Weighted // goroutines that create the internal topics of streams groups
@@ -229,7 +229,7 @@ func New(o Options) (*Broker, error) {
 	b.openBatches, b.openLargeBatches = memory.New(int64(runtime.GOMAXPROCS(0))), memory.New(1)
 	b.overdraft = memory.New(1)
 	b.topicCreations = semaphore.NewWeighted(maxTopicCreations)
-	b.largeAnswers = memory.New(int64(max(1, runtime.GOMAXPROCS(0)/2)))
+	b.largeResponses = memory.New(int64(max(1, runtime.GOMAXPROCS(0)/2)))
 	b.hashing = turns.New(runtime.GOMAXPROCS(0) / 2)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.users.Store(sasl.UsersOf(metadata.Empty(), nil))

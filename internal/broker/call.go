@@ -69,14 +69,14 @@ func (c *call) submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.A
 	cmd.Client = &clusterv1.Client{User: c.session.user, ClientId: text(c.clientID)}
 	allowedBy := c.session.broker.authorizer() // captured first, because the command may change the ACLs
 	began := time.Now()
-	answer, err := c.session.broker.ctl.Submit(ctx, cmd)
+	response, err := c.session.broker.ctl.Submit(ctx, cmd)
 	c.awaited(began)
-	c.session.audit(allowedBy, cmd, answer, c.repeats)
+	c.session.audit(allowedBy, cmd, response, c.repeats)
 	if err != nil {
 		return nil, err
 	}
-	c.throttle = max(c.throttle, time.Duration(answer.GetThrottleMs())*time.Millisecond)
-	return answer, metadata.AnswerError(answer)
+	c.throttle = max(c.throttle, time.Duration(response.GetThrottleMs())*time.Millisecond)
+	return response, metadata.AnswerError(response)
 }
 
 // awaited records the time since began as waiting time, mostly for other nodes, so that it is not charged as

@@ -25,7 +25,7 @@ type change struct {
 }
 
 // changes lists what a command has changed.
-func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
+func changes(cmd *clusterv1.Command, response *clusterv1.Answer) (list []change) {
 	add := func(code int32, op acl.Operation, on acl.ResourceType, name, action string, more ...string) {
 		if code == int32(codeNone) {
 			list = append(list, change{action: action, name: name, more: more, op: op, on: on})
@@ -33,17 +33,17 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 	}
 	switch k := cmd.GetKind().(type) {
 	case *clusterv1.Command_CreateTopics:
-		for _, t := range answer.GetCreateTopics().GetTopics() {
+		for _, t := range response.GetCreateTopics().GetTopics() {
 			if !k.CreateTopics.GetValidateOnly() {
 				add(t.GetCode(), acl.Create, acl.Topic, t.GetName(), "create topic", "partitions", fmt.Sprint(t.GetNumPartitions()))
 			}
 		}
 	case *clusterv1.Command_RestoreTopic:
 		r := k.RestoreTopic
-		add(answer.GetCode(), acl.Alter, acl.Cluster, r.GetName(), "restore topic",
+		add(response.GetCode(), acl.Alter, acl.Cluster, r.GetName(), "restore topic",
 			"source", r.GetSourceName(), "cluster", r.GetPoint().GetCluster(), "point", fmt.Sprint(r.GetPoint().GetId()))
 	case *clusterv1.Command_DeleteTopics:
-		for _, t := range answer.GetDeleteTopics().GetTopics() {
+		for _, t := range response.GetDeleteTopics().GetTopics() {
 			add(t.GetCode(), acl.Delete, acl.Topic, t.GetName(), "delete topic", "id", hex.EncodeToString(t.GetTopicId()))
 		}
 	case *clusterv1.Command_CreatePartitions:
@@ -51,31 +51,31 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 		for _, t := range k.CreatePartitions.GetTopics() {
 			counts[t.GetName()] = t.GetCount()
 		}
-		for _, t := range answer.GetCreatePartitions().GetTopics() {
+		for _, t := range response.GetCreatePartitions().GetTopics() {
 			if !k.CreatePartitions.GetValidateOnly() {
 				add(t.GetCode(), acl.Alter, acl.Topic, t.GetName(), "add partitions", "partitions", fmt.Sprint(counts[t.GetName()]))
 			}
 		}
 	case *clusterv1.Command_AlterConfigs:
-		for i, r := range answer.GetAlterConfigs().GetResources() {
+		for i, r := range response.GetAlterConfigs().GetResources() {
 			if r.GetCode() == int32(codeNone) && !k.AlterConfigs.GetValidateOnly() {
 				list = append(list, configChanges(k.AlterConfigs.GetResources()[i])...)
 			}
 		}
 	case *clusterv1.Command_AlterClientQuotas:
-		for i, r := range answer.GetAlterClientQuotas().GetResults() {
+		for i, r := range response.GetAlterClientQuotas().GetResults() {
 			if r.GetCode() == int32(codeNone) && !k.AlterClientQuotas.GetValidateOnly() {
 				list = append(list, quotaChanges(k.AlterClientQuotas.GetEntries()[i])...)
 			}
 		}
 	case *clusterv1.Command_AlterScramCredentials:
-		list = userChanges(k.AlterScramCredentials, answer.GetAlterScramCredentials())
+		list = userChanges(k.AlterScramCredentials, response.GetAlterScramCredentials())
 	case *clusterv1.Command_CreateAcls:
-		for i, r := range answer.GetCreateAcls().GetResults() {
+		for i, r := range response.GetCreateAcls().GetResults() {
 			add(r.GetCode(), acl.Alter, acl.Cluster, metadata.ACLOf(k.CreateAcls.GetAcls()[i]).String(), "create ACL")
 		}
 	case *clusterv1.Command_DeleteAcls:
-		for _, r := range answer.GetDeleteAcls().GetResults() {
+		for _, r := range response.GetDeleteAcls().GetResults() {
 			for _, deleted := range r.GetAcls() {
 				add(r.GetCode(), acl.Alter, acl.Cluster, metadata.ACLOf(deleted).String(), "delete ACL")
 			}
@@ -83,31 +83,31 @@ func changes(cmd *clusterv1.Command, answer *clusterv1.Answer) (list []change) {
 	case *clusterv1.Command_UpdateFeatures:
 		for _, u := range k.UpdateFeatures.GetUpdates() {
 			if !k.UpdateFeatures.GetValidateOnly() {
-				add(answer.GetCode(), acl.Alter, acl.Cluster, u.GetName(), "update feature", "level", fmt.Sprint(u.GetLevel()))
+				add(response.GetCode(), acl.Alter, acl.Cluster, u.GetName(), "update feature", "level", fmt.Sprint(u.GetLevel()))
 			}
 		}
 	case *clusterv1.Command_AlterPartitionReassignments:
-		list = moveChanges(k.AlterPartitionReassignments, answer.GetAlterPartitionReassignments())
+		list = moveChanges(k.AlterPartitionReassignments, response.GetAlterPartitionReassignments())
 	case *clusterv1.Command_AdoptStore:
-		add(answer.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "adopt object store")
+		add(response.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "adopt object store")
 	case *clusterv1.Command_FinishImport:
-		add(answer.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "finish Kafka import")
+		add(response.GetCode(), acl.Alter, acl.Cluster, acl.ClusterName, "finish Kafka import")
 	case *clusterv1.Command_ElectLeaders:
-		for _, t := range answer.GetElectLeaders().GetTopics() {
+		for _, t := range response.GetElectLeaders().GetTopics() {
 			for _, p := range t.GetPartitions() {
 				add(p.GetCode(), acl.Alter, acl.Cluster, fmt.Sprintf("%s-%d", t.GetName(), p.GetIndex()), "elect leader", "unclean", strconv.FormatBool(k.ElectLeaders.GetUnclean()))
 			}
 		}
 	default:
-		if answer.GetCode() == int32(codeNone) {
+		if response.GetCode() == int32(codeNone) {
 			list = append(balanceChanges(cmd), mirrorChanges(cmd)...)
 		}
 	}
 	return list
 }
 
-func moveChanges(cmd *clusterv1.AlterPartitionReassignments, answer *clusterv1.AlterPartitionReassignmentsAnswer) (list []change) {
-	for i, t := range answer.GetTopics() {
+func moveChanges(cmd *clusterv1.AlterPartitionReassignments, response *clusterv1.AlterPartitionReassignmentsAnswer) (list []change) {
+	for i, t := range response.GetTopics() {
 		for j, p := range t.GetPartitions() {
 			if p.GetCode() == int32(codeNone) {
 				name, to := fmt.Sprintf("%s-%d", t.GetName(), p.GetIndex()), fmt.Sprint(cmd.GetTopics()[i].GetPartitions()[j].GetReplicas())
@@ -174,9 +174,9 @@ func quotaChanges(e *clusterv1.AlterClientQuotas_Entry) (list []change) {
 	return list
 }
 
-func userChanges(cmd *clusterv1.AlterScramCredentials, answer *clusterv1.AlterScramCredentialsAnswer) (list []change) {
+func userChanges(cmd *clusterv1.AlterScramCredentials, response *clusterv1.AlterScramCredentialsAnswer) (list []change) {
 	accepted := map[string]bool{}
-	for _, r := range answer.GetResults() {
+	for _, r := range response.GetResults() {
 		accepted[r.GetUser()] = r.GetCode() == int32(codeNone)
 	}
 	add := func(user, action string, mechanism int32) {
@@ -200,11 +200,11 @@ func possibleChanges(cmd *clusterv1.Command) []change {
 	if e := cmd.GetElectLeaders(); e.GetAll() { // only the response names the partitions
 		return []change{{action: "elect leader", name: "all partitions", more: []string{"unclean", strconv.FormatBool(e.GetUnclean())}, op: acl.Alter, on: acl.Cluster}}
 	}
-	return changes(cmd, successAnswer(cmd))
+	return changes(cmd, successResponse(cmd))
 }
 
-// successAnswer returns the response that a command would get if it succeeded completely.
-func successAnswer(cmd *clusterv1.Command) *clusterv1.Answer {
+// successResponse returns the response that a command would get if it succeeded completely.
+func successResponse(cmd *clusterv1.Command) *clusterv1.Answer {
 	switch k := cmd.GetKind().(type) {
 	case *clusterv1.Command_CreateTopics:
 		a := &clusterv1.CreateTopicsAnswer{}
@@ -254,21 +254,21 @@ func successAnswer(cmd *clusterv1.Command) *clusterv1.Answer {
 	case *clusterv1.Command_AlterPartitionReassignments:
 		a := &clusterv1.AlterPartitionReassignmentsAnswer{}
 		for _, t := range k.AlterPartitionReassignments.GetTopics() {
-			answered := &clusterv1.AlterPartitionReassignmentsAnswer_Topic{Name: t.GetName()}
+			responded := &clusterv1.AlterPartitionReassignmentsAnswer_Topic{Name: t.GetName()}
 			for _, p := range t.GetPartitions() {
-				answered.Partitions = append(answered.Partitions, &clusterv1.AlterPartitionReassignmentsAnswer_Partition{Index: p.GetIndex()})
+				responded.Partitions = append(responded.Partitions, &clusterv1.AlterPartitionReassignmentsAnswer_Partition{Index: p.GetIndex()})
 			}
-			a.Topics = append(a.Topics, answered)
+			a.Topics = append(a.Topics, responded)
 		}
 		return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterPartitionReassignments{AlterPartitionReassignments: a}}
 	case *clusterv1.Command_ElectLeaders:
 		a := &clusterv1.ElectLeadersAnswer{}
 		for _, t := range k.ElectLeaders.GetTopics() {
-			answered := &clusterv1.ElectLeadersAnswer_Topic{Name: t.GetName()}
+			responded := &clusterv1.ElectLeadersAnswer_Topic{Name: t.GetName()}
 			for _, index := range t.GetPartitions() {
-				answered.Partitions = append(answered.Partitions, &clusterv1.ElectLeadersAnswer_Partition{Index: index})
+				responded.Partitions = append(responded.Partitions, &clusterv1.ElectLeadersAnswer_Partition{Index: index})
 			}
-			a.Topics = append(a.Topics, answered)
+			a.Topics = append(a.Topics, responded)
 		}
 		return &clusterv1.Answer{Kind: &clusterv1.Answer_ElectLeaders{ElectLeaders: a}}
 	}

@@ -16,15 +16,15 @@ import (
 //   - 1: subscription patterns, and the client generates its member id (KIP-1082).
 func (b *Broker) consumerGroupHeartbeat(c *call, req *kmsg.ConsumerGroupHeartbeatRequest, r *reply) {
 	beat := consumerRequest(c, req)
-	answer := func(a group.ConsumerAnswer) { r.send(consumerResponse(beat.MemberID, a)) }
-	fail := func(err error) { answer(group.ConsumerAnswer{Err: err}) }
+	response := func(a group.ConsumerAnswer) { r.send(consumerResponse(beat.MemberID, a)) }
+	fail := func(err error) { response(group.ConsumerAnswer{Err: err}) }
 	if err := c.session.checkHeartbeat(group.Consumer, beat.Group, beat.Topics, beat.Validate); err != nil {
 		fail(err)
 		return
 	}
 	b.opts.Groups.Submit(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
-			return m.ConsumerHeartbeat(now, beat, answer)
+			return m.ConsumerHeartbeat(now, beat, response)
 		}, fail)
 }
 

@@ -39,14 +39,14 @@ func (b *Broker) createPartitions(c *call, req *kmsg.CreatePartitionsRequest) km
 	if len(cmd.Topics) == 0 {
 		return resp
 	}
-	answer, err := c.submit(ctx, &clusterv1.Command{StrictQuota: c.version >= 3, Kind: &clusterv1.Command_CreatePartitions{CreatePartitions: cmd}})
+	response, err := c.submit(ctx, &clusterv1.Command{StrictQuota: c.version >= 3, Kind: &clusterv1.Command_CreatePartitions{CreatePartitions: cmd}})
 	if err != nil {
 		for _, t := range cmd.Topics {
 			resp.Topics = append(resp.Topics, createPartitionsResult(t.Name, submitCode(err), err.Error()))
 		}
 		return resp
 	}
-	for _, t := range answer.GetCreatePartitions().GetTopics() {
+	for _, t := range response.GetCreatePartitions().GetTopics() {
 		resp.Topics = append(resp.Topics, createPartitionsResult(t.GetName(), int16(t.GetCode()), t.GetMessage()))
 	}
 	return resp

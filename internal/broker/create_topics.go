@@ -34,14 +34,14 @@ func (b *Broker) createTopics(c *call, req *kmsg.CreateTopicsRequest) kmsg.Respo
 	if len(cmd.Topics) == 0 {
 		return resp
 	}
-	answer, err := c.submit(ctx, &clusterv1.Command{StrictQuota: c.version >= 6, Kind: &clusterv1.Command_CreateTopics{CreateTopics: cmd}})
+	response, err := c.submit(ctx, &clusterv1.Command{StrictQuota: c.version >= 6, Kind: &clusterv1.Command_CreateTopics{CreateTopics: cmd}})
 	if err != nil {
 		for _, t := range cmd.Topics {
 			resp.Topics = append(resp.Topics, notCreated(t.Name, err))
 		}
 		return resp
 	}
-	for _, t := range answer.GetCreateTopics().GetTopics() {
+	for _, t := range response.GetCreateTopics().GetTopics() {
 		created := b.createdTopic(t, configs[t.GetName()])
 		if created.ErrorCode == codeNone && !c.session.allowed(acl.DescribeConfigs, acl.Topic, created.Topic) {
 			created.ConfigErrorCode, created.NumPartitions, created.ReplicationFactor, created.Configs = codeTopicAuthorizationFailed, -1, -1, nil

@@ -15,9 +15,9 @@ const (
 	// decodeFreely is the size of the largest body that is decoded immediately. A larger one must first reserve
 	// memory from the account, which may block the connection's reader.
 	decodeFreely = 16 << 10
-	// answerBytes is the memory that one array element of a request may need in the response, including an
+	// responseBytes is the memory that one array element of a request may need in the response, including an
 	// error message.
-	answerBytes = 320
+	responseBytes = 320
 	// decodeGarbage is how much garbage decoding may create before a collection is forced, if memory is short.
 	// The collector alone would wait until the heap has doubled, and small requests can create a lot of garbage
 	// very quickly.
@@ -61,7 +61,7 @@ func (s *session) decoded(body []byte) (func(), error) {
 // decodeLarge reserves memory for a large request, and then decodes and serves it on the connection's reader.
 func (s *session) decodeLarge(c *call, body []byte, elements int) {
 	own := int64(len(body))
-	n := 2*own + int64(elements)*int64(elementBytes(c.row.key)+answerBytes) // twice the body: the decoded strings, which the response may repeat
+	n := 2*own + int64(elements)*int64(elementBytes(c.row.key)+responseBytes) // twice the body: the decoded strings, which the response may repeat
 	done, err := s.takeMemory(n, own)
 	if err != nil {
 		s.client.Close(err)

@@ -17,11 +17,11 @@ func (b *Broker) deleteGroups(c *call, req *kmsg.DeleteGroupsRequest, r *reply) 
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
-	g := pendingAnswers{left: len(req.Groups) + 1, done: func() { r.send(resp) }}
+	g := pendingResponses{left: len(req.Groups) + 1, done: func() { r.send(resp) }}
 	for i, id := range req.Groups {
 		note := c.session.auditCallback(change{action: "delete group", name: id, op: acl.Delete, on: acl.Group, own: true})
 		begun := false // tombstones were submitted
-		answer := func(err error) {
+		response := func(err error) {
 			if begun || err == nil {
 				note(err)
 			}
@@ -30,15 +30,15 @@ func (b *Broker) deleteGroups(c *call, req *kmsg.DeleteGroupsRequest, r *reply) 
 			g.one(func() { resp.Groups[i] = deleted })
 		}
 		if err := c.session.authorize(acl.Delete, acl.Group, id); err != nil {
-			answer(err)
+			response(err)
 			continue
 		}
 		b.opts.Groups.SubmitWrite(id,
 			func(m *group.Machine, now coordinator.Now) coordinator.Result {
-				res := m.Delete(now, id, answer)
+				res := m.Delete(now, id, response)
 				begun = len(res.Records) > 0
 				return res
-			}, answer)
+			}, response)
 	}
 	g.one(func() {})
 }

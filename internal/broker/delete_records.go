@@ -33,11 +33,11 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 		}
 	}
 	var deletions []replica.DeleteRecords
-	var answers []*kmsg.DeleteRecordsResponseTopicPartition // parallel to deletions
+	var responses []*kmsg.DeleteRecordsResponseTopicPartition // parallel to deletions
 	for _, t := range req.Topics {
 		rt := kmsg.NewDeleteRecordsResponseTopic()
 		rt.Topic, rt.Partitions = t.Topic, make([]kmsg.DeleteRecordsResponseTopicPartition, 0, len(t.Partitions))
-		refused := c.session.authorize(acl.Delete, acl.Topic, t.Topic)
+		rejected := c.session.authorize(acl.Delete, acl.Topic, t.Topic)
 		for _, q := range t.Partitions {
 			tp := topicPartition{t.Topic, q.Partition}
 			offset, left := offsets[tp]
@@ -48,8 +48,8 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 			rt.Partitions = append(rt.Partitions, kmsg.NewDeleteRecordsResponseTopicPartition())
 			r := &rt.Partitions[len(rt.Partitions)-1] // stays valid, because the slice is preallocated
 			r.Partition, r.LowWatermark = q.Partition, -1
-			if refused != nil {
-				r.ErrorCode = code(refused)
+			if rejected != nil {
+				r.ErrorCode = code(rejected)
 				continue
 			}
 			p, err := b.deletable(t.Topic, q.Partition)
@@ -57,7 +57,7 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 				r.ErrorCode = code(err)
 				continue
 			}
-			deletions, answers = append(deletions, replica.DeleteRecords{Partition: p, Offset: offset}), append(answers, r)
+			deletions, responses = append(deletions, replica.DeleteRecords{Partition: p, Offset: offset}), append(responses, r)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
@@ -72,10 +72,10 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 			changed[deletions[i].Partition.Topic] = true
 		}
 		if err := deletions[i].Err; err != nil {
-			answers[i].ErrorCode = code(err)
+			responses[i].ErrorCode = code(err)
 			continue
 		}
-		answers[i].LowWatermark = deletions[i].LowWatermark
+		responses[i].LowWatermark = deletions[i].LowWatermark
 	}
 	for _, topic := range slices.Sorted(maps.Keys(changed)) { // audited as repeated: Kafka Streams deletes records every 30 s
 		rule := c.session.rule(b.authorizer(), change{name: topic, op: acl.Delete, on: acl.Topic, own: true})

@@ -26,9 +26,9 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 	}
 	if !b.settings.DeleteTopics {
 		if c.version < 3 {
-			return deleteRefused(req, codeInvalidRequest, "topic deletion is disabled (delete.topic.enable=false)")
+			return deleteRejected(req, codeInvalidRequest, "topic deletion is disabled (delete.topic.enable=false)")
 		}
-		return deleteRefused(req, codeTopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable=false)")
+		return deleteRejected(req, codeTopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable=false)")
 	}
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
 	defer cancel()
@@ -37,8 +37,8 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 	img, all := b.ctl.Image(), c.session.allowed(acl.Delete, acl.Cluster, acl.ClusterName)
 	for i := range req.Topics {
 		if !all {
-			if refused := c.session.deniedDeletion(img, &req.Topics[i]); refused != nil {
-				resp.Topics = append(resp.Topics, *refused)
+			if rejected := c.session.deniedDeletion(img, &req.Topics[i]); rejected != nil {
+				resp.Topics = append(resp.Topics, *rejected)
 				continue
 			}
 		}
@@ -51,11 +51,11 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 	if len(cmd.Topics) == 0 {
 		return resp
 	}
-	answer, err := c.submit(ctx, &clusterv1.Command{StrictQuota: c.version >= 5, Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: cmd}})
+	response, err := c.submit(ctx, &clusterv1.Command{StrictQuota: c.version >= 5, Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: cmd}})
 	if err != nil {
-		return deleteRefused(req, submitCode(err), err.Error())
+		return deleteRejected(req, submitCode(err), err.Error())
 	}
-	for _, t := range answer.GetDeleteTopics().GetTopics() {
+	for _, t := range response.GetDeleteTopics().GetTopics() {
 		deleted := kmsg.NewDeleteTopicsResponseTopic()
 		deleted.ErrorCode = int16(t.GetCode())
 		copy(deleted.TopicID[:], t.GetTopicId())
@@ -112,12 +112,12 @@ func (s *session) deniedDeletion(img *metadata.Image, rt *kmsg.DeleteTopicsReque
 	return &kept
 }
 
-func deleteRefused(req *kmsg.DeleteTopicsRequest, errorCode int16, why string) kmsg.Response {
+func deleteRejected(req *kmsg.DeleteTopicsRequest, errorCode int16, why string) kmsg.Response {
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	for _, t := range req.Topics {
-		refused := kmsg.NewDeleteTopicsResponseTopic()
-		refused.Topic, refused.TopicID, refused.ErrorCode, refused.ErrorMessage = t.Topic, t.TopicID, errorCode, &why
-		resp.Topics = append(resp.Topics, refused)
+		rejected := kmsg.NewDeleteTopicsResponseTopic()
+		rejected.Topic, rejected.TopicID, rejected.ErrorCode, rejected.ErrorMessage = t.Topic, t.TopicID, errorCode, &why
+		resp.Topics = append(resp.Topics, rejected)
 	}
 	return resp
 }

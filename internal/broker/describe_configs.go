@@ -55,7 +55,7 @@ func (b *Broker) describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) kmsg
 		if !c.awaitPlace() {
 			return nil
 		}
-		defer b.largeAnswers.Give(1)
+		defer b.largeResponses.Give(1)
 	}
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	img, size := b.ctl.Image(), 0

@@ -26,9 +26,9 @@ func (b *Broker) describeGroups(c *call, req *kmsg.DescribeGroupsRequest, r *rep
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
-	g := pendingAnswers{left: len(req.Groups) + 1, done: func() { r.send(resp) }}
+	g := pendingResponses{left: len(req.Groups) + 1, done: func() { r.send(resp) }}
 	for i, id := range req.Groups {
-		answer := func(d group.Description) {
+		response := func(d group.Description) {
 			described := describedGroup(version, d)
 			if req.IncludeAuthorizedOperations && described.ErrorCode == codeNone {
 				described.AuthorizedOperations = s.operations(acl.Group, id)
@@ -36,12 +36,12 @@ func (b *Broker) describeGroups(c *call, req *kmsg.DescribeGroupsRequest, r *rep
 			g.one(func() { resp.Groups[i] = described })
 		}
 		if err := s.authorize(acl.Describe, acl.Group, id); err != nil {
-			answer(group.Description{Err: err, Group: id})
+			response(group.Description{Err: err, Group: id})
 			continue
 		}
 		b.opts.Groups.Submit(id,
-			func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Describe(now, id, answer) },
-			func(err error) { answer(group.Description{Err: err, Group: id}) })
+			func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Describe(now, id, response) },
+			func(err error) { response(group.Description{Err: err, Group: id}) })
 	}
 	g.one(func() {})
 }

@@ -18,10 +18,10 @@ func (b *Broker) describeProducers(c *call, req *kmsg.DescribeProducersRequest) 
 	for _, t := range req.Topics {
 		rt := kmsg.NewDescribeProducersResponseTopic()
 		rt.Topic = t.Topic
-		refused := c.session.authorize(acl.Read, acl.Topic, t.Topic)
+		rejected := c.session.authorize(acl.Read, acl.Topic, t.Topic)
 		for _, index := range t.Partitions {
-			if refused != nil {
-				rt.Partitions = append(rt.Partitions, noProducers(index, refused))
+			if rejected != nil {
+				rt.Partitions = append(rt.Partitions, noProducers(index, rejected))
 				continue
 			}
 			tp := topicPartition{t.Topic, index}
@@ -40,7 +40,7 @@ func (b *Broker) describeProducers(c *call, req *kmsg.DescribeProducersRequest) 
 
 // fewProducers is the most producers that a repeated partition may have. That many fit into the memory that is
 // reserved for each element of a request.
-const fewProducers = answerBytes / 80
+const fewProducers = responseBytes / 80
 
 func (b *Broker) producersOf(topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
 	p, err := b.opts.Replicas.ByName([]byte(topic), index)

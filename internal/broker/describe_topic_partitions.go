@@ -19,7 +19,7 @@ func (b *Broker) describeTopicPartitions(c *call, req *kmsg.DescribeTopicPartiti
 	img := b.ctl.Image()
 	names := topicsFrom(img, req)
 	if names == nil {
-		return describeTopicPartitionsRefused(req)
+		return describeTopicPartitionsRejected(req)
 	}
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	v := metadataView{img: img, session: c.session, listener: c.listener(), version: 13}
@@ -115,9 +115,9 @@ func (v *metadataView) describedTopic(t *metadata.Topic, page []*metadata.Partit
 	return dt
 }
 
-// describeTopicPartitionsRefused returns the response to an invalid cursor: one with a negative partition, or
+// describeTopicPartitionsRejected returns the response to an invalid cursor: one with a negative partition, or
 // with a topic that the request does not list.
-func describeTopicPartitionsRefused(req *kmsg.DescribeTopicPartitionsRequest) kmsg.Response {
+func describeTopicPartitionsRejected(req *kmsg.DescribeTopicPartitionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	for _, t := range req.Topics {
 		rt := kmsg.NewDescribeTopicPartitionsResponseTopic()

@@ -26,11 +26,11 @@ const (
 func (b *Broker) electLeaders(c *call, req *kmsg.ElectLeadersRequest) kmsg.Response {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	if err := c.session.authorizeCluster(acl.Alter); err != nil {
-		refuseElections(resp, req, err)
+		rejectElections(resp, req, err)
 		return resp
 	}
 	if c.version > 0 && req.ElectionType != electPreferred && req.ElectionType != electUnclean {
-		refuseElections(resp, req, metadata.Errorf(codeInvalidRequest, "unknown election type %d; use 0 (preferred) or 1 (unclean)", req.ElectionType))
+		rejectElections(resp, req, metadata.Errorf(codeInvalidRequest, "unknown election type %d; use 0 (preferred) or 1 (unclean)", req.ElectionType))
 		return resp
 	}
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
@@ -58,8 +58,8 @@ func (b *Broker) electLeaders(c *call, req *kmsg.ElectLeadersRequest) kmsg.Respo
 			ct := cmd.Topics[len(cmd.Topics)-1]
 			ct.Partitions = append(ct.Partitions, topics[at.topic].Partitions[at.partition])
 		}
-		answer, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: cmd}})
-		for _, t := range answer.GetElectLeaders().GetTopics() {
+		response, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: cmd}})
+		for _, t := range response.GetElectLeaders().GetTopics() {
 			for _, p := range t.GetPartitions() {
 				rp := result(part[0])
 				rp.ErrorCode = int16(p.GetCode())
@@ -123,9 +123,9 @@ func electionMessage(code int16) *string {
 	}
 }
 
-// refuseElections fails all elections of a request. It also sets the partitions' codes, because version 0 has
+// rejectElections fails all elections of a request. It also sets the partitions' codes, because version 0 has
 // no top-level code.
-func refuseElections(resp *kmsg.ElectLeadersResponse, req *kmsg.ElectLeadersRequest, err error) {
+func rejectElections(resp *kmsg.ElectLeadersResponse, req *kmsg.ElectLeadersRequest, err error) {
 	resp.ErrorCode, resp.Topics = submitCode(err), electionResults(req.Topics, err)
 }
 

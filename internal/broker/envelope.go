@@ -59,11 +59,11 @@ func (e envelopeCall) Allowed(op acl.Operation, on acl.ResourceType, name string
 }
 
 func (e envelopeCall) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error) {
-	answer, err := e.call.submit(ctx, cmd)
+	response, err := e.call.submit(ctx, cmd)
 	if err != nil {
-		return answer, submitError{err}
+		return response, submitError{err}
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (e envelopeCall) Audit(action, name string, err error, details ...string) {

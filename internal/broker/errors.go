@@ -130,7 +130,7 @@ var (
 	// response.
 	errTwice         = fmt.Errorf("%w: duplicate entry in the request", errInvalidRequest)
 	errNotCreatedYet = errors.New("timed out waiting for the topic to be created")
-	errOtherAnswer   = errors.New("the controller's response does not match the request")
+	errOtherResponse = errors.New("the controller's response does not match the request")
 )
 
 // codes maps the errors of lower-level packages to Kafka's error codes. The first match applies.
@@ -263,9 +263,9 @@ func code(err error) int16 {
 	if err == nil {
 		return codeNone
 	}
-	var refusal *metadata.Error
-	if errors.As(err, &refusal) {
-		return refusal.Code
+	var rejection *metadata.Error
+	if errors.As(err, &rejection) {
+		return rejection.Code
 	}
 	for _, c := range codes {
 		if errors.Is(err, c.err) {

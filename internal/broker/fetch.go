@@ -215,7 +215,7 @@ func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) in
 		err = errZstdTopic
 	}
 	if err != nil {
-		f.refuse(b, fc, err)
+		f.reject(b, fc, err)
 	}
 	f.bytes = f.records.Len
 	return f.bytes
@@ -251,8 +251,8 @@ func (f *fetchPart) full(fc *fetchCall, bytes int64) bool {
 	return int64(f.bytes)+bytes > int64(min(int(f.want.MaxBytes), fc.maxBytes))
 }
 
-// refuse sets the result to an error.
-func (f *fetchPart) refuse(b *Broker, fc *fetchCall, err error) {
+// reject sets the result to an error.
+func (f *fetchPart) reject(b *Broker, fc *fetchCall, err error) {
 	f.result.Code = fetchCode(fc.version, err)
 	f.result.HighWatermark, f.result.LastStable, f.result.LogStart, f.result.Preferred = -1, -1, -1, -1
 	f.result.NullAborted = f.result.NullAborted && !f.unknown()

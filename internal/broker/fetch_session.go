@@ -50,7 +50,7 @@ type fetchSessions struct {
 // response.
 func (c *fetchSessions) open(s *session, q *wire.Fetch) (*fetchSet, int16) {
 	if q.ReplicaID >= 0 {
-		return c.refuse(s, q), codeNone
+		return c.reject(s, q), codeNone
 	}
 	if q.SessionEpoch > 0 {
 		return c.resume(s, q)
@@ -81,9 +81,9 @@ func (c *fetchSessions) plain(s *session, q *wire.Fetch) *fetchSet {
 // sender is not a broker.
 var errReplicaFetch = errors.New("only brokers of the cluster fetch as replicas")
 
-// refuse returns a set whose partitions all have errReplicaFetch. It neither creates nor changes a session.
-func (c *fetchSessions) refuse(s *session, q *wire.Fetch) *fetchSet {
-	s.refused(acl.ClusterAction, acl.Cluster, acl.ClusterName, errReplicaFetch.Error())
+// reject returns a set whose partitions all have errReplicaFetch. It neither creates nor changes a session.
+func (c *fetchSessions) reject(s *session, q *wire.Fetch) *fetchSet {
+	s.rejected(acl.ClusterAction, acl.Cluster, acl.ClusterName, errReplicaFetch.Error())
 	set := c.plain(s, q)
 	for _, f := range set.parts {
 		f.partition, f.err = nil, errReplicaFetch

@@ -35,7 +35,7 @@ type fetchSet struct {
 	timer   *time.Timer                     // of the waiting request; created on first use
 	scratch []*fetchPart
 
-	background func() // cached, so that answerInBackground does not allocate
+	background func() // cached, so that respondInBackground does not allocate
 
 	mu         sync.Mutex
 	busy       bool
@@ -134,14 +134,14 @@ func (set *fetchSet) Moved(sub *replica.Subscription, bytes int64) bool {
 }
 
 // Wake implements replica.Reader.
-func (set *fetchSet) Wake() { set.tryAnswer(sharedRunner) }
+func (set *fetchSet) Wake() { set.tryRespond(sharedRunner) }
 
 // force completes the waiting request, if any, with whatever records are available.
 func (set *fetchSet) force(r runner) {
 	set.mu.Lock()
 	set.forced = true
 	set.mu.Unlock()
-	set.tryAnswer(r)
+	set.tryRespond(r)
 }
 
 // expire is the timer's version of force. If the timer could not be stopped in time, the set may already hold
@@ -153,12 +153,12 @@ func (set *fetchSet) expire() {
 	set.forced = set.forced || up
 	set.mu.Unlock()
 	if up {
-		set.tryAnswer(dedicatedRunner)
+		set.tryRespond(dedicatedRunner)
 	}
 }
 
-// tryAnswer completes the waiting request if there are enough records. It does nothing if the set is busy.
-func (set *fetchSet) tryAnswer(r runner) {
+// tryRespond completes the waiting request if there are enough records. It does nothing if the set is busy.
+func (set *fetchSet) tryRespond(r runner) {
 	set.mu.Lock()
 	if set.wait == nil || set.busy {
 		set.mu.Unlock()
@@ -184,7 +184,7 @@ func (set *fetchSet) answer(r runner) {
 		set.listMarked(marks)
 		total, enough, pending := set.readParts(w)
 		if pending {
-			set.answerInBackground()
+			set.respondInBackground()
 			return
 		}
 		if w.cold && total == 0 && !w.timed && set.extendWait(w) {
@@ -220,8 +220,8 @@ func (set *fetchSet) extendWait(w *fetchWait) bool {
 	return true
 }
 
-// answerInBackground continues answer on a new goroutine, which exits when the set is no longer busy.
-func (set *fetchSet) answerInBackground() {
+// respondInBackground continues answer on a new goroutine, which exits when the set is no longer busy.
+func (set *fetchSet) respondInBackground() {
 	if set.background == nil {
 		set.background = func() { set.answer(dedicatedRunner) }
 	}

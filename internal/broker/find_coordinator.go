@@ -52,7 +52,7 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 		resp.Coordinators = append(resp.Coordinators, b.coordinatorOf(c, req.CoordinatorType, key))
 	}
 	if many {
-		b.largeAnswers.Give(1)
+		b.largeResponses.Give(1)
 	}
 	loading, cancel := context.WithTimeout(c.ctx, openWait)
 	defer cancel()
@@ -112,7 +112,7 @@ func (b *Broker) coordinatorTopic(c *call, kind int8, key string) (string, error
 		return group.Topic, c.session.authorize(acl.Describe, acl.Group, key)
 	case coordinatorOfTransactions:
 		if err := b.requireTransactions(); err != nil {
-			b.refusedTransactional(c, key, err)
+			b.rejectedTransactional(c, key, err)
 			// This is one of two codes after which librdkafka does not retry forever. Java's producer shows its message.
 			return "", metadata.Errorf(codeClusterAuthorizationFailed, "%v", err)
 		}
@@ -140,8 +140,8 @@ func (b *Broker) findCoordinatorOf(c *call, name, key string) (*metadata.Broker,
 	return broker, nil
 }
 
-// refusedTransactional logs that a producer was rejected because transactions are not enabled.
-func (b *Broker) refusedTransactional(c *call, id string, why error) {
+// rejectedTransactional logs that a producer was rejected because transactions are not enabled.
+func (b *Broker) rejectedTransactional(c *call, id string, why error) {
 	b.warnLimited("rejected transactional producer",
 		"client_id", c.clientID, "client", c.session.client.RemoteAddr(), "transactional_id", metadata.Clip(id), "error", why)
 }

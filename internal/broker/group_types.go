@@ -46,20 +46,20 @@ func describeGroupsOfType[D, R any](
 ) {
 	s, ids := c.detach().session, distinct(ids)
 	parts := make([]R, len(ids))
-	pending := pendingAnswers{left: len(ids) + 1, done: func() { done(parts) }}
+	pending := pendingResponses{left: len(ids) + 1, done: func() { done(parts) }}
 	for i, id := range ids {
-		answer := func(d D, err error) {
+		response := func(d D, err error) {
 			part := render(s, id, d, err)
 			pending.one(func() { parts[i] = part })
 		}
 		var none D
 		if err := s.authorizeGroupOfType(t, acl.Describe, id); err != nil {
-			answer(none, err)
+			response(none, err)
 			continue
 		}
 		s.broker.opts.Groups.Submit(id,
-			func(m *group.Machine, _ coordinator.Now) coordinator.Result { return read(m, id, answer) },
-			func(err error) { answer(none, err) })
+			func(m *group.Machine, _ coordinator.Now) coordinator.Result { return read(m, id, response) },
+			func(err error) { response(none, err) })
 	}
 	pending.one(func() {})
 }

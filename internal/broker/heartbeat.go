@@ -20,22 +20,24 @@ import (
 // A heartbeat succeeds while the coordinator is loading. All sessions restart after the load anyway, and
 // clients treat COORDINATOR_LOAD_IN_PROGRESS as fatal here.
 func (b *Broker) heartbeat(c *call, req *kmsg.HeartbeatRequest, r *reply) {
-	answer := func(err error) {
+	response := func(err error) {
 		resp := kmsg.NewPtrHeartbeatResponse()
 		resp.ErrorCode = code(err)
 		r.send(resp)
 	}
 	if err := c.session.authorize(acl.Read, acl.Group, req.Group); err != nil {
-		answer(err)
+		response(err)
 		return
 	}
 	beat := group.HeartbeatRequest{Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation}
 	b.opts.Groups.Submit(req.Group,
-		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Heartbeat(now, beat, answer) },
+		func(m *group.Machine, now coordinator.Now) coordinator.Result {
+			return m.Heartbeat(now, beat, response)
+		},
 		func(err error) {
 			if errors.Is(err, coordinator.ErrLoading) {
 				err = nil
 			}
-			answer(err)
+			response(err)
 		})
 }

@@ -85,7 +85,7 @@ func (b *Broker) admitProducer(c *call, transactionalID *string) error {
 		return c.session.authorizeProducer()
 	}
 	if err := b.requireTransactions(); err != nil {
-		b.refusedTransactional(c, *transactionalID, err) // the response has no message field for the remedy
+		b.rejectedTransactional(c, *transactionalID, err) // the response has no message field for the remedy
 		return errInvalidRequest
 	}
 	return c.admitTransactional(acl.Write, *transactionalID)
@@ -124,16 +124,16 @@ func (b *Broker) nextBlock(ctx context.Context) error {
 	if br := b.ctl.Image().Broker(b.opts.NodeID); br != nil {
 		epoch = br.Epoch
 	}
-	answer, err := b.ctl.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AllocateProducerIds{
+	response, err := b.ctl.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AllocateProducerIds{
 		AllocateProducerIds: &clusterv1.AllocateProducerIds{BrokerId: b.opts.NodeID, BrokerEpoch: epoch},
 	}})
 	if err == nil {
-		err = metadata.AnswerError(answer)
+		err = metadata.AnswerError(response)
 	}
 	if err != nil {
 		return err
 	}
-	block := answer.GetAllocateProducerIds()
+	block := response.GetAllocateProducerIds()
 	p.mu.Lock()
 	p.next, p.end = block.GetFirst(), block.GetFirst()+int64(block.GetCount())
 	p.mu.Unlock()

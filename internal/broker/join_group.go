@@ -37,14 +37,14 @@ func (b *Broker) joinGroup(c *call, req *kmsg.JoinGroupRequest, r *reply) {
 	for _, p := range req.Protocols {
 		join.Protocols = append(join.Protocols, group.Protocol{Name: p.Name, Metadata: p.Metadata})
 	}
-	answer := func(a group.JoinAnswer) { r.send(joinResponse(a)) }
+	response := func(a group.JoinAnswer) { r.send(joinResponse(a)) }
 	if err := c.session.authorize(acl.Read, acl.Group, req.Group); err != nil {
-		answer(group.JoinAnswer{Err: err, MemberID: join.MemberID, Generation: -1})
+		response(group.JoinAnswer{Err: err, MemberID: join.MemberID, Generation: -1})
 		return
 	}
 	b.opts.Groups.SubmitWrite(req.Group,
-		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Join(now, join, answer) },
-		func(err error) { answer(group.JoinAnswer{Err: err, MemberID: join.MemberID, Generation: -1}) })
+		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Join(now, join, response) },
+		func(err error) { response(group.JoinAnswer{Err: err, MemberID: join.MemberID, Generation: -1}) })
 }
 
 func joinResponse(a group.JoinAnswer) kmsg.Response {

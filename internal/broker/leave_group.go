@@ -27,16 +27,16 @@ func (b *Broker) leaveGroup(c *call, req *kmsg.LeaveGroupRequest, r *reply) {
 	for i, m := range req.Members {
 		leavers[i] = group.Leaver{MemberID: m.MemberID, InstanceID: m.InstanceID, Reason: orEmpty(m.Reason)}
 	}
-	answer := func(a group.LeaveAnswer) { r.send(leaveResponse(version, req, a)) }
+	response := func(a group.LeaveAnswer) { r.send(leaveResponse(version, req, a)) }
 	if err := c.session.authorize(acl.Read, acl.Group, req.Group); err != nil {
-		answer(group.LeaveAnswer{Err: err})
+		response(group.LeaveAnswer{Err: err})
 		return
 	}
 	b.opts.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
-			return m.Leave(now, req.Group, leavers, answer)
+			return m.Leave(now, req.Group, leavers, response)
 		},
-		func(err error) { answer(group.LeaveAnswer{Err: err}) })
+		func(err error) { response(group.LeaveAnswer{Err: err}) })
 }
 
 func leaveResponse(version int16, req *kmsg.LeaveGroupRequest, a group.LeaveAnswer) kmsg.Response {

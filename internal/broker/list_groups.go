@@ -26,7 +26,7 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	groups, s := b.opts.Groups, c.session
 	partitions := groups.Shards().Partitions()
-	g := pendingAnswers{left: len(partitions) + 1, done: func() {
+	g := pendingResponses{left: len(partitions) + 1, done: func() {
 		if resp.ErrorCode != codeNone {
 			resp.Groups = nil
 		}
@@ -36,7 +36,7 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 		slices.SortFunc(resp.Groups, func(x, y kmsg.ListGroupsResponseGroup) int { return strings.Compare(x.Group, y.Group) })
 		r.send(resp)
 	}}
-	answer := func(a group.ListAnswer) {
+	response := func(a group.ListAnswer) {
 		g.one(func() {
 			switch {
 			case errors.Is(a.Err, coordinator.ErrUnconfirmed): // no other broker may be listing this shard's groups
@@ -51,8 +51,8 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	}
 	for _, p := range partitions {
 		groups.Shards().Submit(p, coordinator.Event[*group.Machine]{
-			Run:  func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.List(now, answer) },
-			Fail: func(err error) { answer(group.ListAnswer{Err: err}) },
+			Run:  func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.List(now, response) },
+			Fail: func(err error) { response(group.ListAnswer{Err: err}) },
 		})
 	}
 	g.one(func() {})

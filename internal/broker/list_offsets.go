@@ -61,7 +61,7 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
 		rt.Partitions = slices.Grow(rt.Partitions, len(t.Partitions)) // searches keep pointers to the elements
-		refused := c.session.authorize(acl.Describe, acl.Topic, t.Topic)
+		rejected := c.session.authorize(acl.Describe, acl.Topic, t.Topic)
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			if tp := (topicPartition{t.Topic, p.Partition}); times[tp] != 1 {
@@ -73,8 +73,8 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 				}
 				continue
 			}
-			if refused != nil {
-				rt.Partitions = append(rt.Partitions, noOffset(p.Partition, code(refused)))
+			if rejected != nil {
+				rt.Partitions = append(rt.Partitions, noOffset(p.Partition, code(rejected)))
 				continue
 			}
 			partition, errorCode := b.listedPartition(opening, c, t.Topic, p)

@@ -26,7 +26,7 @@ func (b *Broker) listTransactions(c *call, req *kmsg.ListTransactionsRequest) km
 	if !c.awaitPlace() {
 		return nil
 	}
-	defer b.largeAnswers.Give(1)
+	defer b.largeResponses.Give(1)
 	resp := kmsg.NewPtrListTransactionsResponse()
 	match, unknownStates := b.transactionFilter(req)
 	list, err := b.matchingTransactions(c, match, req.TransactionalIDPattern)

@@ -19,14 +19,14 @@ import (
 // also list existing topics, and the controller may be unavailable.
 const autoCreateTimeout = 3 * time.Second
 
-// fewTopics is the most topics that a request may have without needing a slot of largeAnswers.
+// fewTopics is the most topics that a request may have without needing a slot of largeResponses.
 const fewTopics = 100
 
-// awaitPlace acquires a slot of largeAnswers, which the caller must release. It returns false if the broker
+// awaitPlace acquires a slot of largeResponses, which the caller must release. It returns false if the broker
 // closes or the request times out.
 func (c *call) awaitPlace() bool {
 	defer c.awaited(time.Now())
-	return c.session.broker.largeAnswers.Take(c.ctx, 1, 0, memory.Small) == nil
+	return c.session.broker.largeResponses.Take(c.ctx, 1, 0, memory.Small) == nil
 }
 
 // Metadata (key 3), versions 0 to 13, at any broker: the live brokers, and topics with their partitions and
@@ -59,18 +59,18 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 		// its first response.
 		return nil
 	}
-	refused, ok := c.hiddenTopics(req.Topics)
+	rejected, ok := c.hiddenTopics(req.Topics)
 	if !ok {
 		return nil
 	}
 	if b.settings.AutoCreateTopics && (req.AllowAutoTopicCreation || c.version < 4) {
-		b.autoCreate(c, req.Topics, refused)
+		b.autoCreate(c, req.Topics, rejected)
 	}
 	if len(req.Topics) > fewTopics {
 		if !c.awaitPlace() {
 			return nil
 		}
-		defer b.largeAnswers.Give(1)
+		defer b.largeResponses.Give(1)
 	}
 	v := metadataView{img: b.ctl.Image(), session: c.session, listener: c.listener(), version: c.version, authorized: req.IncludeTopicAuthorizedOperations}
 	resp := b.metadataHead(v.img, v.listener, c.session.operationsAsked(req))
@@ -83,7 +83,7 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 		q := question{rt.TopicID, orEmpty(rt.Topic)}
 		if !seen[q] {
 			seen[q] = true
-			resp.Topics = append(resp.Topics, v.asked(rt, refused[q.name]))
+			resp.Topics = append(resp.Topics, v.asked(rt, rejected[q.name]))
 		}
 	}
 	return resp
@@ -91,29 +91,29 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 
 // hiddenTopics returns an error for each requested topic that the client may not describe. ok is false if
 // awaitPlace fails.
-func (c *call) hiddenTopics(topics []kmsg.MetadataRequestTopic) (refused map[string]error, ok bool) {
-	refused = map[string]error{}
+func (c *call) hiddenTopics(topics []kmsg.MetadataRequestTopic) (rejected map[string]error, ok bool) {
+	rejected = map[string]error{}
 	b := c.session.broker
 	if b.authorizer() == nil {
-		return refused, true
+		return rejected, true
 	}
 	if len(topics) > fewTopics {
 		if !c.awaitPlace() {
 			return nil, false
 		}
-		defer b.largeAnswers.Give(1)
+		defer b.largeResponses.Give(1)
 	}
 	for _, rt := range topics {
 		name := orEmpty(rt.Topic)
 		byID := rt.TopicID != metadata.ID{} // Java's client sends an empty name with an id
-		if _, again := refused[name]; byID || rt.Topic == nil || again {
+		if _, again := rejected[name]; byID || rt.Topic == nil || again {
 			continue
 		}
 		if err := c.session.authorize(acl.Describe, acl.Topic, name); err != nil {
-			refused[name] = err
+			rejected[name] = err
 		}
 	}
-	return refused, true
+	return rejected, true
 }
 
 // operationsAsked returns the client's authorized operations on the cluster if it requested them, and otherwise
@@ -181,11 +181,11 @@ type metadataView struct {
 
 // asked returns the result for a requested topic. refused is the error of its authorization or automatic
 // creation, if any.
-func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.MetadataResponseTopic {
+func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, rejected error) kmsg.MetadataResponseTopic {
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.TopicID = rt.Topic, rt.TopicID
 	byID := rt.TopicID != metadata.ID{}
-	if !byID && code(refused) == codeTopicAuthorizationFailed { // whether or not it exists
+	if !byID && code(rejected) == codeTopicAuthorizationFailed { // whether or not it exists
 		missing.ErrorCode = codeTopicAuthorizationFailed
 		return missing
 	}
@@ -215,8 +215,8 @@ func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, refused error) kmsg.M
 		if !validTopicName(*rt.Topic) {
 			missing.ErrorCode = codeInvalidTopic
 		}
-		if refused != nil {
-			missing.ErrorCode = code(refused)
+		if rejected != nil {
+			missing.ErrorCode = code(rejected)
 		}
 	}
 	return missing
@@ -281,17 +281,17 @@ func replicationFactor(img *metadata.Image, configured int16) int32 {
 
 // autoCreate creates the unknown topics that have no error in refused yet, and adds errors for those that it
 // cannot create.
-func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused map[string]error) {
+func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, rejected map[string]error) {
 	img := b.ctl.Image()
 	cmd := &clusterv1.CreateTopics{}
 	seen := map[string]struct{}{}
 	for _, rt := range topics {
 		name := orEmpty(rt.Topic)
-		if rt.TopicID != (metadata.ID{}) || refused[name] != nil || img.TopicByName(name) != nil || twice(seen, name) {
+		if rt.TopicID != (metadata.ID{}) || rejected[name] != nil || img.TopicByName(name) != nil || twice(seen, name) {
 			continue
 		}
 		if err := c.session.authorizeCreation(name); err != nil {
-			refused[name] = err
+			rejected[name] = err
 			continue
 		}
 		if !validTopicName(name) {
@@ -313,19 +313,19 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, refused
 	ctx, cancel := context.WithTimeout(c.ctx, autoCreateTimeout)
 	defer cancel()
 	c.repeats = true
-	answer, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{CreateTopics: cmd}})
+	response, err := c.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{CreateTopics: cmd}})
 	if err != nil {
 		b.warnLimited("cannot auto-create topics", "topics", len(cmd.Topics), "version", c.version, "error", err)
 		for _, t := range cmd.Topics {
-			refused[t.Name] = errNotCreatedYet
+			rejected[t.Name] = errNotCreatedYet
 		}
 		return
 	}
-	for _, t := range answer.GetCreateTopics().GetTopics() {
+	for _, t := range response.GetCreateTopics().GetTopics() {
 		switch c := int16(t.GetCode()); c {
 		case codeNone, codeTopicAlreadyExists:
 		case codeInvalidTopic:
-			refused[t.GetName()] = &metadata.Error{Code: c, Message: t.GetMessage()}
+			rejected[t.GetName()] = &metadata.Error{Code: c, Message: t.GetMessage()}
 		default:
 			// As in Kafka, the client only learns that the topic does not exist. The creation may succeed soon,
 			// and many clients treat other errors as fatal.

@@ -110,7 +110,7 @@ type cachedMetadataResponse struct {
 	all                    *cachedMetadata
 }
 
-func (e *cachedMetadata) answer() kmsg.Response {
+func (e *cachedMetadata) respond() kmsg.Response {
 	return cachedMetadataResponse{MetadataResponse: kmsg.NewPtrMetadataResponse(), all: e}
 }
 
@@ -164,18 +164,18 @@ func (b *Broker) allTopics(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	}
 	who := c.session.subject
 	if e := b.keptMetadata(question(), func(e *cachedMetadata) bool { return e.isFor(who) }); e != nil {
-		return e.answer()
+		return e.respond()
 	}
 	if !c.awaitPlace() {
 		return nil
 	}
-	defer b.largeAnswers.Give(1)
+	defer b.largeResponses.Give(1)
 	q := question()
 	sees := c.session.sees(q.img, q.topicOperations)
 	same := func(e *cachedMetadata) bool { return slices.Equal(e.sees, sees) && (e.sees == nil) == (sees == nil) }
 	if e := b.keptMetadata(q, same); e != nil { // another request may also have built it while this one waited
 		e.note(who)
-		return e.answer()
+		return e.respond()
 	}
 	v := metadataView{img: q.img, session: c.session, listener: q.listener, version: q.version}
 	resp := b.metadataHead(q.img, q.listener, q.clusterOperations)
@@ -199,7 +199,7 @@ func (b *Broker) allTopics(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 	e := &cachedMetadata{question: q, sees: sees, body: resp.AppendTo(nil)}
 	e.note(who)
 	b.keepMetadata(e)
-	return e.answer()
+	return e.respond()
 }
 
 // sees returns one value per topic, in the order of img.Topics. The value is 0 if the client may not describe

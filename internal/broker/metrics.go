@@ -22,7 +22,7 @@ type metrics struct {
 
 	authentications *prometheus.CounterVec
 	expired         prometheus.Counter
-	refused         *prometheus.CounterVec
+	rejected        *prometheus.CounterVec
 
 	requests, seconds, phase, in, out *prometheus.Desc
 }
@@ -117,7 +117,7 @@ func newMetrics(r prometheus.Registerer, rows []row) *metrics {
 		authentications: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_logins_total", Help: "Client authentication attempts, by listener, SASL mechanism and result (accepted or refused).",
 		}, []string{"listener", "mechanism", "result"}),
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+		rejected: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_authorization_refused_total", Help: "Operations denied by the authorizer, by operation and resource type. " +
 				"Each resource of a request counts separately.",
 		}, []string{"operation", "resource"}),
@@ -129,7 +129,7 @@ func newMetrics(r prometheus.Registerer, rows []row) *metrics {
 		m.apis[rows[i].key].name = rows[i].name
 		m.served = append(m.served, rows[i].key)
 	}
-	r.MustRegister(m, m.errors, m.authentications, m.expired, m.refused)
+	r.MustRegister(m, m.errors, m.authentications, m.expired, m.rejected)
 	return m
 }
 
@@ -164,8 +164,8 @@ func (m *metrics) Collect(c chan<- prometheus.Metric) {
 	}
 }
 
-// answered counts requests whose responses have been written.
-func (m *metrics) answered(t *listener.Timing, took time.Duration) {
+// responded counts requests whose responses have been written.
+func (m *metrics) responded(t *listener.Timing, took time.Duration) {
 	a := &m.apis[t.Key]
 	a.total.observe(took, t.Requests)
 	a.phases[0].observeMore(t.Queue, t.Requests)
@@ -176,7 +176,7 @@ func (m *metrics) answered(t *listener.Timing, took time.Duration) {
 }
 
 // Responded implements listener.Handler.
-func (b *Broker) Responded(t *listener.Timing, took time.Duration) { b.metrics.answered(t, took) }
+func (b *Broker) Responded(t *listener.Timing, took time.Duration) { b.metrics.responded(t, took) }
 
 // arrived counts the bytes of requests.
 func (m *metrics) arrived(key int16, bytes int) { m.apis[key].in.Add(uint64(bytes)) }

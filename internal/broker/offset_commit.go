@@ -29,19 +29,19 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 		return
 	}
 	version := c.version
-	answer := func(a group.CommitAnswer) {
+	response := func(a group.CommitAnswer) {
 		if errors.Is(a.Err, group.ErrGroupNotFound) && version < 9 {
 			a.Err = group.ErrIllegalGeneration
 		}
-		r.send(p.answered(a))
+		r.send(p.responded(a))
 	}
 	commit := group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		RetentionMillis: req.RetentionTimeMillis, Offsets: p.offsets, ClassicOnly: version < 9,
 	}
 	b.opts.Groups.SubmitWrite(req.Group,
-		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, answer) },
-		func(err error) { answer(group.CommitAnswer{Err: err}) })
+		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, response) },
+		func(err error) { response(group.CommitAnswer{Err: err}) })
 }
 
 // commitPlan is a request split in two: the offsets for the group, and the response with the errors that are known already.
@@ -53,8 +53,8 @@ type commitPlan struct {
 }
 
 // planCommit rejects the offsets of unknown topics or partitions, and those that the client may not commit. If
-// refusedGroup is set, it is the result for all offsets.
-func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byID bool, refusedGroup error) *commitPlan {
+// rejectedGroup is set, it is the result for all offsets.
+func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byID bool, rejectedGroup error) *commitPlan {
 	img := b.ctl.Image()
 	p := &commitPlan{resp: kmsg.NewPtrOffsetCommitResponse()}
 	for i, rt := range topics {
@@ -72,16 +72,16 @@ func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byI
 		} else {
 			known = img.TopicByName(rt.Topic)
 		}
-		refused := refusedGroup
-		if refused == nil && (known != nil || !byID) {
-			refused = c.session.authorize(acl.Read, acl.Topic, name)
+		rejected := rejectedGroup
+		if rejected == nil && (known != nil || !byID) {
+			rejected = c.session.authorize(acl.Read, acl.Topic, name)
 		}
 		for j, rp := range rt.Partitions {
 			part := kmsg.NewOffsetCommitResponseTopicPartition()
 			part.Partition = rp.Partition
 			switch {
-			case refused != nil:
-				part.ErrorCode = code(refused)
+			case rejected != nil:
+				part.ErrorCode = code(rejected)
 			case known == nil || rp.Partition < 0 || int(rp.Partition) >= len(known.Partitions):
 				part.ErrorCode = unknown
 			default:
@@ -98,8 +98,8 @@ func (b *Broker) planCommit(c *call, topics []kmsg.OffsetCommitRequestTopic, byI
 	return p
 }
 
-// answered fills in the group's results and returns the response.
-func (p *commitPlan) answered(a group.CommitAnswer) kmsg.Response {
+// responded fills in the group's results and returns the response.
+func (p *commitPlan) responded(a group.CommitAnswer) kmsg.Response {
 	for i, at := range p.positions {
 		err := a.Err
 		switch {

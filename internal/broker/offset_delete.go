@@ -28,13 +28,13 @@ func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) 
 	for i, rt := range req.Topics {
 		topic := kmsg.NewOffsetDeleteResponseTopic()
 		topic.Topic = rt.Topic
-		known, refused := img.TopicByName(rt.Topic), c.session.authorize(acl.Read, acl.Topic, rt.Topic)
+		known, rejected := img.TopicByName(rt.Topic), c.session.authorize(acl.Read, acl.Topic, rt.Topic)
 		for j, rp := range rt.Partitions {
 			part := kmsg.NewOffsetDeleteResponseTopicPartition()
 			part.Partition = rp.Partition
 			switch {
-			case refused != nil:
-				part.ErrorCode = code(refused)
+			case rejected != nil:
+				part.ErrorCode = code(rejected)
 			case known == nil || rp.Partition < 0 || int(rp.Partition) >= len(known.Partitions):
 				part.ErrorCode = codeUnknownTopicOrPartition
 			default:
@@ -52,7 +52,7 @@ func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) 
 			more: []string{"topic", p.Topic, "partition", strconv.Itoa(int(p.Partition))},
 		})
 	}
-	answer := func(a group.CommitAnswer) {
+	response := func(a group.CommitAnswer) {
 		for k, found := range a.Found {
 			if found {
 				notes[k](a.Err)
@@ -72,7 +72,7 @@ func (b *Broker) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest, r *reply) 
 	}
 	b.opts.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
-			return m.DeleteOffsets(now, req.Group, partitions, answer)
+			return m.DeleteOffsets(now, req.Group, partitions, response)
 		},
-		func(err error) { answer(group.CommitAnswer{Err: err}) })
+		func(err error) { response(group.CommitAnswer{Err: err}) })
 }

@@ -31,7 +31,7 @@ func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
-	g := pendingAnswers{left: len(req.Groups), done: func() { r.send(resp) }}
+	g := pendingResponses{left: len(req.Groups), done: func() { r.send(resp) }}
 	if len(req.Groups) == 0 {
 		g.done()
 		return
@@ -43,15 +43,15 @@ func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 		if id := orEmpty(asked.MemberID); c.version >= 9 && (id != "" || asked.MemberEpoch >= 0) {
 			f.member = &group.MemberEpoch{ID: id, Epoch: asked.MemberEpoch}
 		}
-		answer := func(a group.FetchAnswer) {
-			answered := f.group(asked, a)
-			g.one(func() { resp.Groups[i] = answered })
+		response := func(a group.FetchAnswer) {
+			responded := f.group(asked, a)
+			g.one(func() { resp.Groups[i] = responded })
 		}
 		if twice(seen, asked.Group) {
-			answer(group.FetchAnswer{Err: errTwice})
+			response(group.FetchAnswer{Err: errTwice})
 			continue
 		}
-		b.fetchOffsets(asked.Group, f, answer)
+		b.fetchOffsets(asked.Group, f, response)
 	}
 }
 
@@ -68,16 +68,16 @@ func (b *Broker) offsetFetchOne(c *call, req *kmsg.OffsetFetchRequest, r *reply)
 	b.fetchOffsets(req.Group, f, func(a group.FetchAnswer) { r.send(f.single(a)) })
 }
 
-func (b *Broker) fetchOffsets(groupID string, f *offsetFetch, answer func(group.FetchAnswer)) {
-	if f.refused != nil {
-		answer(group.FetchAnswer{Err: f.refused})
+func (b *Broker) fetchOffsets(groupID string, f *offsetFetch, response func(group.FetchAnswer)) {
+	if f.rejected != nil {
+		response(group.FetchAnswer{Err: f.rejected})
 		return
 	}
 	b.opts.Groups.Submit(groupID,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result {
-			return m.Fetch(now, group.FetchRequest{Group: groupID, All: f.all, Partitions: f.partitions, RequireStable: f.stable, Member: f.member}, answer)
+			return m.Fetch(now, group.FetchRequest{Group: groupID, All: f.all, Partitions: f.partitions, RequireStable: f.stable, Member: f.member}, response)
 		},
-		func(err error) { answer(group.FetchAnswer{Err: err}) })
+		func(err error) { response(group.FetchAnswer{Err: err}) })
 }
 
 // offsetFetch is the part of a request for one group.
@@ -85,7 +85,7 @@ type offsetFetch struct {
 	version    int16
 	session    *session
 	img        *metadata.Image
-	refused    error // set if the client may not describe the group
+	rejected   error // set if the client may not describe the group
 	all        bool
 	stable     bool // RequireStable
 	member     *group.MemberEpoch
@@ -97,7 +97,7 @@ type offsetFetch struct {
 
 func (b *Broker) newFetch(c *call, groupID string, topics []kmsg.OffsetFetchRequestGroupTopic, stable bool) *offsetFetch {
 	f := &offsetFetch{version: c.version, session: c.session, img: b.ctl.Image(), all: topics == nil, stable: stable, asked: topics, codes: make([]int16, len(topics))}
-	f.refused = f.session.authorize(acl.Describe, acl.Group, groupID)
+	f.rejected = f.session.authorize(acl.Describe, acl.Group, groupID)
 	seen := map[group.TopicPartition]struct{}{}
 	for i, t := range topics {
 		name, code := f.name(t)
@@ -125,7 +125,7 @@ func (f *offsetFetch) name(t kmsg.OffsetFetchRequestGroupTopic) (string, int16) 
 		}
 		name = known.Name
 	}
-	if f.refused != nil { // the group's error takes precedence
+	if f.rejected != nil { // the group's error takes precedence
 		return name, codeNone
 	}
 	return name, code(f.session.authorize(acl.Describe, acl.Topic, name))
@@ -142,11 +142,11 @@ func (f *offsetFetch) topics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGrou
 	if f.all {
 		return f.allTopics(a)
 	}
-	answered := make([]kmsg.OffsetFetchResponseGroupTopic, len(f.asked))
+	responded := make([]kmsg.OffsetFetchResponseGroupTopic, len(f.asked))
 	offsets, again := a.Offsets, f.again
 	for i, t := range f.asked {
-		answered[i] = kmsg.NewOffsetFetchResponseGroupTopic()
-		answered[i].Topic, answered[i].TopicID = t.Topic, t.TopicID
+		responded[i] = kmsg.NewOffsetFetchResponseGroupTopic()
+		responded[i].Topic, responded[i].TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
 			part := noCommit(p)
 			switch {
@@ -162,14 +162,14 @@ func (f *offsetFetch) topics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGrou
 			if f.codes[i] == codeNone {
 				offsets, again = offsets[1:], again[1:]
 			}
-			answered[i].Partitions = append(answered[i].Partitions, part)
+			responded[i].Partitions = append(responded[i].Partitions, part)
 		}
 	}
-	return answered
+	return responded
 }
 
 func (f *offsetFetch) allTopics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGroupTopic {
-	var answered []kmsg.OffsetFetchResponseGroupTopic
+	var responded []kmsg.OffsetFetchResponseGroupTopic
 	topic, hidden := "", false // of the previous offset; a topic's offsets are adjacent
 	for i := range a.Offsets {
 		c := &a.Offsets[i]
@@ -183,28 +183,28 @@ func (f *offsetFetch) allTopics(a group.FetchAnswer) []kmsg.OffsetFetchResponseG
 		if hidden {
 			continue
 		}
-		if n := len(answered); n == 0 || answered[n-1].Topic != c.Topic {
+		if n := len(responded); n == 0 || responded[n-1].Topic != c.Topic {
 			t := kmsg.NewOffsetFetchResponseGroupTopic()
 			t.Topic = c.Topic
 			if known != nil {
 				t.TopicID = known.ID
 			}
-			answered = append(answered, t)
+			responded = append(responded, t)
 		}
 		part := committedPartition(c)
 		if a.Unstable[c.TopicPartition] {
 			part = noCommit(c.Partition)
 			part.ErrorCode = codeUnstableOffsetCommit
 		}
-		t := &answered[len(answered)-1]
+		t := &responded[len(responded)-1]
 		t.Partitions = append(t.Partitions, part)
 	}
-	return answered
+	return responded
 }
 
 // shortMetadata is the longest metadata that a repeated partition may have. That much fits into the memory that
 // is reserved for each element of a request.
-const shortMetadata = answerBytes / 2
+const shortMetadata = responseBytes / 2
 
 func noCommit(partition int32) kmsg.OffsetFetchResponseGroupTopicPartition {
 	part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
@@ -220,12 +220,12 @@ func committedPartition(c *group.Committed) kmsg.OffsetFetchResponseGroupTopicPa
 
 // group builds one group's part of the response.
 func (f *offsetFetch) group(asked *kmsg.OffsetFetchRequestGroup, a group.FetchAnswer) kmsg.OffsetFetchResponseGroup {
-	answered := kmsg.NewOffsetFetchResponseGroup()
-	answered.Group, answered.ErrorCode = asked.Group, memberCode(a.Err)
+	responded := kmsg.NewOffsetFetchResponseGroup()
+	responded.Group, responded.ErrorCode = asked.Group, memberCode(a.Err)
 	if a.Err == nil {
-		answered.Topics = f.topics(a)
+		responded.Topics = f.topics(a)
 	}
-	return answered
+	return responded
 }
 
 // single builds the response of versions 1 to 7. Version 1 reports a group error in every partition. Later
@@ -258,15 +258,15 @@ func (f *offsetFetch) single(a group.FetchAnswer) kmsg.Response {
 	return resp
 }
 
-// pendingAnswers collects the results of several shards for one request.
-type pendingAnswers struct {
+// pendingResponses collects the results of several shards for one request.
+type pendingResponses struct {
 	mu   sync.Mutex
 	left int
 	done func() // called once, after the last result, without holding mu
 }
 
 // one counts one result, and runs note under the mutex to store it.
-func (g *pendingAnswers) one(note func()) {
+func (g *pendingResponses) one(note func()) {
 	g.mu.Lock()
 	note()
 	g.left--

@@ -24,14 +24,14 @@ func (b *Broker) offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochReq
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		rt.Topic = t.Topic
-		var refused error
+		var rejected error
 		if !all {
-			refused = c.session.authorize(acl.Describe, acl.Topic, t.Topic)
+			rejected = c.session.authorize(acl.Describe, acl.Topic, t.Topic)
 		}
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			rp.Partition = p.Partition
-			err := refused
+			err := rejected
 			if err == nil {
 				rp.LeaderEpoch, rp.EndOffset, err = b.epochEnd(t.Topic, &p)
 			}

@@ -72,7 +72,7 @@ type pendingProduce struct {
 	local       time.Duration // from the end of queue until they were appended
 	remote      time.Duration // the wait for a transaction coordinator, which is not part of local
 	verify      bool          // the only pending request opens a transaction
-	answered    int           // requests that got an immediate response and are not in the metrics yet
+	responded   int           // requests that got an immediate response and are not in the metrics yet
 	out         int           // bytes of their responses
 }
 
@@ -90,7 +90,7 @@ type produceRequest struct {
 	results   []wire.ProduceResult // parallel to body.Partitions
 	targets   []target             // offsets for which the response waits
 	endpoints []wire.Endpoint
-	refused   error // with acks=0: why the connection is closed
+	rejected  error // with acks=0: why the connection is closed
 	schemas   validation.Request
 }
 
@@ -142,10 +142,10 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	if repeats(&r.body) { // after withMemory, because the check allocates per partition
 		dropRepeated(&r.body)
 	}
-	var refused error
+	var rejected error
 	if r.body.TransactionalID != nil {
 		var verify bool
-		verify, refused = s.admitTransaction(r)
+		verify, rejected = s.admitTransaction(r)
 		if verify && !s.hasWaited && s.memoryTaken == 0 {
 			r.body.Forget()
 			return s.afterOpening(nil, c, body, (*session).produce), nil // serve it alone, where it may block
@@ -166,7 +166,7 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	p.numRequests++
 	p.bytes += len(body)
 	for i := range r.body.Topics {
-		s.check(r, &r.body.Topics[i], refused)
+		s.check(r, &r.body.Topics[i], rejected)
 	}
 	r.schemas = validation.Request{} // the next request needs its own lookups
 	if p.numRequests == maxPending || p.numGroups >= maxGroups {
@@ -181,7 +181,7 @@ func (r *produceRequest) begin(c *call) {
 	r.results = r.results[:0]
 	r.targets = r.targets[:0]
 	r.endpoints = r.endpoints[:0]
-	r.refused, r.timestamps = nil, noTimestamps
+	r.rejected, r.timestamps = nil, noTimestamps
 	for range r.body.Partitions {
 		r.results = append(r.results, wire.ProduceResult{BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: wire.NoLeaderHint})
 	}
@@ -221,15 +221,15 @@ func (s *session) partitionFor(byID bool, t *wire.ProduceTopic, index int32) (*r
 }
 
 // check checks every batch for one topic and adds the valid ones to groups. If refused is set, it rejects them all.
-func (s *session) check(r *produceRequest, t *wire.ProduceTopic, refused error) {
-	if a := s.broker.authorizer(); a != nil && refused == nil {
-		refused = s.authorizeTopic(a, acl.Write, &s.writes, r.body.Version >= 13, t.Name, t.ID)
+func (s *session) check(r *produceRequest, t *wire.ProduceTopic, rejected error) {
+	if a := s.broker.authorizer(); a != nil && rejected == nil {
+		rejected = s.authorizeTopic(a, acl.Write, &s.writes, r.body.Version >= 13, t.Name, t.ID)
 	}
 	for j := t.From; j < t.To; j++ {
 		part := &r.body.Partitions[j]
 		p, err := s.partitionFor(r.body.Version >= 13, t, part.Index)
-		if refused != nil {
-			err = refused
+		if rejected != nil {
+			err = rejected
 		}
 		batch := record.Batch(part.Records)
 		if err == nil {
@@ -242,7 +242,7 @@ func (s *session) check(r *produceRequest, t *wire.ProduceTopic, refused error) 
 			if errors.Is(err, validation.ErrUnavailable) {
 				reserveSequence(p, part.Records)
 			}
-			s.refuse(r, j, p, err)
+			s.reject(r, j, p, err)
 			continue
 		}
 		r.timestamps.add(batch)
@@ -336,8 +336,8 @@ func (s *session) addToGroup(part *replica.Partition, a storage.Append, at origi
 	g.origins = append(g.origins, at)
 }
 
-// refuse sets the result of one partition of a request to an error.
-func (s *session) refuse(r *produceRequest, position int, p *replica.Partition, err error) {
+// reject sets the result of one partition of a request to an error.
+func (s *session) reject(r *produceRequest, position int, p *replica.Partition, err error) {
 	res := &r.results[position]
 	res.Code = code(err)
 	s.broker.metrics.error(produceKey, res.Code)
@@ -346,8 +346,8 @@ func (s *session) refuse(r *produceRequest, position int, p *replica.Partition, 
 		res.Message = err.Error()
 		res.Records = recordErrors(err)
 	}
-	if r.body.Acks == acksNone && r.refused == nil {
-		r.refused = err
+	if r.body.Acks == acksNone && r.rejected == nil {
+		r.rejected = err
 	}
 	if res.Code == codeNotLeaderOrFollower && r.body.Version >= 10 {
 		res.Leader = s.hint(r, position, p)
@@ -376,7 +376,7 @@ func (s *session) settleProduce() {
 	s.begun = time.Since(p.start) // they all arrived in one read
 	p.local = s.begun - p.queue - p.remote
 	s.throttleProduce(p.requests[:p.numRequests])
-	s.answerProduce(p.requests[:p.numRequests])
+	s.respondToProduce(p.requests[:p.numRequests])
 	s.broker.metrics.arrived(produceKey, p.bytes)
 	p.bytes, p.remote, p.verify = 0, 0, false
 	for i := range p.requests[:p.numRequests] {
@@ -418,9 +418,9 @@ func (s *session) appendGroup(g *appendGroup) {
 		position := g.origins[i].position
 		switch {
 		case a.Err != nil:
-			s.refuse(r, position, g.partition, a.Err)
+			s.reject(r, position, g.partition, a.Err)
 		case err != nil:
-			s.refuse(r, position, g.partition, err)
+			s.reject(r, position, g.partition, err)
 		default:
 			res := &r.results[position]
 			res.BaseOffset, res.LogAppendTime, res.LogStart = a.BaseOffset, a.LogAppendTime, a.LogStart

@@ -28,11 +28,11 @@ const (
 // them for as long again. A producer that sends each record immediately, or needs a response to continue, has no
 // such patience.
 type cadence struct {
-	mu         sync.Mutex
-	held       time.Duration // the moving average of the spans
-	last       time.Time     // of the last request or response
-	pipelined  time.Time     // of the last request that overlapped another
-	unanswered int
+	mu          sync.Mutex
+	held        time.Duration // the moving average of the spans
+	last        time.Time     // of the last request or response
+	pipelined   time.Time     // of the last request that overlapped another
+	outstanding int
 }
 
 // request records a request whose first and last records are span apart, and returns the producer's patience.
@@ -41,14 +41,14 @@ func (c *cadence) request(now time.Time, span time.Duration) time.Duration {
 	defer c.mu.Unlock()
 	// Use the span only up to the producer's idle time. Any more is a backlog, or comes from event timestamps.
 	idle := now.Sub(c.last)
-	if c.unanswered > 0 && idle >= splitWrite {
+	if c.outstanding > 0 && idle >= splitWrite {
 		c.pipelined = now
 	}
 	if now.Sub(c.pipelined) >= pipeliningLasts {
 		idle -= span // it may have needed the last response to start on these records
 	}
 	c.last = now
-	c.unanswered++
+	c.outstanding++
 	c.held += (max(0, min(span, idle)) - c.held) / heldWeight
 	return patienceFactor * c.held
 }
@@ -58,7 +58,7 @@ func (c *cadence) response(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last = now
-	c.unanswered--
+	c.outstanding--
 }
 
 // timestamps is the range of a request's record timestamps. Only its length is used, so the producer's clock may

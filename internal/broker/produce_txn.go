@@ -119,7 +119,7 @@ func (s *session) verifyGroups() {
 		txn.ProducerID, txn.ProducerEpoch = a.Batch.ProducerID(), a.Batch.ProducerEpoch()
 		guard, err := g.partition.Guard(txn.ProducerID, txn.ProducerEpoch, a.Batch.BaseSequence())
 		if err != nil {
-			s.refuseGroup(r, g, err)
+			s.rejectGroup(r, g, err)
 			continue
 		}
 		a.Rules.Guard = guard
@@ -136,14 +136,14 @@ func (s *session) verifyGroups() {
 	defer cancel()
 	for i, err := range s.broker.opts.Transactions.Verify(ctx, txn, partitions) {
 		if err != nil {
-			s.refuseGroup(r, groups[i], verificationError(err, r.body.Version))
+			s.rejectGroup(r, groups[i], verificationError(err, r.body.Version))
 		}
 	}
 	s.pending.remote += time.Since(began)
 }
 
-func (s *session) refuseGroup(r *produceRequest, g *appendGroup, err error) {
-	s.refuse(r, g.origins[0].position, g.partition, err)
+func (s *session) rejectGroup(r *produceRequest, g *appendGroup, err error) {
+	s.reject(r, g.origins[0].position, g.partition, err)
 	clear(g.appends)
 	g.appends = g.appends[:0]
 }

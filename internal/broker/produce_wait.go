@@ -14,17 +14,17 @@ import (
 // not apply to the write to the leader's own log, so some clients send 0, or less than a disk may need.
 const leastWait = time.Second
 
-// answerProduce responds to the pending requests in order, either immediately or through a deferred slot.
+// respondToProduce responds to the pending requests in order, either immediately or through a deferred slot.
 // Consecutive requests to the same partitions with the same acks and timeout share a slot and a wait.
-func (s *session) answerProduce(requests []produceRequest) {
+func (s *session) respondToProduce(requests []produceRequest) {
 	silent := 0
 	for i := 0; i < len(requests); {
 		r := &requests[i]
 		switch {
 		case r.body.Acks == acksNone:
 			silent++
-			if r.refused != nil {
-				s.client.Close(r.refused) // the only way to notify the client, because there is no response
+			if r.rejected != nil {
+				s.client.Close(r.rejected) // the only way to notify the client, because there is no response
 			}
 			i++
 		case s.acknowledged(r):
@@ -32,7 +32,7 @@ func (s *session) answerProduce(requests []produceRequest) {
 			n := len(out)
 			out = r.encode(out)
 			s.client.SetOut(out)
-			s.pending.answered++
+			s.pending.responded++
 			s.pending.out += len(out) - n
 			i++
 		default:
@@ -55,11 +55,11 @@ func (s *session) answerProduce(requests []produceRequest) {
 // timeProduce records the timing of the requests that got an immediate response.
 func (s *session) timeProduce() {
 	p := s.pending
-	if p.answered == 0 {
+	if p.responded == 0 {
 		return
 	}
-	s.client.Time(listener.Timing{Key: produceKey, Requests: p.answered, Bytes: p.out, Read: p.start, Queue: p.queue, Local: p.local, Remote: p.remote})
-	p.answered, p.out = 0, 0
+	s.client.Time(listener.Timing{Key: produceKey, Requests: p.responded, Bytes: p.out, Read: p.start, Queue: p.queue, Local: p.local, Remote: p.remote})
+	p.responded, p.out = 0, 0
 }
 
 func (r *produceRequest) encode(dst []byte) []byte {

@@ -75,15 +75,15 @@ func TestWaitsAreFree(t *testing.T) {
 			groups.CoordinatorKeys = append(groups.CoordinatorKeys, name)
 			configs.Resources = append(configs.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 		}
-		c, places := b.dial(), b.broker.largeAnswers.Limit()
+		c, places := b.dial(), b.broker.largeResponses.Limit()
 		for what, q := range map[string]struct {
 			req     kmsg.Request
 			version int16
 		}{"topics": {topics, 12}, "all topics": {all, 12}, "coordinators": {groups, 6}, "configurations": {configs, 4}} {
-			b.broker.largeAnswers.Force(places)
+			b.broker.largeResponses.Force(places)
 			read := c.send(q.req, q.version)
 			time.Sleep(200 * time.Millisecond)
-			b.broker.largeAnswers.Give(places)
+			b.broker.largeResponses.Give(places)
 			throttle, _ := read().(kmsg.ThrottleResponse).Throttle()
 			wantEqual(t, what, throttle, 0)
 		}

@@ -74,9 +74,9 @@ func authenticate(c *call, token []byte) kmsg.Response {
 	if err != nil {                          // hide the cause, which could reveal whether the user exists
 		resp.ErrorCode = codeSASLAuthenticationFailed
 		resp.ErrorMessage = kmsg.StringPtr("Authentication failed: invalid user name or password, or a malformed message for SASL mechanism " + l.state.Mechanism())
-		var refused *sasl.Refused
-		if errors.As(err, &refused) && refused.Tell != "" {
-			resp.ErrorMessage = &refused.Tell
+		var rejected *sasl.Refused
+		if errors.As(err, &rejected) && rejected.Tell != "" {
+			resp.ErrorMessage = &rejected.Tell
 		}
 		return resp
 	}

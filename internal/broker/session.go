@@ -137,7 +137,7 @@ func (s *session) Serve(frame []byte) (func(), error) {
 		return nil, fmt.Errorf("broker: API key %d (%s) is not supported, and ApiVersions does not list it", h.Key, name)
 	case h.Version < r.min || h.Version > r.max:
 		if h.Key == apiVersionsKey {
-			s.refuseApiVersions(h)
+			s.rejectApiVersions(h)
 			return nil, nil
 		}
 		hint := ""

@@ -45,7 +45,7 @@ func (b *Broker) shareFetch(c *call, req *kmsg.ShareFetchRequest, r *reply) {
 	// A large request keeps part of the memory that its decoding took, so it may wait only briefly.
 	var held int64
 	if n := len(q.Partitions) + len(q.Fetch.Forget); n > manyPartitions {
-		held, q.Fetch.MaxWait = int64(n)*answerBytes, min(q.Fetch.MaxWait, manyWait)
+		held, q.Fetch.MaxWait = int64(n)*responseBytes, min(q.Fetch.MaxWait, manyWait)
 		b.opts.Memory.Force(held)
 	}
 	if c.session.overdrawn {

@@ -419,7 +419,7 @@ func TestLargeShareFetchUsesTheMemoryAccount(t *testing.T) {
 			r.Topics[0].Partitions = make([]kmsg.ShareFetchRequestTopicPartition, partitions)
 		})
 		synctest.Wait()
-		q.want(q.broker.opts.Memory.Used() >= partitions*answerBytes, "true")
+		q.want(q.broker.opts.Memory.Used() >= partitions*responseBytes, "true")
 		q.want(result(), "none")
 		synctest.Wait()
 		q.want(q.broker.opts.Memory.Used(), "0")

@@ -15,14 +15,14 @@ func (b *Broker) shareGroupHeartbeat(c *call, req *kmsg.ShareGroupHeartbeatReque
 		Sender: group.Sender{Group: req.GroupID, MemberID: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID, Client: c.groupClient()},
 		Topics: req.SubscribedTopicNames,
 	}
-	answer := func(a group.ConsumerAnswer) { r.send(shareHeartbeatResponse(beat.MemberID, a)) }
-	fail := func(err error) { answer(group.ConsumerAnswer{Err: err}) }
+	response := func(a group.ConsumerAnswer) { r.send(shareHeartbeatResponse(beat.MemberID, a)) }
+	fail := func(err error) { response(group.ConsumerAnswer{Err: err}) }
 	if err := c.session.checkHeartbeat(group.Share, beat.Group, beat.Topics, beat.Validate); err != nil {
 		fail(err)
 		return
 	}
 	b.opts.Groups.Submit(beat.Group, func(m *group.Machine, now coordinator.Now) coordinator.Result {
-		return m.ShareHeartbeat(now, beat, answer)
+		return m.ShareHeartbeat(now, beat, response)
 	}, fail)
 }
 

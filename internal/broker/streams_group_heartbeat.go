@@ -24,20 +24,20 @@ const (
 //   - 1: the response can request the topology description (KIP-1331).
 func (b *Broker) streamsGroupHeartbeat(c *call, req *kmsg.StreamsGroupHeartbeatRequest, r *reply) {
 	client := c.detach()
-	answer := func(a group.StreamsAnswer) {
+	response := func(a group.StreamsAnswer) {
 		r.send(streamsResponse(req, a))
 		if len(a.Create) > 0 {
 			b.startTopicCreation(client, req.Group, a.Create)
 		}
 	}
-	fail := func(err error) { answer(group.StreamsAnswer{Err: err}) }
+	fail := func(err error) { response(group.StreamsAnswer{Err: err}) }
 	beat, err := streamsRequest(client, req)
 	if err != nil {
 		fail(err)
 		return
 	}
 	b.opts.Groups.Submit(req.Group, func(m *group.Machine, now coordinator.Now) coordinator.Result {
-		return m.StreamsHeartbeat(now, beat, answer)
+		return m.StreamsHeartbeat(now, beat, response)
 	}, fail)
 }
 

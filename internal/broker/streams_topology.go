@@ -100,8 +100,8 @@ func (c *call) createStreamsTopics(ctx context.Context, topics []streams.Interna
 		})
 	}
 	c.repeats = true
-	answer, err := c.submit(ctx, &clusterv1.Command{StrictQuota: true, Kind: &clusterv1.Command_CreateTopics{CreateTopics: cmd}})
-	for _, t := range answer.GetCreateTopics().GetTopics() {
+	response, err := c.submit(ctx, &clusterv1.Command{StrictQuota: true, Kind: &clusterv1.Command_CreateTopics{CreateTopics: cmd}})
+	for _, t := range response.GetCreateTopics().GetTopics() {
 		if code := int16(t.GetCode()); code != codeNone && code != codeTopicAlreadyExists {
 			return fmt.Errorf("%s: %s", t.GetName(), metadata.Clip(t.GetMessage()))
 		}

@@ -22,13 +22,13 @@ import (
 // While the coordinator is loading, the result is REBALANCE_IN_PROGRESS, which makes clients rejoin. They would
 // treat COORDINATOR_LOAD_IN_PROGRESS as fatal.
 func (b *Broker) syncGroup(c *call, req *kmsg.SyncGroupRequest, r *reply) {
-	answer := func(a group.SyncAnswer) { r.send(syncResponse(a)) }
+	response := func(a group.SyncAnswer) { r.send(syncResponse(a)) }
 	if err := c.session.authorize(acl.Read, acl.Group, req.Group); err != nil {
-		answer(group.SyncAnswer{Err: err})
+		response(group.SyncAnswer{Err: err})
 		return
 	}
 	if c.version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
-		answer(group.SyncAnswer{Err: group.ErrInconsistentProtocol})
+		response(group.SyncAnswer{Err: group.ErrInconsistentProtocol})
 		return
 	}
 	sync := group.SyncRequest{
@@ -39,12 +39,12 @@ func (b *Broker) syncGroup(c *call, req *kmsg.SyncGroupRequest, r *reply) {
 		sync.Assignments[a.MemberID] = a.MemberAssignment
 	}
 	b.opts.Groups.Submit(req.Group,
-		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Sync(now, sync, answer) },
+		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Sync(now, sync, response) },
 		func(err error) {
 			if errors.Is(err, coordinator.ErrLoading) {
 				err = group.ErrRebalanceInProgress
 			}
-			answer(group.SyncAnswer{Err: err})
+			response(group.SyncAnswer{Err: err})
 		})
 }
 

@@ -37,7 +37,7 @@ func (b *Broker) txnOffsetCommit(c *call, req *kmsg.TxnOffsetCommitRequest) kmsg
 	p := b.planCommit(c, plainTopics(req.Topics), c.version >= 6, rejected)
 	if len(p.offsets) > 0 {
 		began := time.Now()
-		p.answered(b.commitInTransaction(c, req, p.offsets))
+		p.responded(b.commitInTransaction(c, req, p.offsets))
 		c.awaited(began)
 	}
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
@@ -83,10 +83,10 @@ func (b *Broker) commitInTransaction(c *call, req *kmsg.TxnOffsetCommitRequest, 
 		},
 	}
 	result := make(chan group.CommitAnswer, 1)
-	answer := func(a group.CommitAnswer) { result <- a }
+	response := func(a group.CommitAnswer) { result <- a }
 	b.opts.Groups.SubmitWrite(req.Group,
-		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, answer) },
-		func(err error) { answer(group.CommitAnswer{Err: err}) })
+		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, response) },
+		func(err error) { response(group.CommitAnswer{Err: err}) })
 	select {
 	case a := <-result:
 		return a

@@ -24,20 +24,20 @@ func (b *Broker) unregisterBroker(c *call, req *kmsg.UnregisterBrokerRequest) km
 		return resp
 	}
 	began := time.Now()
-	answer, tried, err := b.ctl.Unregister(ctx, req.BrokerID)
+	response, tried, err := b.ctl.Unregister(ctx, req.BrokerID)
 	c.awaited(began)
 	if err == nil {
-		err = metadata.AnswerError(answer)
+		err = metadata.AnswerError(response)
 	}
 	done := change{action: "unregister broker", name: fmt.Sprint(req.BrokerID), op: acl.Alter, on: acl.Cluster}
 	switch {
-	case answer.GetVoteTaken():
+	case response.GetVoteTaken():
 		done.action = "take vote"
 		c.session.changed(b.authorizer(), done)
 	case err == nil:
 		c.session.changed(b.authorizer(), done)
-	case answer == nil || tried:
-		c.session.unanswered(b.authorizer(), done)
+	case response == nil || tried:
+		c.session.outstanding(b.authorizer(), done)
 	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = submitCode(err), message(err)

@@ -17,7 +17,7 @@ import (
 //	2   the transaction version of each marker (KIP-1228)
 
 func (b *Broker) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
-	op, refused := b.admitMarkers(c.session)
+	op, rejected := b.admitMarkers(c.session)
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	var writes []replica.MarkerWrite
 	var results []*kmsg.WriteTxnMarkersResponseMarkerTopicPartition // parallel to writes
@@ -31,7 +31,7 @@ func (b *Broker) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) kmsg
 			partitions := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(t.Partitions))
 			for i, index := range t.Partitions {
 				var p *replica.Partition
-				err := refused
+				err := rejected
 				if err == nil {
 					p, err = b.markerPartition(marker, t.Topic, index)
 				}
@@ -57,7 +57,7 @@ func (b *Broker) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) kmsg
 			c.session.changed(allowedBy, markerChange(op, &w))
 		case codeInvalidProducerEpoch, codeCoordinatorFenced, codeNotEnoughReplicas: // nothing was appended
 		default:
-			c.session.unanswered(allowedBy, markerChange(op, &w))
+			c.session.outstanding(allowedBy, markerChange(op, &w))
 		}
 	}
 	return resp

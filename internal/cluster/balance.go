@@ -91,7 +91,7 @@ func callController[T any](ctx context.Context, c *Cluster, call func(ctx contex
 			}
 		}
 		if retries.pause(ctx, leaderRetry) != nil {
-			return nil, c.unanswered(ctx, last)
+			return nil, c.outstanding(ctx, last)
 		}
 	}
 }
@@ -145,11 +145,11 @@ func (c *Cluster) removeDeparted(ctx context.Context, node int32) error {
 	case c.promotionDue(img): // a dead voter loses its vote before its successor gets one
 		return nil
 	case img.NodeState(node) != metadata.NodeRemoved:
-		answer, err := c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_UnregisterBroker{
+		response, err := c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_UnregisterBroker{
 			UnregisterBroker: &clusterv1.UnregisterBroker{BrokerId: node, Decommissioned: true},
 		}})
 		if err == nil {
-			err = metadata.AnswerError(answer)
+			err = metadata.AnswerError(response)
 		}
 		if err != nil {
 			return err

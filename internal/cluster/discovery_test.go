@@ -253,7 +253,7 @@ func TestPresetClusterID(t *testing.T) {
 			if h, err := c.handshake(t.Context(), 1); err != nil || h.GetRemoved() {
 				t.Errorf("the other cluster takes node 0 for a former member: %v", err)
 			}
-			var refused *rpc.RefusedError
+			var refused *rpc.RejectedError
 			if err := c.probe(t.Context(), 1); !errors.As(err, &refused) {
 				t.Errorf("the other cluster accepts a call: %v", err)
 			}

@@ -171,7 +171,7 @@ func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterV
 	if len(others) < majority {
 		return result
 	}
-	answers := make(chan fasterVoters, len(others))
+	responses := make(chan fasterVoters, len(others))
 	for node, address := range others {
 		inst.work.Go(func() {
 			for ctx.Err() == nil {
@@ -179,7 +179,7 @@ func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterV
 				err := m.probe(ctx, node)
 				// A node whose release lacks Probe is considered healthy.
 				if err == nil || status.Code(err) == codes.Unimplemented {
-					answers <- fasterVoters{address, time.Since(start)}
+					responses <- fasterVoters{address, time.Since(start)}
 					return
 				}
 				_ = clock.Sleep(ctx, probeRetry)
@@ -190,7 +190,7 @@ func (m *member) probeVoters(ctx context.Context, inst *instance) <-chan fasterV
 		var all fasterVoters
 		for range majority {
 			select {
-			case r := <-answers:
+			case r := <-responses:
 				if all.first == "" {
 					all.first = r.first
 				}

@@ -133,8 +133,8 @@ func (c *Cluster) meet(ctx context.Context, address string) (*clusterv1.Hello, e
 	if errors.Is(err, rpc.ErrNodeZero) {
 		return nil, errNodeZero(address)
 	}
-	var refused *rpc.RefusedError
-	if errors.As(err, &refused) && refused.Reason == raftv1.Refusal_REASON_OWN_NODE_ID {
+	var rejected *rpc.RejectedError
+	if errors.As(err, &rejected) && rejected.Reason == raftv1.Refusal_REASON_OWN_NODE_ID {
 		return nil, fatalf(ReasonDuplicate, "node id %d is already used by the node at %s, the --join address; "+
 			"give this node another --node-id, or use the address of another member", c.opts.NodeID, address)
 	}

@@ -60,14 +60,14 @@ func (c *Cluster) recordContact(at time.Time) {
 func (c *Cluster) checkContact(ctx context.Context) bool {
 	now := time.Now()
 	leader, _, leaderCtx := c.leader.get()
-	inst, answered := c.member.current.Load(), c.lifecycle.answered.Load()
+	inst, responded := c.member.current.Load(), c.lifecycle.responded.Load()
 	leads := leader == c.opts.NodeID
 	switch {
 	case inst == nil:
 		return false
 	case leads && c.recordLeaderContact():
 		return true
-	case !leads && leader != NoNode && answered != nil && now.Sub(answered.sent) < 2*c.opts.Timing.Beat && c.recordBeatContact(answered):
+	case !leads && leader != NoNode && responded != nil && now.Sub(responded.sent) < 2*c.opts.Timing.Beat && c.recordBeatContact(responded):
 		return true
 	}
 	asked, needed := []int32{leader}, 1 // the leader may not be the controller yet, or heartbeats are suspended
@@ -111,7 +111,7 @@ func (c *Cluster) recordLeaderContact() bool {
 
 // recordBeatContact records the contact that an accepted heartbeat proves. It returns false if this node's image is
 // older than the controller's was.
-func (c *Cluster) recordBeatContact(b *answeredBeat) bool {
+func (c *Cluster) recordBeatContact(b *respondedBeat) bool {
 	if !c.hasImage(b.index) {
 		return false
 	}
@@ -136,18 +136,18 @@ func (c *Cluster) agree(ctx context.Context, nodes []int32, leader int32, needed
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	defer cancel()
-	answers := make(chan bool, len(nodes))
+	responses := make(chan bool, len(nodes))
 	for _, id := range nodes {
 		asked.Go(func() {
 			r, err := clusterv1.NewClusterClient(c.conn(id)).CurrentIndex(ctx, &clusterv1.CurrentIndexRequest{})
 			if leader == NoNode && leaderOf(r) != NoNode && !c.hasImage(r.GetLastChange()) {
 				c.bypassed.Store(int64(time.Since(c.began)))
 			}
-			answers <- err == nil && leaderOf(r) == leader && c.hasImage(r.GetLastChange())
+			responses <- err == nil && leaderOf(r) == leader && c.hasImage(r.GetLastChange())
 		})
 	}
 	for left := len(nodes); 0 < needed && needed <= left; left-- {
-		if <-answers {
+		if <-responses {
 			needed--
 		}
 	}

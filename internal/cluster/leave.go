@@ -21,7 +21,7 @@ import (
 // Unregister removes a dead node without replicas from the cluster. It retries until ctx is done, like Submit.
 // A rejection is reported in answer, not in err. tried reports that an earlier attempt got no response, so that
 // attempt may have succeeded and caused the rejection.
-func (c *Cluster) Unregister(ctx context.Context, node int32) (answer *clusterv1.Answer, tried bool, err error) {
+func (c *Cluster) Unregister(ctx context.Context, node int32) (response *clusterv1.Answer, tried bool, err error) {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()
 	var last error
@@ -36,7 +36,7 @@ func (c *Cluster) Unregister(ctx context.Context, node int32) (answer *clusterv1
 			last = err
 		}
 		if retries.pause(ctx, leaderRetry) != nil {
-			return nil, tried, c.unanswered(ctx, last)
+			return nil, tried, c.outstanding(ctx, last)
 		}
 	}
 }
@@ -74,12 +74,12 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 	if img == nil {
 		return nil, loop.ErrNotController
 	}
-	if img.Replicates() && c.answersSoon(ctx, node) {
+	if img.Replicates() && c.respondsSoon(ctx, node) {
 		if a, err := c.demoteBeforeRemoval(ctx, img, node); a != nil || err != nil {
 			return a, err
 		}
 		if img.Broker(node) == nil {
-			return refusal("node %d is still running; stop it first", node), nil
+			return rejection("node %d is still running; stop it first", node), nil
 		}
 	}
 	unregister := func(validate bool) (*clusterv1.Answer, error) {
@@ -129,7 +129,7 @@ func (c *Cluster) fenceRemoved(ctx context.Context, node int32) error {
 	return err
 }
 
-func refusal(format string, args ...any) *clusterv1.Answer {
+func rejection(format string, args ...any) *clusterv1.Answer {
 	return &clusterv1.Answer{Code: int32(metadata.CodeInvalidRequest), Message: fmt.Sprintf(format, args...)}
 }
 
@@ -142,8 +142,8 @@ func (c *Cluster) demoteBeforeRemoval(ctx context.Context, img *metadata.Image, 
 	if !slices.Contains(voters, node) {
 		return nil, nil
 	}
-	if dead := slices.DeleteFunc(otherVoters(conf, node), func(id int32) bool { return c.answersSoon(ctx, id) }); len(dead) > 0 && len(voters)-1-len(dead) <= len(voters)/2 {
-		return refusal("node %d is needed for a quorum because these voters are down: %v; unregister them first", node, dead), nil
+	if dead := slices.DeleteFunc(otherVoters(conf, node), func(id int32) bool { return c.respondsSoon(ctx, id) }); len(dead) > 0 && len(voters)-1-len(dead) <= len(voters)/2 {
+		return rejection("node %d is needed for a quorum because these voters are down: %v; unregister them first", node, dead), nil
 	}
 	if len(voters) > 2 {
 		return nil, nil
@@ -155,12 +155,12 @@ func (c *Cluster) demoteBeforeRemoval(ctx context.Context, img *metadata.Image, 
 		}
 	}
 	if single > 0 {
-		return refusal("node %d has the only replica of %d partitions; reassign them first with 'chronik-server partition move --all --from %d'", node, single, node), nil
+		return rejection("node %d has the only replica of %d partitions; reassign them first with 'chronik-server partition move --all --from %d'", node, single, node), nil
 	}
 	if len(voters) == 1 {
 		heir := c.heir(img, conf)
 		if heir == nil {
-			return refusal("node %d is the only voter, and no other node is ready to replace it; add a node and wait until it is ready", node), nil
+			return rejection("node %d is the only voter, and no other node is ready to replace it; add a node and wait until it is ready", node), nil
 		}
 		if err := c.promote(ctx, heir); err != nil {
 			return nil, err
@@ -174,7 +174,7 @@ func (c *Cluster) demoteBeforeRemoval(ctx context.Context, img *metadata.Image, 
 		return nil, err
 	}
 	c.leaving.Store(node, time.Now())
-	a := refusal("node %d is still running but is no longer a voter; stop it and repeat this command", node)
+	a := rejection("node %d is still running but is no longer a voter; stop it and repeat this command", node)
 	a.VoteTaken = true
 	return a, nil
 }
@@ -189,10 +189,10 @@ func (c *Cluster) heir(img *metadata.Image, conf raft.Configuration) *raft.Serve
 	return nil
 }
 
-// answersSoon reports whether a node responds to this leader within a second. It waits because this node may
+// respondsSoon reports whether a node responds to this leader within a second. It waits because this node may
 // have been elected so recently that no node has responded yet.
-func (c *Cluster) answersSoon(ctx context.Context, node int32) bool {
-	alive := func() bool { return node == c.opts.NodeID || c.answers(node) }
+func (c *Cluster) respondsSoon(ctx context.Context, node int32) bool {
+	alive := func() bool { return node == c.opts.NodeID || c.responses(node) }
 	for end := time.Now().Add(time.Second); time.Now().Before(end) && !alive(); {
 		if clock.Sleep(ctx, standPoll) != nil {
 			break

@@ -21,7 +21,7 @@ func TestARemovedNodeStaysOut(t *testing.T) {
 			n.start()
 			w.awaitReady(3 * time.Second)
 			n.stop()
-			w.within(3*time.Second, "the node is missed", func() bool { return !leader.c.answers(4) })
+			w.within(3*time.Second, "the node is missed", func() bool { return !leader.c.responses(4) })
 			answer := make(chan *clusterv1.Answer)
 			go func() {
 				a, _, _ := leader.c.Unregister(t.Context(), 4)

@@ -45,13 +45,13 @@ type lifecycle struct {
 	want        atomic.Int32  // clusterv1.Want
 	wake        chan struct{} // signals that a heartbeat is due now
 	mayShutdown chan struct{} // closed when the controller allows a draining broker to stop
-	answered    atomic.Pointer[answeredBeat]
+	responded   atomic.Pointer[respondedBeat]
 
 	shutdownOnce sync.Once
 }
 
-// answeredBeat is the last heartbeat that the controller accepted.
-type answeredBeat struct {
+// respondedBeat is the last heartbeat that the controller accepted.
+type respondedBeat struct {
 	sent  time.Time
 	index uint64 // of the controller's image; 0 if its release does not report it
 	// silence is how long the controller had been out of contact with a majority when it responded.
@@ -160,9 +160,9 @@ func (l *lifecycle) run(ctx context.Context) error {
 			}
 			continue
 		}
-		answered := l.answered.Load()
+		responded := l.responded.Load()
 		err := l.session(ctx, leader, leaderCtx)
-		if l.answered.Load() != answered {
+		if l.responded.Load() != responded {
 			retries.reset()
 		}
 		if index, ok := asDiverged(err); ok {
@@ -187,7 +187,7 @@ func (l *lifecycle) run(ctx context.Context) error {
 func (l *lifecycle) session(ctx context.Context, leader int32, leaderCtx context.Context) error {
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
-	exchange := l.cluster.answerBeat
+	exchange := l.cluster.respondToBeat
 	if leader != l.cluster.opts.NodeID {
 		stream, err := clusterv1.NewClusterClient(l.cluster.conn(leader)).Session(ctx)
 		if err != nil {
@@ -259,9 +259,9 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 	}
 	switch int16(r.GetCode()) {
 	case metadata.CodeNone:
-		answered := &answeredBeat{sent, r.GetImageIndex(), time.Duration(r.GetSilenceMs()) * time.Millisecond}
-		l.answered.Store(answered)
-		l.cluster.recordBeatContact(answered)
+		responded := &respondedBeat{sent, r.GetImageIndex(), time.Duration(r.GetSilenceMs()) * time.Millisecond}
+		l.responded.Store(responded)
+		l.cluster.recordBeatContact(responded)
 	case metadata.CodeStaleBrokerEpoch:
 		return fatalf(ReasonDuplicate, "node %d lost its registration (broker epoch %d): %s; two processes use the same --node-id, so stop one of them", l.cluster.opts.NodeID, l.epoch.Load(), r.GetMessage())
 	case metadata.CodeBrokerIDNotRegistered:

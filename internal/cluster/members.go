@@ -82,7 +82,7 @@ func (a admission) leave() { <-a }
 // Join implements clusterv1.ClusterServer. Any member accepts the request, and forwards it to the Raft leader.
 func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	if s.cluster.ClusterID() == "" {
-		return joinRefusal(metadata.CodeNotController, "node %d does not belong to a cluster yet", s.cluster.opts.NodeID), nil
+		return joinRejection(metadata.CodeNotController, "node %d does not belong to a cluster yet", s.cluster.opts.NodeID), nil
 	}
 	caller, _ := rpc.CallerFrom(ctx)
 	if req.GetForwarded() && serverOf(s.cluster.configuration(), caller.NodeID) == nil || !req.GetForwarded() && caller.NodeID != req.GetNodeId() {
@@ -94,7 +94,7 @@ func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*cluster
 		r, err := s.cluster.admit(ctx, req)
 		return r, unavailable(err)
 	case leader == NoNode, req.GetForwarded():
-		return joinRefusal(metadata.CodeNotController, "node %d has no known leader for the metadata log", s.cluster.opts.NodeID), nil
+		return joinRejection(metadata.CodeNotController, "node %d has no known leader for the metadata log", s.cluster.opts.NodeID), nil
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
@@ -105,7 +105,7 @@ func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*cluster
 	return clusterv1.NewClusterClient(s.cluster.conn(leader)).Join(ctx, forwarded)
 }
 
-func joinRefusal(code int16, format string, args ...any) *clusterv1.JoinResponse {
+func joinRejection(code int16, format string, args ...any) *clusterv1.JoinResponse {
 	return &clusterv1.JoinResponse{Code: int32(code), Message: fmt.Sprintf(format, args...)}
 }
 
@@ -120,18 +120,18 @@ func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clust
 	copy(dir[:], req.GetDirectoryId())
 	address := raftrpc.Address(node, dir)
 	known := serverOf(c.configuration(), node)
-	alive := known != nil && known.Address != address && c.answers(node)
+	alive := known != nil && known.Address != address && c.responses(node)
 	a, err := c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AdmitNode{AdmitNode: &clusterv1.AdmitNode{Request: req, Alive: alive}}})
 	if err != nil || a.GetCode() != 0 {
-		return joinRefusal(int16(a.GetCode()), "%s", a.GetMessage()), err
+		return joinRejection(int16(a.GetCode()), "%s", a.GetMessage()), err
 	}
 	switch {
 	case known == nil || known.Suffrage != raft.Voter:
 	case known.Address == address:
-		return joinRefusal(metadata.CodeInvalidRegistration, "node %d is a voter with this data directory, but the directory has lost its "+
+		return joinRejection(metadata.CodeInvalidRegistration, "node %d is a voter with this data directory, but the directory has lost its "+
 			"Raft state; delete it and start the node with --replace-disk", node), nil
 	case !req.GetReplaceDisk():
-		return joinRefusal(metadata.CodeInvalidRegistration, "node %d is a voter with another data directory, and this directory is empty; "+
+		return joinRejection(metadata.CodeInvalidRegistration, "node %d is a voter with another data directory, and this directory is empty; "+
 			"mount its volume or, if the disk is permanently lost, start the node with --replace-disk", node), nil
 	}
 	for {
@@ -149,10 +149,10 @@ func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clust
 	return c.welcome(), nil
 }
 
-// answers reports whether the member with this node id responds to this leader.
-func (c *Cluster) answers(node int32) bool {
+// responses reports whether the member with this node id responds to this leader.
+func (c *Cluster) responses(node int32) bool {
 	inst := c.member.current.Load()
-	return inst != nil && inst.rpc.Answers(node)
+	return inst != nil && inst.rpc.Responses(node)
 }
 
 // nextChange returns the next configuration change toward making node a member with data directory dir. It

@@ -59,7 +59,7 @@ func (c *Cluster) Quorum(ctx context.Context) (QuorumInfo, error) {
 			last = err
 		}
 		if retries.pause(ctx, leaderRetry) != nil {
-			return QuorumInfo{}, c.unanswered(ctx, last)
+			return QuorumInfo{}, c.outstanding(ctx, last)
 		}
 	}
 }

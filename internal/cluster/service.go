@@ -96,7 +96,7 @@ func (s service) Session(stream grpc.BidiStreamingServer[clusterv1.Beat, cluster
 		if caller.NodeID != b.GetBrokerId() {
 			return status.Error(codes.PermissionDenied, "a node may only send heartbeats for its own broker")
 		}
-		r, err := s.cluster.answerBeat(b)
+		r, err := s.cluster.respondToBeat(b)
 		if err != nil {
 			return unavailable(err)
 		}
@@ -106,9 +106,9 @@ func (s service) Session(stream grpc.BidiStreamingServer[clusterv1.Beat, cluster
 	}
 }
 
-// answerBeat handles a broker's heartbeat if this node is the controller. The response includes the time since
+// respondToBeat handles a broker's heartbeat if this node is the controller. The response includes the time since
 // the controller's last contact with a majority.
-func (c *Cluster) answerBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
+func (c *Cluster) respondToBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error) {
 	r, err := c.ctl.Beat(b)
 	if err == nil {
 		c.recordLeaderContact()

@@ -40,7 +40,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 	if cmd.GetRequestId() == nil {
 		n, err := c.seq.acquire(ctx)
 		if err != nil {
-			return nil, c.unanswered(ctx, errors.New("this node already has 256 commands in flight"))
+			return nil, c.outstanding(ctx, errors.New("this node already has 256 commands in flight"))
 		}
 		defer c.seq.release(n)
 		cmd = &clusterv1.Command{
@@ -56,7 +56,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 		if err == nil {
 			c.metrics.submitSeconds.Observe(time.Since(start).Seconds())
 			if controller.TraitsOf(cmd).ChangesAccess && c.images.awaitIndex(ctx, ans.GetIndex()) != nil {
-				return nil, c.unanswered(ctx, errImageLate)
+				return nil, c.outstanding(ctx, errImageLate)
 			}
 			c.catchUp(ctx, ans.GetIndex())
 			if controller.CreatesPartitions(cmd) {
@@ -68,7 +68,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 			last = err
 		}
 		if retries.pause(ctx, leaderRetry) != nil {
-			return nil, c.unanswered(ctx, last)
+			return nil, c.outstanding(ctx, last)
 		}
 		c.metrics.submitRetries.Inc()
 	}
@@ -131,8 +131,8 @@ func (c *Cluster) awaitBrokers(ctx context.Context, index uint64) {
 	asked.Wait()
 }
 
-// unanswered returns the error for a command that got no response. last is the error of the last attempt.
-func (c *Cluster) unanswered(ctx context.Context, last error) error {
+// outstanding returns the error for a command that got no response. last is the error of the last attempt.
+func (c *Cluster) outstanding(ctx context.Context, last error) error {
 	switch {
 	case c.runCtx.Err() != nil:
 		return ErrStopped

@@ -40,7 +40,7 @@ func (m *member) succeed(inst *instance, gone int32) {
 	rank := max(slices.Index(otherVoters(inst.configuration(), gone), m.opts.NodeID), 0)
 	for turn := time.Now().Add(time.Duration(rank) * m.electionTimeout(0)); ; {
 		asked := inst.rpc.Ballot(term + 1)
-		if !vacant() || asked == raftrpc.Refused || asked == raftrpc.Unasked && !time.Now().Before(turn) {
+		if !vacant() || asked == raftrpc.Rejected || asked == raftrpc.Unasked && !time.Now().Before(turn) {
 			break
 		}
 		if clock.Sleep(inst.ctx, standPoll) != nil {
@@ -67,14 +67,14 @@ func (m *member) lastTerm(inst *instance, node int32) (term uint64, led bool) {
 // campaigns.
 func (m *member) regain(inst *instance, term uint64, lost time.Time) {
 	others := otherVoters(inst.configuration(), m.opts.NodeID)
-	for answering := 0; answering < (len(others)+1)/2; {
+	for responding := 0; responding < (len(others)+1)/2; {
 		if time.Since(lost) > m.opts.Timing.Election || clock.Sleep(inst.ctx, standPoll) != nil {
 			return
 		}
-		answering = 0
+		responding = 0
 		for _, id := range others {
 			if m.heard(id).After(lost) {
-				answering++
+				responding++
 			}
 		}
 	}

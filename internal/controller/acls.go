@@ -3,9 +3,8 @@ package controller
 import (
 	"unicode/utf8"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // requireACLs returns an error if the cluster's metadata version does not support ACLs.
@@ -18,18 +17,18 @@ func (d *decision) createACLs(c *clusterv1.CreateAcls) (*clusterv1.Answer, *meta
 	if err := d.requireACLs(); err != nil {
 		return nil, err
 	}
-	answer := &clusterv1.CreateAclsAnswer{}
+	response := &clusterv1.CreateAclsAnswer{}
 	for _, r := range c.GetAcls() {
 		result := &clusterv1.CreateAclsAnswer_Result{}
 		if err := d.createACL(r); err != nil {
 			result.Code, result.Message = int32(err.Code), err.Message
 		}
-		answer.Results = append(answer.Results, result)
+		response.Results = append(response.Results, result)
 		if err := d.tooLarge(); err != nil {
 			return nil, err
 		}
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateAcls{CreateAcls: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateAcls{CreateAcls: response}}, nil
 }
 
 func (d *decision) createACL(r *clusterv1.Acl) *metadata.Error {
@@ -56,7 +55,7 @@ func (d *decision) deleteACLs(c *clusterv1.DeleteAcls) (*clusterv1.Answer, *meta
 	if err := d.requireACLs(); err != nil {
 		return nil, err
 	}
-	answer := &clusterv1.DeleteAclsAnswer{}
+	response := &clusterv1.DeleteAclsAnswer{}
 	seen := 0
 	for _, r := range c.GetFilters() {
 		result := &clusterv1.DeleteAclsAnswer_Result{}
@@ -78,7 +77,7 @@ func (d *decision) deleteACLs(c *clusterv1.DeleteAcls) (*clusterv1.Answer, *meta
 				}
 			}
 		}
-		answer.Results = append(answer.Results, result)
+		response.Results = append(response.Results, result)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_DeleteAcls{DeleteAcls: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_DeleteAcls{DeleteAcls: response}}, nil
 }

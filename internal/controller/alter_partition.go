@@ -3,9 +3,8 @@ package controller
 import (
 	"slices"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // alterPartition applies the ISR changes that a leader requests. Each partition has its own result.
@@ -17,7 +16,7 @@ func (d *decision) alterPartition(c *clusterv1.AlterPartition) (*clusterv1.Answe
 		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "ISR changes by leaders require %s=%d, and the cluster is at %d",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	}
-	answer := &clusterv1.AlterPartitionAnswer{}
+	response := &clusterv1.AlterPartitionAnswer{}
 	for _, a := range c.GetPartitions() {
 		result := &clusterv1.AlterPartitionAnswer_Partition{TopicId: a.GetTopicId(), Index: a.GetIndex()}
 		n, code := d.alterISR(c.GetBrokerId(), a)
@@ -25,9 +24,9 @@ func (d *decision) alterPartition(c *clusterv1.AlterPartition) (*clusterv1.Answe
 		if n != nil {
 			result.PartitionEpoch, result.Isr = n.PartitionEpoch, n.ISR
 		}
-		answer.Partitions = append(answer.Partitions, result)
+		response.Partitions = append(response.Partitions, result)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterPartition{AlterPartition: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterPartition{AlterPartition: response}}, nil
 }
 
 // alterISR changes the ISR of one partition, and returns the new state, or nil if the change is rejected. A

@@ -1,10 +1,9 @@
 package controller
 
 import (
+	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
-
-	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // formCluster bootstraps a cluster. It is the first command, and is idempotent.
@@ -93,11 +92,11 @@ func (d *decision) assignDirectories(c *clusterv1.AssignDirectories) (*clusterv1
 	if err != nil {
 		return nil, err
 	}
-	answer := &clusterv1.AssignDirectoriesAnswer{}
+	response := &clusterv1.AssignDirectoriesAnswer{}
 	for _, a := range c.GetAssignments() {
 		r, err := d.assignDirectory(b, a)
 		if err != nil {
-			answer.Refused = append(answer.Refused, &clusterv1.AssignDirectoriesAnswer_Refused{
+			response.Refused = append(response.Refused, &clusterv1.AssignDirectoriesAnswer_Refused{
 				TopicId: a.GetTopicId(), Partition: a.GetPartition(), Code: int32(err.Code), Message: err.Message,
 			})
 			continue
@@ -109,7 +108,7 @@ func (d *decision) assignDirectories(c *clusterv1.AssignDirectories) (*clusterv1
 			d.emitAndApply(r)
 		}
 	}
-	return &clusterv1.Answer{More: d.more, Kind: &clusterv1.Answer_AssignDirectories{AssignDirectories: answer}}, nil
+	return &clusterv1.Answer{More: d.more, Kind: &clusterv1.Answer_AssignDirectories{AssignDirectories: response}}, nil
 }
 
 // assignDirectory returns the record for one partition, or nil if the directory is already recorded.

@@ -6,11 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
-
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 const (
@@ -24,7 +23,7 @@ const (
 // value in the image, not on the value that the client last saw, so that two clients do not undo each other's
 // changes.
 func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *metadata.Error) {
-	answer := &clusterv1.AlterConfigsAnswer{}
+	response := &clusterv1.AlterConfigsAnswer{}
 	for _, r := range c.GetResources() {
 		result := &clusterv1.AlterConfigsAnswer_Resource{Type: r.GetType(), Name: validUTF8(r.GetName())}
 		rec, err := d.alterResource(r)
@@ -42,9 +41,9 @@ func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *
 			}
 			d.electAfter(rec.GetConfig())
 		}
-		answer.Resources = append(answer.Resources, result)
+		response.Resources = append(response.Resources, result)
 	}
-	whole := &clusterv1.Answer{Kind: &clusterv1.Answer_AlterConfigs{AlterConfigs: answer}}
+	whole := &clusterv1.Answer{Kind: &clusterv1.Answer_AlterConfigs{AlterConfigs: response}}
 	if d.more || d.bytes+storedResponseSize(whole) > d.env.Limits.EntryBytes {
 		return d.alterInParts(whole)
 	}

@@ -3,11 +3,10 @@ package controller
 import (
 	"cmp"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
-
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 // Env is what a decision needs besides the image and the command.
@@ -130,19 +129,19 @@ func DefaultLimits() Limits {
 // the response is valid as soon as img is known to be committed. To put several decisions into one entry, make
 // each on a metadata.Draft that has the records of the earlier ones.
 func Decide(img *metadata.Image, cmd *clusterv1.Command, env Env) ([]*metadatav1.Record, *clusterv1.Answer) {
-	if answer := retryAnswer(img, cmd); answer != nil {
-		return nil, answer
+	if response := retryResponse(img, cmd); response != nil {
+		return nil, response
 	}
 	d := newDecision(img, env)
-	answer, err := d.decide(cmd)
+	response, err := d.decide(cmd)
 	if err != nil {
 		return nil, &clusterv1.Answer{Code: int32(err.Code), Message: err.Message}
 	}
-	if err := d.finish(cmd, answer); err != nil {
+	if err := d.finish(cmd, response); err != nil {
 		return nil, &clusterv1.Answer{Code: int32(err.Code), Message: err.Message}
 	}
-	env.Mutations.throttle(answer)
-	return d.records, answer
+	env.Mutations.throttle(response)
+	return d.records, response
 }
 
 func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.Error) {
@@ -314,9 +313,9 @@ func (d *decision) fits(r *metadatav1.Record) bool {
 // ok returns a successful response without content.
 func (d *decision) ok() *clusterv1.Answer { return &clusterv1.Answer{More: d.more} }
 
-// retryAnswer returns the stored response to a command that has already run, or a rejection if it is unknown
+// retryResponse returns the stored response to a command that has already run, or a rejection if it is unknown
 // whether the command has run. It returns nil for a new command.
-func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer {
+func retryResponse(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer {
 	id := cmd.GetRequestId()
 	if !TraitsOf(cmd).Once || id == nil {
 		return nil
@@ -345,13 +344,13 @@ func retryAnswer(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer 
 // finish adds the record that stores the response, and rejects a command whose records do not fit into one
 // entry. A larger entry could not be replicated, and would block all later entries. The response to a command
 // without records is not stored, because deciding it again is harmless.
-func (d *decision) finish(cmd *clusterv1.Command, answer *clusterv1.Answer) *metadata.Error {
+func (d *decision) finish(cmd *clusterv1.Command, response *clusterv1.Answer) *metadata.Error {
 	if len(d.records) == 0 {
 		return nil
 	}
-	if TraitsOf(cmd).Once && cmd.GetRequestId() != nil && !answer.GetMore() {
+	if TraitsOf(cmd).Once && cmd.GetRequestId() != nil && !response.GetMore() {
 		// Store a copy, because the caller writes the entry's index into the original.
-		d.emit(metadata.NewResult(cmd.GetRequestId(), withNewIndex(answer, 0)))
+		d.emit(metadata.NewResult(cmd.GetRequestId(), withNewIndex(response, 0)))
 	}
 	return d.tooLarge()
 }

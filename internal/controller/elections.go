@@ -1,9 +1,8 @@
 package controller
 
 import (
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // electLeaders runs the elections that a user requests (KIP-183, KIP-460). A preferred election elects the first
@@ -11,7 +10,7 @@ import (
 // that may lack records. Each partition has its own result. A repeated election is harmless, so the response is
 // not stored.
 func (d *decision) electLeaders(c *clusterv1.ElectLeaders) (*clusterv1.Answer, *metadata.Error) {
-	answer := &clusterv1.ElectLeadersAnswer{}
+	response := &clusterv1.ElectLeadersAnswer{}
 	for _, t := range c.GetTopics() {
 		result := &clusterv1.ElectLeadersAnswer_Topic{Name: validUTF8(t.GetName())}
 		for _, index := range t.GetPartitions() {
@@ -21,16 +20,16 @@ func (d *decision) electLeaders(c *clusterv1.ElectLeaders) (*clusterv1.Answer, *
 			}
 			result.Partitions = append(result.Partitions, &clusterv1.ElectLeadersAnswer_Partition{Index: index, Code: int32(code)})
 		}
-		answer.Topics = append(answer.Topics, result)
+		response.Topics = append(response.Topics, result)
 	}
 	if c.GetAll() {
-		answer.Topics = d.electAllLeaders(c.GetUnclean())
+		response.Topics = d.electAllLeaders(c.GetUnclean())
 	}
 	if d.bytes > d.env.Limits.EntryBytes {
 		return nil, metadata.Errorf(metadata.CodePolicyViolation,
 			"the elections need %d bytes of metadata, but one log entry holds %d; specify fewer partitions", d.bytes, d.env.Limits.EntryBytes)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_ElectLeaders{ElectLeaders: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_ElectLeaders{ElectLeaders: response}}, nil
 }
 
 // electAllLeaders runs the elections for all partitions, which brokers of earlier releases request. The result

@@ -3,9 +3,8 @@ package controller
 import (
 	"slices"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // failReplicas takes replicas out of service because their broker cannot use the logs. They leave the ISR and
@@ -20,14 +19,14 @@ func (d *decision) failReplicas(c *clusterv1.FailReplicas) (*clusterv1.Answer, *
 		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "replacing failed replicas requires %s=%d, and the cluster is at %d",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	}
-	answer := &clusterv1.FailReplicasAnswer{}
+	response := &clusterv1.FailReplicasAnswer{}
 	for _, f := range c.GetPartitions() {
-		answer.Codes = append(answer.Codes, int32(d.failReplica(b.ID, f)))
+		response.Codes = append(response.Codes, int32(d.failReplica(b.ID, f)))
 	}
 	// Partitions that did not fit have an error code. Deciding the command again would reject the others, whose
 	// leader epochs have changed.
 	d.more = false
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_FailReplicas{FailReplicas: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_FailReplicas{FailReplicas: response}}, nil
 }
 
 func (d *decision) failReplica(broker int32, f *clusterv1.FailReplicas_Partition) int16 {

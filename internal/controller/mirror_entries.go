@@ -14,7 +14,7 @@ func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1
 	if err := d.img.RequireMirroring(); err != nil {
 		return nil, err
 	}
-	m, answer := d.img.Mirror(c.GetMirror()), &clusterv1.SyncMirrorEntriesAnswer{}
+	m, response := d.img.Mirror(c.GetMirror()), &clusterv1.SyncMirrorEntriesAnswer{}
 	if m == nil || m.GetPaused() || d.img.MirrorIsComplete(m) {
 		return d.ok(), nil
 	}
@@ -29,13 +29,13 @@ func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1
 			if e.ACL.Permission == acl.Deny { // without it, the ACLs that follow would allow too much
 				return nil, metadata.Errorf(err.Code, "%s", message)
 			}
-			answer.Rejections = append(answer.Rejections, message)
+			response.Rejections = append(response.Rejections, message)
 		}
 		if _, exists := d.img.Entry(e); exists && d.img.EntryOwner(e) == "" {
 			d.emitAndApply(metadata.MirrorOwnerRecord(m.GetName(), e))
 		}
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_SyncMirrorEntries{SyncMirrorEntries: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_SyncMirrorEntries{SyncMirrorEntries: response}}, nil
 }
 
 func (d *decision) changeEntry(e metadata.MirrorEntry, c *clusterv1.SyncMirrorEntries_Change) *metadata.Error {

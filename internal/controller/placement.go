@@ -3,10 +3,9 @@ package controller
 import (
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
-
-	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // checkFactor rejects a replication factor above 1 while the cluster is below metadata.LevelReplication.
@@ -147,7 +146,7 @@ func (d *decision) createPartitions(c *clusterv1.CreatePartitions) (*clusterv1.A
 	if total > d.env.Limits.Partitions {
 		return nil, tooManyPartitions(total, d.env.Limits.Partitions)
 	}
-	answer := &clusterv1.CreatePartitionsAnswer{}
+	response := &clusterv1.CreatePartitionsAnswer{}
 	for _, t := range c.GetTopics() {
 		var err *metadata.Error
 		switch topic, times := d.img.TopicByName(t.GetName()), names[t.GetName()]; {
@@ -165,9 +164,9 @@ func (d *decision) createPartitions(c *clusterv1.CreatePartitions) (*clusterv1.A
 		if err != nil {
 			result.Code, result.Message = int32(err.Code), err.Message
 		}
-		answer.Topics = append(answer.Topics, result)
+		response.Topics = append(response.Topics, result)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreatePartitions{CreatePartitions: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreatePartitions{CreatePartitions: response}}, nil
 }
 
 func (d *decision) addPartitions(t *clusterv1.CreatePartitions_Topic, validateOnly bool) *metadata.Error {

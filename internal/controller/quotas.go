@@ -3,11 +3,10 @@ package controller
 import (
 	"unicode/utf8"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
-
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 // maxQuotaName is the longest name of a user, client id or address with a quota.
@@ -19,7 +18,7 @@ func (d *decision) alterClientQuotas(c *clusterv1.AlterClientQuotas) (*clusterv1
 	if err := d.img.RequireFeature("client quotas", metadata.MetadataVersion, metadata.LevelQuotas); err != nil {
 		return nil, err
 	}
-	answer := &clusterv1.AlterClientQuotasAnswer{}
+	response := &clusterv1.AlterClientQuotasAnswer{}
 	for _, e := range c.GetEntries() {
 		result := &clusterv1.AlterClientQuotasAnswer_Result{}
 		rec, err := d.alterQuotas(e)
@@ -29,9 +28,9 @@ func (d *decision) alterClientQuotas(c *clusterv1.AlterClientQuotas) (*clusterv1
 		case rec != nil && !c.GetValidateOnly():
 			d.emitAndApply(rec) // so that this entity counts toward the limit for the next one
 		}
-		answer.Results = append(answer.Results, result)
+		response.Results = append(response.Results, result)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterClientQuotas{AlterClientQuotas: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterClientQuotas{AlterClientQuotas: response}}, nil
 }
 
 // alterQuotas returns the record that changes the quotas of an entity; nil if nothing changes.

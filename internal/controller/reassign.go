@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // alterPartitionReassignments starts, changes and cancels reassignments (KIP-455, KIP-860). Each partition has
@@ -15,7 +14,7 @@ func (d *decision) alterPartitionReassignments(c *clusterv1.AlterPartitionReassi
 	if !d.img.Replicates() {
 		return nil, &metadata.Error{Code: metadata.CodeUnsupportedVersion, Message: NoReassignments()}
 	}
-	answer := &clusterv1.AlterPartitionReassignmentsAnswer{}
+	response := &clusterv1.AlterPartitionReassignmentsAnswer{}
 	losing, gaining := map[int32]bool{}, map[int32]bool{}
 	for _, t := range c.GetTopics() {
 		result := &clusterv1.AlterPartitionReassignmentsAnswer_Topic{Name: validUTF8(t.GetName())}
@@ -32,12 +31,12 @@ func (d *decision) alterPartitionReassignments(c *clusterv1.AlterPartitionReassi
 			}
 			result.Partitions = append(result.Partitions, r)
 		}
-		answer.Topics = append(answer.Topics, result)
+		response.Topics = append(response.Topics, result)
 	}
 	if c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_OPERATOR {
 		d.recordEmptied(losing, gaining)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterPartitionReassignments{AlterPartitionReassignments: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterPartitionReassignments{AlterPartitionReassignments: response}}, nil
 }
 
 // target returns the replicas that a partition has or is being reassigned to; nil if it does not exist.

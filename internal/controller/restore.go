@@ -46,8 +46,8 @@ func (d *decision) restoreTopic(c *clusterv1.RestoreTopic) (*clusterv1.Answer, *
 		n.Restoring, n.LeaderEpoch, n.PartitionEpoch = true, c.GetLeaderEpoch()+restoreLeap, p.PartitionEpoch+1
 		d.emit(d.changeRecord(t.ID, p, n))
 	}
-	answer := &clusterv1.CreateTopicsAnswer{Topics: []*clusterv1.CreateTopicsAnswer_Topic{result}}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: answer}}, nil
+	response := &clusterv1.CreateTopicsAnswer{Topics: []*clusterv1.CreateTopicsAnswer_Topic{result}}
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: response}}, nil
 }
 
 // completeRestore opens a partition of a cluster restore immediately. The partitions of a topic restore open

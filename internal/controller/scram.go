@@ -4,10 +4,9 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
-
-	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 const (
@@ -41,7 +40,7 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 		named(r.GetUser())
 		records[r.GetUser()], rejected[r.GetUser()] = newCredential(r)
 	}
-	answer := &clusterv1.AlterScramCredentialsAnswer{}
+	response := &clusterv1.AlterScramCredentialsAnswer{}
 	for _, user := range users {
 		err := rejected[user]
 		if times[user] > 1 {
@@ -54,9 +53,9 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 		if err != nil {
 			result.Code, result.Message = int32(err.Code), err.Message
 		}
-		answer.Results = append(answer.Results, result)
+		response.Results = append(response.Results, result)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterScramCredentials{AlterScramCredentials: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterScramCredentials{AlterScramCredentials: response}}, nil
 }
 
 // createInitialUsers creates the initial users from the first registration of an initial voter, unless the

@@ -5,11 +5,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
-
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 // maxTopicName is the maximum length of a topic name. It leaves room for "-" and a partition index in a
@@ -51,7 +50,7 @@ func (d *decision) createTopics(c *clusterv1.CreateTopics) (*clusterv1.Answer, *
 	if total > d.env.Limits.Partitions {
 		return nil, tooManyPartitions(total, d.env.Limits.Partitions)
 	}
-	answer := &clusterv1.CreateTopicsAnswer{}
+	response := &clusterv1.CreateTopicsAnswer{}
 	for _, t := range c.GetTopics() {
 		result := &clusterv1.CreateTopicsAnswer_Topic{Name: validUTF8(t.GetName())}
 		switch times := names[t.GetName()]; {
@@ -65,9 +64,9 @@ func (d *decision) createTopics(c *clusterv1.CreateTopics) (*clusterv1.Answer, *
 				result.Code, result.Message = int32(err.Code), err.Message
 			}
 		}
-		answer.Topics = append(answer.Topics, result)
+		response.Topics = append(response.Topics, result)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: response}}, nil
 }
 
 // requestedPartitions returns the number of partitions requested for a topic. It is at least 1, so that the
@@ -204,7 +203,7 @@ func (d *decision) deleteTopics(c *clusterv1.DeleteTopics) (*clusterv1.Answer, *
 			asked[topic.ID]++
 		}
 	}
-	answer := &clusterv1.DeleteTopicsAnswer{}
+	response := &clusterv1.DeleteTopicsAnswer{}
 	for _, t := range c.GetTopics() {
 		key := t.GetName() + string(t.GetTopicId())
 		if alike[key] < 0 {
@@ -232,9 +231,9 @@ func (d *decision) deleteTopics(c *clusterv1.DeleteTopics) (*clusterv1.Answer, *
 		if err != nil {
 			result.Code, result.Message = int32(err.Code), err.Message
 		}
-		answer.Topics = append(answer.Topics, result)
+		response.Topics = append(response.Topics, result)
 	}
-	return &clusterv1.Answer{Kind: &clusterv1.Answer_DeleteTopics{DeleteTopics: answer}}, nil
+	return &clusterv1.Answer{Kind: &clusterv1.Answer_DeleteTopics{DeleteTopics: response}}, nil
 }
 
 func (d *decision) findTopic(t *clusterv1.DeleteTopics_Topic) (*metadata.Topic, *metadata.Error) {

@@ -57,12 +57,12 @@ func (n *Node) admit(r *http.Request, profiles bool) error {
 		if slices.Contains(n.authorization.SuperUsers, subject.Principal) {
 			return nil
 		}
-		n.broker.Refused(who, acl.All, acl.Cluster, acl.ClusterName, "profiles are for super users")
+		n.broker.Rejected(who, acl.All, acl.Cluster, acl.ClusterName, "profiles are for super users")
 		return fmt.Errorf("%w: only super.users may read profiles", adminhttp.ErrForbidden)
 	}
 	allowed, rule := n.authorization.Authorizer(n.cluster.Image().ACLs()).Explain(subject, acl.Describe, acl.Cluster, acl.ClusterName)
 	if !allowed {
-		n.broker.Refused(who, acl.Describe, acl.Cluster, acl.ClusterName, rule)
+		n.broker.Rejected(who, acl.Describe, acl.Cluster, acl.ClusterName, rule)
 		return fmt.Errorf("%w: DESCRIBE permission on the cluster is required", adminhttp.ErrForbidden)
 	}
 	return nil

@@ -93,7 +93,7 @@ func (n *Node) buildRegistry() {
 		Admit: n.registry.external.Admit, RequireLevel: n.requireRegistryLevel,
 		ACLs: func() *acl.Set { return n.cluster.Image().ACLs() },
 		Denied: func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
-			n.broker.Refused(who, op, on, name, rule)
+			n.broker.Rejected(who, op, on, name, rule)
 		},
 	})
 	rpc.Register(n.cluster, n.registry.schemas.Local())

@@ -31,9 +31,9 @@ func (i *Instance) AnnounceCommit(term, index uint64) {
 func (i *Instance) announce(c raftv1.RaftClient, req *raftv1.AppendEntriesRequest) {
 	for range announceTries {
 		ctx, cancel := context.WithTimeout(i.ctx, i.transport.opts.CallTimeout)
-		answer, err := c.AppendEntries(ctx, req)
+		response, err := c.AppendEntries(ctx, req)
 		cancel()
-		if err != nil || answer.GetSuccess() {
+		if err != nil || response.GetSuccess() {
 			return
 		}
 		select {

@@ -9,7 +9,7 @@ type Ballot int
 const (
 	Unasked Ballot = iota
 	Asked          // a request has arrived and is not decided yet
-	Refused
+	Rejected
 	Granted // to another node
 )
 

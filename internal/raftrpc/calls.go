@@ -110,11 +110,11 @@ func (i *Instance) beat(node int32, c raftv1.RaftClient, args *raft.AppendEntrie
 		*resp = raft.AppendEntriesResponse{RPCHeader: i.header(), Term: args.Term, Success: true}
 		return nil
 	}
-	answer, err := i.sendBeat(node, c, in, req)
+	response, err := i.sendBeat(node, c, in, req)
 	if err != nil {
 		return i.callError("AppendEntries", node, err)
 	}
-	*resp = *answer
+	*resp = *response
 	return nil
 }
 
@@ -132,7 +132,7 @@ func (i *Instance) sendBeat(node int32, c raftv1.RaftClient, in leaderTerm, req 
 	if err != nil {
 		return nil, err
 	}
-	i.contacts.hearAnswer(node, in, m.GetTerm(), time.Now())
+	i.contacts.hearResponse(node, in, m.GetTerm(), time.Now())
 	return decodeAppendResponse(m), nil
 }
 

@@ -33,13 +33,13 @@ func (i *Instance) Confirm(term, index uint64) error {
 		return err
 	}
 	req := i.commitOf(term, index)
-	answers := make(chan error, len(others))
+	responses := make(chan error, len(others))
 	for _, c := range others {
-		go func() { answers <- i.knowsNoLaterTerm(ctx, c, req) }() // exits when ctx is done
+		go func() { responses <- i.knowsNoLaterTerm(ctx, c, req) }() // exits when ctx is done
 	}
 	for range needed {
 		select {
-		case err := <-answers:
+		case err := <-responses:
 			if err != nil {
 				return err
 			}

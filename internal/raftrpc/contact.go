@@ -34,9 +34,9 @@ func (c *contacts) note(node int32, in leaderTerm, now time.Time) {
 	}
 }
 
-// hearAnswer records a follower's response. A response with a later term erases the contact instead. Raft must
+// hearResponse records a follower's response. A response with a later term erases the contact instead. Raft must
 // learn of that term, so no more responses may be synthesized for that follower.
-func (c *contacts) hearAnswer(node int32, in leaderTerm, term uint64, now time.Time) {
+func (c *contacts) hearResponse(node int32, in leaderTerm, term uint64, now time.Time) {
 	if term <= in.term {
 		c.note(node, in, now)
 		return

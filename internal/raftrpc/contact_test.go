@@ -39,11 +39,11 @@ func TestContacts(t *testing.T) {
 func TestAnswersOfALaterTerm(t *testing.T) {
 	c := contacts{last: map[int32]contact{}}
 	in, now := leaderTerm{1, 5}, time.Now()
-	c.hearAnswer(2, in, 5, now)
+	c.hearResponse(2, in, 5, now)
 	if _, heard := c.silence(2, in, now); !heard {
 		t.Error("an answer in the same term does not count")
 	}
-	c.hearAnswer(2, in, 6, now)
+	c.hearResponse(2, in, 6, now)
 	if _, heard := c.silence(2, in, now); heard {
 		t.Error("an answer in a later term counts")
 	}

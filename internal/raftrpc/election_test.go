@@ -224,14 +224,14 @@ func TestTimeoutNowIsTakenFromTheLeaderByAVoterAlone(t *testing.T) {
 		if err := now(l, target); err == nil {
 			t.Error("taken by a node without a vote")
 		}
-		if err := target.instance().Campaign(t.Context(), CauseDead, nil); err != ErrCampaignRefused {
+		if err := target.instance().Campaign(t.Context(), CauseDead, nil); err != ErrCampaignRejected {
 			t.Errorf("campaign without a vote: %v", err)
 		}
-		if err := l.instance().Campaign(t.Context(), CauseDead, nil); err != ErrCampaignRefused {
+		if err := l.instance().Campaign(t.Context(), CauseDead, nil); err != ErrCampaignRejected {
 			t.Errorf("campaign of the leader: %v", err)
 		}
 		quiet("to a non-voter")
-		if err := stranger.instance().Campaign(t.Context(), CauseDead, func() bool { return false }); err != ErrCampaignRefused {
+		if err := stranger.instance().Campaign(t.Context(), CauseDead, func() bool { return false }); err != ErrCampaignRejected {
 			t.Errorf("campaign whose reason has gone: %v", err)
 		}
 		quiet("without a reason")
@@ -259,7 +259,7 @@ func TestCampaignDoesNotOutliveItsReason(t *testing.T) {
 		go i.deliver(context.Background(), &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}})
 		synctest.Wait()
 		err := i.Campaign(t.Context(), CauseDead, func() bool { asked++; return asked < 10 })
-		if err != ErrCampaignRefused || asked != 10 {
+		if err != ErrCampaignRejected || asked != 10 {
 			t.Errorf("asked %d times, %v", asked, err)
 		}
 		close(busy)

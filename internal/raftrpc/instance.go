@@ -205,11 +205,11 @@ func (i *Instance) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // deliver passes a request to Raft, and returns the response once the term is durable.
 func (i *Instance) deliver(ctx context.Context, command any) (any, error) {
-	answer, err := i.process(ctx, command, nil, nil, nil)
+	response, err := i.process(ctx, command, nil, nil, nil)
 	if err == nil {
 		err = i.syncTerm()
 	}
-	return answer, err
+	return response, err
 }
 
 // syncTerm waits until the term is durable, so that a response may leave this node. It does not block Raft,
@@ -230,9 +230,9 @@ var errBusy = errors.New("raft is busy")
 //
 // If busy is closed before Raft accepts the request, process returns errBusy.
 func (i *Instance) process(ctx context.Context, command any, data io.Reader, busy <-chan struct{}, accepted func()) (any, error) {
-	answer := make(chan raft.RPCResponse, 1)
+	response := make(chan raft.RPCResponse, 1)
 	select {
-	case i.consumer <- raft.RPC{Command: command, Reader: data, RespChan: answer}:
+	case i.consumer <- raft.RPC{Command: command, Reader: data, RespChan: response}:
 	case <-busy:
 		return nil, errBusy
 	case <-ctx.Done():
@@ -243,7 +243,7 @@ func (i *Instance) process(ctx context.Context, command any, data io.Reader, bus
 	if accepted != nil {
 		accepted()
 	}
-	a := <-answer
+	a := <-response
 	if a.Error != nil {
 		return nil, status.Errorf(codes.Aborted, "raft of node %d: %v", i.self.NodeID, a.Error)
 	}
@@ -290,7 +290,7 @@ func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntri
 		}
 		var call uint64
 		accepted := false
-		answer, err := i.process(ctx, req, nil, busy, func() {
+		response, err := i.process(ctx, req, nil, busy, func() {
 			accepted = true
 			if !beat {
 				call = i.gate.begin(from, i.transport.opts.StallTimeout)
@@ -299,9 +299,9 @@ func (i *Instance) append(ctx context.Context, node int32, req *raft.AppendEntri
 		if errors.Is(err, errBusy) {
 			continue
 		}
-		resp, ok := answer.(*raft.AppendEntriesResponse)
+		resp, ok := response.(*raft.AppendEntriesResponse)
 		if err == nil && !ok {
-			err = unexpected(answer)
+			err = unexpected(response)
 		}
 		if err != nil {
 			resp = nil
@@ -334,8 +334,8 @@ func (i *Instance) term() uint64 {
 // Lateness returns how late this node has recently received the messages between leader and followers.
 func (i *Instance) Lateness() *clock.Lateness { return &i.contacts.late }
 
-// Answers reports whether a node has responded to this leader within the last second.
-func (i *Instance) Answers(node int32) bool {
+// Responses reports whether a node has responded to this leader within the last second.
+func (i *Instance) Responses(node int32) bool {
 	silence, ok := i.contacts.silence(node, leaderTerm{i.self.NodeID, i.term()}, time.Now())
 	return ok && silence < time.Second
 }
@@ -376,10 +376,10 @@ func (i *Instance) Campaign(ctx context.Context, cause Cause, wanted func() bool
 	for {
 		r := i.raft.Load()
 		if r == nil || r.State() != raft.Follower || wanted != nil && !wanted() {
-			return ErrCampaignRefused
+			return ErrCampaignRejected
 		}
 		if _, self := i.voters(); !self {
-			return ErrCampaignRefused
+			return ErrCampaignRejected
 		}
 		i.elections.setCause(cause)
 		try, cancel := context.WithTimeout(ctx, campaignTimeout)

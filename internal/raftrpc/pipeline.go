@@ -40,10 +40,10 @@ type pipeline struct {
 	done     <-chan struct{} // closed when the pipeline has broken or was closed
 	cause    func() error
 
-	inFlight chan *appendFuture     // requests without a response, in order; its capacity limits the pipeline
-	answered chan raft.AppendFuture // completed requests, for Raft to consume
-	stopped  chan struct{}          // closed when receive has exited
-	once     sync.Once
+	inFlight  chan *appendFuture     // requests without a response, in order; its capacity limits the pipeline
+	responded chan raft.AppendFuture // completed requests, for Raft to consume
+	stopped   chan struct{}          // closed when receive has exited
+	once      sync.Once
 
 	accepted atomic.Pointer[raft.AppendEntriesRequest] // the last request, if the follower accepted it
 }
@@ -73,10 +73,10 @@ func (i *Instance) AppendEntriesPipeline(_ raft.ServerID, target raft.ServerAddr
 	_ = stream.Context()
 	p := &pipeline{
 		instance: i, node: node, stream: stream, cancel: cancel, done: ctx.Done(),
-		cause:    func() error { return context.Cause(ctx) },
-		inFlight: make(chan *appendFuture, maxInFlight),
-		answered: make(chan raft.AppendFuture, maxInFlight),
-		stopped:  make(chan struct{}),
+		cause:     func() error { return context.Cause(ctx) },
+		inFlight:  make(chan *appendFuture, maxInFlight),
+		responded: make(chan raft.AppendFuture, maxInFlight),
+		stopped:   make(chan struct{}),
 	}
 	go p.receive()
 	return p, nil
@@ -86,7 +86,7 @@ func (i *Instance) AppendEntriesPipeline(_ raft.ServerID, target raft.ServerAddr
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.instance.trim(args)
 	f := &appendFuture{start: time.Now(), args: args, resp: resp, pipeline: p, done: make(chan struct{})}
-	if p.answer(f) {
+	if p.respond(f) {
 		return f, nil
 	}
 	// The timeout covers both waits: for a free slot, and for the connection's flow control.
@@ -106,10 +106,10 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	return f, nil
 }
 
-// answer completes a request locally if it would tell the follower nothing new, and reports whether it did. An
+// respond completes a request locally if it would tell the follower nothing new, and reports whether it did. An
 // idle Raft sends such requests many times a second to propagate the commit index. They also show that the
 // follower is alive, but so do heartbeats, so the request is sent only if those get no response.
-func (p *pipeline) answer(f *appendFuture) bool {
+func (p *pipeline) respond(f *appendFuture) bool {
 	last := p.accepted.Load()
 	if last == nil || len(p.inFlight) > 0 || len(f.args.Entries) > 0 || f.args.Term != last.Term || f.args.LeaderCommitIndex != last.LeaderCommitIndex ||
 		f.args.PrevLogEntry != lastEntry(last) {
@@ -126,7 +126,7 @@ func (p *pipeline) answer(f *appendFuture) bool {
 	*f.resp = raft.AppendEntriesResponse{RPCHeader: p.instance.header(), Term: f.args.Term, LastLog: f.args.PrevLogEntry, Success: true}
 	close(f.done)
 	select {
-	case p.answered <- f:
+	case p.responded <- f:
 		return true
 	default: // Raft is slow to consume the responses
 		f.done = make(chan struct{})
@@ -163,7 +163,7 @@ func (p *pipeline) receive() {
 		taken := f.resp.Success && f.resp.Term == f.args.Term
 		close(f.done)
 		select {
-		case p.answered <- f:
+		case p.responded <- f:
 		case <-p.done:
 			return
 		}
@@ -186,7 +186,7 @@ func (p *pipeline) fail(err error) {
 func (p *pipeline) broken() error { return p.instance.callError("Pipeline", p.node, p.cause()) }
 
 // Consumer implements raft.AppendPipeline.
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answered }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responded }
 
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {

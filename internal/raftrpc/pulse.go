@@ -64,14 +64,14 @@ func (i *Instance) sendBeats(to map[int32]raftv1.RaftClient, in leaderTerm, req 
 		}
 		go func() { // exits when the leadership ends
 			if _, err := i.sendBeat(node, c, in, req); err == nil {
-				i.hearAnswers(node, c, in)
+				i.hearResponses(node, c, in)
 			}
 		}()
 	}
 }
 
-// hearAnswers opens a heartbeat stream to a follower, and records its responses until the stream breaks.
-func (i *Instance) hearAnswers(node int32, c raftv1.RaftClient, in leaderTerm) {
+// hearResponses opens a heartbeat stream to a follower, and records its responses until the stream breaks.
+func (i *Instance) hearResponses(node int32, c raftv1.RaftClient, in leaderTerm) {
 	// As in Confirm, get the context before checking Raft's state. If this node did not lead, nothing would
 	// close the stream.
 	ctx, cancel := context.WithCancel(i.leadershipCtx())
@@ -90,10 +90,10 @@ func (i *Instance) hearAnswers(node int32, c raftv1.RaftClient, in leaderTerm) {
 	}
 	defer i.pulses.remove(node, s)
 	for {
-		answer, err := stream.Recv()
+		response, err := stream.Recv()
 		if err != nil {
 			return
 		}
-		i.contacts.hearAnswer(node, in, answer.GetTerm(), time.Now())
+		i.contacts.hearResponse(node, in, response.GetTerm(), time.Now())
 	}
 }

@@ -168,14 +168,14 @@ func (r *snapshotReceiver) install(i *Instance, sp *spool) (*raft.InstallSnapsho
 	})
 	from := leaderTerm{r.node, r.req.Term}
 	var call uint64
-	answer, err := i.process(r.stream.Context(), r.req, io.NewSectionReader(sp.file, 0, sp.size), nil, func() {
+	response, err := i.process(r.stream.Context(), r.req, io.NewSectionReader(sp.file, 0, sp.size), nil, func() {
 		call = i.gate.begin(from, installLimit)
 	})
 	close(stop)
 	progress.Wait()
-	resp, ok := answer.(*raft.InstallSnapshotResponse)
+	resp, ok := response.(*raft.InstallSnapshotResponse)
 	if err == nil && !ok {
-		err = unexpected(answer)
+		err = unexpected(response)
 	}
 	if call != 0 {
 		var as *raft.AppendEntriesResponse

@@ -79,8 +79,8 @@ var (
 	ErrAttached = errors.New("raftrpc: another raft instance is attached")
 	// ErrDetached is returned for calls of an instance that is closed.
 	ErrDetached = errors.New("raftrpc: this raft instance has stopped")
-	// ErrCampaignRefused is returned by Campaign when this node cannot become a candidate.
-	ErrCampaignRefused = errors.New("raftrpc: cannot start an election: this node is not a voting follower, or the reason no longer applies")
+	// ErrCampaignRejected is returned by Campaign when this node cannot become a candidate.
+	ErrCampaignRejected = errors.New("raftrpc: cannot start an election: this node is not a voting follower, or the reason no longer applies")
 )
 
 // Cause is the reason for a candidacy in logs and metrics.
@@ -227,19 +227,19 @@ func (t *Transport) RequestVote(ctx context.Context, m *raftv1.RequestVoteReques
 	i.ballots.note(req.Term, Asked)
 	start := time.Now()
 	hideVoter(req)
-	answer, err := i.deliver(ctx, req)
+	response, err := i.deliver(ctx, req)
 	if err != nil {
 		i.ballots.note(req.Term, Unasked)
 		return nil, err
 	}
-	resp, ok := answer.(*raft.RequestVoteResponse)
+	resp, ok := response.(*raft.RequestVoteResponse)
 	if !ok {
-		return nil, unexpected(answer)
+		return nil, unexpected(response)
 	}
 	if resp.Granted {
 		i.ballots.note(req.Term, Granted)
 	} else {
-		i.ballots.note(req.Term, Refused)
+		i.ballots.note(req.Term, Rejected)
 	}
 	i.elections.sentResponse(node, req.Term, resp, time.Since(start))
 	return encodeVoteResponse(resp), nil
@@ -256,13 +256,13 @@ func (t *Transport) RequestPreVote(ctx context.Context, m *raftv1.RequestPreVote
 	}
 	req := decodePreVoteRequest(m)
 	i.hidePreVoter(req)
-	answer, err := i.deliver(ctx, req)
+	response, err := i.deliver(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	resp, ok := answer.(*raft.RequestPreVoteResponse)
+	resp, ok := response.(*raft.RequestPreVoteResponse)
 	if !ok {
-		return nil, unexpected(answer)
+		return nil, unexpected(response)
 	}
 	return encodePreVoteResponse(resp), nil
 }
@@ -285,18 +285,18 @@ func (t *Transport) TimeoutNow(ctx context.Context, m *raftv1.TimeoutNowRequest)
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	}
 	i.elections.setCause(CauseTransfer)
-	answer, err := i.deliver(ctx, decodeTimeoutNowRequest(m))
+	response, err := i.deliver(ctx, decodeTimeoutNowRequest(m))
 	if err != nil {
 		i.elections.setCause("")
 		return nil, err
 	}
-	resp, ok := answer.(*raft.TimeoutNowResponse)
+	resp, ok := response.(*raft.TimeoutNowResponse)
 	if !ok {
-		return nil, unexpected(answer)
+		return nil, unexpected(response)
 	}
 	return encodeTimeoutNowResponse(resp), nil
 }
 
-func unexpected(answer any) error {
-	return status.Errorf(codes.Internal, "raft responded with unexpected type %T", answer)
+func unexpected(response any) error {
+	return status.Errorf(codes.Internal, "raft responded with unexpected type %T", response)
 }

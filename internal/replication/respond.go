@@ -78,7 +78,7 @@ func (s *stream) listWatermarks() {
 	defer s.mu.Unlock()
 	for _, p := range s.rose {
 		p.rose = false
-		if p.partition == nil || p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil {
+		if p.partition == nil || p.rejection != replicav1.Records_REFUSAL_NONE || p.change != nil {
 			continue // the follower will fetch again, which checks the partition
 		}
 		if offsets, err := p.partition.FollowerOffsets(); err == nil && (p.partition.HighWatermark() != p.watermark || offsets.Start != p.start) {
@@ -188,21 +188,21 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	s := p.stream
 	s.mu.Lock()
 	p.listed = false
-	partition, epoch, end, refused, change, hasNews, forgotten := p.partition, p.epoch, p.end, p.refusal, p.change, p.hasNews, p.forgotten
+	partition, epoch, end, rejected, change, hasNews, forgotten := p.partition, p.epoch, p.end, p.rejection, p.change, p.hasNews, p.forgotten
 	p.hasNews = false
 	s.mu.Unlock()
-	a = &replicav1.Records_Partition{Number: p.number, Asked: end, LeaderEpoch: epoch, Refusal: refused}
+	a = &replicav1.Records_Partition{Number: p.number, Asked: end, LeaderEpoch: epoch, Refusal: rejected}
 	switch {
-	case forgotten, !hasNews && (refused != replicav1.Records_REFUSAL_NONE || change != nil): // already reported: the follower is about to fetch again
+	case forgotten, !hasNews && (rejected != replicav1.Records_REFUSAL_NONE || change != nil): // already reported: the follower is about to fetch again
 		return nil, storage.Slice{}, false
-	case refused != replicav1.Records_REFUSAL_NONE:
+	case rejected != replicav1.Records_REFUSAL_NONE:
 		return a, storage.Slice{}, false
 	case change != nil:
 		a.Start, a.End, a.OutOfRange = change.Start, change.End, change.OutOfRange
 		a.Diverges, a.Epoch, a.EpochEnd = change.Diverges, change.Epoch, change.EpochEnd
 		if change.Prefix != nil {
 			prefix, err := partition.Prefix(epoch, change.Prefix.End)
-			a.Prefix, a.Refusal = prefixMessage(prefix), refusal(err)
+			a.Prefix, a.Refusal = prefixMessage(prefix), rejection(err)
 		}
 		return a, storage.Slice{}, false
 	}
@@ -217,7 +217,7 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	}
 	if err != nil {
 		records.Release()
-		a.Refusal = refusal(err)
+		a.Refusal = rejection(err)
 		return a, storage.Slice{}, false
 	}
 	if records.Len == 0 && end < a.End && !minOne {

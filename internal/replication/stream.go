@@ -56,7 +56,7 @@ type served struct {
 	// Guarded by the stream's mu.
 	epoch     int32
 	end       int64 // the follower's log end offset
-	refusal   replicav1.Records_Refusal
+	rejection replicav1.Records_Refusal
 	change    *replica.LeaderLog // the truncation or reset that the follower needs first; nil if its log matches
 	watermark int64              // the last high watermark sent
 	start     int64              // the last log start offset sent
@@ -185,16 +185,16 @@ func (s *stream) take(q *replicav1.Fetch_Partition, n *replica.Notifications) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p.epoch, p.end, p.refusal, p.change, p.watched = f.LeaderEpoch, f.End, refusal(err), nil, watched
+	p.epoch, p.end, p.rejection, p.change, p.watched = f.LeaderEpoch, f.End, rejection(err), nil, watched
 	if p.replaced {
-		p.refusal = replicav1.Records_REFUSAL_NOT_LEADER
+		p.rejection = replicav1.Records_REFUSAL_NOT_LEADER
 	}
 	if log.Diverges || log.OutOfRange {
 		p.change = &log
 	}
 	// A follower can join the ISR only once it has adopted the leader's log start, so a new one is sent
 	// immediately.
-	p.hasNews = p.refusal != replicav1.Records_REFUSAL_NONE || p.change != nil || log.Start > f.Start && log.Start != p.start
+	p.hasNews = p.rejection != replicav1.Records_REFUSAL_NONE || p.change != nil || log.Start > f.Start && log.Start != p.start
 	p.listed = p.listed && !announced
 	if p.rest != nil && p.rest.Stop() { // this fetch may have ended the throttle, by catching up
 		p.rest, s.due = nil, append(s.due, p)
@@ -231,13 +231,13 @@ func (s *stream) find(p *served) error {
 func (p *served) giveWay() {
 	s := p.stream
 	s.mu.Lock()
-	p.replaced, p.refusal, p.hasNews = true, replicav1.Records_REFUSAL_NOT_LEADER, true
+	p.replaced, p.rejection, p.hasNews = true, replicav1.Records_REFUSAL_NOT_LEADER, true
 	s.listLocked(p)
 	s.mu.Unlock()
 	s.Wake()
 }
 
-func refusal(err error) replicav1.Records_Refusal {
+func rejection(err error) replicav1.Records_Refusal {
 	switch {
 	case err == nil:
 		return replicav1.Records_REFUSAL_NONE

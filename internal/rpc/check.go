@@ -54,12 +54,12 @@ func CallerFrom(ctx context.Context) (Caller, bool) {
 func (b *Book) checkCall(ctx context.Context, method string) (Caller, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	self := b.Self()
-	refuse := func(node int32, reason raftv1.Refusal_Reason, want, got string) error {
-		return &RefusedError{Peer: node, By: self.NodeID, Reason: reason, Want: want, Got: got}
+	reject := func(node int32, reason raftv1.Refusal_Reason, want, got string) error {
+		return &RejectedError{Peer: node, By: self.NodeID, Reason: reason, Want: want, Got: got}
 	}
 	id, err := parseIdentity(md)
 	if err != nil {
-		return Caller{Identity: Identity{NodeID: NoNode}}, refuse(NoNode, raftv1.Refusal_REASON_NO_IDENTITY, "", err.Error())
+		return Caller{Identity: Identity{NodeID: NoNode}}, reject(NoNode, raftv1.Refusal_REASON_NO_IDENTITY, "", err.Error())
 	}
 	if first(md, keyToNode) == strconv.Itoa(int(self.NodeID)) {
 		b.noteClaim(id)
@@ -77,45 +77,45 @@ func (b *Book) checkCall(ctx context.Context, method string) (Caller, error) {
 	}
 	switch protocol := first(md, keyProtocol); {
 	case !supportsProtocol(protocol):
-		return c, refuse(id.NodeID, raftv1.Refusal_REASON_PROTOCOL, fmt.Sprintf("%d-%d", ProtocolMin, ProtocolMax), protocol)
+		return c, reject(id.NodeID, raftv1.Refusal_REASON_PROTOCOL, fmt.Sprintf("%d-%d", ProtocolMin, ProtocolMax), protocol)
 	case id.NodeID == self.NodeID:
-		return c, refuse(id.NodeID, raftv1.Refusal_REASON_OWN_NODE_ID, "", fmt.Sprintf("%d, incarnation %s", id.NodeID, FormatUUID(id.Incarnation)))
+		return c, reject(id.NodeID, raftv1.Refusal_REASON_OWN_NODE_ID, "", fmt.Sprintf("%d, incarnation %s", id.NodeID, FormatUUID(id.Incarnation)))
 	case isHandshake(method) && first(md, keyToNode) == "": // the caller knows only an address
 		return c, nil
 	case first(md, keyToNode) != strconv.Itoa(int(self.NodeID)):
-		return c, refuse(id.NodeID, raftv1.Refusal_REASON_WRONG_NODE, fmt.Sprintf("node %d", self.NodeID), "node "+first(md, keyToNode))
+		return c, reject(id.NodeID, raftv1.Refusal_REASON_WRONG_NODE, fmt.Sprintf("node %d", self.NodeID), "node "+first(md, keyToNode))
 	case isHandshake(method), isIdentify(method):
 		return c, nil
 	case self.foreign(id):
-		return c, refuse(id.NodeID, raftv1.Refusal_REASON_WRONG_CLUSTER, self.ClusterID, id.ClusterID)
+		return c, reject(id.NodeID, raftv1.Refusal_REASON_WRONG_CLUSTER, self.ClusterID, id.ClusterID)
 	}
 	if want, known := b.Directory(id.NodeID); known && want != id.DirectoryID && !fromAnyDirectory(method) {
-		return c, refuse(id.NodeID, raftv1.Refusal_REASON_UNKNOWN_DIRECTORY, FormatUUID(want), FormatUUID(id.DirectoryID))
+		return c, reject(id.NodeID, raftv1.Refusal_REASON_UNKNOWN_DIRECTORY, FormatUUID(want), FormatUUID(id.DirectoryID))
 	}
 	if to := first(md, keyToDirectory); to != "" && to != FormatUUID(self.DirectoryID) {
-		return c, refuse(id.NodeID, raftv1.Refusal_REASON_WRONG_NODE, fmt.Sprintf("directory %s of node %d", FormatUUID(self.DirectoryID), self.NodeID), "directory "+to)
+		return c, reject(id.NodeID, raftv1.Refusal_REASON_WRONG_NODE, fmt.Sprintf("directory %s of node %d", FormatUUID(self.DirectoryID), self.NodeID), "directory "+to)
 	}
 	if id.Generation < self.Generation && id.ClusterID != "" {
-		return c, refuse(id.NodeID, raftv1.Refusal_REASON_OLD_GENERATION, strconv.FormatUint(self.Generation, 10), strconv.FormatUint(id.Generation, 10))
+		return c, reject(id.NodeID, raftv1.Refusal_REASON_OLD_GENERATION, strconv.FormatUint(self.Generation, 10), strconv.FormatUint(id.Generation, 10))
 	}
 	return c, nil
 }
 
-// checkAnswer checks the identity in the header of a response. The call was addressed to node id on directory.
+// checkResponse checks the identity in the header of a response. The call was addressed to node id on directory.
 // A zero directory matches any.
-func checkAnswer(self Identity, id int32, directory [16]byte, header metadata.MD) error {
-	refuse := func(want, got string) error {
-		return &RefusedError{Peer: id, By: self.NodeID, Reason: raftv1.Refusal_REASON_WRONG_NODE, Want: got, Got: want}
+func checkResponse(self Identity, id int32, directory [16]byte, header metadata.MD) error {
+	reject := func(want, got string) error {
+		return &RejectedError{Peer: id, By: self.NodeID, Reason: raftv1.Refusal_REASON_WRONG_NODE, Want: got, Got: want}
 	}
 	got, err := parseIdentity(header)
 	if err != nil {
-		return refuse(fmt.Sprintf("node %d", id), "a server without a node identity ("+err.Error()+")")
+		return reject(fmt.Sprintf("node %d", id), "a server without a node identity ("+err.Error()+")")
 	}
 	if got.NodeID != id {
-		return refuse(fmt.Sprintf("node %d", id), fmt.Sprintf("node %d", got.NodeID))
+		return reject(fmt.Sprintf("node %d", id), fmt.Sprintf("node %d", got.NodeID))
 	}
 	if directory != ([16]byte{}) && got.DirectoryID != directory {
-		return refuse("directory "+FormatUUID(directory), fmt.Sprintf("directory %s of node %d", FormatUUID(got.DirectoryID), id))
+		return reject("directory "+FormatUUID(directory), fmt.Sprintf("directory %s of node %d", FormatUUID(got.DirectoryID), id))
 	}
 	return nil
 }

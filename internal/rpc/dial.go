@@ -17,8 +17,8 @@ const (
 	// connectTimeout bounds the connect after the name is resolved. It is short, so that a peer that has
 	// returned is reached quickly.
 	connectTimeout = 300 * time.Millisecond
-	// answerTimeout is how long a new connection waits for the peer's first byte.
-	answerTimeout = time.Second
+	// responseTimeout is how long a new connection waits for the peer's first byte.
+	responseTimeout = time.Second
 	// fallbackDelay is how long an address is tried before the next one is tried concurrently, as in
 	// net.Dialer.
 	fallbackDelay = 100 * time.Millisecond
@@ -95,8 +95,8 @@ func (l *link) confirmRoute() {
 
 // proves returns an error unless a certificate authenticates the link's node.
 func (l *link) proves(c *x509.Certificate) error {
-	if refused := l.peers.opts.Book.proves(l.peers.opts.Security, c, l.key.id, false); refused != nil {
-		return refused
+	if rejected := l.peers.opts.Book.proves(l.peers.opts.Security, c, l.key.id, false); rejected != nil {
+		return rejected
 	}
 	return nil
 }
@@ -156,12 +156,12 @@ func connect[T any](ctx context.Context, targets []T, dial func(context.Context,
 	return nil, none, errors.Join(errs...)
 }
 
-// peerConn is a connection that is closed unless the peer sends something within answerTimeout, because the
+// peerConn is a connection that is closed unless the peer sends something within responseTimeout, because the
 // kernel accepts connections even for a hung process. Only one goroutine reads at a time.
 type peerConn struct {
 	net.Conn
-	late     *time.Timer
-	answered atomic.Bool // the peer has sent something
+	late      *time.Timer
+	responded atomic.Bool // the peer has sent something
 
 	plaintext bool // this end does not use TLS
 
@@ -170,7 +170,7 @@ type peerConn struct {
 }
 
 func newPeerConn(c net.Conn, ended func()) *peerConn {
-	return &peerConn{Conn: c, late: time.AfterFunc(answerTimeout, func() { _ = c.Close() }), ended: ended}
+	return &peerConn{Conn: c, late: time.AfterFunc(responseTimeout, func() { _ = c.Close() }), ended: ended}
 }
 
 // errNeedsTLS is the error of a node without TLS that connects to a node which requires it.
@@ -179,8 +179,8 @@ var errNeedsTLS = errors.New("that node accepts only TLS; add RAFT:SSL to this n
 // Read implements net.Conn.
 func (c *peerConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if n > 0 && !c.answered.Load() {
-		c.answered.Store(true)
+	if n > 0 && !c.responded.Load() {
+		c.responded.Store(true)
 		c.late.Stop()
 		if p[0] == tlsAlert && c.plaintext {
 			return 0, errNeedsTLS
@@ -201,7 +201,7 @@ func (c *peerConn) Write(p []byte) (int, error) {
 // closed before its first byte, which is what a proxy does on every dial while its node is down.
 func (c *peerConn) note(err error) {
 	var late net.Error
-	if err == nil || c.ended == nil || !c.answered.Load() || errors.Is(err, net.ErrClosed) || errors.As(err, &late) && late.Timeout() {
+	if err == nil || c.ended == nil || !c.responded.Load() || errors.Is(err, net.ErrClosed) || errors.As(err, &late) && late.Timeout() {
 		return
 	}
 	c.once.Do(c.ended)

@@ -33,7 +33,7 @@ func (p *Peers) admitCaller(ctx context.Context, who Identity) error {
 	if rival == nil {
 		return err
 	}
-	return &RefusedError{
+	return &RejectedError{
 		Peer: who.NodeID, By: p.opts.Book.Self().NodeID, Reason: raftv1.Refusal_REASON_DUPLICATE_PROCESS,
 		Want: rival.remote, Got: strconv.FormatInt(p.opts.Book.epochOf(rival.Identity), 10),
 	}
@@ -49,7 +49,7 @@ func (p *Peers) admitResponder(ctx context.Context, header metadata.MD, remote s
 	if rival == nil {
 		return err
 	}
-	return &RefusedError{
+	return &RejectedError{
 		Peer: who.NodeID, By: p.opts.Book.Self().NodeID, Reason: raftv1.Refusal_REASON_WRONG_NODE,
 		Want: fmt.Sprintf("a copy of node %d", who.NodeID), Got: "the process at " + rival.remote,
 	}
@@ -170,10 +170,10 @@ func (p *Peers) DuplicateAt(ctx context.Context, address string) bool {
 	return found.duplicates(self)
 }
 
-// identify returns the process that responds at an address within answerTimeout, or the zero value if none
+// identify returns the process that responds at an address within responseTimeout, or the zero value if none
 // does.
 func (p *Peers) identify(ctx context.Context, node int32, address string, verify func(*x509.Certificate) error) sighting {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	cc, err := p.temporaryClient(address, verify)
 	if err != nil {

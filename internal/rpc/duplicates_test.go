@@ -41,7 +41,7 @@ func TestADuplicateIsRefusedWhileTheNodeIsAlive(t *testing.T) {
 			t.Errorf("the original gets %v", err)
 		}
 		original.die()
-		time.Sleep(refusalHold)
+		time.Sleep(rejectionHold)
 		if err := clone.ask(1, dir(1)); err != nil {
 			t.Errorf("after the end of the original, the clone gets %v", err)
 		}
@@ -70,10 +70,10 @@ func TestADuplicateThatIsCalledDoesNotCount(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.book.SetLogged(map[int32]string{2: "c:5001"})
-		if _, refused := asRefused(2, a.ask(2, dir(2))); !refused {
+		if _, refused := asRejected(2, a.ask(2, dir(2))); !refused {
 			t.Error("the response of the clone was accepted")
 		}
-		a.askUntil(2 * refusalHold)
+		a.askUntil(2 * rejectionHold)
 		if !a.peers.Met(2, original.book.Self().Incarnation) {
 			t.Error("the next call has not reached the original")
 		}

@@ -41,9 +41,9 @@ func (p *Peers) meet(ctx context.Context, node int32, host, address string, hell
 	defer cc.Close()
 	self := p.opts.Book.Self()
 	h, err := clusterv1.NewClusterClient(cc).Handshake(metadata.NewOutgoingContext(ctx, self.metadata(node, [16]byte{})), hello)
-	if refused, ok := asRefused(node, err); ok {
-		refused.Peer = refused.By
-		return nil, refused
+	if rejected, ok := asRejected(node, err); ok {
+		rejected.Peer = rejected.By
+		return nil, rejected
 	}
 	if bytes.Equal(h.GetIncarnation(), self.Incarnation[:]) {
 		return nil, fmt.Errorf("%w: %s leads to this node itself", ErrVacant, address)
@@ -52,8 +52,8 @@ func (p *Peers) meet(ctx context.Context, node int32, host, address string, hell
 		if id, ok := authority.NodeID(c); ok && id != h.GetNodeId() && !p.opts.Security.Optional {
 			return nil, p.opts.Book.notProven(h.GetNodeId(), names(c))
 		}
-		if refused := p.opts.Book.checkURI(c, h.GetNodeId()); refused != nil {
-			return nil, refused
+		if rejected := p.opts.Book.checkURI(c, h.GetNodeId()); rejected != nil {
+			return nil, rejected
 		}
 	}
 	return h, err

@@ -4,14 +4,14 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // Metrics counts rejected calls and reconnections between nodes.
 type Metrics struct {
-	refused *prometheus.CounterVec
-	redials *prometheus.CounterVec
+	rejected *prometheus.CounterVec
+	redials  *prometheus.CounterVec
 }
 
 // NewMetrics returns the metrics of a node, registered with r unless that is nil.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+		rejected: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_rpc_refused_total",
 			Help: "Calls between nodes rejected because of an identity mismatch, by reason.",
 		}, []string{"reason"}),
@@ -21,7 +21,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}, []string{"peer"}),
 	}
 	if r != nil {
-		r.MustRegister(m.refused, m.redials)
+		r.MustRegister(m.rejected, m.redials)
 	}
 	return m
 }

@@ -33,8 +33,8 @@ const (
 	// assumed not to be a node.
 	anonymousInARow = 3
 
-	// refusalHold is how long calls to a node are suspended after it has rejected this node.
-	refusalHold = time.Second
+	// rejectionHold is how long calls to a node are suspended after it has rejected this node.
+	rejectionHold = time.Second
 )
 
 // PeersOptions configures NewPeers.
@@ -53,9 +53,9 @@ type PeersOptions struct {
 // Peers has two connections to each other node: one for calls, and one for bulk data. They are dialed on the
 // first call, and again after each failure.
 type Peers struct {
-	opts      PeersOptions
-	refusals  refusals
-	processes *processes
+	opts       PeersOptions
+	rejections rejections
+	processes  *processes
 
 	mu     sync.Mutex
 	links  map[linkKey]*link
@@ -75,7 +75,7 @@ func NewPeers(o PeersOptions) *Peers {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}
-	return &Peers{opts: o, refusals: newRefusals(), processes: newProcesses(), links: map[linkKey]*link{}}
+	return &Peers{opts: o, rejections: newRejections(), processes: newProcesses(), links: map[linkKey]*link{}}
 }
 
 // Conn returns the connection to a node for calls. If directory is not zero, calls fail if the node runs on
@@ -103,7 +103,7 @@ func (p *Peers) NoteHandshake(id int32, e Entry) {
 	if !slices.Contains(known, e.Address) {
 		p.each(id, (*link).moved)
 	}
-	p.each(id, (*link).clearRefusal)
+	p.each(id, (*link).clearRejection)
 }
 
 // Disconnect closes the connections to a node, which would otherwise keep redialing while it is down. The next
@@ -157,21 +157,21 @@ type link struct {
 	key    linkKey
 	routes routes
 
-	mu           sync.Mutex
-	cc           *grpc.ClientConn
-	abortDial    context.CancelFunc // cancels the last dial of cc, if it is still running
-	dialled      attempt            // the last connection of cc
-	unconfirmed  bool               // the node has not responded on that connection
-	anonymous    int                // consecutive calls that failed on an established connection without a response identity
-	hurried      time.Time          // when a call from the node last cut the backoff short
-	deadlines    int                // consecutive timeouts on an established connection
-	lastDeadline time.Time
-	refusal      *RefusedError
-	refusedUntil time.Time // calls fail with refusal until then
-	closed       bool
+	mu            sync.Mutex
+	cc            *grpc.ClientConn
+	abortDial     context.CancelFunc // cancels the last dial of cc, if it is still running
+	dialled       attempt            // the last connection of cc
+	unconfirmed   bool               // the node has not responded on that connection
+	anonymous     int                // consecutive calls that failed on an established connection without a response identity
+	hurried       time.Time          // when a call from the node last cut the backoff short
+	deadlines     int                // consecutive timeouts on an established connection
+	lastDeadline  time.Time
+	rejection     *RejectedError
+	rejectedUntil time.Time // calls fail with refusal until then
+	closed        bool
 }
 
-// get returns the gRPC client, and creates it if necessary. For refusalHold after a rejection, it fails for
+// get returns the gRPC client, and creates it if necessary. For rejectionHold after a rejection, it fails for
 // every call except a handshake.
 func (l *link) get(handshake bool) (*grpc.ClientConn, error) {
 	l.mu.Lock()
@@ -179,11 +179,11 @@ func (l *link) get(handshake bool) (*grpc.ClientConn, error) {
 	if l.closed {
 		return nil, ErrClosed
 	}
-	if l.refusal != nil {
-		if !handshake && time.Now().Before(l.refusedUntil) {
-			return nil, l.refusal
+	if l.rejection != nil {
+		if !handshake && time.Now().Before(l.rejectedUntil) {
+			return nil, l.rejection
 		}
-		l.refusal = nil
+		l.rejection = nil
 	}
 	if l.cc != nil {
 		return l.cc, nil
@@ -256,9 +256,9 @@ func (l *link) hurry() {
 	}
 }
 
-func (l *link) clearRefusal() {
+func (l *link) clearRejection() {
 	l.mu.Lock()
-	l.refusal = nil
+	l.rejection = nil
 	l.mu.Unlock()
 	l.hurry()
 }
@@ -266,16 +266,16 @@ func (l *link) clearRefusal() {
 // noteResult handles the result of a call that started at began. It records a rejection, and replaces a
 // connection on which calls keep timing out. It returns the error for the caller.
 func (l *link) noteResult(cc *grpc.ClientConn, began time.Time, err error) error {
-	if refused, ok := asRefused(l.key.id, err); ok {
-		l.holdBack(cc, refused)
-		return refused
+	if rejected, ok := asRejected(l.key.id, err); ok {
+		l.holdBack(cc, rejected)
+		return rejected
 	}
 	switch status.Code(err) {
 	case codes.DeadlineExceeded:
 	case codes.Canceled: // canceled locally, which says nothing about the connection
 		return err
 	default:
-		l.answered()
+		l.responded()
 		return err
 	}
 	// A connection that is still being established has its own timeout and backoff.
@@ -298,8 +298,8 @@ func (l *link) noteResult(cc *grpc.ClientConn, began time.Time, err error) error
 	return err
 }
 
-// answered records that the connection works, even if other calls are timing out on the peer's slow disk.
-func (l *link) answered() {
+// responded records that the connection works, even if other calls are timing out on the peer's slow disk.
+func (l *link) responded() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.deadlines = 0
@@ -322,18 +322,18 @@ func (l *link) noteIdentity(cc *grpc.ClientConn, shown bool, err error) (foreign
 	return l.anonymous >= anonymousInARow
 }
 
-// holdBack suspends calls to the node for refusalHold. If a different node responded, it also excludes the
+// holdBack suspends calls to the node for rejectionHold. If a different node responded, it also excludes the
 // address from the next dial.
-func (l *link) holdBack(cc *grpc.ClientConn, e *RefusedError) {
+func (l *link) holdBack(cc *grpc.ClientConn, e *RejectedError) {
 	elsewhere := e.elsewhere()
 	l.mu.Lock()
-	l.refusal, l.refusedUntil = e, time.Now().Add(refusalHold)
+	l.rejection, l.rejectedUntil = e, time.Now().Add(rejectionHold)
 	if elsewhere && l.cc == cc {
 		l.unconfirmed = true
 	}
 	l.mu.Unlock()
-	l.peers.opts.Metrics.refused.WithLabelValues(e.Reason.String()).Inc()
-	logRefusal(l.peers.opts.Logger, &l.peers.refusals, e)
+	l.peers.opts.Metrics.rejected.WithLabelValues(e.Reason.String()).Inc()
+	logRejection(l.peers.opts.Logger, &l.peers.rejections, e)
 	if elsewhere {
 		l.drop(cc)
 	}
@@ -352,8 +352,8 @@ func (c *conn) prepare(ctx context.Context, method string) (context.Context, *gr
 	book := c.link.peers.opts.Book
 	self := book.Self()
 	if met, ok := book.HandshakeDirectory(c.link.key.id); ok && c.directory != ([16]byte{}) && met != c.directory {
-		e := checkAnswer(self, c.link.key.id, c.directory, Identity{NodeID: c.link.key.id, DirectoryID: met}.metadata(NoNode, met)).(*RefusedError)
-		logRefusal(c.link.peers.opts.Logger, &c.link.peers.refusals, e)
+		e := checkResponse(self, c.link.key.id, c.directory, Identity{NodeID: c.link.key.id, DirectoryID: met}.metadata(NoNode, met)).(*RejectedError)
+		logRejection(c.link.peers.opts.Logger, &c.link.peers.rejections, e)
 		return ctx, nil, self, e
 	}
 	cc, err := c.link.get(isHandshake(method))
@@ -377,14 +377,14 @@ func (c *conn) Invoke(ctx context.Context, method string, args, reply any, opts 
 	began := time.Now()
 	err = cc.Invoke(ctx, method, args, reply, append(opts, grpc.Header(&header))...)
 	if foreign := c.link.noteIdentity(cc, len(header[keyNode]) > 0, err); foreign || err == nil {
-		err = c.checkAnswer(ctx, self, header)
+		err = c.checkResponse(ctx, self, header)
 	}
 	return c.link.noteResult(cc, began, err)
 }
 
-// checkAnswer verifies the responder's identity, and records that its process is alive.
-func (c *conn) checkAnswer(ctx context.Context, self Identity, header metadata.MD) error {
-	if err := checkAnswer(self, c.link.key.id, c.directory, header); err != nil {
+// checkResponse verifies the responder's identity, and records that its process is alive.
+func (c *conn) checkResponse(ctx context.Context, self Identity, header metadata.MD) error {
+	if err := checkResponse(self, c.link.key.id, c.directory, header); err != nil {
 		return err
 	}
 	if err := c.link.peers.admitResponder(ctx, header, c.link.remote()); err != nil {
@@ -429,12 +429,12 @@ type checkedStream struct {
 // RecvMsg implements grpc.ClientStream.
 func (s *checkedStream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
-		if refused, ok := asRefused(s.conn.link.key.id, err); ok {
-			return s.conn.link.noteResult(s.cc, time.Now(), refused)
+		if rejected, ok := asRejected(s.conn.link.key.id, err); ok {
+			return s.conn.link.noteResult(s.cc, time.Now(), rejected)
 		}
 		return err
 	}
-	s.conn.link.answered()
+	s.conn.link.responded()
 	if s.header != nil {
 		s.conn.heard(s.header)
 		return nil
@@ -443,7 +443,7 @@ func (s *checkedStream) RecvMsg(m any) error {
 	if err != nil {
 		return err
 	}
-	if err := s.conn.checkAnswer(s.Context(), s.self, header); err != nil {
+	if err := s.conn.checkResponse(s.Context(), s.self, header); err != nil {
 		return s.conn.link.noteResult(s.cc, time.Now(), err)
 	}
 	s.header = header

@@ -15,10 +15,10 @@ import (
 // rejects them. The process then calls again, and refused connections to that node are ignored for a while.
 
 const (
-	// refusalsInARow is the number of consecutive refused dials that prove an exit.
-	refusalsInARow = 2
-	// refusalPause is the pause between refused dials.
-	refusalPause = 2 * time.Millisecond
+	// rejectionsInARow is the number of consecutive refused dials that prove an exit.
+	rejectionsInARow = 2
+	// rejectionPause is the pause between refused dials.
+	rejectionPause = 2 * time.Millisecond
 	// acceptedPause caps the pause after a dial that was not refused. That pause doubles each time.
 	acceptedPause = 250 * time.Millisecond
 	// endingTime is how long an exiting process may take to close its port after it has closed its first
@@ -105,12 +105,12 @@ func (p *processes) examine(id int32, now time.Time) (incarnation [16]byte, ok b
 }
 
 // examinedAs completes the check that examine started, and reports whether the process has exited.
-func (p *processes) examinedAs(id int32, incarnation [16]byte, refused bool, now time.Time) bool {
+func (p *processes) examinedAs(id int32, incarnation [16]byte, rejected bool, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x := p.of(id)
 	x.examined = false
-	if !refused || x.incarnation != incarnation {
+	if !rejected || x.incarnation != incarnation {
 		return false
 	}
 	x.gone, x.goneAt = incarnation, now
@@ -158,8 +158,8 @@ func (p *Peers) connectionEnded(id int32, address net.Addr) {
 		return
 	}
 	s.examines.Go(func() {
-		refused := p.refuses(address)
-		if !s.examinedAs(id, incarnation, refused, time.Now()) {
+		rejected := p.rejects(address)
+		if !s.examinedAs(id, incarnation, rejected, time.Now()) {
 			return
 		}
 		p.opts.Logger.Info("peer process exited", "peer", id, "address", address.String())
@@ -169,24 +169,24 @@ func (p *Peers) connectionEnded(id int32, address net.Addr) {
 	})
 }
 
-// refuses reports whether a port refuses connections, or starts to within endingTime.
-func (p *Peers) refuses(address net.Addr) bool {
+// rejects reports whether a port refuses connections, or starts to within endingTime.
+func (p *Peers) rejects(address net.Addr) bool {
 	ctx, cancel := context.WithTimeout(p.processes.ctx, endingTime)
 	defer cancel()
-	for refused, backoff := 0, refusalPause; ctx.Err() == nil; {
+	for rejected, backoff := 0, rejectionPause; ctx.Err() == nil; {
 		c, err := p.opts.Network.DialContext(ctx, address.Network(), address.String())
 		// The kernel still accepts connections while it tears down the process, and resets them when the port
 		// is closed.
-		if err == nil && answers(ctx, c) {
+		if err == nil && responses(ctx, c) {
 			return false
 		}
-		pause := refusalPause
-		if errors.Is(err, errRefused) {
-			refused++
+		pause := rejectionPause
+		if errors.Is(err, errRejected) {
+			rejected++
 		} else {
-			refused, pause, backoff = 0, backoff, min(2*backoff, acceptedPause)
+			rejected, pause, backoff = 0, backoff, min(2*backoff, acceptedPause)
 		}
-		if refused == refusalsInARow {
+		if rejected == rejectionsInARow {
 			return true
 		}
 		select {
@@ -197,9 +197,9 @@ func (p *Peers) refuses(address net.Addr) bool {
 	return false
 }
 
-// answers waits for the first byte on a connection. It returns false if the peer closes the connection first,
+// responses waits for the first byte on a connection. It returns false if the peer closes the connection first,
 // and true if a byte arrives or ctx is done.
-func answers(ctx context.Context, c net.Conn) bool {
+func responses(ctx context.Context, c net.Conn) bool {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	n, _ := c.Read(make([]byte, 1))

@@ -15,9 +15,9 @@ import (
 	raftv1 "github.com/chronik-stream/chronik/proto/raft/v1"
 )
 
-// RefusedError reports an identity mismatch. The call got FAILED_PRECONDITION, or was not sent because it would
+// RejectedError reports an identity mismatch. The call got FAILED_PRECONDITION, or was not sent because it would
 // have. Retrying does not help until an operator corrects the configuration.
-type RefusedError struct {
+type RejectedError struct {
 	Peer   int32 // the other node, whether it was the caller or the callee
 	By     int32 // the node that rejected the call
 	Reason raftv1.Refusal_Reason
@@ -26,11 +26,11 @@ type RefusedError struct {
 }
 
 // Error states what was rejected, why, and what to do.
-func (e *RefusedError) Error() string {
+func (e *RejectedError) Error() string {
 	return fmt.Sprintf("node %d rejected the call: %s", e.By, e.text())
 }
 
-func (e *RefusedError) text() string {
+func (e *RejectedError) text() string {
 	switch e.Reason {
 	case raftv1.Refusal_REASON_NO_IDENTITY:
 		return fmt.Sprintf("the call has no valid node identity (%s); only nodes of the cluster may call the Raft port", e.Got)
@@ -68,7 +68,7 @@ func (e *RefusedError) text() string {
 }
 
 // GRPCStatus returns the status that the error has on the wire.
-func (e *RefusedError) GRPCStatus() *status.Status {
+func (e *RejectedError) GRPCStatus() *status.Status {
 	s := status.New(codes.FailedPrecondition, e.text())
 	d, err := s.WithDetails(&raftv1.Refusal{Reason: e.Reason, Want: e.Want, Got: e.Got, NodeId: e.By})
 	if err != nil {
@@ -81,14 +81,14 @@ func (e *RefusedError) GRPCStatus() *status.Status {
 var ErrNodeZero = errors.New("the peer runs a release that does not support node id 0")
 
 // Is implements errors.Is for ErrNodeZero.
-func (e *RefusedError) Is(target error) bool {
+func (e *RejectedError) Is(target error) bool {
 	return target == ErrNodeZero && e.Reason == raftv1.Refusal_REASON_NO_IDENTITY && strings.HasPrefix(e.Got, keyNode+`: "0" `)
 }
 
 // AsDuplicate reports whether err means that another process with this node's identity is alive. It returns
 // that process's address and its broker epoch, which is 0 if the rejecting node knows of no registration.
 func AsDuplicate(err error) (address string, epoch int64, ok bool) {
-	var e *RefusedError
+	var e *RejectedError
 	if !errors.As(err, &e) || e.Reason != raftv1.Refusal_REASON_DUPLICATE_PROCESS {
 		return "", 0, false
 	}
@@ -97,13 +97,13 @@ func AsDuplicate(err error) (address string, epoch int64, ok bool) {
 }
 
 // elsewhere reports whether the call reached a different node than the intended one.
-func (e *RefusedError) elsewhere() bool {
+func (e *RejectedError) elsewhere() bool {
 	return e.Reason == raftv1.Refusal_REASON_WRONG_NODE || e.Reason == raftv1.Refusal_REASON_OWN_NODE_ID || e.Reason == raftv1.Refusal_REASON_WRONG_CLUSTER
 }
 
-// asRefused extracts a RefusedError from a local error or a gRPC status.
-func asRefused(peer int32, err error) (*RefusedError, bool) {
-	var own *RefusedError
+// asRejected extracts a RejectedError from a local error or a gRPC status.
+func asRejected(peer int32, err error) (*RejectedError, bool) {
+	var own *RejectedError
 	if errors.As(err, &own) {
 		return own, true
 	}
@@ -113,33 +113,33 @@ func asRefused(peer int32, err error) (*RefusedError, bool) {
 	}
 	for _, d := range s.Details() {
 		if r, ok := d.(*raftv1.Refusal); ok {
-			return &RefusedError{Peer: peer, By: r.GetNodeId(), Reason: r.GetReason(), Want: r.GetWant(), Got: r.GetGot()}, true
+			return &RejectedError{Peer: peer, By: r.GetNodeId(), Reason: r.GetReason(), Want: r.GetWant(), Got: r.GetGot()}, true
 		}
 	}
 	return nil, false
 }
 
 const (
-	// refusalEvery is how often a repeated rejection is logged.
-	refusalEvery = time.Minute
+	// rejectionEvery is how often a repeated rejection is logged.
+	rejectionEvery = time.Minute
 	// admissionTime is how long nodes may disagree about the data directory of a node that returns with an
 	// empty disk, until all of them know that it has rejoined.
 	admissionTime = 3 * time.Second
 )
 
-// refusals rate-limits the log lines about rejections.
-type refusals struct {
+// rejections rate-limits the log lines about rejections.
+type rejections struct {
 	logging.Limiter                 // limits repetitions of the same rejection
 	disks           logging.Limiter // detects directory mismatches that persist
 }
 
-func newRefusals() refusals {
-	return refusals{logging.Limiter{Every: refusalEvery}, logging.Limiter{Every: admissionTime}}
+func newRejections() rejections {
+	return rejections{logging.Limiter{Every: rejectionEvery}, logging.Limiter{Every: admissionTime}}
 }
 
-// logRefusal logs a rejection, but the same one at most once per refusalEvery. A directory mismatch is logged
+// logRejection logs a rejection, but the same one at most once per rejectionEvery. A directory mismatch is logged
 // only if it persists.
-func logRefusal(l *slog.Logger, limits *refusals, e *RefusedError) {
+func logRejection(l *slog.Logger, limits *rejections, e *RejectedError) {
 	key := fmt.Sprint(e.Reason, " ", e.Peer, " ", e.By)
 	if e.Reason == raftv1.Refusal_REASON_UNKNOWN_DIRECTORY || e.Reason == raftv1.Refusal_REASON_WRONG_NODE && strings.HasPrefix(e.Want, "directory ") {
 		if before, ok := limits.disks.Allow(key); !ok || before == 0 {

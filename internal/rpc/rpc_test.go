@@ -284,7 +284,7 @@ func TestWrongIdentitiesAreRefused(t *testing.T) {
 				}
 				for i := range 6 {
 					err := a.ask(to, want)
-					var refused *RefusedError
+					var refused *RejectedError
 					if !errors.As(err, &refused) || refused.Reason != c.want || refused.Peer != to || refused.By != 2 {
 						t.Fatalf("got %v", err)
 					}
@@ -324,7 +324,7 @@ func TestRefusedPeerIsLeftAlone(t *testing.T) {
 	two(t, func(t *testing.T, n *vnet.Network, a, b *end) {
 		raftv1.RegisterRaftServer(b.server, &voter{})
 		a.book.SetCluster("c2", 0)
-		refused := func() int { return count(b.server.opts.Metrics.refused.WithLabelValues("REASON_WRONG_CLUSTER")) }
+		refused := func() int { return count(b.server.opts.Metrics.rejected.WithLabelValues("REASON_WRONG_CLUSTER")) }
 		for range 50 {
 			if err := a.ask(2, dir(2)); err == nil {
 				t.Fatal("accepted")
@@ -351,7 +351,7 @@ func TestCallToALostDirectoryDoesNotLeave(t *testing.T) {
 		v := &voter{}
 		raftv1.RegisterRaftServer(b.server, v)
 		a.book.SetHandshake(2, Entry{Directory: dir(9), Address: "b:5001"})
-		var refused *RefusedError
+		var refused *RejectedError
 		if err := a.ask(2, dir(2)); !errors.As(err, &refused) || refused.Reason != raftv1.Refusal_REASON_WRONG_NODE || refused.By != 1 {
 			t.Errorf("got %v", err)
 		}
@@ -387,7 +387,7 @@ func TestStrangersAreRefused(t *testing.T) {
 			md := good.Copy()
 			change(md)
 			_, err := raftv1.NewRaftClient(cc).RequestVote(metadata.NewOutgoingContext(t.Context(), md), &raftv1.RequestVoteRequest{})
-			if _, ok := asRefused(2, err); !ok {
+			if _, ok := asRejected(2, err); !ok {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

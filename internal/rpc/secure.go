@@ -121,16 +121,16 @@ func names(c *x509.Certificate) string {
 
 // proves returns nil if a certificate with a verified chain authenticates node id. If left is true, it also
 // accepts a node that has left the cluster.
-func (b *Book) proves(s *Security, c *x509.Certificate, id int32, left bool) *RefusedError {
+func (b *Book) proves(s *Security, c *x509.Certificate, id int32, left bool) *RejectedError {
 	hosts := b.hosts(id, left)
 	if n, ok := authority.NodeID(c); ok && n != id {
 		return b.notProven(id, names(c))
 	}
 	if len(hosts) == 0 {
-		return &RefusedError{Peer: id, By: b.Self().NodeID, Reason: raftv1.Refusal_REASON_UNKNOWN_NODE, Got: strconv.Itoa(int(id)) + "@" + firstName(c)}
+		return &RejectedError{Peer: id, By: b.Self().NodeID, Reason: raftv1.Refusal_REASON_UNKNOWN_NODE, Got: strconv.Itoa(int(id)) + "@" + firstName(c)}
 	}
-	if refused := b.checkURI(c, id); refused != nil {
-		return refused
+	if rejected := b.checkURI(c, id); rejected != nil {
+		return rejected
 	}
 	for _, host := range hosts {
 		if s.verifyHost(c, host) == nil {
@@ -142,12 +142,12 @@ func (b *Book) proves(s *Security, c *x509.Certificate, id int32, left bool) *Re
 
 // notProven returns the rejection of a certificate that does not authenticate node id. shown describes the
 // certificate, and is empty if there was none.
-func (b *Book) notProven(id int32, shown string) *RefusedError {
+func (b *Book) notProven(id int32, shown string) *RejectedError {
 	want := fmt.Sprintf("node %d", id)
 	if hosts := b.hosts(id, true); len(hosts) > 0 {
 		want += " (" + strings.Join(hosts, ", ") + ")"
 	}
-	return &RefusedError{Peer: id, By: b.Self().NodeID, Reason: raftv1.Refusal_REASON_NOT_PROVEN, Want: want, Got: shown}
+	return &RejectedError{Peer: id, By: b.Self().NodeID, Reason: raftv1.Refusal_REASON_NOT_PROVEN, Want: want, Got: shown}
 }
 
 // firstName returns a host that a certificate is for.
@@ -186,17 +186,17 @@ func (p *proof) check(id int32, method string) error {
 		return nil
 	}
 	// A node that has left the cluster may still call Handshake, from which it learns that.
-	refused := p.prove(book, id, isHandshake(method))
+	rejected := p.prove(book, id, isHandshake(method))
 	switch {
-	case refused == nil:
+	case rejected == nil:
 		p.server.noteShared(p.certificate, id)
 		if _, named := authority.NodeID(p.certificate); named && !p.server.opts.Security.Optional {
 			book.RequireURI(id)
 		}
 	case p.server.opts.Security.Optional:
-		p.server.tolerate(p, refused)
+		p.server.tolerate(p, rejected)
 	default:
-		return refused
+		return rejected
 	}
 	p.node = id
 	if !isHandshake(method) {
@@ -205,7 +205,7 @@ func (p *proof) check(id int32, method string) error {
 	return nil
 }
 
-func (p *proof) prove(b *Book, id int32, left bool) *RefusedError {
+func (p *proof) prove(b *Book, id int32, left bool) *RejectedError {
 	switch {
 	case p.certificate == nil:
 		return b.notProven(id, "")
@@ -216,8 +216,8 @@ func (p *proof) prove(b *Book, id int32, left bool) *RefusedError {
 }
 
 // tolerate logs that an unauthenticated caller is admitted.
-func (s *Server) tolerate(p *proof, e *RefusedError) {
-	s.refusals.Warn(s.opts.Logger, fmt.Sprint("tolerated ", e.Peer),
+func (s *Server) tolerate(p *proof, e *RejectedError) {
+	s.rejections.Warn(s.opts.Logger, fmt.Sprint("tolerated ", e.Peer),
 		"accepting unauthenticated peer only because raft.ssl.optional is set", "peer", e.Peer, "error", e.text())
 }
 
@@ -253,8 +253,8 @@ func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 		if o.Optional {
 			return raw, who, nil
 		}
-		answerInTLS(raw)
-		return nil, nil, s.refuse(raw, errors.New("the caller does not use TLS"))
+		respondInTLS(raw)
+		return nil, nil, s.reject(raw, errors.New("the caller does not use TLS"))
 	}
 	conn := tls.Server(&unreadConn{Conn: raw, unread: slices.Clone(first)}, o.config(func(shown *x509.Certificate, chain error) error {
 		if chain == nil {
@@ -266,7 +266,7 @@ func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 	}))
 	err := conn.Handshake()
 	if err != nil {
-		return nil, nil, s.refuse(raw, err)
+		return nil, nil, s.reject(raw, err)
 	}
 	if _, err = conn.Read(first); err != nil {
 		return nil, nil, err // the caller does not trust this node, or was only probing the port
@@ -277,19 +277,19 @@ func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 // tlsAlert is the record type of a TLS alert, with which a handshake is rejected.
 const tlsAlert = 21
 
-// answerInTLS sends a TLS alert, from which a plaintext caller learns that this port requires TLS.
-func answerInTLS(raw net.Conn) {
+// respondInTLS sends a TLS alert, from which a plaintext caller learns that this port requires TLS.
+func respondInTLS(raw net.Conn) {
 	_ = raw.SetDeadline(time.Now().Add(100 * time.Millisecond))
 	if _, err := raw.Write([]byte{tlsAlert, 3, 1, 0, 2, 2, 40}); err == nil { // a fatal handshake_failure
 		_, _ = io.CopyN(io.Discard, raw, maxStreamHead) // unread data would reset the connection and discard the alert
 	}
 }
 
-// refuse counts and logs a connection that was rejected before the caller identified itself. It returns err.
-func (s *Server) refuse(raw net.Conn, err error) error {
-	s.opts.Metrics.refused.WithLabelValues("TLS").Inc()
+// reject counts and logs a connection that was rejected before the caller identified itself. It returns err.
+func (s *Server) reject(raw net.Conn, err error) error {
+	s.opts.Metrics.rejected.WithLabelValues("TLS").Inc()
 	from, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-	suppressed, ok := s.refusals.Allow("tls " + from)
+	suppressed, ok := s.rejections.Allow("tls " + from)
 	var told *net.OpError // the caller aborted the handshake
 	switch {
 	case !ok:
@@ -365,6 +365,6 @@ func (p *Peers) connectTo(ctx context.Context, address string, ended func(net.Ad
 }
 
 func (p *Peers) tolerate(address string, err error) {
-	p.refusals.Warn(p.opts.Logger, "tolerated "+address,
+	p.rejections.Warn(p.opts.Logger, "tolerated "+address,
 		"using unauthenticated Raft port of a peer only because raft.ssl.optional is set", "address", address, "error", err)
 }

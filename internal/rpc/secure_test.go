@@ -113,7 +113,7 @@ func (s stranger) stream(t *testing.T, from *vnet.Host) bool {
 		return false
 	}
 	_, answer, err := readStreamHead(c)
-	return err == nil && first(answer, keyRefusal) == ""
+	return err == nil && first(answer, keyRejection) == ""
 }
 
 // call makes a call as a stranger, and returns its error.
@@ -160,7 +160,7 @@ func TestOnlyNodesAreHeard(t *testing.T) {
 			{"with another node's", stranger{ca.Trust(ca.Node(3, "a")), 1}, "urn:chronik:node:3"},
 			{"as a node that nobody knows", stranger{ca.Trust(ca.Node(4, "d")), 4}, "raft.new.nodes=4@d"},
 		} {
-			b.server.refusals.Every = time.Nanosecond // each is logged
+			b.server.rejections.Every = time.Nanosecond // each is logged
 			for what, do := range map[string]func(context.Context, *grpc.ClientConn) error{
 				"a vote": func(ctx context.Context, cc *grpc.ClientConn) error {
 					_, err := raftv1.NewRaftClient(cc).RequestVote(ctx, &raftv1.RequestVoteRequest{Term: 9})
@@ -223,7 +223,7 @@ func TestServersAreChecked(t *testing.T) {
 	secured(t, func(t *testing.T, ca *certstest.Authority, a, b *end) {
 		raftv1.RegisterRaftServer(b.server, new(voter))
 		b.server.HandleStreams(echo(make(chan Caller, 1)))
-		var refused *RefusedError
+		var refused *RejectedError
 		if _, err := a.peers.Stream(t.Context(), 2, [16]byte{}); !errors.As(err, &refused) || refused.Reason != raftv1.Refusal_REASON_NOT_PROVEN {
 			t.Errorf("a stream to something else: %v", err)
 		}

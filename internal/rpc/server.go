@@ -51,11 +51,11 @@ type ServerOptions struct {
 // Server serves the gRPC services of a node. Listen binds its port, so that a port conflict is detected early.
 // Services can be registered and unregistered while it runs. A call to a missing service gets UNAVAILABLE.
 type Server struct {
-	opts     ServerOptions
-	listener net.Listener
-	grpc     *grpc.Server
-	refusals refusals
-	shared   sync.Map // ids of the nodes that noteShared has warned about
+	opts       ServerOptions
+	listener   net.Listener
+	grpc       *grpc.Server
+	rejections rejections
+	shared     sync.Map // ids of the nodes that noteShared has warned about
 
 	stopping context.Context // canceled at shutdown, which closes the streams that would otherwise stay open
 	stop     context.CancelFunc
@@ -89,7 +89,7 @@ func Listen(ctx context.Context, o ServerOptions) (*Server, error) {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}
-	s := &Server{opts: o, refusals: newRefusals(), listener: accept.Retry(listener{l}, o.Logger), services: map[string]*service{}, unidentified: turns.Limit{Most: maxUnidentified}}
+	s := &Server{opts: o, rejections: newRejections(), listener: accept.Retry(listener{l}, o.Logger), services: map[string]*service{}, unidentified: turns.Limit{Most: maxUnidentified}}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.grpc = grpc.NewServer(
 		grpc.UnknownServiceHandler(s.serve),
@@ -204,11 +204,11 @@ func (s *Server) serve(_ any, stream grpc.ServerStream) error {
 	if d == nil {
 		return status.Errorf(codes.Unimplemented, "node %d does not support the method %s", self.NodeID, full)
 	}
-	answer, err := d.Handler(sv.impl, ctx, stream.RecvMsg, nil)
+	response, err := d.Handler(sv.impl, ctx, stream.RecvMsg, nil)
 	if err != nil {
 		return err
 	}
-	return stream.SendMsg(answer)
+	return stream.SendMsg(response)
 }
 
 // check returns the caller of a call or a stream. If the caller is rejected, it logs and returns the reason.
@@ -217,9 +217,9 @@ func (s *Server) check(ctx context.Context, method string) (Caller, error) {
 	if err == nil && s.opts.Peers != nil && !isIdentify(method) {
 		err = s.opts.Peers.admitCaller(ctx, caller.Identity)
 	}
-	if refused, ok := asRefused(caller.NodeID, err); ok {
-		s.opts.Metrics.refused.WithLabelValues(refused.Reason.String()).Inc()
-		logRefusal(s.opts.Logger, &s.refusals, refused)
+	if rejected, ok := asRejected(caller.NodeID, err); ok {
+		s.opts.Metrics.rejected.WithLabelValues(rejected.Reason.String()).Inc()
+		logRejection(s.opts.Logger, &s.rejections, rejected)
 	}
 	return caller, err
 }

@@ -37,9 +37,9 @@ const streamLine = "CHRONIK STREAM 1"
 
 // The header keys of a response that rejects a stream.
 const (
-	keyRefusal = "chronik-refusal" // a raftv1.Refusal_Reason, or 0 if the node is not serving streams
-	keyWant    = "chronik-want"
-	keyGot     = "chronik-got"
+	keyRejection = "chronik-refusal" // a raftv1.Refusal_Reason, or 0 if the node is not serving streams
+	keyWant      = "chronik-want"
+	keyGot       = "chronik-got"
 )
 
 // maxStreamHead bounds the header that each end sends to open a stream.
@@ -121,20 +121,20 @@ func (s *Server) acceptStream(raw net.Conn, who *proof) (Caller, error) {
 	}
 	ctx := peer.NewContext(metadata.NewIncomingContext(context.Background(), md), at)
 	caller, err := s.check(ctx, "stream")
-	answer := s.opts.Book.Self().metadata(NoNode, [16]byte{})
+	response := s.opts.Book.Self().metadata(NoNode, [16]byte{})
 	s.mu.RLock()
 	served := s.streamHandler != nil
 	s.mu.RUnlock()
-	switch refused, ok := asRefused(caller.NodeID, err); {
+	switch rejected, ok := asRejected(caller.NodeID, err); {
 	case ok:
-		answer.Set(keyRefusal, strconv.Itoa(int(refused.Reason)))
-		answer.Set(keyWant, refused.Want)
-		answer.Set(keyGot, refused.Got)
+		response.Set(keyRejection, strconv.Itoa(int(rejected.Reason)))
+		response.Set(keyWant, rejected.Want)
+		response.Set(keyGot, rejected.Got)
 	case !served, err != nil:
-		answer.Set(keyRefusal, "0")
+		response.Set(keyRejection, "0")
 		err = ErrNoStreams
 	}
-	if writeErr := writeStreamHead(raw, answer); err == nil {
+	if writeErr := writeStreamHead(raw, response); err == nil {
 		err = writeErr
 	}
 	return caller, err
@@ -150,7 +150,7 @@ func (p *Peers) Stream(ctx context.Context, id int32, directory [16]byte) (net.C
 	defer context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })()
 	if err := p.introduce(ctx, c, id, directory); err != nil {
 		_ = c.Close()
-		if refused, ok := asRefused(id, err); ok && refused.elsewhere() || !ok && !errors.Is(err, ErrNoStreams) {
+		if rejected, ok := asRejected(id, err); ok && rejected.elsewhere() || !ok && !errors.Is(err, ErrNoStreams) {
 			l.routes.fail(by)
 		}
 		return nil, errors.Join(err, context.Cause(ctx))
@@ -172,13 +172,13 @@ func (p *Peers) introduce(ctx context.Context, c net.Conn, id int32, directory [
 	if line != streamLine {
 		return fmt.Errorf("rpc: node %d responded to a stream request with %q; it may run an older version", id, line)
 	}
-	if refusal := first(md, keyRefusal); refusal == "0" {
+	if rejection := first(md, keyRejection); rejection == "0" {
 		return ErrNoStreams
-	} else if refusal != "" {
-		reason, _ := strconv.Atoi(refusal)
-		return &RefusedError{Peer: id, By: id, Reason: raftv1.Refusal_Reason(reason), Want: first(md, keyWant), Got: first(md, keyGot)}
+	} else if rejection != "" {
+		reason, _ := strconv.Atoi(rejection)
+		return &RejectedError{Peer: id, By: id, Reason: raftv1.Refusal_Reason(reason), Want: first(md, keyWant), Got: first(md, keyGot)}
 	}
-	if err := checkAnswer(self, id, directory, md); err != nil {
+	if err := checkResponse(self, id, directory, md); err != nil {
 		return err
 	}
 	return p.admitResponder(ctx, md, c.RemoteAddr().String())

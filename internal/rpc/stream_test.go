@@ -60,7 +60,7 @@ func TestStreamBesideCalls(t *testing.T) {
 func TestStreamShowsWhoIsThere(t *testing.T) {
 	two(t, func(t *testing.T, _ *vnet.Network, a, b *end) {
 		b.server.HandleStreams(echo(make(chan Caller, 1)))
-		var refused *RefusedError
+		var refused *RejectedError
 		if _, err := a.peers.Stream(t.Context(), 2, dir(9)); !errors.As(err, &refused) || refused.Reason != raftv1.Refusal_REASON_WRONG_NODE {
 			t.Errorf("a stream to another directory: %v", err)
 		}

@@ -37,11 +37,11 @@ func (b *Book) Named() []int32 {
 func (b *Book) NamedChanged() <-chan struct{} { return b.namedChanged }
 
 // checkURI rejects a certificate without a node URI if node id is required to present one.
-func (b *Book) checkURI(c *x509.Certificate, id int32) *RefusedError {
+func (b *Book) checkURI(c *x509.Certificate, id int32) *RejectedError {
 	if _, named := authority.NodeID(c); named || !slices.Contains(b.Named(), id) {
 		return nil
 	}
-	return &RefusedError{
+	return &RejectedError{
 		Peer: id, By: b.Self().NodeID, Reason: raftv1.Refusal_REASON_URI_MISSING, Want: authority.NodeURI(id).String(), Got: names(c),
 	}
 }

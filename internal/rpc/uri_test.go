@@ -26,7 +26,7 @@ func TestANodeThatHasPresentedItsURIMustKeepIt(t *testing.T) {
 		}
 		_, streamErr := client.peers.Stream(t.Context(), 2, dir(2))
 		for what, err := range map[string]error{"on its open connection": vote(t, client, 2), "for a stream": streamErr} {
-			if refused, ok := asRefused(2, err); !ok || refused.Reason != raftv1.Refusal_REASON_URI_MISSING || refused.Want != "urn:chronik:node:1" {
+			if refused, ok := asRejected(2, err); !ok || refused.Reason != raftv1.Refusal_REASON_URI_MISSING || refused.Want != "urn:chronik:node:1" {
 				t.Errorf("%s the client gets %v", what, err)
 			}
 		}

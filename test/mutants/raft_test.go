@@ -71,7 +71,7 @@ var raftMutants = []mutant{
 			Old:  `p.fail(fmt.Errorf("receive: %w", err))`,
 			New: `
 				if p.fail(fmt.Errorf("receive: %w", err)); MUTATED {
-					p.answered <- <-p.inFlight
+					p.responded <- <-p.inFlight
 				}`,
 		}},
 	},

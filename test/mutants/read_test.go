@@ -7,8 +7,8 @@ var readMutants = []mutant{
 		Tests: tests{"internal/broker": "TestBlockedReadDelaysNoOtherClient"},
 		Edits: []edit{{
 			File: "internal/broker/fetch_wait.go",
-			Old:  `Wake() { set.tryAnswer(sharedRunner) }`,
-			New:  `Wake() { set.tryAnswer(map[bool]runner{false: sharedRunner, true: dedicatedRunner}[MUTATED]) }`,
+			Old:  `Wake() { set.tryRespond(sharedRunner) }`,
+			New:  `Wake() { set.tryRespond(map[bool]runner{false: sharedRunner, true: dedicatedRunner}[MUTATED]) }`,
 		}},
 	},
 	{

@@ -313,8 +313,8 @@ func (b *Balancer) electPreferred(ctx context.Context, img *metadata.Image) (ele
 	if len(cmd.Topics) == 0 {
 		return false, nil
 	}
-	answer, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: cmd}})
-	for _, t := range answer.GetElectLeaders().GetTopics() {
+	response, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_ElectLeaders{ElectLeaders: cmd}})
+	for _, t := range response.GetElectLeaders().GetTopics() {
 		for _, p := range t.GetPartitions() {
 			elected = elected || p.GetCode() == 0
 		}
@@ -323,11 +323,11 @@ func (b *Balancer) electPreferred(ctx context.Context, img *metadata.Image) (ele
 }
 
 func (b *Balancer) setRebalancing(ctx context.Context, action clusterv1.SetRebalancing_Action) error {
-	answer, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{
+	response, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{
 		Kind: &clusterv1.Command_SetRebalancing{SetRebalancing: &clusterv1.SetRebalancing{Action: action}},
 	})
 	if err != nil {
 		return err
 	}
-	return metadata.AnswerError(answer)
+	return metadata.AnswerError(response)
 }

@@ -184,7 +184,7 @@ func (b *Balancer) reassign(
 	if len(requests) == 0 {
 		return nil, nil
 	}
-	answer, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{
+	response, err := b.opts.Controller.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{
 		AlterPartitionReassignments: &clusterv1.AlterPartitionReassignments{
 			Topics: requests, KeepReplicationFactor: true, Origin: clusterv1.AlterPartitionReassignments_ORIGIN_BALANCER,
 		},
@@ -192,8 +192,8 @@ func (b *Balancer) reassign(
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range answer.GetAlterPartitionReassignments().GetTopics() {
+	for _, t := range response.GetAlterPartitionReassignments().GetTopics() {
 		results = append(results, t.GetPartitions()...)
 	}
-	return results, metadata.AnswerError(answer)
+	return results, metadata.AnswerError(response)
 }

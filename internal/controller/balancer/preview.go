@@ -25,9 +25,9 @@ func (b *Balancer) Preview(ctx context.Context, change *clusterv1.BalanceChange)
 	if img == nil {
 		return nil, ErrNotController
 	}
-	img, answer := decided(img, metadata.BalanceCommand(change))
-	if answer.GetCode() != 0 {
-		return &clusterv1.BalancePlan{Code: answer.GetCode(), Message: answer.GetMessage()}, nil
+	img, response := decided(img, metadata.BalanceCommand(change))
+	if response.GetCode() != 0 {
+		return &clusterv1.BalancePlan{Code: response.GetCode(), Message: response.GetMessage()}, nil
 	}
 	drains := metadata.NodeState(change.GetNodes().GetState()).Drains()
 	if !drains && change.GetRebalancing().GetAction() != clusterv1.SetRebalancing_ACTION_START {
@@ -50,10 +50,10 @@ func (b *Balancer) Preview(ctx context.Context, change *clusterv1.BalanceChange)
 func decided(img *metadata.Image, cmd *clusterv1.Command) (*metadata.Image, *clusterv1.Answer) {
 	draft := metadata.NewDraft(img)
 	for {
-		records, answer := controller.Decide(draft.Image(), cmd, controller.Env{})
+		records, response := controller.Decide(draft.Image(), cmd, controller.Env{})
 		draft.Apply(records)
-		if !answer.GetMore() {
-			return draft.Image(), answer
+		if !response.GetMore() {
+			return draft.Image(), response
 		}
 	}
 }

@@ -34,8 +34,8 @@ type batch struct {
 // decided is a job with its response, which becomes valid when the entry is applied.
 type decided struct {
 	*job
-	answer  *clusterv1.Answer
-	records int
+	response *clusterv1.Answer
+	records  int
 }
 
 // gather decides queued commands, most urgent first, until one entry is full. A command that did not fit into
@@ -79,7 +79,7 @@ func (l *Loop) decide(lead *leadership, b *batch, draft *metadata.Draft, env con
 	l.sessions.fillSessionAlive(j.cmd)
 	client := l.opts.Quotas.Client(nil, j.cmd.GetClient().GetUser(), j.cmd.GetClient().GetClientId())
 	env.Mutations = mutations(client, j.cmd)
-	records, answer := controller.Decide(draft.Image(), j.cmd, env)
+	records, response := controller.Decide(draft.Image(), j.cmd, env)
 	if l.logEnds.hold(j) {
 		return true
 	}
@@ -87,11 +87,11 @@ func (l *Loop) decide(lead *leadership, b *batch, draft *metadata.Draft, env con
 	if !b.fits(j.class, size, l.opts.Env.Limits.EntryBytes) {
 		return false
 	}
-	if m := env.Mutations; m != nil && answer.GetCode() == 0 {
+	if m := env.Mutations; m != nil && response.GetCode() == 0 {
 		client.Charge(quota.Mutation, float64(m.Done))
 	}
 	draft.Apply(records)
-	b.add(j, records, size, answer)
+	b.add(j, records, size, response)
 	return true
 }
 
@@ -130,8 +130,8 @@ func (b *batch) admits(cmd *clusterv1.Command) bool {
 	return ok && !b.registered[r.RegisterBroker.GetRequest().GetNodeId()]
 }
 
-func (b *batch) add(j *job, records []*metadatav1.Record, size int, answer *clusterv1.Answer) {
-	b.jobs = append(b.jobs, decided{j, answer, len(records)})
+func (b *batch) add(j *job, records []*metadatav1.Record, size int, response *clusterv1.Answer) {
+	b.jobs = append(b.jobs, decided{j, response, len(records)})
 	b.records = append(b.records, records...)
 	b.bytes += size
 	if j.class == controller.ClassClient {
@@ -145,8 +145,8 @@ func (b *batch) add(j *job, records []*metadatav1.Record, size int, answer *clus
 	}
 }
 
-// answer finishes the jobs of a batch. img must include the records of the batch.
-func (l *Loop) answer(b *batch, img *metadata.Image, err error) {
+// respond finishes the jobs of a batch. img must include the records of the batch.
+func (l *Loop) respond(b *batch, img *metadata.Image, err error) {
 	if len(b.jobs) > 0 {
 		l.metrics.entryCommands.Observe(float64(len(b.jobs)))
 	}
@@ -160,11 +160,11 @@ func (l *Loop) answer(b *batch, img *metadata.Image, err error) {
 			l.queue.finish(d.job, nil, err)
 			continue
 		}
-		if d.answer.GetMore() && d.records > 0 {
+		if d.response.GetMore() && d.records > 0 {
 			l.queue.pushFront(d.job) // the next entry gets the rest of its records
 			continue
 		}
-		l.queue.finish(d.job, withIndex(d.answer, img.Index()), nil)
+		l.queue.finish(d.job, withIndex(d.response, img.Index()), nil)
 	}
 }
 

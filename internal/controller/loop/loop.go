@@ -254,9 +254,9 @@ func (l *Loop) activate(lead *leadership) bool {
 		if seed != nil {
 			env.Features = seed.Features()
 		}
-		recs, answer := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: form}}, env)
-		if answer.GetCode() != 0 {
-			l.log.Error("cannot bootstrap cluster", "error", answer.GetMessage())
+		recs, response := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: form}}, env)
+		if response.GetCode() != 0 {
+			l.log.Error("cannot bootstrap cluster", "error", response.GetMessage())
 			return false
 		}
 		records = recs
@@ -265,9 +265,9 @@ func (l *Loop) activate(lead *leadership) bool {
 		}
 	}
 	act := &clusterv1.ActivateController{Node: l.opts.NodeID, Term: lead.term}
-	recs, answer := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: act}}, env)
-	if answer.GetCode() != 0 {
-		l.log.Error("cannot activate controller", "term", lead.term, "error", answer.GetMessage())
+	recs, response := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: act}}, env)
+	if response.GetCode() != 0 {
+		l.log.Error("cannot activate controller", "term", lead.term, "error", response.GetMessage())
 		return false
 	}
 	img, err := l.propose(lead, append(records, recs...))
@@ -323,7 +323,7 @@ func (l *Loop) step(lead *leadership) bool {
 			l.reportUnclean(b.records, img)
 		}
 	}
-	l.answer(b, img, err)
+	l.respond(b, img, err)
 	for _, r := range readers {
 		r <- err
 	}

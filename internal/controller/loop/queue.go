@@ -36,9 +36,9 @@ type job struct {
 	cmd   *clusterv1.Command
 	class controller.Class
 
-	done   chan struct{}
-	answer *clusterv1.Answer // set before done is closed; nil with an error
-	err    error
+	done     chan struct{}
+	response *clusterv1.Answer // set before done is closed; nil with an error
+	err      error
 }
 
 // queue holds the commands that wait for the controller. It is open while this node is the active controller. A
@@ -145,13 +145,13 @@ func (q *queue) pushFront(j *job) {
 }
 
 // finish sets the outcome of a job and wakes the goroutines that wait for it.
-func (q *queue) finish(j *job, answer *clusterv1.Answer, err error) {
+func (q *queue) finish(j *job, response *clusterv1.Answer, err error) {
 	q.mu.Lock()
 	if key, ok := keyOf(j.cmd); ok && q.byRequest[key] == j {
 		delete(q.byRequest, key)
 	}
 	q.mu.Unlock()
-	j.answer, j.err = answer, err
+	j.response, j.err = response, err
 	close(j.done)
 }
 

@@ -68,7 +68,7 @@ func TestQueue(t *testing.T) {
 		t.Error("another job came out")
 	}
 	q.finish(a, &clusterv1.Answer{Index: 7}, nil)
-	if <-a.done; a.answer.GetIndex() != 7 {
+	if <-a.done; a.response.GetIndex() != 7 {
 		t.Error("the answer is not there")
 	}
 	held := q.pop(controller.ClassUrgent)

@@ -33,7 +33,7 @@ func (l *Loop) Decide(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.A
 	}
 	select {
 	case <-j.done:
-		return j.answer, j.err
+		return j.response, j.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

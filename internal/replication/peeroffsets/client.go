@@ -25,14 +25,14 @@ import (
 )
 
 const (
-	// answerTimeout is how long the answers of all other brokers may take together.
-	answerTimeout = 500 * time.Millisecond
-	// dialTimeout is how long it may take to connect to another broker. It is longer than answerTimeout, because a name may be
+	// responseTimeout is how long the answers of all other brokers may take together.
+	responseTimeout = 500 * time.Millisecond
+	// dialTimeout is how long it may take to connect to another broker. It is longer than responseTimeout, because a name may be
 	// slow to resolve. The connection is ready for a later call then.
 	dialTimeout = 30 * time.Second
-	// maxPartitions bounds the partitions of one request, maxAnswer the bytes of one response.
+	// maxPartitions bounds the partitions of one request, maxResponse the bytes of one response.
 	maxPartitions = 10_000
-	maxAnswer     = 4 << 20
+	maxResponse   = 4 << 20
 	// listOffsetsVersion is a version of ListOffsets that every release serves.
 	listOffsetsVersion = 6
 	// warnEvery is the least time between two log lines about one broker.
@@ -178,7 +178,7 @@ func (c *Client) forget(img *metadata.Image) {
 
 // ask asks one broker, and calls found with each offset of its response. An error is logged at most every warnEvery.
 func (c *Client) ask(broker context.Context, id int32, at *metadata.Listener, parts []Partition, found func(Partition, int64)) {
-	ctx, cancel := context.WithTimeout(broker, answerTimeout)
+	ctx, cancel := context.WithTimeout(broker, responseTimeout)
 	defer cancel()
 	ends, err := []int64(nil), errors.ErrUnsupported
 	if c.over != nil {
@@ -335,8 +335,8 @@ func readEnds(conn io.Reader, correlationID int32) (*kmsg.ListOffsetsResponse, e
 		return nil, err
 	}
 	n := binary.BigEndian.Uint32(size[:])
-	if n > maxAnswer {
-		return nil, fmt.Errorf("the response of %d bytes exceeds the limit of %d", n, maxAnswer)
+	if n > maxResponse {
+		return nil, fmt.Errorf("the response of %d bytes exceeds the limit of %d", n, maxResponse)
 	}
 	frame := make([]byte, n)
 	if _, err := io.ReadFull(conn, frame); err != nil {
