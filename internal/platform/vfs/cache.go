@@ -2,7 +2,7 @@ package vfs
 
 // cacheDropper is a file that can drop its pages from the cache.
 type cacheDropper interface {
-	dropCache(off, size int64) error
+	DropCache(off, size int64) error
 }
 
 // DropCache drops size bytes of f from off, or all from off if size is 0, from the system's cache, so that the next read is one
@@ -10,7 +10,7 @@ type cacheDropper interface {
 // nothing.
 func DropCache(f File, off, size int64) error {
 	if c, ok := f.(cacheDropper); ok {
-		return c.dropCache(off, size)
+		return c.DropCache(off, size)
 	}
 	return nil
 }

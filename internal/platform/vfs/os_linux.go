@@ -117,8 +117,8 @@ func (f *osFile) Preallocate(off, size int64) error {
 	return err
 }
 
-// dropCache implements cacheDropper.
-func (f *osFile) dropCache(off, size int64) error {
+// DropCache implements cacheDropper.
+func (f *osFile) DropCache(off, size int64) error {
 	return f.control("fadvise", func(fd int) error {
 		return unix.Fadvise(fd, off, size, unix.FADV_DONTNEED)
 	})

@@ -449,5 +449,5 @@ func (f *watchedFile) Sync() error { return f.w.flush(callFlush, &f.name, f.File
 // Datasync implements File.
 func (f *watchedFile) Datasync() error { return f.w.flush(callFlush, &f.name, f.File.Datasync) }
 
-// dropCache implements cacheDropper.
-func (f *watchedFile) dropCache(off, size int64) error { return DropCache(f.File, off, size) }
+// DropCache implements cacheDropper.
+func (f *watchedFile) DropCache(off, size int64) error { return DropCache(f.File, off, size) }

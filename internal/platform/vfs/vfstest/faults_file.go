@@ -112,8 +112,8 @@ func (file *faultyFile) failSync() {
 	}
 }
 
-// dropCache implements cacheDropper.
-func (file *faultyFile) dropCache(off, size int64) error { return vfs.DropCache(file.File, off, size) }
+// DropCache implements the optional method that vfs.DropCache calls.
+func (file *faultyFile) DropCache(off, size int64) error { return vfs.DropCache(file.File, off, size) }
 
 // Size implements File.
 func (file *faultyFile) Size() (int64, error) {

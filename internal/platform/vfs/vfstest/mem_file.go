@@ -406,8 +406,8 @@ func (h *memHandle) failSync() {
 	}
 }
 
-// dropCache implements cacheDropper. It forgets whole files whatever the range.
-func (h *memHandle) dropCache(_, _ int64) error {
+// DropCache implements the optional method that vfs.DropCache calls. It forgets whole files whatever the range.
+func (h *memHandle) DropCache(_, _ int64) error {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
 	if err := h.usable("dropcache", false); err != nil {
