@@ -120,7 +120,11 @@ func (m *Manager) Describe(t *metadata.Topic) *adminv1.TopicRestore {
 
 // Problems implements problem.Source.
 func (m *Manager) Problems() (problems []problem.Problem) {
+	img := m.o.Cluster.Image()
 	for _, j := range *m.jobs.Load() {
+		if p := img.Partition(j.id.Topic, j.id.Index); p == nil || !p.Restoring {
+			continue // a job outlives its restore until Run has seen the image
+		}
 		lost, err := j.failure()
 		if err == nil {
 			// Applications must not start during a cluster restore, but one topic is no reason to stop a rolling restart.
