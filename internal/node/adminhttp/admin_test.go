@@ -105,7 +105,7 @@ func TestEndpoints(t *testing.T) {
 		"/":                              "/readyz",
 		"/metrics":                       "chronik_answer 42",
 		"/debug/pprof/":                  "goroutine",
-		"/debug/pprof/goroutine?debug=1": "admin.(*Server).Run",
+		"/debug/pprof/goroutine?debug=1": "adminhttp.(*Server).Run",
 	} {
 		if code, body := get(t, s, path); code != 200 || !strings.Contains(body, part) {
 			t.Errorf("%s: %d, without %q", path, code, part)
