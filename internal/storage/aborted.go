@@ -26,10 +26,10 @@ const rebuildAgain = time.Minute
 
 // abortedFiles is the state of a log's txnindex-checkpoint. The log's maint lock guards it.
 type abortedFiles struct {
-	offset    int64     // the file describes no marker at or above it
+	offset    int64     // the file covers only the abort markers below this offset
 	outdated  bool      // the file may not match the segments
 	due       int64     // the value of checkpoint.grown from which new entries cause a rewrite
-	rebuildAt time.Time // no rebuild starts earlier
+	rebuildAt time.Time // after a failed rebuild, the earliest time for the next attempt
 }
 
 // ReadCommitted is ReadRecords for a read_committed consumer, for which below is the last stable offset. It also
@@ -149,7 +149,8 @@ func (l *Log) describeAborted(offset int64) error {
 			c.Digests[s.base] = digest
 		}
 	}
-	files.offset, l.maint.renamed = max(files.offset, c.Offset), true // after an error, either the old or the new file may exist
+	// Set before the write, because after an error either the old or the new file may exist.
+	files.offset, l.maint.renamed = max(files.offset, c.Offset), true
 	if err := l.dir.replaceFile(l.file(txnCheckpointName), c.Encode()); err != nil {
 		return err
 	}
@@ -187,7 +188,7 @@ func (l *Log) rebuildAborted() {
 		}
 		l.dir.metrics.indexRebuilds.Inc()
 		l.dir.logger.Warn("transaction index is missing or corrupt; rebuilding it", "segment", s.path(txnIndexSuffix))
-		l.mu.Lock() // the index has all entries below this end
+		l.mu.Lock() // waits for an append in progress, so that the index has all entries below end
 		_, end := s.extent()
 		l.mu.Unlock()
 		if entries, ok := scan.segment(s, s.base, end); ok {
@@ -197,14 +198,16 @@ func (l *Log) rebuildAborted() {
 	}
 }
 
-// abortScan finds aborted transactions in the log. Consecutive ranges share the producer state.
+// abortScan finds aborted transactions by replaying the log. A scan that starts where the previous one ended
+// reuses its producer state.
 type abortScan struct {
 	log   *Log
 	state *producers.State
 	at    int64 // the offset of state
 }
 
-// segment returns the entries of s whose markers lie between two offsets. It reports a failure itself.
+// segment returns the index entries for the abort markers of s in the offset range [from, to). If the scan
+// fails, it logs the error, delays the next rebuild, and returns false.
 func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.Entry, ok bool) {
 	l, err := a.log, error(nil)
 	if a.state == nil || a.at != from {

@@ -45,17 +45,17 @@ func (w *writeBuffers) reset() {
 	w.bufs, w.metas, w.changes, w.bytes, w.records = w.bufs[:0], w.metas[:0], w.changes[:0], 0, 0
 }
 
-// Append appends batches as the leader of epoch, in one write. Each batch gets its own result: Err if it was
-// rejected, or Duplicate if the log already has it. The other batches were appended. If Append returns an
-// error, nothing was appended, and every batch without its own result has that error as Err. Append does not
-// wait for a flush; see Flushed and OnFlush.
+// Append appends batches as the leader of epoch, with one write per segment. Each batch gets its own result:
+// Err if it was rejected, or Duplicate if the log already has it. The other batches were appended. If Append
+// returns an error, nothing was appended, and every batch without its own result has that error as Err. Append
+// does not wait for a flush; see Flushed and OnFlush.
 func (l *Log) Append(epoch int32, batches []Append) error {
 	defer l.dir.StartRound()
 	return l.AppendQueued(epoch, batches)
 }
 
-// AppendQueued is Append, but leaves the flush to the next round. The caller must call Directory.StartRound, once
-// for all appends that should share it.
+// AppendQueued is like Append, but does not start a flush round. The caller must call Directory.StartRound,
+// once for all appends that should share a round.
 func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 	if epoch > l.LatestEpoch() {
 		if err := l.BeginEpoch(epoch); err != nil {
@@ -163,7 +163,8 @@ func (l *Log) abandonLocked() {
 
 // decideLocked reports whether a batch should be appended at offset next. If not, it sets the batch's result.
 func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
-	// The broker's own batches are exempt: they have other size limits, and it cannot work without them.
+	// Control batches and batches of internal topics are exempt from the size check: they have other size
+	// limits, and the broker cannot work without them.
 	if len(a.Batch) > int(o.SegmentBytes) && !o.Internal && !a.Batch.IsControl() {
 		a.Err = fmt.Errorf("%w: %d bytes, segment.bytes=%d", ErrRecordTooLarge, len(a.Batch), o.SegmentBytes)
 		return false
@@ -203,13 +204,15 @@ func (l *Log) stageLocked(b record.Batch, rules producers.Rules, o *LogOptions, 
 	}
 	s := l.active()
 	if s.size+w.bytes == 0 {
-		l.mu.active.begun, l.mu.active.firstTime = now, timeOf(b) // they cannot be read from the file until the batch is written
+		// Record the segment's start times here, because begunLocked cannot read an unwritten batch from the
+		// file.
+		l.mu.active.begun, l.mu.active.firstTime = now, timeOf(b)
 		s.headerTimes.Store(timesLookedAt | timesIndexed)
 	}
 	if b.Count() > 0 && !b.Dated() {
 		s.headerTimes.Or(timesMissing)
 	}
-	if misdated(b) { // replicated from a leader whose earlier version stored it uncorrected
+	if misdated(b) { // a leader with an earlier release stored the batch without correcting its timestamp
 		s.headerTimes.Or(timesLookedAt | timesDoubted)
 		s.headerTimes.And(^(timesIndexed | timesUnread))
 	}

@@ -2,8 +2,9 @@ package storage
 
 import "github.com/chronik-stream/chronik/internal/storage/producers"
 
-// ProducerBarrier marks the end of the batches that were copied from another topic. Their producer ids may
-// belong to other producers here, whose batches would be rejected, or dropped as duplicates.
+// ProducerBarrier marks the end of the batches that were copied from another topic. This cluster may have
+// assigned their producer ids to other producers. Without the barrier, the log would reject the batches of
+// those producers, or drop them as duplicates.
 //
 // Recovery and replication need not know of the barrier. They derive the state from all batches, which the index of
 // aborted transactions requires anyway, and the barrier is applied before the state is used.

@@ -12,7 +12,8 @@ import (
 // the timestamp is negative if the batch has none. After maxSkippedBatches the timestamp is negative too, and the next
 // call continues from there.
 //
-// Unlike ReadRecords it does not count as a consumer's read, so repeating it raises no suspicion of corruption.
+// Unlike ReadRecords, it is not tracked as a consumer's read (see readers), so repeated calls at one offset
+// trigger no check for corruption.
 func (l *Log) BatchTimestamp(from, below int64) (timestamp int64, found bool, err error) {
 	header := make(record.Batch, record.HeaderSize)
 	skipped := l.loadSkipped()
@@ -51,14 +52,15 @@ func (l *Log) isAborted(header record.Batch) bool {
 }
 
 const (
-	maxSkippedBatches = 1024 // in one call of BatchTimestamp
-	maxSkippedRuns    = 16   // of one log
+	maxSkippedBatches = 1024 // how many batches one call of BatchTimestamp skips at most
+	maxSkippedRuns    = 16   // how many skipped runs a log caches
 )
 
 // skippedRun is a half-open range of offsets that has only markers and aborted records.
 type skippedRun struct{ from, to int64 }
 
-// skippedRuns is an immutable list of long runs, newest first. A truncation invalidates it.
+// skippedRuns caches the ranges in which BatchTimestamp reached maxSkippedBatches, newest first. It is
+// immutable, and a truncation invalidates it.
 type skippedRuns struct {
 	truncations uint64
 	runs        []skippedRun

@@ -10,7 +10,8 @@ type Lender interface {
 	Discard()
 }
 
-// loan keeps the Lender behind a pointer, because every fetch copies its Slices.
+// loan wraps a Lender, so that a Slice holds one pointer instead of a two-word interface. Every fetch copies
+// its Slices, so their size matters.
 type loan struct{ Lender }
 
 // Borrowed returns a slice with the exported fields of s, whose file belongs to a lender.

@@ -20,7 +20,8 @@ const checkpointName = "recovery-point"
 const (
 	checkpointTitle = "chronik recovery-point 1\n"
 	checkpointHead  = "# topic partition topic-id start recovery-point segment position index-entries time-entries producers max-timestamp max-timestamp-offset state\n"
-	// epochsState is the state "ok" with a checksum. Earlier releases read any unknown state as "ok".
+	// epochsState is the state "ok" with the checksum of the leader epochs. Earlier releases read any unknown
+	// state as "ok".
 	epochsState   = "ok/epochs=%08x"
 	cleanedFlag   = "/cleaned"
 	abortEndField = " aborted@%d"
@@ -37,8 +38,9 @@ type checkpoint struct {
 // checkpointEntry is a log's line in the recovery-point file.
 type checkpointEntry struct {
 	id    LogID
-	start int64 // the local start
-	// remote is the number of offsets below start whose leader epochs the log keeps. The field is left out while it is 0.
+	start int64 // the local start offset
+	// remote is the number of offsets below start that are only in the object store, and whose leader epochs
+	// the log keeps. The file omits it while it is 0.
 	remote int64
 	point  point // the recovery point
 	// nOffset and nTime are the numbers of durable entries in the indexes of the point's segment.
@@ -54,7 +56,7 @@ type checkpointEntry struct {
 	// abortEnd is an upper bound, exclusive, of the abort markers below the point. The file omits it while it
 	// is 0.
 	abortEnd int64
-	epochs   uint32 // see sumEpochs; 0 if unknown
+	epochs   uint32 // checksum of the leader epochs (sumEpochs); 0 if unknown
 	cleaned  bool   // the log has a clean point, so it may have offset gaps
 	failed   bool   // a disk failure has fenced the log
 	corrupt  bool   // the log is corrupt and could not be recovered

@@ -31,8 +31,8 @@ type checkpointer struct {
 
 	mu        sync.Mutex
 	changed   []*Log
-	requested uint64 // calls of save
-	saved     uint64 // the calls of save that the file covers
+	requested uint64 // the number of save calls so far
+	saved     uint64 // the value of requested when the last successful write started
 }
 
 // enqueue schedules a log for the next pass.
@@ -56,7 +56,8 @@ func (c *checkpointer) signal() {
 	chans.Signal(c.wake)
 }
 
-// run does a pass after each change of a log, until ctx ends. The pause between two passes grows with the size of the file.
+// run waits until a log changes, pauses, and then runs a pass, until ctx ends. The pause grows with the number
+// of logs, because each pass rewrites the whole recovery-point file.
 func (c *checkpointer) run(ctx context.Context) {
 	for {
 		select {
@@ -85,7 +86,9 @@ func (c *checkpointer) pass(ctx context.Context) {
 	}
 	c.saveEpochs(ctx, logs)
 	c.checkpointLogs(ctx, logs)
-	if c.dir.wal.Used() > 0 { // the recovery points lag behind the WAL, so they cannot reveal the loss of its frames
+	// The recovery points do not include records that are durable only in the WAL. Only the flushed offsets let
+	// recovery detect the loss of those records, so sync them too.
+	if c.dir.wal.Used() > 0 {
 		if err := c.dir.flushed.sync(); err != nil {
 			c.dir.logger.Warn("cannot sync the flushed offsets", "error", err)
 		}
@@ -109,7 +112,9 @@ func (c *checkpointer) checkpointLogs(ctx context.Context, logs []*Log) {
 // save writes the file with the recovery points and start offsets of all logs. When it returns, the file is at
 // least as new as the call. If durable is set, it also survives a crash. Concurrent calls share a write.
 func (c *checkpointer) save(durable bool) error {
-	gone := c.dir.deletedLogs() // first: the write that covers this call may still list a log that is deleted later
+	// Take the list of deleted logs before requesting the write. A log that is deleted after this point may
+	// still appear in the written file, so its deletion must not be forgotten below.
+	gone := c.dir.deletedLogs()
 	c.mu.Lock()
 	c.requested++
 	mine := c.requested
@@ -141,7 +146,7 @@ func (c *checkpointer) save(durable bool) error {
 	return nil
 }
 
-// write replaces the file.
+// write replaces the recovery-point file. It does not sync the directory.
 func (c *checkpointer) write() error {
 	began := time.Now()
 	d := c.dir
@@ -165,7 +170,7 @@ func (c *checkpointer) write() error {
 	return err
 }
 
-// checkpointEntry returns the log's line.
+// checkpointEntry returns the log's entry for the recovery-point file.
 func (l *Log) checkpointEntry() checkpointEntry {
 	if l.recovered.unopened != nil {
 		return *l.recovered.unopened
@@ -241,7 +246,7 @@ func (l *Log) checkpoint() error {
 	return nil
 }
 
-// checkName returns an error if the active segment's file, or the log's directory, was removed from outside.
+// checkName returns an error if another process has removed the active segment's file or the log's directory.
 // Writes and flushes would still succeed, but a restart would lose them. A log without other replicas is not
 // checked and stays in service, because the open file is the only copy of its records.
 func (l *Log) checkName() error {
@@ -260,8 +265,8 @@ func (l *Log) checkName() error {
 	return nil
 }
 
-// syncNames syncs the log's directory. Indexes and producer snapshots count as durable only once their
-// directory entries are.
+// syncNames syncs the log's directory. Index files and producer snapshots are not durable until their directory
+// entries are.
 func (l *Log) syncNames() error {
 	if err := l.dir.fs.SyncDir(l.dirPath()); err != nil {
 		return err

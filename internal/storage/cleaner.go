@@ -127,7 +127,8 @@ func (c *cleaner) seal(ctx context.Context) {
 	}
 }
 
-// filthiest returns the plan for the log that needs cleaning most, nil if none does.
+// filthiest returns the plan with the highest dirty ratio among the logs that are due for cleaning, or nil if
+// none is due.
 func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPlan {
 	var best *cleaningPlan
 	most := 0.0

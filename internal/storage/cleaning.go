@@ -26,8 +26,8 @@ type cleaning struct {
 	plan   *cleaningPlan
 	pass   *compaction.Pass
 	in     []byte // the read buffer
-	unread int64  // bytes of the current segment
-	out    []byte // not written yet
+	unread int64  // bytes of the current segment that follow the batch being processed
+	out    []byte // output that is not yet written to the new segment
 
 	read, wrote, removed int64
 }
@@ -290,7 +290,7 @@ func (r *cleaning) writeGroup(i int) (s *logSegment, n int, err error) {
 	return s, n, nil
 }
 
-// flush writes the buffer.
+// flush writes r.out to f at position *at, subject to the I/O rate limit, and advances *at.
 func (r *cleaning) flush(f io.WriterAt, at *int64) error {
 	if len(r.out) == 0 {
 		return nil

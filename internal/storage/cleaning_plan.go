@@ -38,7 +38,8 @@ func (l *Log) planCleaning(now int64) *cleaningPlan {
 	return nil
 }
 
-// cleanable is planCleaning without the condition that the log is dirty.
+// cleanable returns the part of the log that may be cleaned. Unlike planCleaning, it does not check the log's
+// health, and returns a plan even if nothing is dirty.
 func (l *Log) cleanable(now int64) *cleaningPlan {
 	p := &cleaningPlan{log: l, options: l.Options(), now: now}
 	l.mu.Lock()
@@ -92,7 +93,8 @@ func (l *Log) sealForCleaning(now int64) (sealed bool) {
 	return p.to >= active.base && p.due() && l.seal(active, now, func() bool { return true })
 }
 
-// takeDirty adds a segment of the dirty part, unless it is too young. The age of the dirty part is that of its first segment.
+// takeDirty adds a segment's size to the dirty part. It reports false instead if min.compaction.lag.ms or
+// HoldImported protects the segment. The first dirty segment determines whether the plan is late.
 func (p *cleaningPlan) takeDirty(s *logSegment, first bool) bool {
 	o := &p.options
 	if o.HoldImported && s.imported() && p.now < s.log.dir.imports.heldUntil {
@@ -110,7 +112,7 @@ func (p *cleaningPlan) takeDirty(s *logSegment, first bool) bool {
 }
 
 // begun returns the timestamp of the segment's first batch, or the time of the last write if that batch has
-// none.
+// none. It returns now if the batch cannot be read.
 func (s *logSegment) begun(now int64) int64 {
 	h, err := s.acquire()
 	if err != nil {

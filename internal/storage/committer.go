@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
-// A log with write caching requests a flush once it has this many bytes that no flush has started on, or has
-// had any for this long.
+// A log with write caching requests a flush once cachingBytes have been appended since its last flush started,
+// or cachingMillis after the first of those appends.
 //
 // A follower has a higher byte limit. After a power failure, the longest log leads, so the leader's flushes
 // already bound the loss. A busy follower with the leader's limit would flush continuously.
@@ -51,7 +51,7 @@ type committer struct {
 	moved []*Log
 	entry []byte // the data of one WAL entry
 	quick bool   // the last flush used only the WAL, and took at most quickRound
-	timed bool   // run will wake for the next write-back
+	timed bool   // run has set its timer for the next sync of segments with WAL entries
 
 	mu       sync.Mutex
 	queue    []*Log        // logs that have requested a flush
@@ -77,9 +77,10 @@ const (
 	flushNow     flushRequest = 1
 )
 
-// flushRequestLocked returns when the log should be flushed. With write caching, that is immediately once it
-// has gathered maxBytes. Bytes and time count from the start of the last flush. If the bytes that this flush
-// covers counted too, every append during a flush would trigger another one right away.
+// flushRequestLocked returns when the log should be flushed. With write caching, the flush is deferred unless
+// the log has gathered maxBytes, has reached flush.messages, or has an unflushed transaction marker. Bytes and
+// time are measured from the start of the last flush. If the bytes of a running flush were included, every
+// append during that flush would immediately trigger another one.
 func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
 	if l.mu.flush.unflushed == 0 {
 		return flushNothing
@@ -149,7 +150,8 @@ func (c *committer) enqueueAt(l *Log, due time.Duration) {
 	}
 }
 
-// StartRound starts to flush the logs that are queued for it, if there are any. It does not wait.
+// StartRound wakes the committer if any log is queued for a flush, or any caller waits for one. It does not
+// wait for the round.
 func (d *Directory) StartRound() {
 	c := &d.committer
 	c.mu.Lock()
@@ -355,8 +357,8 @@ func (c *committer) syncFiles(jobs []*flushJob) {
 	})
 }
 
-// syncBeside makes jobs durable outside a round. A sync of the volume must still run between two rounds,
-// because its error is reported only once and would concern both.
+// syncBeside makes jobs durable outside a round. A sync of the whole file system still takes the round lock:
+// the kernel reports its error only once, so a concurrent round could miss the loss of its own data.
 func (c *committer) syncBeside(jobs []*flushJob) {
 	if len(jobs) >= c.volumeSync.minLogs {
 		c.round.Lock()

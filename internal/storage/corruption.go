@@ -22,8 +22,8 @@ type Corruption struct {
 	segment *logSegment
 }
 
-// err returns the error of a read in the range. While a repair can be expected, it is also an ErrStorage, which
-// clients retry.
+// err returns the error for a read in the range. It is an ErrStorage, which clients retry, if the cause is an
+// I/O error or a repair can still be expected. For corrupt or missing data, it wraps a CorruptionError.
 func (c *Corruption) err() error {
 	if !segment.IsCorrupt(c.Err) && !errors.Is(c.Err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s: %w", ErrStorage, c.segment.path(logSuffix), &c.RangeError)
@@ -84,7 +84,8 @@ func (l *Log) Corruptions() []Corruption {
 	return slices.DeleteFunc(slices.Clone(l.health.corrupt.all()), func(c Corruption) bool { return c.To <= l.LocalStart() })
 }
 
-// noteCorruption records a range, unless the log was truncated while it was being read.
+// noteCorruption records a corrupt range, and requests a repair if the range is new. It records nothing if the
+// range lies below the local start, or if the log's truncation count differs from truncations.
 func (s *logSegment) noteCorruption(bad *segment.RangeError, truncations uint64) *Corruption {
 	l, c := s.log, &Corruption{RangeError: *bad, segment: s}
 	if l.tail.truncations.Load() != truncations || c.To <= l.LocalStart() {

@@ -41,7 +41,7 @@ type Directory struct {
 	clean      bool
 	bootID     string
 	defaults   LogOptions
-	loaded     *checkpoint // as the previous process left it; nil if there was none
+	loaded     *checkpoint // the recovery points of the previous process; nil if missing or corrupt
 	pointsLost bool        // there is data, but no readable checkpoint
 
 	// recovered is set once Recover has finished. Until then, Close must not write the recovery points, because
@@ -100,7 +100,7 @@ func (d *Directory) offsetFiles() []*offsetFile {
 	return []*offsetFile{d.cleaner.points, d.watermarks.offsetFile, d.inheritedPurges, d.imports.ends}
 }
 
-// SetProducerExpiration changes how long a producer must be silent for its id to be forgotten.
+// SetProducerExpiration changes how long a producer must be idle before its state expires.
 func (d *Directory) SetProducerExpiration(after time.Duration) {
 	d.expiration.Store(after.Milliseconds())
 }
@@ -191,16 +191,16 @@ func (d *Directory) loadCheckpoint() error {
 
 // Run does the background work until ctx ends, and returns when all its goroutines have ended:
 //
-//   - committer: rounds of flushes (committer.go, wal_commit.go, volume_sync.go). It alone raises flushed offsets, and calls OnFlush. During a round up
-//     to FlushThreads-1 helpers sync files beside it.
+//   - committer: rounds of flushes (committer.go, wal_commit.go, volume_sync.go). It raises flushed offsets
+//     and calls OnFlush. During a round, up to FlushThreads goroutines sync segment files.
 //   - checkpointer: the recovery points, and what must be written before them (checkpointer.go).
-//   - retention: deletes old segments and forgets silent producers (retention.go).
+//   - retention: deletes old segments and expires idle producers (retention.go).
 //   - remover: unlinks the files of deleted logs and segments (remove.go).
 //   - cleaner: compacts logs, one after the other, and replaces their sealed segments (cleaner.go).
 //   - watermarks: stores the high watermarks of replicated logs (watermarks.go).
-//   - readChecks: reads records again that a consumer could not read (unreadable.go).
+//   - readChecks: rereads records that a consumer could not read (unreadable.go).
 //   - scrub: rereads all records to find corruption (scrub.go).
-//   - aging: ends the trust in old writes, so that reads verify them (verified_read.go).
+//   - aging: marks writes as no longer recent, so that reads verify them (verified_read.go).
 //   - reserve: keeps space for a full disk (datadir.Reserve).
 //   - preallocator: releases preallocated space (preallocate.go).
 func (d *Directory) Run(ctx context.Context) error {
@@ -350,7 +350,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	}
 	err := d.flushed.begin(l)
 	if err == nil {
-		err = d.forgetWAL(id) // entries of an earlier log with this name
+		err = d.forgetWAL(id) // revokes the WAL entries of an earlier log with this name
 	}
 	if err == nil {
 		err = d.fs.Mkdir(path)

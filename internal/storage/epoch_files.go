@@ -7,7 +7,7 @@ type epochFile struct {
 	log     *Log
 	newest  int32
 	version int64 // the log's epochsVersion when the content was taken
-	ready   bool  // the last step has succeeded
+	ready   bool  // the latest step (write or rename) has succeeded
 }
 
 // epochsToSave returns the leader epochs of the durable records, and the newest of them. needed reports whether

@@ -144,12 +144,13 @@ func addEpoch(all []Epoch, epoch int32, start int64) []Epoch {
 	return append(all, Epoch{Epoch: epoch, Start: start})
 }
 
-// epochRebuild derives the epochs of a log from its batch headers. No CRC covers that field, and one epoch that is
-// too high would make all later batches look corrupt. So two later batches outvote an epoch that only one batch has.
+// epochRebuild derives the leader epochs of a log from its batch headers. The CRC does not cover a batch's
+// epoch, and one epoch that is too high would make all later batches look corrupt. An epoch that only one batch
+// has is therefore dropped if two later batches have a lower one.
 type epochRebuild struct {
 	epochs    []Epoch
 	confirmed bool    // a second batch has the last epoch
-	lower     []Epoch // the batches that contradict it
+	lower     []Epoch // later batches with a lower epoch than the unconfirmed last one
 	leading   corruptEpochs
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
-// The errors that this package returns wrap one of these.
+// Callers test the errors of this package against these values with errors.Is.
 var (
 	// ErrOutOfRange means that an offset is below the log's start or above its end. See OutOfRangeError.
 	ErrOutOfRange = errors.New("storage: offset out of range")
@@ -52,7 +52,7 @@ var (
 	ErrExists = errors.New("storage: log already exists")
 )
 
-// errDiskFull rejects appends while the directory's reserve is released.
+// errDiskFull is the error for an append or a new log that is rejected because the disk is full.
 var errDiskFull = fmt.Errorf("the disk is full; writes are rejected until you delete topics or add space: %w", syscall.ENOSPC)
 
 // OutOfRangeError is the error of an offset that the log does not hold.
@@ -66,7 +66,7 @@ func (e *OutOfRangeError) Error() string {
 	return fmt.Sprintf("storage: offset %d is out of range: the log start offset is %d and the end offset is %d", e.Offset, e.Start, e.End)
 }
 
-// Is makes it an ErrOutOfRange.
+// Is makes errors.Is match ErrOutOfRange.
 func (e *OutOfRangeError) Is(target error) bool { return target == ErrOutOfRange }
 
 // FailedError is the error of a fenced log. It names the operation that failed, and the cause.
@@ -84,7 +84,7 @@ func (e *FailedError) Error() string {
 // Unwrap returns the cause.
 func (e *FailedError) Unwrap() error { return e.Err }
 
-// Is makes it an ErrStorage.
+// Is makes errors.Is match ErrStorage.
 func (e *FailedError) Is(target error) bool { return target == ErrStorage }
 
 // CorruptionError locates corrupt bytes in a log.
@@ -103,5 +103,5 @@ func (e *CorruptionError) Error() string {
 // Unwrap returns the cause.
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// Is makes it an ErrCorrupt.
+// Is makes errors.Is match ErrCorrupt.
 func (e *CorruptionError) Is(target error) bool { return target == ErrCorrupt }

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// The tiered end shows that records were uploaded once, not that the store still has them. So nothing in this package
-// deletes such records on its own. Local retention, a full disk and corruption only request an eviction. Tiered
-// storage reads the records back from the store, and then calls Evict.
+// An eviction deletes the local copies of uploaded records. Log.TieredEnd shows only that the records were
+// uploaded, not that the object store still has them. Local retention, a full disk and corruption therefore
+// only request an eviction. Tiered storage reads the records back from the store, and then calls Evict.
 
 // eviction is a request to raise the local start.
 type eviction struct {
@@ -49,12 +49,13 @@ func (l *Log) requestedEviction() (furthest eviction) {
 	return furthest
 }
 
-// EvictionEnd returns the offset below which the log wants to delete its uploaded records. There are none unless it
-// exceeds the local start.
+// EvictionEnd returns the offset below which the deletion of local copies is requested. There is nothing to
+// evict unless it exceeds the local start.
 func (l *Log) EvictionEnd() int64 { return min(l.requestedEviction().start, l.TieredEnd()) }
 
-// Evict performs the requested eviction, as far as the caller has just read the records from the store. A partial
-// eviction ends at a segment boundary, because the rest of a segment frees no space.
+// Evict performs the requested eviction, but only below the offset verified, up to which the caller has just
+// read the records back from the object store. A partial eviction ends at a segment boundary, because deleting
+// part of a segment frees no space.
 func (l *Log) Evict(verified int64) error {
 	e := l.requestedEviction()
 	l.maint.Lock()
@@ -67,7 +68,7 @@ func (l *Log) Evict(verified int64) error {
 	}
 	raised := l.raise(e.start)
 	l.maint.Unlock()
-	if err := l.dir.checkpoints.save(true); err != nil { // retention deletes the files later
+	if err := l.dir.checkpoints.save(true); err != nil { // after a failure, retention deletes the files later
 		return fmt.Errorf("%w: %s: persist local start offset %d: %w", ErrStorage, l.id, e.start, err)
 	}
 	if err := l.endTrim(raised, e.reason); err != nil {

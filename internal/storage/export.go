@@ -34,7 +34,7 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 	}
 	offsets := func(name string) map[string]int64 {
 		p, _ := vfs.ReadFile(fsys, filepath.Join(dir, name))
-		offsets, _ := decodeOffsets(p) // both files have lower bounds, so their loss is harmless
+		offsets, _ := decodeOffsets(p) // both files hold only lower bounds, so a missing or corrupt one is harmless
 		return offsets
 	}
 	watermarks, cleanPoints := offsets(watermarksName), offsets(cleanPointsName)
@@ -50,7 +50,7 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 	return logs, nil
 }
 
-// checkClosed compares a log's files with its line, without reading records.
+// checkClosed compares a log's segment files with its recovery-point entry, without reading records.
 func (e *checkpointEntry) checkClosed(fsys vfs.FS, logDir string) error {
 	files, err := listSegments(fsys, logDir)
 	if err := cmp.Or(err, checkComplete(fsys, logDir)); err != nil {
@@ -69,7 +69,8 @@ func (e *checkpointEntry) checkClosed(fsys vfs.FS, logDir string) error {
 	return nil
 }
 
-// Export durably gives the log's files the form that a clean shutdown of Apache Kafka leaves. It can be repeated.
+// Export durably converts the log's files to the state that a clean shutdown of Apache Kafka leaves. It is
+// idempotent.
 func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 	logDir := filepath.Join(dir, l.ID.String())
 	path := func(base int64, suffix string) string { return filepath.Join(logDir, offsetName(base, suffix)) }

@@ -38,8 +38,8 @@ type fileCache struct {
 	open list.List // of *logSegment; guards logSegment.elem too
 }
 
-// filesKeptOpen returns fileCache.max for a process with a limit of file descriptors, where 0 means unlimited.
-// Connections may use four fifths of the limit.
+// filesKeptOpen returns fileCache.max for a process's file descriptor limit, where 0 means unlimited. The cache
+// gets at most an eighth of the limit, because connections may use four fifths.
 func filesKeptOpen(limit int) int {
 	const most = 4096
 	if limit == 0 {

@@ -21,8 +21,8 @@ type flushJob struct {
 	filesMade   uint64 // how many created files the sync of the directory covers
 	newFiles    bool
 	newLog      bool
-	cached      tailcache.Ref // ends at to
-	writeBack   bool          // the segments must be synced
+	cached      tailcache.Ref // the segment's bytes in the tail cache, up to the point in the field to
+	writeBack   bool          // the segments must be synced; a WAL entry is not enough
 	inWAL       bool          // the WAL has the bytes, and the segment is not synced
 
 	op  string

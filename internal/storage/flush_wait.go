@@ -18,7 +18,7 @@ type awaited struct {
 	truncations uint64
 }
 
-// over reports whether there is nothing more to wait for.
+// over reports whether the log is flushed up to end, or has been truncated, fenced or closed.
 func (a *awaited) over() bool {
 	return a.log.Flushed() >= a.end || a.log.tail.truncations.Load() != a.truncations || a.log.Err() != nil
 }

@@ -23,7 +23,7 @@ const flushedEntrySize = 16 + 4 + 8 + 4
 // flushedPage is the unit in which the file is written.
 const flushedPage = 32 << 10
 
-// maxForgotten is how many deleted logs are remembered before the file is synced for them.
+// maxForgotten is how many entries of deleted logs may be removed before the file is synced.
 const maxForgotten = 10_000
 
 // flushedOffsets keeps every log's flushed offset in a file, so that recovery can distinguish a torn tail from
@@ -33,7 +33,7 @@ const maxForgotten = 10_000
 type flushedOffsets struct {
 	mu       sync.Mutex // held across writes to the page cache
 	file     vfs.File   // nil if the file is unusable; recovery then relies on the recovery points alone
-	size     int64      // in entries
+	size     int64      // the number of slots in the file
 	free     []int64
 	previous map[flushedKey]flushedEntry // the entries that the previous process left
 	// forgotten has the logs whose entries were removed since the last sync, with the sequence number of each
@@ -217,7 +217,7 @@ func (o *flushedOffsets) writeLower(logs []flushedUpTo) (there bool, err error) 
 	return there, err
 }
 
-// passOn transfers a log's slot to the reopened log, and forgets the offset from the previous process.
+// passOn transfers a log's slot to the reopened log, and discards the offset that the previous process stored.
 func (o *flushedOffsets) passOn(from, to *Log) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -228,7 +228,7 @@ func (o *flushedOffsets) passOn(from, to *Log) {
 // forget frees the slot of a deleted log, and syncs the file after many removals.
 func (o *flushedOffsets) forget(l *Log) {
 	if o.remove(l) > maxForgotten {
-		_ = o.sync() // after a failure, begin tries again
+		_ = o.sync() // after a failure, begin syncs before a log with the same id is created
 	}
 }
 

@@ -33,7 +33,8 @@ const (
 // across many large segments, and a client that the sample misses has written little to the segment.
 const headersLookedAt = 256
 
-// doubtsTimes reports whether a sampled header of the segment has an impossible timestamp.
+// doubtsTimes reports whether a sampled header of the segment has a wrong maximum timestamp (see misdated). The
+// result is cached, unless the segment cannot be read.
 func (s *logSegment) doubtsTimes() bool {
 	if known := s.headerTimes.Load(); known&timesLookedAt != 0 {
 		return known&timesDoubted != 0
@@ -65,9 +66,9 @@ func misdated(h record.Batch) bool { return h.Count() > 0 && !h.Dated() && !unda
 // undated reports whether a header says that no record has a timestamp.
 func undated(h record.Batch) bool { return h.BaseTimestamp() < 0 && h.MaxTimestamp() < 0 }
 
-// indexTimesFor corrects the time index before a lookup of ts, if the headers are suspect. It skips a segment
-// that was last written before ts, which cannot have matching records. If the records are unreadable, the
-// lookup uses the headers.
+// indexTimesFor rebuilds the time index before a lookup of ts, if a sampled header has a wrong timestamp. It
+// skips a segment that was last written more than clockTolerance before ts, which is assumed to have no
+// matching records. If the records are unreadable, the lookup uses the headers.
 func (s *logSegment) indexTimesFor(ts int64) error {
 	if s.headerTimes.Load()&(timesIndexed|timesUnread) != 0 || s.written()+clockTolerance.Milliseconds() < ts || !s.doubtsTimes() {
 		return nil
@@ -129,8 +130,8 @@ func (s *logSegment) written() int64 {
 	return info.ModTime.UnixMilli()
 }
 
-// greatestIn returns the greatest timestamp of a batch's records. It reads the records only if the segment's
-// headers are suspect. left is the remaining budget of decompressed bytes; once it is used up, the header's
+// greatestIn returns the greatest timestamp of a batch's records. It reads the records only if the segment has
+// the flag timesDoubted. left is the remaining budget of decompressed bytes; once it is used up, the header's
 // value is returned.
 func (s *logSegment) greatestIn(w *segment.Scanner, b *segment.Batch, left *int64) (int64, error) {
 	h := b.Header

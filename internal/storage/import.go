@@ -109,8 +109,8 @@ type Extent struct {
 	Epochs []Epoch
 }
 
-// ReadExtents returns the extents of all logs in a data directory that no process uses, in order of their names. It
-// reads batch headers above the recovery points. ReplayWAL must precede it.
+// ReadExtents returns the extents of all logs in a data directory that no process uses, in name order. It reads
+// the batch headers above the recovery points. The caller must call ReplayWAL first.
 func ReadExtents(fsys vfs.FS, dir string) ([]Extent, error) {
 	points, err := loadCheckpoint(fsys, dir)
 	if err != nil {

@@ -54,7 +54,8 @@ func (m *imports) load() (err error) {
 	return nil
 }
 
-// ImportedEnd returns the offset below which Kafka may have written the records, or at most 0.
+// ImportedEnd returns the offset below which Kafka may have written the records. It is 0 or negative if the log
+// has no imported records.
 func (l *Log) ImportedEnd() int64 { return l.importedEnd }
 
 // ImportedTransaction is producers.State.UnmarkedBelow for the records that Kafka wrote.
@@ -68,7 +69,7 @@ func (l *Log) hasImported() bool { return l.importedEnd > 0 && (*l.segments.Load
 
 func (s *logSegment) imported() bool { return s.base < s.log.importedEnd }
 
-// shared reports whether the segment's file may be one of the originals.
+// shared reports whether the segment's file may be a hard link to one of Kafka's original files.
 func (s *logSegment) shared() bool {
 	if !s.log.dir.imports.linked {
 		return false
@@ -77,8 +78,8 @@ func (s *logSegment) shared() bool {
 	return info.Shared || err != nil
 }
 
-// unshare makes the segment's file writable. Only handles that are acquired afterward may be written. The caller holds
-// maint, or is recovering the log, and excludes appends to the segment.
+// unshare replaces a hard link to Kafka's original file with a copy. Only handles that are acquired afterward
+// may be written. The caller holds maint, or is recovering the log, and excludes appends to the segment.
 func (s *logSegment) unshare() error {
 	if !s.shared() {
 		return nil
@@ -95,7 +96,7 @@ func (s *logSegment) unshare() error {
 	return nil
 }
 
-// unshareSealed is unshare for a log that accepts appends.
+// unshareSealed is unshare for a log that accepts appends. It skips the active segment, which is never linked.
 func (s *logSegment) unshareSealed() error {
 	if s == s.log.active() {
 		return nil

@@ -17,7 +17,7 @@ const indexBatch = 512
 // The segment's lock guards it. Only a truncation changes entries in the files, and the pending slices only
 // grow, so a reader can take an indexView and do its I/O without the lock.
 type index struct {
-	offsets []segment.OffsetEntry // pending: not in the file yet
+	offsets []segment.OffsetEntry // entries that are not yet written to the file
 	times   []segment.TimeEntry
 	nOffset int // entries in the files
 	nTime   int
@@ -65,7 +65,7 @@ func (x *index) addTime() {
 	}
 }
 
-// full reports whether one of the indexes has no room for another entry.
+// full reports whether another entry would make one of the indexes exceed limit bytes.
 func (x *index) full(limit int32) bool {
 	return (x.nOffset+len(x.offsets)+1)*segment.OffsetEntrySize > int(limit) || (x.nTime+len(x.times)+2)*segment.TimeEntrySize > max(int(limit), 3*segment.TimeEntrySize)
 }
@@ -153,7 +153,7 @@ func (s *logSegment) writeIndex(sync bool) error {
 		err = write()
 	}
 	if err != nil {
-		if sync { // the content of the files is not known
+		if sync { // after a failed write or sync, the content of the files is unknown
 			s.rejectIndex(err)
 		}
 		return err

@@ -2,7 +2,8 @@ package storage
 
 import "time"
 
-// quickRound is the duration up to which the handoffs to and from the committer are a notable part of a round.
+// quickRound is the longest WAL commit after which RunRound still runs the next round inline. For longer
+// rounds, the cost of waking the committer's goroutine is negligible.
 const quickRound = time.Millisecond
 
 // RunRound is StartRound for a caller that would only wait for the round. While rounds are quick, it runs the round
@@ -13,8 +14,9 @@ func (d *Directory) RunRound() {
 	}
 }
 
-// tryInline runs a round unless it is likely to be slow. Once a log has used write caching it runs none: a stalled
-// flush would keep the caller from appends that must not wait for any flush.
+// tryInline runs a round on the calling goroutine and reports true, unless a round is in progress or the last
+// one was slow. It never runs one after any log has used write caching, because a stalled flush would delay the
+// caller's appends that must not wait for a flush.
 func (c *committer) tryInline() bool {
 	if c.caching.Load() {
 		return false

@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// Layout is what the files around a log's segments imply about them. It lets commands verify a log without
-// opening its data directory.
+// Layout is the expected structure of a log, according to its file names, its leader epochs and the checkpoint
+// files. It lets commands verify a log without opening its data directory.
 type Layout struct {
 	files  []segmentFiles
 	entry  checkpointEntry
@@ -29,7 +29,7 @@ type Layout struct {
 
 // ReadLayout reads the layout of the log in a directory. Missing or corrupt side files make it less strict.
 func ReadLayout(fsys vfs.FS, logDir string) (*Layout, error) {
-	absolute, err := filepath.Abs(logDir) // which may be "."
+	absolute, err := filepath.Abs(logDir) // logDir may be ".", but the log's name is needed
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (y *Layout) MissingHead() *segment.RangeError {
 
 func (y *Layout) epochAt(offset int64) int32 {
 	if offset < y.entry.start || offset >= y.entry.point.offset {
-		return -1 // the file may lack these epochs
+		return -1 // leader-epoch-checkpoint may lack the epoch of this offset
 	}
 	return epochAt(y.epochs, offset)
 }

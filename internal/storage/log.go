@@ -35,7 +35,7 @@ type Log struct {
 	txns       atomic.Pointer[producers.Transactions] // the part of mu.producers that readers use without the lock
 	size       atomic.Int64
 	replicated atomic.Bool                 // other brokers have replicas, so the high watermark is checkpointed
-	skipped    atomic.Pointer[skippedRuns] // cache of BatchTimestamp
+	skipped    atomic.Pointer[skippedRuns] // ranges that BatchTimestamp need not read again
 	evictions  evictions
 
 	offsets struct {
@@ -57,8 +57,8 @@ type Log struct {
 		reach  atomic.Int64 // see CompactionReach
 
 		// See purges.go.
-		purged    atomic.Int64 // bounds the purges of this log's cleaner
-		inherited atomic.Int64 // bounds the purges of the logs from which this one was copied
+		purged    atomic.Int64 // this log's cleaner has purged nothing at or above it
+		inherited atomic.Int64 // the purge offset of the replicas from which this log was copied
 		limit     atomic.Pointer[func() int64]
 	}
 
@@ -69,10 +69,10 @@ type Log struct {
 		announced    atomic.Bool                // OnFail has been called
 		closed       atomic.Bool                // closed, deleted or set aside
 		unreadable   atomic.Pointer[unreadable] // records that a consumer could not read; nil if none
-		suspectAfter atomic.Int64               // see Suspect; nanoseconds since the directory was opened
+		suspectAfter atomic.Int64               // Suspect starts no check before this time (nanoseconds since Directory.opened)
 		corrupt      corruptions
 		trust        trust
-		files        atomic.Pointer[Log] // the result of survey, for an offline log
+		files        atomic.Pointer[Log] // for an offline log, the verified view of its files; see survey
 		restored     atomic.Bool         // see Restored
 		readers      readers             // has its own lock
 	}
@@ -127,7 +127,7 @@ type Log struct {
 		active struct {
 			begun     int64   // wall-clock time of its start; 0 if unknown
 			firstTime int64   // greatest timestamp of its first batch; known together with begun
-			jitter    float64 // its share of segment.jitter.ms
+			jitter    float64 // the random fraction of segment.jitter.ms that applies to it
 		}
 
 		// flush is the work of the next flush.
@@ -235,7 +235,7 @@ func (l *Log) Flushed() int64 { return l.offsets.flushed.Load() }
 func (l *Log) Tail() (flushed, end int64, epoch int32) {
 	l.tail.RLock()
 	defer l.tail.RUnlock()
-	flushed, end, epoch = l.Flushed(), l.End(), -1 // in the order in which they are raised
+	flushed, end, epoch = l.Flushed(), l.End(), -1 // read Flushed before End, so that flushed <= end
 	if end > l.Start() {
 		epoch = l.EpochAt(end - 1)
 	}
@@ -307,7 +307,8 @@ func (l *Log) announce() {
 	}
 }
 
-// withDefaults replaces zero values.
+// withDefaults replaces unset options with their defaults, and limits segment.ms of a compacted log to
+// max.compaction.lag.ms.
 func (o LogOptions) withDefaults() LogOptions {
 	if o.SegmentBytes <= 0 {
 		o.SegmentBytes = 1 << 30

@@ -30,7 +30,7 @@ type metrics struct {
 	dirtyRatio      prometheus.Gauge
 	deleted         *prometheus.CounterVec // by reason
 
-	recovered       *prometheus.CounterVec // by how
+	recovered       *prometheus.CounterVec // by outcome: clean, scanned or offline
 	recoveryScanned prometheus.Counter
 	recoveryCut     prometheus.Counter
 	recoverySeconds prometheus.Gauge

@@ -51,7 +51,8 @@ type LogOptions struct {
 	RetentionBytes  int64         // retention.bytes; -1 or 0 for no limit
 	FileDeleteDelay time.Duration // file.delete.delay.ms; 0 deletes files as soon as possible
 
-	// RetainUntil is the time before which no record expires. It does not keep the local copies of tiered records.
+	// RetainUntil is the time, in Unix milliseconds, before which retention deletes no record. It does not
+	// apply to a tiered log.
 	RetainUntil int64
 
 	// Tiered restricts retention to the segments below Log.TieredEnd. Its limits are then local.retention.*.
@@ -74,7 +75,8 @@ type LogOptions struct {
 	// readers may rely on.
 	CompactActiveFrom int64
 	Deltas            compaction.Deltas
-	// HoldImported delays the compaction of Kafka's segments for an hour after each start, until the import is finished.
+	// HoldImported delays the compaction of segments imported from Kafka for an hour after each start, as long
+	// as Kafka's original files exist.
 	HoldImported bool
 
 	// Internal marks an internal topic. It may use a part of the reserve on a full disk, and a batch larger

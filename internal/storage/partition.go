@@ -39,8 +39,9 @@ func decodePartitionMetadata(p []byte) (topicID [16]byte, err error) {
 	return topicID, nil
 }
 
-// corruptCopy reports whether a topic ID from partition.metadata, which has no checksum, is a corrupt copy of the ID
-// in the recovery points. IDs are random, so those of two topics never share half of their bytes.
+// corruptCopy reports whether a topic ID from partition.metadata, which has no checksum, is a corrupt copy of
+// the ID in the recovery points. IDs are random, so two IDs that differ but share half of their bytes do not
+// belong to different topics.
 func corruptCopy(id, recorded [16]byte) bool {
 	same := 0
 	for i, b := range id {

@@ -27,8 +27,9 @@ const (
 	preallocateIdle = time.Minute
 )
 
-// preallocator bounds the space that a directory's segments allocate ahead of their appends, which saves 10% to 20%
-// of the time of an append and its flush. A grant counts in full until it is used up, so appends do no accounting.
+// preallocator limits the disk space that a directory's segments allocate ahead of their appends. Preallocation
+// saves 10% to 20% of the time of an append and its flush. A segment's whole grant is charged to the budget
+// until it is renewed or released, so that appends do no accounting.
 type preallocator struct {
 	dir      *Directory
 	pressure chan struct{} // capacity 1: free space is short
@@ -136,7 +137,7 @@ func (s *logSegment) preallocate(h *handle, size int64, o *LogOptions) {
 	}
 	bytes := s.log.dir.preallocator.renew(s, size, want)
 	if bytes == 0 {
-		s.reserved = size + preallocateFrom // the next attempt
+		s.reserved = size + preallocateFrom // try again when the segment reaches this size
 		return
 	}
 	s.reserved, s.unreleased = size+bytes, true
@@ -172,7 +173,8 @@ func (s *logSegment) release() error {
 	if err := h.Truncate(size); err != nil {
 		return err
 	}
-	_ = s.log.dir.fs.SetModTime(s.path(logSuffix), time.UnixMilli(written)) // if this fails, retention keeps them longer
+	// If this fails, retention keeps the records without a timestamp longer.
+	_ = s.log.dir.fs.SetModTime(s.path(logSuffix), time.UnixMilli(written))
 	s.released()
 	return nil
 }

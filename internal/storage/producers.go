@@ -26,8 +26,7 @@ func (l *Log) Producers() []producers.Producer {
 	return l.ownProducersLocked().All()
 }
 
-// SetNewProducers tells the log of a new topic that the producer ids starting at from were allocated after the
-// topic was created.
+// SetNewProducers records that all producer ids at or above from were allocated after the topic was created.
 func (l *Log) SetNewProducers(from int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +81,9 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 			state, from = found, at
 			break
 		}
-		if tooManyFiles(err) { // temporary; and compaction may have removed batches that only the snapshot remembers
+		// The error is temporary. Do not fall back to a scan, because compaction may have removed batches whose
+		// state only the snapshot has.
+		if tooManyFiles(err) {
 			return state, err
 		}
 		l.dir.logger.Warn("producer snapshot is unusable; scanning more of the log instead", "log", l.id.String(), "offset", at, "error", err)
@@ -97,14 +98,15 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	return state, nil
 }
 
-// replay accounts for a batch that was found in the segment at or above the offset from. It calls aborted, unless
-// that is nil, with the transaction that the batch aborts.
+// replay applies a batch of the segment to the producer state, unless it ends below the offset from. If the
+// batch aborts a transaction and aborted is not nil, replay calls aborted with that transaction.
 func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment.Scanner, from int64, aborted func(producers.Aborted)) error {
 	h, base := b.Header, b.Header.BaseOffset()
 	if !h.HasProducerID() && !h.IsTransactional() || h.LastOffset() < from { // the first batch of a log may begin below its start
 		return nil
 	}
-	if !state.Continues(h) { // otherwise the previous batch vouches for the header, and the records stay unread
+	// A header that continues its producer's previous batch is trusted. Any other needs a checksum check.
+	if !state.Continues(h) {
 		var err error
 		if h, err = s.verifiedBatch(b, w); err != nil || !h.HasProducerID() {
 			return err
@@ -168,8 +170,8 @@ func (l *Log) saveSnapshot() error {
 	return l.writeSnapshot(at, state)
 }
 
-// writeSnapshot writes and syncs the producer state at an offset. The snapshot counts as durable only after
-// syncNames.
+// writeSnapshot writes and syncs the producer state at an offset. The snapshot is not durable until syncNames
+// has synced its directory entry.
 func (l *Log) writeSnapshot(at int64, state []byte) error {
 	if err := l.dir.replaceFile(l.file(offsetName(at, snapshotSuffix)), state); err != nil {
 		return err

@@ -127,8 +127,8 @@ func (l *Log) Read(from, below int64, maxBytes int, minOne bool) (Slice, error) 
 	return s, err
 }
 
-// countSlice records a read that returned records. If many reads in a row start at the same offset, it
-// schedules a check of those records.
+// countSlice records a read that returned records. If many consecutive reads start at the same offset, a
+// consumer may be stuck at a corrupt batch, so countSlice schedules a verification of those records.
 func (l *Log) countSlice(s *Slice, below int64) {
 	if s.Len > 0 && l.health.readers.note(s.from, s.Next, s.Next < below, time.Since(l.dir.opened)) {
 		l.suspect(s.from, s.Len)
@@ -274,9 +274,9 @@ func (s *logSegment) read(from, below int64, maxBytes int, minOne bool) (Slice, 
 	return s.slice(first, last, below)
 }
 
-// remembered uses the trail to find where a read that starts at position at may end. It returns the zero mark
-// if the trail has no such boundary, or only one that omits more than a quarter of maxBytes. The caller holds
-// the segment's lock.
+// remembered uses the segment's in-memory index (trail) to find where a read that starts at position at may
+// end. It returns the zero mark if the trail has no suitable batch boundary, or only one that leaves more than
+// a quarter of maxBytes unused. The caller holds the segment's lock.
 func (s *logSegment) remembered(at int64, end mark, below int64, maxBytes int) mark {
 	limit := at + int64(maxBytes)
 	if at == 0 || len(s.trail.parts) == 0 {
@@ -373,8 +373,8 @@ func (s *logSegment) jump(w *segment.Scanner, v indexView, after, limit, below i
 	return true
 }
 
-// ending scans the batches until the read's end, and returns that boundary. It returns last if w is already at
-// the end of the segment.
+// ending scans batches from w's position, and returns the last batch boundary that exceeds neither the position
+// limit nor the offset given as below. It returns last if w is already at the end of the segment.
 func (s *logSegment) ending(w *segment.Scanner, last mark, limit, below int64) (mark, error) {
 	for {
 		b, err := w.Next()
@@ -415,9 +415,9 @@ func (s *logSegment) seek(f io.ReaderAt, v indexView, size, offset int64) (*segm
 	return w, found.Batch, nil
 }
 
-// indexGap is the distance between entries, not counting large batches, above which an index counts as
-// incomplete. It is much larger than the interval, which may have had another value when the entries were
-// written.
+// indexGap is the distance in bytes between index entries, excluding large batches, above which an index is
+// considered incomplete. It is much larger than index.interval.bytes, which may have had another value when the
+// entries were written.
 const indexGap = 256 << 10
 
 // misplaced returns the error for an index entry that does not match the data.

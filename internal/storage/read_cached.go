@@ -32,8 +32,8 @@ func (l *Log) ReadCached(from, below int64, maxBytes int, minOne, committed bool
 	return s, true
 }
 
-// readTail is like the method read, but does no I/O. It reports false unless the file is open and the tail
-// remembers the offset.
+// readTail is like logSegment.read, but does no I/O. It reports false unless the file is open and the offset is
+// in one of the recent batches whose positions are in s.tail.
 func (s *logSegment) readTail(from, below int64, maxBytes int, minOne bool) (Slice, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +49,8 @@ func (s *logSegment) readTail(from, below int64, maxBytes int, minOne bool) (Sli
 	return Slice{File: h.File, Off: first, Len: int(last.pos - first), Next: last.offset, handle: h, segment: s, cached: s.tail.cached}, true
 }
 
-// tailRangeLocked locates a read among the batches that the tail remembers, and reports whether it could.
+// tailRangeLocked finds the start and end of a read among the recent batches in s.tail. It reports false if the
+// offset from is not in one of them.
 func (s *logSegment) tailRangeLocked(from, below int64, maxBytes int, minOne bool) (first int64, last mark, ok bool) {
 	i := s.tail.holding(from)
 	if i < 0 || from >= s.end {

@@ -11,8 +11,8 @@ const (
 	// verified. Recent records go to consumers without a checksum check, and a consumer that finds a corrupt
 	// batch requests it over and over.
 	maxRepeatedReads = 8
-	// repeatedFor is the minimum duration of such a series, because many consumers may read the same new
-	// records at the same time.
+	// repeatedFor is how long the reads of one offset must repeat before its records are verified, because many
+	// consumers may read the same new records at the same time.
 	repeatedFor = 2 * time.Second
 	// maxReaders is how many readers of a log are tracked separately.
 	maxReaders = 8
@@ -50,7 +50,7 @@ func (r *readers) note(from, next int64, behind bool, now time.Duration) (stuck 
 	p.next, p.last = next, now
 	stuck = p.repeats >= maxRepeatedReads && now-p.since >= repeatedFor
 	if stuck {
-		p.repeats = math.MinInt32 // once is enough
+		p.repeats = math.MinInt32 // report a stuck reader only once
 	}
 	return stuck
 }

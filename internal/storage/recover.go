@@ -57,8 +57,8 @@ func (d *Directory) Recover(ctx context.Context) error {
 			return fmt.Errorf("recover %s: %w", d.path, err)
 		}
 	}
-	// Otherwise a crash could restore the offset of a log that an earlier process removed, and apply it to a
-	// new log with the same id.
+	// Sync the flushed offsets. Otherwise a crash could restore the entry of a log that an earlier process
+	// removed, and recovery would apply it to a new log with the same id.
 	if err := d.flushed.sync(); err != nil {
 		return fmt.Errorf("recover %s: flushed offsets: %w", d.path, err)
 	}
@@ -81,7 +81,7 @@ func (d *Directory) Recover(ctx context.Context) error {
 	}
 	d.findMissing(removed)
 	if !d.clean || p.scanned.Load() > 0 {
-		err := d.checkpoints.save(true) // which syncs the data directory, too
+		err := d.checkpoints.save(true) // this also syncs the data directory
 		if vfs.OutOfSpace(err) {
 			d.keepRecoveryPoints(err)
 		} else if err != nil {

@@ -33,7 +33,7 @@ func (r *recovery) openAborted() error {
 	c := r.abortedCheckpoint()
 	r.loadAborted(c)
 	from := c.Offset
-	if r.entry.abortEnd <= from { // the rest is above the recovery point
+	if r.entry.abortEnd <= from { // all markers that the file does not cover are above the recovery point
 		from = max(from, r.aborts.first)
 	}
 	scan := abortScan{log: l}
@@ -100,7 +100,7 @@ func (r *recovery) loadAborted(c txnindex.Checkpoint) {
 		}
 	}
 	for base := range c.Digests {
-		if s := segments[findSegment(segments, base)]; s.base < base && base < s.end { // merged by compaction since
+		if s := segments[findSegment(segments, base)]; s.base < base && base < s.end { // compaction has since merged that segment into s
 			s.abortedIndex().Invalidate()
 		}
 	}

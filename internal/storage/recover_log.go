@@ -16,22 +16,24 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// recovery opens one log. It trusts the data and the side files below the recovery point. It reads and verifies
-// the data above, batch by batch, and keeps it as far as it is intact and in order.
+// recovery opens one log. Below the recovery point, it trusts the data, the indexes, the leader epochs and the
+// producer snapshots. It reads and verifies the data above, batch by batch, and keeps it as far as it is intact
+// and in order.
 //
 // The first defect above the flushed offset is a torn write, and the log ends there. Intact batches after it
 // prove nothing, because unflushed writes reach the disk in any order. This holds even without a reboot: an
-// unmount, a detached device or a volume snapshot loses the page cache too. Only if the flushed offset is
-// unknown (strict) do intact batches after a defect count as evidence of corruption.
+// unmount, a detached device or a volume snapshot loses the page cache too. Intact batches after a defect are
+// evidence of corruption only if strict is set: the log's recovery point is lost, or the log was already
+// corrupt.
 type recovery struct {
 	log       *Log
 	entry     checkpointEntry
 	known     bool // the recovery-point file has the log
-	older     bool // the file lacks the log, although the log predates it
+	older     bool // the recovery-point file lacks the log, although the log predates that file
 	strict    bool
 	sameBoot  bool  // the page cache may hold writes of the previous process that never reached the disk
 	flushed   int64 // all records below it were flushed
-	replayErr error // why the segments lack entries of the WAL
+	replayErr error // why the WAL could not be replayed into the segments, or nil
 
 	files     []segmentFiles // oldest first
 	deleted   []string       // files of deleted segments
@@ -55,8 +57,8 @@ type segmentFiles struct {
 }
 
 // run opens the log. It reports false if the directory is not a log. It removes the leftovers of an interrupted
-// creation, and leaves a directory that an operator has made alone. After an error, the log can be read as far
-// as it is intact.
+// creation, but does not touch a directory that an operator has created. After an error, the log can be read as
+// far as it is intact.
 func (r *recovery) run(clean bool) (bool, error) {
 	l := r.log
 	l.id.TopicID = r.entry.id.TopicID // until partition.metadata is read
@@ -81,7 +83,7 @@ func (r *recovery) run(clean bool) (bool, error) {
 	if err := l.dropBelowStart(l.Start(), deletedByStart); !vfs.OutOfSpace(err) {
 		return true, err
 	}
-	return true, nil // retention drops them when there is space
+	return true, nil // the disk is full; retention drops the segments below the start later
 }
 
 // open lists and identifies the log's files, and then opens or scans them.
@@ -253,9 +255,10 @@ func (r *recovery) remove(name string) {
 	}
 }
 
-// identify determines the topic id. A log that was created just before a crash and never flushed may have lost
-// its partition.metadata. If its creation was acknowledged, the recovery points have the id. Otherwise the log
-// counts as never created, unless the recovery points are lost too.
+// identify determines the topic id, and reports whether the directory holds a log. A log that was created just
+// before a crash and never flushed may have lost its partition.metadata. If its creation was acknowledged, the
+// recovery points have the id. Otherwise the log is treated as never created, unless the recovery points are
+// lost too.
 func (r *recovery) identify() (bool, error) {
 	l := r.log
 	p, err := vfs.ReadFile(l.dir.fs, l.file(partitionName))

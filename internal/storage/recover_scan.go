@@ -89,7 +89,8 @@ func (r *recovery) mayDrop(start int64) bool {
 	return !r.dropped && len(r.files) > 1 && r.files[1].base <= start
 }
 
-// scanAll reads the log once.
+// scanAll makes one attempt to recover the log from its recovery point on. After errDropping, the caller
+// removes the segments below the log start and calls it again.
 func (r *recovery) scanAll(start int64) error {
 	first, from, err := r.begin(start)
 	if err == nil && r.entry.snapshot && !slices.Contains(r.snapshots, r.entry.producers) && r.mayDrop(start) {
@@ -119,7 +120,8 @@ func (r *recovery) scanAll(start int64) error {
 	return r.finish(end)
 }
 
-// begin returns the recovery point, and the index of its segment.
+// begin returns the index of the segment where the scan starts, and the point in it. That is the recovery
+// point, or the start of the first segment if the recovery point does not apply.
 func (r *recovery) begin(start int64) (int, point, error) {
 	none := point{offset: start}
 	if len(r.files) > 0 {
@@ -410,8 +412,8 @@ func (r *recovery) cutSegment(s *logSegment, h *handle, f segmentFiles, pos, end
 	return nil
 }
 
-// cut drops the segments from index i on, which do not continue the log. If they had been flushed, it returns a
-// CorruptionError instead: the end of the preceding segment is missing.
+// cut drops the segments from index i on, which do not continue the log. It returns a CorruptionError instead
+// if flushed records would be lost, or if r.strict is set and the segments are not empty.
 func (r *recovery) cut(i int, before segmentFiles, bad error) error {
 	l := r.log
 	var bytes int64

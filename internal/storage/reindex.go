@@ -104,7 +104,7 @@ func (s *logSegment) walkIndex(f io.ReaderAt, x *index, from, to int64, left *in
 		if err != nil {
 			return err
 		}
-		if entered && b.Pos == from { // it has an entry
+		if entered && b.Pos == from { // this batch already has an index entry
 			if ts > x.maxTime.Timestamp {
 				x.maxTime = segment.TimeEntry{Timestamp: ts, Rel: rel}
 			}
@@ -197,9 +197,9 @@ func (l *Log) rebuildBroken() {
 	}
 }
 
-// rebuildIndex scans the segment and replaces its indexes. If the header timestamps are suspect, it uses the
-// records' timestamps. An active segment may grow during the scan; the new part is scanned under the log's
-// lock.
+// rebuildIndex scans the segment and replaces its indexes. If the segment has the flag timesDoubted, it uses
+// the records' timestamps instead of the headers'. An active segment may grow during the scan; the new part is
+// scanned under the log's lock.
 func (s *logSegment) rebuildIndex() error {
 	x, err := s.makeIndex()
 	if err != nil {

@@ -31,7 +31,7 @@ type removal struct {
 	path  string
 	at    time.Time
 	tree  bool
-	tried bool // a try has failed
+	tried bool // an earlier attempt has failed
 }
 
 // removeAgain is the delay before a failed removal is retried. Some systems cannot remove a file while it is
@@ -217,7 +217,7 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 	if err == nil {
 		l.path.Store(&path)
 	}
-	// This comes last: as soon as the name is free, Create may reuse it.
+	// Unregister the log only after the rename, because Create may reuse the name as soon as it is free.
 	d.unregister(l)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the files are already gone
@@ -271,7 +271,7 @@ func (l *Log) dropSegments(segments []*logSegment, reason string) error {
 	for _, s := range segments {
 		delay := l.Options().FileDeleteDelay
 		if _, end := s.extent(); 0 < end && end <= l.TieredEnd() {
-			delay = 0 // nothing is lost, and Reclaim must see the space
+			delay = 0 // the object store has these records, and Reclaim needs the space freed immediately
 		}
 		for _, suffix := range segmentSuffixes {
 			name := s.path(suffix)

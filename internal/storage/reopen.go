@@ -56,7 +56,9 @@ func (d *Directory) Reopen(old *Log) *Log {
 			_ = l.fence("save the recovery point", err)
 		}
 	}
-	if l.cleaning.point.Load() < old.cleaning.point.Load() { // must be durable before the next append, or new records would count as clean after a crash
+	// A lowered clean point must be durable before the next append. Otherwise compaction would treat new
+	// records as already cleaned after a crash.
+	if l.cleaning.point.Load() < old.cleaning.point.Load() {
 		if err := d.cleaner.points.save(); err != nil {
 			_ = l.fence("lower the clean point", err)
 		}

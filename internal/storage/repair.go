@@ -26,7 +26,7 @@ const cutSuffix = ".cut"
 // CorruptLog describes a corrupt log of a stopped node.
 type CorruptLog struct {
 	ID         LogID
-	Start, End int64                // the intact records before the first defect
+	Start, End int64                // the offset range of the intact records before the first defect
 	Ranges     []segment.RangeError // the lost offsets
 	Lost       int64                // the end of the last range, or End
 	Bytes      int64                // the size of the corrupt data
@@ -197,7 +197,7 @@ func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
 	if err := clearIncomplete(fsys, at); err != nil {
 		return err
 	}
-	// A failed log is opened as after a crash.
+	// Mark the log as failed instead of corrupt, so that the next start recovers it as after a crash.
 	return d.changeEntry(fsys, dir, func(e *checkpointEntry) { e.corrupt, e.failed = false, true })
 }
 

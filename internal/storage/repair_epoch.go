@@ -6,8 +6,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
-// RepairLastEpoch gives the last batch the epoch of its predecessor, if it alone claims an epoch above the current
-// one. After a crash, nothing in the log contradicts that field, and the log would reject every leader.
+// RepairLastEpoch corrects the leader epoch of the last batch, if that batch alone has an epoch above current.
+// The batch gets the epoch of its predecessor. The CRC does not cover the field and no later batch contradicts
+// it, so recovery accepts the corrupt value, and the log would then reject every leader.
 //
 // The original epoch is unknown, so this is safe only for a partition's sole replica, before it leads.
 func (l *Log) RepairLastEpoch(current int32) error {

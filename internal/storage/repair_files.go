@@ -16,7 +16,8 @@ import (
 // Recovery cannot open a log that lacks its first segment, or the recent batches from which it derives the
 // producer state. This file repairs the files of such a log, so that recovery can run again.
 
-// awaitsRestore reports whether recovery found the log corrupt, and a repair may still change that.
+// awaitsRestore reports whether recovery found the log corrupt, repairs are enabled, and Repair has not yet
+// changed its files.
 func (l *Log) awaitsRestore() bool {
 	return l.recovered.unopened != nil && l.dir.onCorruption != nil && errors.Is(l.Err(), ErrCorrupt) && !l.Restored()
 }
@@ -24,8 +25,9 @@ func (l *Log) awaitsRestore() bool {
 // Restored reports whether Repair has changed the files of an offline log, so that Directory.Reopen may succeed.
 func (l *Log) Restored() bool { return l.health.restored.Load() }
 
-// openFiles returns a view of a log's files without recovering them. It supports only verified reads. It counts as
-// closed, so that it starts no background work. The caller shuts it.
+// openFiles returns a Log that reads the segment files in path without recovering them. It supports only
+// verified reads. The Log is marked as closed, so that a read that finds corruption requests no repair. The
+// caller must close its files, for example with shut.
 func (d *Directory) openFiles(path string, e checkpointEntry, cleanPoint int64) (*Log, error) {
 	files, err := listSegments(d.fs, path)
 	if err != nil {
@@ -76,7 +78,8 @@ func listSegments(fsys vfs.FS, path string) ([]segmentFiles, error) {
 	return files, err
 }
 
-// survey verifies all files of an offline log, once. The result has their corrupt ranges and leader epochs.
+// survey verifies all segments of an offline log, and caches the result. It returns a view of the files (see
+// openFiles) with their corrupt ranges and leader epochs.
 func (l *Log) survey(ctx context.Context) (*Log, error) {
 	if files := l.health.files.Load(); files != nil {
 		return files, nil
@@ -87,7 +90,7 @@ func (l *Log) survey(ctx context.Context) (*Log, error) {
 		return nil, err
 	}
 	r := &recovery{log: files, entry: e, known: true, hasEpochs: true, flushed: max(e.point.offset, l.recovered.flushed)}
-	saved, _ := r.savedEpochs() // without them, the epochs come from the intact batches
+	saved, _ := r.savedEpochs() // if the file is unusable, the epochs come from the intact batches
 	saved = cutEpochs(saved, e.point.offset)
 	files.epochs.Store(&saved)
 	r.epochs = slices.Clone(saved)
@@ -192,7 +195,7 @@ func (l *Log) restoreRange(r *rangeRepair) error {
 	if l.health.closed.Load() {
 		return ErrClosed
 	}
-	// These files may describe the segment without the range.
+	// Remove the indexes and txnindex-checkpoint, because they may have been built without the range.
 	if err := removeFiles(fsys, l.dirPath(), offsetName(s.base, indexSuffix), offsetName(s.base, timeIndexSuffix), txnCheckpointName); err != nil {
 		return err
 	}

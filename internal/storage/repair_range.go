@@ -61,7 +61,7 @@ type rangeRepair struct {
 	log         *Log
 	truncations uint64
 	committed   bool          // see patch.Target
-	prefix      []*logSegment // the segments to replace as a whole, if any; the range names the last
+	prefix      []*logSegment // set by widen: the leading segments to replace; Corruption.segment is the last
 
 	patch patch.Patch
 	file  vfs.File // holds the patch
@@ -99,7 +99,8 @@ func (r *rangeRepair) install(ctx context.Context) error {
 	return r.rewrite(ctx)
 }
 
-// widen extends the range to the segments that patch.BuildPrefix requires.
+// widen extends the range to whole segments, from the first segment through the one that reaches both the end
+// of the range and the purge offset. patch.BuildPrefix replaces them together.
 func (r *rangeRepair) widen(ctx context.Context) error {
 	all := *r.log.segments.Load()
 	r.prefix = all[:1+findSegment(all, max(r.To, r.log.PurgeOffset())-1)]
@@ -172,7 +173,8 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 			r.patch = p
 			return nil
 		}
-		t.From = from // a copy of another size does not confirm the last offset, which may be the defect
+		// No copy of the same size was found, so the batch's last offset may itself be corrupt. Keep t.To.
+		t.From = from
 	}
 	r.patch, err = patch.Build(ctx, &t, sources, r.file)
 	if err == nil && !r.patch.Partial {
@@ -228,16 +230,18 @@ func (r *rangeRepair) overwrite() error {
 	if err := copyRange(h, r.Pos, r.file, 0, r.patch.Size); err != nil {
 		return err
 	}
-	if err := h.Datasync(); err != nil { // the error may concern appends, and the committer would not see it
+	// The kernel reports a write error only once. It may concern appended data, and the committer would no
+	// longer see it, so a failure fences the log.
+	if err := h.Datasync(); err != nil {
 		return l.fence("sync repaired segment", err)
 	}
 	if s != l.active() {
-		_ = l.dir.fs.SetModTime(s.path(logSuffix), time.UnixMilli(written)) // retention may depend on it
+		_ = l.dir.fs.SetModTime(s.path(logSuffix), time.UnixMilli(written)) // retention may date the segment by this time
 	}
 	s.mu.Lock()
 	s.ends.clear()
 	s.mu.Unlock()
-	if err := s.rebuildIndex(); err != nil { // it may have been built from the corrupt data
+	if err := s.rebuildIndex(); err != nil { // the old index may have been built from the corrupt data
 		s.rejectIndex(err)
 	}
 	return r.finish(s, mark{offset: r.From, pos: r.Pos}, r.To)
@@ -273,8 +277,8 @@ func (r *rangeRepair) settle(ctx context.Context) error {
 	return d.checkpoints.save(true)
 }
 
-// split moves a range at the end of a file into a new, empty segment. Missing segments look like such a range, and
-// may be too large to join their predecessor.
+// split moves a range at the end of a file into a new, empty segment. A missing segment appears as a range at
+// the end of the preceding file, and its records may be too large to fit into that file.
 func (r *rangeRepair) split(ctx context.Context) error {
 	if err := r.settle(ctx); err != nil {
 		return err
@@ -351,8 +355,9 @@ func (r *rangeRepair) rewrite(ctx context.Context) error {
 	return r.finish(s, mark{offset: s.base}, end)
 }
 
-// markDirty lowers the clean point to the range, because the patch may contain superseded records. The clean point
-// then no longer bounds the purge offset after a restart, so that is stored first, together with the patch's.
+// markDirty lowers the clean point to the start of the range, because the patch may contain superseded records.
+// After a restart, the lowered clean point would no longer bound the purge offset. So markDirty first stores
+// the greater of the log's and the patch's purge offsets.
 func (r *rangeRepair) markDirty(plan *cleaningPlan) error {
 	l := r.log
 	l.cleaning.inherited.Store(max(l.cleaning.inherited.Load(), l.PurgeOffset(), r.patch.PurgeOffset))

@@ -72,7 +72,8 @@ func (d *Directory) salvageCopy(id LogID, path string, from, to int64) (patch.Co
 	if err != nil || c.Missing {
 		return c, err
 	}
-	// The epochs and the compaction state of such a log are unknown, so it vouches only for its batches.
+	// The leader epochs and the compaction state of an unopened log are unknown. So the copy ends with its last
+	// batch, takes that batch's epoch, and reports the highest possible purge offset.
 	batches, _, err := c.Split(0)
 	if len(batches) == 0 {
 		return patch.Copy{Missing: true, Next: c.Next}, err
@@ -110,8 +111,8 @@ func (l *Log) readCopy(from, to int64) (patch.Copy, error) {
 	return c, err
 }
 
-// clip drops the batches at and above the given offset. It also trims empty batches to the range, because those
-// that stand in for lost records need not match the batch boundaries of other replicas.
+// clip drops the batches that start at or above the offset to. It also trims empty batches to [from, to),
+// because placeholders for lost records need not match the batch boundaries of other replicas.
 func clip(batches []byte, from, to int64) ([]byte, error) {
 	kept := batches[:0]
 	for len(batches) > 0 {

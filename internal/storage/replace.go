@@ -84,7 +84,7 @@ func (s *logSegment) writeCleanedIndex() {
 	s.log.dir.logger.Warn("cannot write index of compacted segment; rebuilding it", "segment", s.path(logSuffix), "error", err)
 }
 
-// hasRun reports whether the log still has these segments, consecutively and sealed.
+// hasRun reports whether the segments of group are still in the log, adjacent and sealed.
 func (l *Log) hasRun(group []*logSegment) bool {
 	all := *l.segments.Load()
 	i := slices.Index(all, group[0])
@@ -107,7 +107,7 @@ func (l *Log) publish(group []*logSegment, s *logSegment) {
 func (r *recovery) finishReplacements(infos []vfs.FileInfo) (finished bool, err error) {
 	l := r.log
 	var swaps []int64
-	bases := map[int64]bool{} // of the other segments, of which a crash may have left only an index
+	bases := map[int64]bool{} // base offsets of all segments with a file, even if only an index is left
 	for _, info := range infos {
 		if strings.HasSuffix(info.Name, cleanedSuffix) {
 			r.remove(info.Name)

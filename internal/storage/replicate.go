@@ -42,10 +42,10 @@ type Replicated struct {
 // either happens, the append waits for the disk. It also waits when the log inherits a purge offset, but never
 // otherwise.
 //
-// It queues the logs for one round, which the caller starts with StartRound or RunRound, and reports whether a
-// flush is pending. If so, flushed is called once the appends are durable in all logs that have no write
-// caching, or an unflushed marker. Logs that fail, are truncated or are closed are not waited for, so the
-// caller must check Log.Flushed.
+// AppendReplicated queues the logs for one round, which the caller starts with StartRound or RunRound, and
+// reports whether a flush is pending. If so, flushed is called once the appends are durable. A log with write
+// caching is waited for only if it has an unflushed transaction marker. Logs that fail, are truncated or are
+// closed are not waited for, so the caller must check Log.Flushed.
 //
 // The committer calls flushed after OnFlush. Neither may wait for the disk.
 func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (waiting bool) {
@@ -127,7 +127,8 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 		return fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err)
 	}
 	if len(batches) > 0 && batches[0].LeaderEpoch() < l.LatestEpoch() {
-		l.setCutEpochsLocked(l.offsets.end.Load()) // this replica led that epoch without writing, so the current leader does not know it
+		// This replica led the latest epoch without writing, so the current leader does not know that epoch.
+		l.setCutEpochsLocked(l.offsets.end.Load())
 	}
 	for _, b := range batches {
 		if err := l.stageLocked(b, producers.Rules{}, o, now); err != nil {
@@ -144,7 +145,7 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
 	next, epoch := l.offsets.end.Load(), int32(-1)
 	for _, e := range slices.Backward(*l.epochs.Load()) {
-		if e.Start < next { // it has records
+		if e.Start < next { // the newest epoch that has records
 			epoch = e.Epoch
 			break
 		}

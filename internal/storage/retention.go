@@ -11,8 +11,8 @@ import (
 // in the future a timestamp may be. Beyond that, neither is trusted.
 const clockTolerance = time.Hour
 
-// clockWatch tells retention and the cleaner whether the wall clock can be trusted. After a jump, it is
-// distrusted for one retention interval, which gives an operator time to correct it.
+// clockWatch reports to retention and the cleaner whether the wall clock can be trusted. After a jump, the
+// clock is distrusted for one retention interval, which gives an operator time to correct it.
 type clockWatch struct {
 	dir *Directory
 
@@ -107,10 +107,10 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 	}
 	for _, c := range cuts {
 		switch err := c.log.endTrim(c.trimmed, c.reason); {
-		case errors.Is(err, ErrClosed): // it was deleted meanwhile
+		case errors.Is(err, ErrClosed): // the log was deleted meanwhile
 		case err != nil:
 			d.logger.Warn("cannot delete all expired segments", "log", c.log.id.String(), "error", err)
-		case c.log.Start() < c.start: // the files that an eviction has left
+		case c.log.Start() < c.start: // only local copies of tiered records were deleted
 		default:
 			d.logger.Info("retention deleted records", "log", c.log.id.String(), "start", c.log.LocalStart(), "reason", c.reason)
 		}

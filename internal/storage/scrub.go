@@ -48,7 +48,7 @@ func (l *Log) probe(ctx context.Context) {
 			return
 		}
 		began := time.Now()
-		slice, _ := l.ReadVerified(s.base-1, s.base, 1, true) // the read records what it finds
+		slice, _ := l.ReadVerified(s.base-1, s.base, 1, true) // the read itself records any corrupt range
 		slice.Release()
 		if clock.Sleep(ctx, scrubShare*time.Since(began)) != nil {
 			return
@@ -69,7 +69,7 @@ func (l *Log) scrub(ctx context.Context) {
 			return
 		}
 		if s.Next < l.health.trust.written.Load() {
-			_ = vfs.DropCache(s.File, s.Off, int64(s.Len)) // consumers have a better use for the memory
+			_ = vfs.DropCache(s.File, s.Off, int64(s.Len)) // keep old records from displacing hot ones in the page cache
 		}
 		s.Release()
 		from = s.Next

@@ -198,7 +198,7 @@ type mark struct{ offset, pos int64 }
 type ends struct {
 	marks   [4]mark // position 0 marks an unused entry
 	next    uint8
-	cleared uint32 // how often it was cleared; a read that started before the last time must add nothing
+	cleared uint32 // number of clear calls; a read that spans a clear must not add a mark
 }
 
 // at returns the position of the batch that holds offset, or the first above it; 0 if no read has ended there.
@@ -244,7 +244,7 @@ func (t *tail) len() int { return int(min(t.n, tailLen)) }
 // at returns the i-th of the marks held, the oldest being 0.
 func (t *tail) at(i int) mark { return t.marks[(t.n-uint64(t.len())+uint64(i))%tailLen] }
 
-// holding returns the index of the mark whose batch holds offset, -1 if that is not remembered.
+// holding returns the index of the mark whose batch holds offset, or -1 if offset precedes all marks.
 func (t *tail) holding(offset int64) int {
 	return sort.Search(t.len(), func(i int) bool { return t.at(i).offset > offset }) - 1
 }
@@ -270,7 +270,7 @@ func (t *tail) after(i int, end mark) mark {
 	return end
 }
 
-// pendingEntries returns the number of index entries that are not in the files.
+// pendingEntries returns the number of offset index entries that are not yet written to the file.
 func (s *logSegment) pendingEntries() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

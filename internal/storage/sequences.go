@@ -48,7 +48,7 @@ func (l *Log) gapless(from, to int64) bool {
 	return next >= to
 }
 
-// LostTail reports that batches from before the current leader epoch may be lost. See producers.State.LostTail.
+// LostTail records that batches from before the current leader epoch may be lost. See producers.State.LostTail.
 func (l *Log) LostTail() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -57,8 +57,9 @@ func (l *Log) LostTail() {
 	}
 }
 
-// SetOwnEpoch reports that the batches of earlier leader epochs were mirrored from another cluster, which may have had
-// more. It must be called after each start, and does no I/O.
+// SetOwnEpoch records that the batches of the leader epochs before epoch were mirrored from another cluster,
+// which may have accepted further batches from the same producers. It must be called after each start, and does
+// no I/O.
 func (l *Log) SetOwnEpoch(epoch int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -41,7 +41,8 @@ type Snapshot struct {
 type SnapshotSegment struct {
 	segment.Reader
 	End int64 // the offset after its last batch
-	// Skipped is the size of the batches below the start of a SnapshotRecords. Verify starts after them.
+	// Skipped is the size of the leading batches below the start offset given to SnapshotRecords. Verify starts
+	// after them.
 	Skipped int64
 
 	afterSkipped int64
@@ -83,11 +84,13 @@ func (l *Log) SnapshotRecords(from, below, maxBytes int64) (*Snapshot, error) {
 	})
 }
 
-// CompactionReach returns an offset at and above which no record or marker has caused compaction to remove another one,
-// unless that happened before the log was opened. It rises before the records disappear.
+// CompactionReach returns the highest end of a dirty part that the cleaner has worked on since the log was
+// opened. In that time, no record or marker at or above it has caused the removal of another record. It rises
+// before a pass removes anything.
 func (l *Log) CompactionReach() int64 { return l.cleaning.reach.Load() }
 
-// CleanPoint returns the offset below which compaction has left one record per key. It rises after the others disappear.
+// CleanPoint returns the offset below which the log has been compacted, or 0. It rises only after a pass has
+// removed the superseded records.
 func (l *Log) CleanPoint() int64 { return max(l.cleaning.point.Load(), 0) }
 
 func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments []*logSegment, from, below, committed int64) error) (*Snapshot, error) {
@@ -143,7 +146,7 @@ func (snap *Snapshot) captureState(l *Log, segments []*logSegment, committed int
 	snap.BaseProducers, snap.EndProducers = atBase.Encode(), atEnd.Encode()
 
 	snap.Aborted, err = abortedEntries(segments, snap.End, committed)
-	if errors.Is(err, txnindex.ErrInvalid) { // a later snapshot finds it rebuilt
+	if errors.Is(err, txnindex.ErrInvalid) { // schedule a rebuild of the index, so that a later snapshot succeeds
 		l.checkpointing.brokenIndex.Store(true)
 		l.dir.checkpoints.enqueue(l)
 	}
@@ -174,7 +177,7 @@ func abortedEntries(segments []*logSegment, end, committed int64) ([]txnindex.En
 // snapshot opens the segment's batches that end below an offset. The caller holds maint.
 func (s *logSegment) snapshot(below int64) (SnapshotSegment, error) {
 	size, end, view := s.indexed()
-	s.doubtsTimes() // Indexes needs the result, and the segment may be deleted by then
+	s.doubtsTimes() // caches the result for Indexes, which may run after the segment is deleted
 	f := &snapshotFile{source: s, truncations: s.log.tail.truncations.Load()}
 	if size > 0 { // an empty segment may have no file
 		h, err := s.acquire()
@@ -192,7 +195,7 @@ func (s *logSegment) snapshot(below int64) (SnapshotSegment, error) {
 	return SnapshotSegment{Reader: segment.Reader{Base: s.base, File: io.NewSectionReader(f, 0, size), Size: size}, End: end, file: f}, nil
 }
 
-// indexed returns the extent and the index of the same moment.
+// indexed returns the segment's size, end offset and index view, consistent with each other.
 func (s *logSegment) indexed() (size, end int64, v indexView) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -256,7 +259,7 @@ func (f *snapshotFile) ReadAt(p []byte, pos int64) (int, error) {
 	}
 	n, err := f.handle.ReadAt(p, pos)
 	l := f.source.log
-	// Both are set before a file changes, so they are checked after the read.
+	// The failure and the truncation count are set before a file changes, so they are checked after the read.
 	if failure := l.health.failure.Load(); failure != nil {
 		return 0, failure
 	}

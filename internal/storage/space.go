@@ -5,7 +5,7 @@ package storage
 // internal topics, deletions and the next start. A partition with one replica continues until the disk is full.
 type Space int32
 
-// The states of a disk.
+// The values of Space, from most to least free space.
 const (
 	SpaceForAll       Space = iota
 	SpaceForFollowers       // appends from clients are rejected

@@ -110,10 +110,10 @@ func newSearches() searches {
 	return searches{opens: make(chan struct{}, openedAtOnce), ended: ended, end: sync.OnceFunc(func() { close(ended) })}
 }
 
-// EndSearches makes searches for timestamps fail with ErrClosed before they open another batch.
+// EndSearches makes timestamp lookups fail with ErrClosed before they decompress another batch.
 func (d *Directory) EndSearches() { d.searches.end() }
 
-// begin waits until a batch may be opened. The caller calls done when it has read the batch.
+// begin waits until the lookup may decompress a batch. The caller calls done when it has read the batch.
 func (s *searches) begin() error {
 	select {
 	case <-s.ended:
@@ -289,8 +289,8 @@ func unopened(err error) bool {
 	return errors.Is(err, record.ErrLimit) || errors.Is(err, record.ErrInvalidRecord)
 }
 
-// times opens a batch and calls visit with the offset and the timestamp of its records at and above start, until visit returns
-// false.
+// times decodes a batch and calls visit with the offset and the timestamp of each record at or above start,
+// until visit returns false.
 func (s *logSegment) times(w *segment.Scanner, at *segment.Batch, start int64, visit func(offset, t int64) bool) error {
 	if err := s.log.dir.searches.begin(); err != nil {
 		return err
@@ -397,8 +397,8 @@ func (s *logSegment) lastTimeEntry(n int, v indexView, size int64) (segment.Time
 	return last[0], err
 }
 
-// walkGreatest returns the greatest timestamp of the batches that end at or above start. If the headers are
-// suspect, it reads the records. left is the remaining budget of decompressed bytes; see greatestIn.
+// walkGreatest returns the greatest timestamp of the batches that end at or above start. If the segment has the
+// flag timesDoubted, it reads the records. left is the budget of decompressed bytes; see greatestIn.
 func (s *logSegment) walkGreatest(start, left int64) (segment.TimeEntry, error) {
 	greatest := segment.TimeEntry{Timestamp: record.NoTimestamp}
 	h, err := s.acquire()

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// trailStep is the minimum distance between two marks of a trail. A fetch of 64 KiB returns at worst an
-	// eighth less.
+	// trailStep is the minimum distance in bytes between two marks of a trail. With small batches, a fetch of
+	// 64 KiB that ends at a mark is about an eighth shorter at worst.
 	trailStep = 8 << 10
 	// trailPart is how many marks are allocated and dropped together. They cover about 2 MiB or more.
 	trailPart = 254
@@ -32,7 +32,7 @@ type trail struct {
 
 type trailMarks struct {
 	segment *logSegment
-	slot    int // in the directory's trails
+	slot    int // its index in Directory.trails.parts
 	n       int
 	marks   [trailPart]offsetMark
 }

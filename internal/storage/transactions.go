@@ -41,8 +41,9 @@ func (l *Log) OldestTransaction() (OpenTransaction, bool) {
 	return OpenTransaction{First: first, Age: time.Duration(max(0, l.dir.clock.NowMillis()-since)) * time.Millisecond}, true
 }
 
-// awaitsFlush reports whether an acknowledgment must wait for a flush. A marker always does: if a power failure
-// took an acknowledged marker, its transaction would stay open forever.
+// awaitsFlush reports whether an acknowledgment must wait for a flush. With write caching, it must wait only if
+// the log has an unflushed transaction marker: if a power failure lost an acknowledged marker, its transaction
+// would stay open forever.
 func (l *Log) awaitsFlush() bool {
 	return !l.options.Load().WriteCaching || l.MarkerEnd() > l.Flushed()
 }

@@ -53,7 +53,7 @@ type trimmed struct {
 	start       int64
 	logStart    int64  // the log start offset when it was raised
 	truncations uint64 // the log's truncation count at that time
-	unsaved     bool   // it may not be durable
+	unsaved     bool   // start is above the durable start
 }
 
 // beginTrim raises the start in memory.
@@ -69,7 +69,7 @@ func (l *Log) beginTrim(offset int64) (trimmed, error) {
 	return l.raise(offset), nil
 }
 
-// raise raises the start. The caller holds maint.
+// raise raises the local start in memory, and returns the state that endTrim needs. The caller holds maint.
 func (l *Log) raise(offset int64) trimmed {
 	l.raiseStart(offset)
 	t := trimmed{start: l.offsets.start.Load(), logStart: l.Start(), truncations: l.tail.truncations.Load()}
@@ -91,7 +91,7 @@ func (l *Log) endTrim(t trimmed, reason string) error {
 	return l.dropBelowStart(t.logStart, reason)
 }
 
-// raiseStart raises the start offset; it never falls.
+// raiseStart raises the local start in memory. It reports false if the start is already at or above offset.
 func (l *Log) raiseStart(offset int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -76,7 +76,7 @@ type truncation struct {
 	start int64 // the new local start
 	keep  *logSegment
 	pos   int64         // the position at which keep is truncated
-	drop  []*logSegment // deleted as a whole, oldest first
+	drop  []*logSegment // the segments to delete, oldest first until changeFiles reverses them
 	fresh bool          // keep is a new, empty segment
 
 	lowered    bool          // the recovery point was lowered
@@ -119,7 +119,7 @@ func (d *Directory) truncate(cuts []*truncation) {
 	d.eachCut(cuts, func(cut *truncation) {
 		cut.err = cut.begin()
 		if cut.err != nil {
-			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // undoes lowerCheckpoints
+			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // restores the lowered flushed offset
 			return
 		}
 		cut.failed(cut.changeFiles(ctx))
@@ -229,8 +229,8 @@ func (cut *truncation) abandon(err error) {
 	cut.err = fmt.Errorf("%w: %s: prepare the truncation: %w", ErrStorage, l.id, err)
 }
 
-// limitDurableIndex stops counting the index entries of the batches from pos on as durable. The files keep
-// those entries for a while, and the recovery points must not refer to them.
+// limitDurableIndex lowers the numbers of durable index entries, to exclude the batches from pos on. The files
+// keep those entries for a while, and the recovery points must not refer to them.
 func (s *logSegment) limitDurableIndex(pos int64) {
 	s.mu.Lock()
 	nOffset, nTime := s.index.nOffsetDurable, s.index.nTimeDurable
@@ -489,8 +489,8 @@ func (cut *truncation) finish(ctx context.Context) error {
 }
 
 // saveCuts saves the recovery points if a start has moved or a log has a new segment, because they would
-// otherwise refer to a deleted one. It also lowers each clean point to the log end. That must be durable before
-// appends resume, or new records would count as clean after a crash.
+// otherwise refer to a deleted segment. It also lowers each clean point to the log end. That must be durable
+// before appends resume, or compaction would treat new records as already cleaned after a crash.
 func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 	var moved, cleaned []*truncation
 	for _, cut := range cuts {

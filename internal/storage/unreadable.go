@@ -19,11 +19,12 @@ const (
 	maxErrorLines = 20
 )
 
-// unreadable is a range of records that a reader could not read, or seems to reject.
+// unreadable is a range of records whose read has failed, or that is queued for verification because it may be
+// corrupt (see Log.suspect).
 type unreadable struct {
 	from  int64
 	bytes int
-	err   error // nil until the records have been checked
+	err   error // why the read failed; nil if the range is only queued for verification
 }
 
 // Unreadable returns why some records could not be read at the last attempt, or nil. Appends are unaffected,
@@ -61,8 +62,8 @@ func (l *Log) Suspect(from int64) {
 	}
 }
 
-// suspect queues a check of bytes from an offset on, covering at least one batch. It reports false if the log
-// already has a pending check.
+// suspect queues a verification of the given number of bytes, and at least one batch, from an offset on. It
+// reports false if the log already has an unreadable or queued range.
 func (l *Log) suspect(from int64, bytes int) bool {
 	if !l.health.unreadable.CompareAndSwap(nil, &unreadable{from: from, bytes: bytes}) {
 		return false
@@ -128,7 +129,7 @@ func (c *readChecks) run(ctx context.Context) {
 	}
 }
 
-// pass tries all logs again and reports whether one is still unreadable.
+// pass rechecks the queued logs, and reports whether any is still unreadable.
 func (c *readChecks) pass(ctx context.Context) (left bool) {
 	c.mu.Lock()
 	logs := make([]*Log, 0, len(c.logs))
@@ -154,7 +155,8 @@ func (c *readChecks) pass(ctx context.Context) (left bool) {
 	return left
 }
 
-// recheck reads the corrupt and suspected records again, and reports whether all are intact or deleted.
+// recheck rereads the known corrupt ranges and the range in health.unreadable. It reports whether all of them
+// are now intact or deleted.
 func (l *Log) recheck() bool {
 	for _, c := range l.health.corrupt.all() {
 		_, _ = l.reverify(&c) // after an error, the range stays listed

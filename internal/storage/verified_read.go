@@ -18,10 +18,11 @@ import (
 // batches, unless this process has written or verified them recently. That keeps the cost away from consumers that
 // keep up, whose records come from the page cache.
 
-// trustPeriod bounds "recently": batches are trusted for at most two periods.
+// trustPeriod is the interval at which trust ages. Reads skip the verification of a batch for at most two
+// periods after it was written or verified.
 const trustPeriod = 5 * time.Minute
 
-// trustedRanges is how many consumers at different offsets of a log keep their verified ranges.
+// trustedRanges is how many verified offset ranges a log keeps, about one per consumer position.
 const trustedRanges = 16
 
 // trust holds the offsets of a log that reads need not verify.
@@ -33,7 +34,8 @@ type trust struct {
 
 type offsetRange struct{ from, to int64 }
 
-// age starts a period.
+// age starts a new trustPeriod. The records written before the period that just ended need verification again,
+// and so do all verified ranges.
 func (t *trust) age(end int64) {
 	t.written.Store(min(t.aging.Swap(end), end))
 	t.verified.Store(nil)
@@ -86,8 +88,10 @@ func (d *Directory) runAging(ctx context.Context) {
 	}
 }
 
-// readTrusted is like the method read, but only if the read starts at a batch that needs no verification. It
-// reports false for any other batch, or if the result is suspicious.
+// readTrusted is the fast path of Log.Read, for a read that starts at a recently written or verified batch. It
+// verifies only the part of the result that is not recent. It reports false, and the caller falls back to
+// ReadVerified, if the first batch is not recent, the log has a corrupt or unreadable range, the read or the
+// verification fails, or the result is empty although minOne requires a batch.
 func (l *Log) readTrusted(from, below int64, maxBytes int, minOne bool) (Slice, bool) {
 	if l.health.unreadable.Load() != nil || l.health.corrupt.all() != nil {
 		return Slice{}, false
@@ -104,8 +108,9 @@ func (l *Log) readTrusted(from, below int64, maxBytes int, minOne bool) (Slice, 
 	return s, true
 }
 
-// verifyRest reports whether a slice is intact from an offset on. Reads overlap when a consumer uses only the start
-// of each, as share groups do.
+// verifyRest verifies a slice from an offset on, and reports whether that part is intact. A slice can start
+// with verified batches and continue with unverified ones when a consumer's reads overlap, as those of share
+// groups do.
 func (l *Log) verifyRest(s *Slice, from int64) bool {
 	rest, err := s.segment.readVerified(from, s.Next, s.Len, false)
 	defer rest.Release()
@@ -116,7 +121,7 @@ func (l *Log) verifyRest(s *Slice, from int64) bool {
 	return true
 }
 
-// readVerified is like the method read, but verifies the batches. The slice ends before the next corrupt range.
+// readVerified is like Log.read, but verifies the batches. The slice ends before the next corrupt range.
 func (l *Log) readVerified(segments []*logSegment, from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	start, end := l.LocalStart(), l.End()
 	if from < start || from > end {

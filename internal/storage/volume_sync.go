@@ -26,7 +26,7 @@ type volumeSync struct {
 	minLogs int        // rounds with fewer logs sync individual files
 
 	perLog    time.Duration // moving average of the time per log for individual syncs; 0 before the first
-	pause     time.Duration // after the next slow call
+	pause     time.Duration // how long to avoid syncfs after the next slow call
 	notBefore time.Time     // end of the current pause
 }
 

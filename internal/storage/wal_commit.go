@@ -23,7 +23,8 @@ const (
 
 func (id LogID) walKey() wal.Key { return wal.Key{Topic: id.Topic, Partition: id.Partition} }
 
-// initWAL divides the memory between the tail cache and the WAL's frame.
+// initWAL creates the tail cache and the WAL. A quarter of TailBytes goes to the WAL's frame buffer, and the
+// rest to the cache.
 func (d *Directory) initWAL(o *DirectoryOptions) {
 	size := int64(defaultWALBytes)
 	if total, _, err := d.Usage(); err == nil && total > 0 {
@@ -116,7 +117,7 @@ func (c *committer) addJob(j *flushJob) bool {
 	if !c.dir.tails.Read(j.cached, e.Data, e.Position) {
 		return false
 	}
-	l.mu.Lock() // a truncation or deletion either prevents the entry, or finds it
+	l.mu.Lock() // a concurrent truncation or deletion either prevents the entry or sees it in the WAL
 	defer l.mu.Unlock()
 	if l.Err() != nil || l.tail.truncations.Load() != j.truncations || !c.dir.wal.Add(&e) {
 		return false
@@ -148,7 +149,7 @@ func (c *committer) enqueueWriteBacks() {
 	}
 }
 
-// releaseWALLocked is called when the segments are synced up to the log's last WAL entry.
+// releaseWALLocked lets the WAL discard the log's entries. The segments must be synced up to the last entry.
 func (l *Log) releaseWALLocked() {
 	if l.mu.flush.inWAL {
 		l.mu.flush.inWAL = false
@@ -178,7 +179,8 @@ func (d *Directory) revokeCuts(cuts []*truncation) {
 	}
 }
 
-// writeBackCuts syncs segments between two rounds. It does not move the flushed offsets.
+// writeBackCuts syncs the segments of logs that are about to be truncated, between two rounds, and releases
+// their WAL entries. It does not move the flushed offsets.
 func (c *committer) writeBackCuts(cuts []*truncation) {
 	c.round.Lock()
 	defer c.round.Unlock()

@@ -27,10 +27,10 @@ type replay struct {
 
 // replayedLog is one log's part in a replay.
 type replayedLog struct {
-	id      LogID // according to its directory
+	id      LogID // the id that the log's directory has on disk
 	end     int64 // the offset after its last entry
 	segment int64
-	file    vfs.File // of segment; nil if none is open
+	file    vfs.File // the open file of that segment; nil if none is open
 	err     error
 }
 
@@ -60,7 +60,8 @@ func (r *replay) apply(_ int64, e *wal.Entry) {
 	}
 }
 
-// write does not skip bytes that the file seems to have: after a failed sync they are only in the page cache.
+// write writes an entry into its segment file, even if the file already seems to have the bytes: after a failed
+// sync, they are only in the page cache.
 func (r *replay) write(l *replayedLog, e *wal.Entry) error {
 	if l.file == nil {
 		name := filepath.Join(r.dir, l.id.String(), offsetName(e.Segment, logSuffix))
@@ -163,7 +164,7 @@ func (d *Directory) expects(id LogID, removed map[string]bool) bool {
 // replayLog makes the WAL entries of a failed or closed log durable in its segments.
 func (d *Directory) replayLog(l *Log) error {
 	r := d.newReplay()
-	r.points = nil // they are outdated
+	r.points = nil // the recovery points loaded at startup are outdated
 	r.logs[l.id.walKey()] = &replayedLog{id: l.id}
 	err := d.wal.Replay(l.id.walKey(), r.apply)
 	return errors.Join(err, r.finish())

@@ -19,7 +19,7 @@ import (
 // WALSalvage is the plan to restore the intact entries of a corrupt write-ahead log.
 type WALSalvage struct {
 	Cause *wal.CorruptError
-	Logs  []*SalvagedLog // those that gain or may lack records, ordered by name
+	Logs  []*SalvagedLog // the logs that gain or may lack records, ordered by name
 }
 
 // SalvagedLog is one log's part in a WALSalvage.
@@ -104,7 +104,7 @@ func (l *SalvagedLog) restore(fsys vfs.FS, dir string) error {
 	return r.finish()
 }
 
-// salvageWAL replaces the replay of a corrupt WAL.
+// salvageWAL restores the intact entries of a corrupt WAL at startup, and moves the WAL aside.
 func (d *Directory) salvageWAL() error {
 	s, err := PlanWALSalvage(d.fs, d.path)
 	if s == nil {
@@ -150,12 +150,12 @@ func appendSalvaged(all []salvagedEntry, frame int64, e *wal.Entry) []salvagedEn
 type salvageWalk struct {
 	*SalvagedLog
 	fs        vfs.FS
-	dir       string // of the log
+	dir       string // the log's directory
 	lostBelow int64  // see wal.CorruptError
 	entries   []salvagedEntry
 
-	pos   int64 // of End in the current segment
-	epoch int32 // of the batch before End
+	pos   int64 // the byte position of End in the current segment
+	epoch int32 // the leader epoch of the batch before End
 }
 
 // run walks the log from its recovery point, below which nothing depends on the WAL.

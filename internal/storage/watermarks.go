@@ -19,7 +19,7 @@ const watermarksEvery = 5 * time.Second
 // leader or its followers.
 //
 // A stored high watermark may be too low, but never too high: the file is rewritten before a log is truncated
-// below it, or another log takes the name.
+// below its stored value, and before a new log reuses the name.
 type watermarks struct {
 	*offsetFile
 	every time.Duration
