@@ -44,7 +44,7 @@ func (b *Broker) describeACLs(c *call, req *kmsg.DescribeACLsRequest) kmsg.Respo
 		return resp
 	}
 	var last *kmsg.DescribeACLsResponseResource
-	for _, m := range b.ctl.Image().ACLs().Matching(f) { // the ACLs of one pattern are adjacent
+	for _, m := range b.ctl.Image().ACLs().Matching(f) { // Matching returns the ACLs of one resource pattern together
 		on, pattern := kmsg.ACLResourceType(m.Resource), kmsg.ACLResourcePatternType(m.Pattern)
 		if last == nil || last.ResourceType != on || last.ResourcePatternType != pattern || last.ResourceName != m.Name {
 			r := kmsg.NewDescribeACLsResponseResource()
@@ -119,7 +119,8 @@ func (b *Broker) deleteACLs(c *call, req *kmsg.DeleteACLsRequest) kmsg.Response 
 	return resp
 }
 
-// alterACLs sends a command of n changes to the controller.
+// alterACLs authorizes a command with n ACL changes and sends it to the controller. If n is 0, it sends
+// nothing.
 func (b *Broker) alterACLs(c *call, cmd *clusterv1.Command, n int) (*clusterv1.Answer, error) {
 	if b.opts.Authorizer == nil {
 		return nil, errNoAuthorizer
@@ -133,7 +134,7 @@ func (b *Broker) alterACLs(c *call, cmd *clusterv1.Command, n int) (*clusterv1.A
 	return c.submit(c.ctx, cmd)
 }
 
-// optional applies text to a nullable string.
+// optional makes a nullable string valid UTF-8, as text does for a plain string. It preserves nil.
 func optional(s *string) *string {
 	if s == nil {
 		return nil

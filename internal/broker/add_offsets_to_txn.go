@@ -12,7 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// AddOffsetsToTxn (25), versions 0 to 4: add a group's partition of __consumer_offsets to a transaction of version 1.
+// AddOffsetsToTxn (25), versions 0 to 4: add a group's partition of __consumer_offsets to a transaction. Only
+// producers that use transaction version 1 send this request (KIP-890).
 //
 //	2  PRODUCER_FENCED
 //	3  flexible
@@ -32,7 +33,8 @@ func (b *Broker) addOffsets(c *call, req *kmsg.AddOffsetsToTxnRequest) error {
 		return err
 	}
 	began := time.Now()
-	topic, err := b.internalTopic(c.ctx, group.Topic) // producers look for the group's coordinator only afterward
+	// The offsets topic may not exist yet: producers send the FindCoordinator that creates it only later.
+	topic, err := b.internalTopic(c.ctx, group.Topic)
 	c.awaited(began)
 	if err != nil {
 		return err

@@ -11,15 +11,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// AddPartitionsToTxn (24), versions 0 to 5: add partitions to a transaction of version 1. If one partition is
-// rejected, none is added.
+// AddPartitionsToTxn (24), versions 0 to 5: add partitions to a transaction. Producers send this request only
+// under transaction version 1 (KIP-890). If one partition is rejected, none is added.
 //
 //	2  PRODUCER_FENCED
 //	3  flexible
 //	4  for brokers only: several transactions, and verification without adding (KIP-890)
 //	5  TRANSACTION_ABORTABLE
 //
-// Chronik's own brokers use the Raft port instead of versions 4 and 5.
+// Chronik's brokers do not send versions 4 and 5. They reach the coordinator through the Raft port instead.
 
 func (b *Broker) addPartitionsToTxn(c *call, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 	if c.version >= 4 {
@@ -86,7 +86,8 @@ func (b *Broker) addPartitionsForBroker(c *call, req *kmsg.AddPartitionsToTxnReq
 	return resp
 }
 
-// addPartitions adds or verifies the partitions of one transaction, and sets the codes that are not set yet.
+// addPartitions adds or verifies the partitions of one transaction. codes is parallel to partitions, and each
+// element that is still codeNone receives its partition's result.
 func (b *Broker) addPartitions(c *call, t txn.Transaction, verifyOnly bool, partitions []txn.Partition, codes []int16) {
 	img := b.opts.TxnCoordinator.Image()
 	for i, p := range partitions {

@@ -94,7 +94,7 @@ func (a *quotaAlteration) read(ctx context.Context, req *kmsg.AlterClientQuotasR
 		case *to != nil:
 			a.err = metadata.Errorf(codeInvalidRequest, "duplicate entity type %s in one quota entity", part.Type)
 		case part.Name == nil:
-			*to = new(string) // the default entity
+			*to = new(string) // an empty name represents the default entity
 		case *part.Name == "":
 			a.err = metadata.Errorf(codeInvalidRequest, "the %s name is empty; use a null name for the default entity", part.Type)
 		case !utf8.ValidString(*part.Name):

@@ -49,7 +49,7 @@ func (b *Broker) alterConfigs(c *call, req *kmsg.AlterConfigsRequest) kmsg.Respo
 type alteration struct {
 	kind     config.Kind
 	resource *clusterv1.AlterConfigs_Resource
-	err      *metadata.Error // why it was rejected
+	err      *metadata.Error // why the alteration was rejected; nil if it was not
 }
 
 // change adds a change to one property. op is Kafka's number for the operation.
@@ -58,7 +58,7 @@ func (a *alteration) change(name string, op int8, value *string) {
 	switch {
 	case !utf8.ValidString(name) || value != nil && !utf8.ValidString(*value):
 		a.reject(metadata.CodeInvalidConfig, "a configuration name or value is not valid UTF-8")
-	case change.Op == clusterv1.ConfigOp_CONFIG_OP_DELETE: // its value does not matter
+	case change.Op == clusterv1.ConfigOp_CONFIG_OP_DELETE: // DELETE ignores the value, so null is allowed
 	case value == nil:
 		a.reject(codeInvalidRequest, name+" has a null value; null is allowed only for DELETE, which resets a property to its default")
 	default:
@@ -145,7 +145,8 @@ func (b *Broker) alter(c *call, alterations []alteration, validateOnly bool) {
 	}
 }
 
-// checkBroker returns an error if this broker could not run with an alteration for itself or for all brokers.
+// checkBroker returns an error if this broker could not run with the configuration that results from r. r must
+// name this broker or, with an empty name, the cluster-wide defaults.
 func (b *Broker) checkBroker(img *metadata.Image, r *clusterv1.AlterConfigs_Resource) *metadata.Error {
 	if r.GetName() != "" {
 		if err := b.isThisBroker(r.GetName()); err != nil {
@@ -166,7 +167,8 @@ func (b *Broker) checkBroker(img *metadata.Image, r *clusterv1.AlterConfigs_Reso
 	return nil
 }
 
-// checkGroup returns an error if an alteration for a group exceeds this broker's bounds.
+// checkGroup returns an error if the group configuration that results from r is invalid, or is outside the
+// minimum and maximum values that this broker allows.
 func (b *Broker) checkGroup(img *metadata.Image, r *clusterv1.AlterConfigs_Resource) *metadata.Error {
 	after, err := decisions.AlteredConfigs(img.Config(metadata.ResourceGroup, r.GetName()), r)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // (KIP-455): reassigns partitions to other replicas. The response is sent when the reassignments have started;
 // ListPartitionReassignments shows those still in progress. A null replica list cancels a reassignment.
 //   - 0: the replication factor may change.
-//   - 1: the client chooses whether it may (KIP-860).
+//   - 1: the client chooses whether the replication factor may change (KIP-860).
 func (b *Broker) alterPartitionReassignments(c *call, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
@@ -97,8 +97,8 @@ type place struct{ topic, partition int }
 // command for one part and records its results.
 //
 // After a command fails, no more are sent, and fail is called for each remaining partition. inParts returns the
-// error only if the first command failed, and with it the whole request. Otherwise the earlier changes remain
-// in effect.
+// error only if the first command failed, which fails the whole request. If a later command fails, the changes
+// of the earlier commands remain in effect.
 func inParts(all []place, submit func(part []place) error, fail func(at place, err error)) error {
 	for done := 0; done < len(all); done += partitionsPerCommand {
 		err := submit(all[done:min(done+partitionsPerCommand, len(all))])

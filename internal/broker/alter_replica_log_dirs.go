@@ -31,7 +31,7 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 				case filepath.Clean(d.Dir) != b.logDir():
 					rp.ErrorCode = codeLogDirNotFound
 				case missing != nil || p.LocalLog() == nil && !p.Offline():
-					rp.ErrorCode = codeReplicaNotAvailable // clients retry: it may be being reassigned to this broker
+					rp.ErrorCode = codeReplicaNotAvailable // clients retry, since a reassignment may be adding the replica
 				case failed != nil || p.Offline():
 					rp.ErrorCode = codeKafkaStorageError
 				}

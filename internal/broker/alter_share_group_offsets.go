@@ -43,7 +43,7 @@ func (b *Broker) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffset
 			respond(err)
 		})
 		if len(res.Records) == 0 {
-			notes = nil // the request was rejected, so there is nothing to audit
+			notes = nil // the group wrote no records, so there is no change to audit
 		}
 		return res
 	}, respond)

@@ -16,10 +16,10 @@ import (
 // stored key and the server key, and never forwards the salted password.
 func (b *Broker) alterUserScramCredentials(c *call, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
 	cmd := &clusterv1.AlterScramCredentials{}
-	var users []string // without duplicates
+	var users []string // the users that the request names, each listed once
 	seen := map[string]bool{}
 	add := func(user string) string {
-		user = strings.ToValidUTF8(user, "\uFFFD") // as Java decodes it
+		user = strings.ToValidUTF8(user, "\uFFFD") // replace invalid bytes as Java's UTF-8 decoder does
 		if !seen[user] {
 			seen[user], users = true, append(users, user)
 		}

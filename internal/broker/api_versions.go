@@ -24,7 +24,8 @@ import (
 
 const apiVersionsKey = 18
 
-// maxSoftwareBytes bounds the software name and version that a connection retains.
+// maxSoftwareBytes is the largest combined length of a client's software name and version that the session
+// stores. Longer values are ignored.
 const maxSoftwareBytes = 256
 
 // errMisrouted closes a connection after REBOOTSTRAP_REQUIRED. Java 4.4 does not close its connection to a coordinator,

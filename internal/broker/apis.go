@@ -26,21 +26,21 @@ func (w where) String() string {
 	return [...]string{"any broker", "partition leader", "group coordinator", "transaction coordinator", "controller, forwarded"}[w]
 }
 
-// row is one API in the table. Dispatch, ApiVersions, metrics and docs/reference/protocol.md are derived from
-// it.
+// row describes one API in the table that apis returns. Dispatch, ApiVersions, metrics and
+// docs/reference/protocol.md are derived from it.
 type row struct {
 	key         int16
 	name        string
-	min, max    int16 // versions
+	min, max    int16 // the range of supported versions, inclusive
 	where       where
 	note        string           // the parts of the API that are not served, for docs/reference/protocol.md
-	feature     metadata.Feature // the level from which ApiVersions lists the API; zero: always
-	permissions []permission     // what the client needs; empty if isFree is set
+	feature     metadata.Feature // the feature level from which ApiVersions lists the API; zero if none is needed
+	permissions []permission     // the permissions that the client needs; empty if isFree is set
 	isFree      bool
 
 	needsCollector bool // ApiVersions lists the API only if the broker collects client metrics
 
-	// Exactly one of these serves the request.
+	// Exactly one of the following handlers is set. The package comment describes the four kinds.
 	immediate func(*Broker, *call, kmsg.Request) kmsg.Response
 	deferred  func(*Broker, *call, kmsg.Request, *reply)
 	blocking  func(*Broker, *call, kmsg.Request) kmsg.Response
@@ -52,7 +52,8 @@ func (r *row) listed(img *metadata.Image) bool {
 	return img.FeatureLevel(r.feature.Name) >= r.feature.Level
 }
 
-// apis builds the table. It cannot be a variable, because ApiVersions is in the table and also reads it.
+// apis returns the table of supported APIs. It is a function and not a variable, because the ApiVersions
+// handler is in the table and also reads it.
 func apis() []row {
 	return []row{
 		raw(produceKey, 0, 13, leader, (*session).produce).needs(acl.Write, acl.Topic, acl.TransactionalID).to("write in a transaction").
@@ -179,7 +180,7 @@ func (r row) except(s string) row {
 	return r
 }
 
-// withCollector marks an API of client telemetry.
+// withCollector marks a client telemetry API, which is advertised only if a metrics collector is configured.
 func (r row) withCollector() row {
 	r.needsCollector = true
 	return r.except("advertised only if telemetry.otlp.url is set")

@@ -31,9 +31,9 @@ func resource(on acl.ResourceType, name string) string {
 	return strings.ToLower(on.String()) + " " + name
 }
 
-// audit logs the changes that a command made or, if answer is nil, may have made. a is the authorizer that
-// allowed the command. repeats marks a command that clients retry automatically, whose possible changes are
-// only counted.
+// audit logs the changes that a command made or, if response is nil, may have made. a is the authorizer that
+// allowed the command. repeats marks a command that clients retry automatically. If that command gets no
+// response, the audit log counts identical entries instead of writing each one.
 func (s *session) audit(a *acl.Authorizer, cmd *clusterv1.Command, response *clusterv1.Answer, repeats bool) {
 	switch {
 	case response != nil:

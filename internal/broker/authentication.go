@@ -24,8 +24,8 @@ type Authentication struct {
 	Renewal func(mechanism string) time.Duration // connections.max.reauth.ms; nil or 0: sessions do not expire
 }
 
-// authState is the SASL state of a connection that must authenticate. Until it has, only ApiVersions, SaslHandshake
-// and SaslAuthenticate are served.
+// authState is the SASL state of a connection that must authenticate. Until the client has authenticated, only
+// ApiVersions, SaslHandshake and SaslAuthenticate are served.
 //
 // A SASL session may expire. The client must then re-authenticate as the same user on the same connection, and
 // any other request closes the connection (KIP-368).
@@ -37,8 +37,8 @@ type authState struct {
 	ends          atomic.Int64  // session expiry in nanoseconds after Broker.began; 0: never
 	named         atomic.Bool   // the user is in the node's static configuration, so deleting a SCRAM user does not affect it
 	failed        error         // if set, the connection is closed once the response is written
-	failureLogged bool          // the failure has been logged
-	worked        time.Duration // CPU time spent on the last token
+	failureLogged bool          // the authentication failure is already in the audit log
+	worked        time.Duration // time spent hashing the password of the last token; 0 if it needed no hashing
 }
 
 // unauthenticatedFrame is the largest frame accepted before authentication, except for SaslAuthenticate.
@@ -57,8 +57,8 @@ func AuthDuration(ms int64) time.Duration {
 	return time.Duration(min(max(ms, 0), maxAuthLifetime.Milliseconds())) * time.Millisecond
 }
 
-// frameLimit is FrameLimit before authentication. A short request is read even if it is not allowed yet, so
-// that the log can name it.
+// frameLimit returns the largest frame that an unauthenticated client may send for an API key. A short request
+// for a known API is read even if it is not allowed yet, so that the logged error can name the API.
 func (l *authState) frameLimit(key int16) int {
 	if key == saslAuthenticateKey {
 		return l.Receive
@@ -134,7 +134,7 @@ func (l *authState) next(s *session, token []byte) (reply []byte, lifetime time.
 		return nil, 0, err
 	}
 	if !done {
-		if why := l.state.Failing(); why != nil { // record it now, because many clients do not reply to an error challenge
+		if why := l.state.Failing(); why != nil { // audit the failure now: many clients never reply to an error challenge
 			s.recordAuthFailure(why)
 		}
 		return reply, 0, nil
@@ -155,25 +155,27 @@ func (l *authState) next(s *session, token []byte) (reply []byte, lifetime time.
 		ends = max(int64(time.Since(s.broker.began)+lifetime), 1)
 	}
 	l.ends.Store(ends)
-	if user := l.state.User(); s.user != user { // do not write during re-authentication: other goroutines may be reading
+	// Re-authentication keeps the user and must not write s.user, which other goroutines may be reading.
+	if user := l.state.User(); s.user != user {
 		s.setUser(user)
 	}
 	s.broker.metrics.authentications.WithLabelValues(s.client.Endpoint().Name, l.state.Mechanism(), "accepted").Inc()
 	if l.state.Mechanism() != sasl.OAuthBearer { // OAuth users belong to the identity provider, so they cannot be deleted here
 		l.named.Store(l.state.Named())
 		s.broker.userSessions.add(s)
-		if !l.state.Named() && s.broker.Users().Deleted(s.user, users) { // deleted while the password was being checked
+		if !l.state.Named() && s.broker.Users().Deleted(s.user, users) { // the user was deleted during the password check
 			s.client.Close(errNoUser)
 		}
 	}
 	return reply, lifetime, nil
 }
 
-// take passes a token to the SASL state machine. If a password must be hashed, it first waits for a turn.
+// take passes a token to the SASL state machine. If a password must be hashed, it first waits in InTurn, which
+// limits concurrent hashing.
 func (l *authState) take(s *session, token []byte) (reply []byte, done bool, err error) {
 	l.worked = 0
 	if !l.state.Hashes(token) {
-		return l.state.Next(token) // cheap, but may wait for an identity provider's keys
+		return l.state.Next(token) // needs no hashing, but may wait for an identity provider's keys
 	}
 	ctx, stop := s.client.UntilStopped()
 	defer stop()
@@ -186,7 +188,7 @@ func (l *authState) take(s *session, token []byte) (reply []byte, done bool, err
 		reply, done, err = l.state.Next(token)
 	})
 	if waitErr != nil {
-		s.client.Close(waitErr) // without a response, so that the client retries
+		s.client.Close(waitErr) // close without a response, so that the client retries
 		return nil, false, waitErr
 	}
 	return reply, done, err
@@ -254,7 +256,7 @@ func (s *session) token(frame []byte) func() {
 	return func() {
 		defer s.broker.opts.Memory.Give(int64(len(token)))
 		reply, _, err := s.auth.next(s, token)
-		if err != nil { // raw tokens cannot carry an error
+		if err != nil { // the raw token exchange has no error field, so close the connection
 			s.client.Close(err)
 			return
 		}
@@ -302,7 +304,7 @@ func (l *userSessions) of(user string) []*session {
 	return slices.Collect(maps.Keys(l.users[user]))
 }
 
-// Users returns the users as this node knows them.
+// Users returns the SASL users from the newest metadata image that this broker has received.
 func (b *Broker) Users() *sasl.Users { return b.users.Load() }
 
 // OnImage implements metadata.Subscriber. It closes the connections of deleted users. A concurrent

@@ -67,7 +67,8 @@ func (s *session) authorizeCreation(topic string) error {
 }
 
 // authorizeProducer returns an error if the client may not get a producer id, because it may not write to any
-// topic. That check takes a millisecond if there are many ACLs, so its result is cached.
+// topic. IDEMPOTENT_WRITE on the cluster is also sufficient. The check takes a millisecond if there are many
+// ACLs, so its result is cached until the ACLs change.
 func (s *session) authorizeProducer() error {
 	a := s.broker.authorizer()
 	if e := a.Edition(); s.producer.by != e {
@@ -80,7 +81,8 @@ func (s *session) authorizeProducer() error {
 	return s.denied(a, acl.IdempotentWrite, acl.Cluster, acl.ClusterName)
 }
 
-// authorizeConfigs is authorize for a resource that has settings.
+// authorizeConfigs authorizes op on a configuration resource. Topics and groups use their own ACLs, and all
+// other kinds use the cluster's ACLs.
 func (s *session) authorizeConfigs(op acl.Operation, kind config.Kind, name string) error {
 	switch kind {
 	case config.KindTopic:
@@ -137,8 +139,8 @@ func (s *session) operationsOf(all int32, on acl.ResourceType, name string) int3
 type permission struct {
 	op      acl.Operation
 	on      acl.ResourceType
-	instead bool   // it is an alternative to the previous permission
-	to      string // the part of the API that needs it, if not the whole API
+	instead bool   // this permission is an alternative to the previous one in row.permissions
+	to      string // the action that needs this permission; empty if the whole API needs it
 }
 
 // needs adds a required operation on each of the resource types.
@@ -167,7 +169,8 @@ func (r row) free() row {
 	return r
 }
 
-// Permission returns the operation that an API needs on a type of resource, for advice after a denial.
+// Permission returns the operation that an API needs on a type of resource, so that a caller can report which
+// permission is missing after a denial.
 func Permission(key int16, on acl.ResourceType) (op acl.Operation, found bool) {
 	for _, r := range apis() {
 		for _, n := range r.permissions {

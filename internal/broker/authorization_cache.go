@@ -8,15 +8,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// Produce and Fetch cache the authorizer's decisions for as long as its edition is unchanged. They therefore
-// query it once per topic, and a revocation takes effect with the next image.
+// Produce and Fetch cache the authorizer's decisions for as long as its acl.Edition, which identifies one
+// version of the ACLs, is unchanged. They therefore query the authorizer once per topic, and a revocation takes
+// effect with the next metadata image.
 
 // grantCache caches the topics, or transactional ids, on which a connection's client was allowed an operation. It
 // belongs to the connection's reader.
 type grantCache struct {
 	edition *acl.Edition
 	byID    bool                // topics are identified by id
-	last    string              // the first topic; most connections use only one
+	last    string              // the first topic that was cached; most connections use only one
 	more    map[string]struct{} // the other topics; nil until there is one
 }
 
@@ -77,8 +78,8 @@ func (s *session) authorizeTopic(a *acl.Authorizer, op acl.Operation, g *grantCa
 	return nil
 }
 
-// decide determines whether the client of a fetch may read the partition. before is the previous part, or nil.
-// Its decision is reused if it has the same topic.
+// decide sets f.forbidden if the client of a fetch may not read the partition. before is the previous partition
+// of the fetch, or nil. If before has the same topic and ACL edition, its decision is reused.
 func (f *fetchPart) decide(a *acl.Authorizer, s *session, before *fetchPart) {
 	edition := a.Edition()
 	if before != nil && before.decided == edition && f.sameTopic(before) {
@@ -88,10 +89,11 @@ func (f *fetchPart) decide(a *acl.Authorizer, s *session, before *fetchPart) {
 	topic := f.topic
 	if f.partition != nil {
 		topic = f.partition.Topic
-	} else if f.id != (metadata.ID{}) || errors.Is(f.err, replica.ErrUnknownTopicID) { // an id may be all zeros
+		// The request named the topic by id. If that id is all zeros, only the lookup error shows this.
+	} else if f.id != (metadata.ID{}) || errors.Is(f.err, replica.ErrUnknownTopicID) {
 		t := s.broker.ctl.Image().TopicByID(f.id)
 		if t == nil {
-			return // there is nothing to read
+			return // the topic id is unknown, so there is no name to authorize
 		}
 		topic = t.Name
 	}

@@ -18,13 +18,14 @@ import (
 // Balancer is the controller's balancer as a broker sees it. Kafka has no API for node states and rebalances, so
 // they travel in tagged fields of the two reassignment APIs, and need the same permissions.
 type Balancer interface {
-	// PreviewBalance returns what a change would move. A rejection is a field of the plan.
+	// PreviewBalance returns the plan of replica moves that a change would cause. If the controller rejects the
+	// change, the plan has the error code and the returned error is nil.
 	PreviewBalance(ctx context.Context, change *clusterv1.BalanceChange) (*clusterv1.BalancePlan, error)
 	BalanceStatus(ctx context.Context) (*clusterv1.BalanceStatus, error)
 }
 
-// changeBalance applies the change in wire.TagBalanceChange unless its preview rejects it, and puts the plan into
-// the response's tags. The caller has authorized the request.
+// changeBalance applies the change in wire.TagBalanceChange unless it is a dry run or its preview rejects it,
+// and puts the plan into the response's tags. The caller has authorized the request.
 func (b *Broker) changeBalance(ctx context.Context, c *call, request, response *kmsg.Tags) error {
 	change := &clusterv1.BalanceChange{}
 	if _, err := wire.Message(request, wire.TagBalanceChange, change); err != nil || change.GetKind() == nil ||
@@ -83,7 +84,8 @@ func balanceChanges(cmd *clusterv1.Command) (list []change) {
 	return list
 }
 
-// rackRisks lists the partitions that would not survive the loss of a rack, of the topics that a client may describe.
+// rackRisks lists the partitions that would not survive the loss of one rack. It omits the topics that the
+// client may not describe.
 func (s *session) rackRisks(img *metadata.Image) (names []string) {
 	for t, p := range img.AtRackRisk() {
 		if s.allowed(acl.Describe, acl.Topic, t.Name) {

@@ -1,6 +1,6 @@
 // Package broker handles Kafka requests. The apis table lists the supported APIs with their versions and
-// handler kinds. Each API has its own file, which starts with what each version added. Only errors.go maps
-// errors to Kafka error codes.
+// handler kinds. Each API has its own file, which starts with what each version added. errors.go has the table
+// that maps Go errors to Kafka error codes.
 //
 // # Handler kinds
 //
@@ -9,8 +9,8 @@
 //     response.
 //   - blocking: the handler runs on the connection's reader goroutine and may block. The connection's next
 //     request starts after the response.
-//   - raw: Produce and Fetch decode their own requests and encode their own responses. Appends are held back
-//     until the reader has no complete request left.
+//   - raw: the handler decodes the request itself. Produce, Fetch and SaslAuthenticate are raw. Produce defers
+//     its appends until the reader has no complete request left.
 //
 // # State and ownership
 //
@@ -68,8 +68,8 @@ type Controller interface {
 	// Submit sends a command to the active controller. It returns the response once this node's own image has
 	// the changes. After an error there is no response, and the command may or may not have been applied.
 	Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error)
-	// Unregister removes a dead node without replicas from the cluster. A rejection is reported in answer, not
-	// in err. tried reports that an earlier attempt got no response, so that attempt may have succeeded and
+	// Unregister removes a dead node without replicas from the cluster. A rejection is reported in response,
+	// not in err. tried reports that an earlier attempt got no response, so that attempt may have succeeded and
 	// caused the rejection.
 	Unregister(ctx context.Context, node int32) (response *clusterv1.Answer, tried bool, err error)
 	// Quorum describes the voters of __raft_metadata. It may call other nodes.
@@ -84,7 +84,9 @@ type Quorum struct {
 	HighWatermark int64
 	Voters        []QuorumReplica
 	Observers     []QuorumReplica
-	// PendingChange and RackAtRisk are the values of wire.TagVoterChange, nil if unknown, and wire.TagRackAtRisk.
+	// PendingChange and RackAtRisk are reported in the tagged fields wire.TagVoterChange and
+	// wire.TagRackAtRisk. PendingChange describes the voter change that is due, and is nil if that is unknown.
+	// RackAtRisk names a rack whose loss would cost the quorum, although a safer choice of voters exists.
 	PendingChange *string
 	RackAtRisk    string
 }
@@ -108,21 +110,22 @@ type Options struct {
 	Groups     *binding.Groups
 	ShareLag   *sharelag.Reader
 	Replicas   *replica.Manager
-	CutOff     func() bool // reports that this broker may have lost its leaderships without knowing; nil: never
+	CutOff     func() bool // reports whether this broker may have lost leadership without knowing; may be nil
 	Clock      clock.Clock
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 	Memory     *memory.Account // for requests and responses; shared with the listener
 	Quotas     *quota.Quotas   // client quotas; may be nil
 
-	// Transactions reaches the transaction coordinators. Nil: transactional batches and markers are rejected.
+	// Transactions connects partition leaders to the transaction coordinators. If it is nil, transactional
+	// batches and markers are rejected.
 	Transactions Transactions
 
 	// TxnCoordinator serves the requests of transactional producers and admin clients.
 	TxnCoordinator *binding.Transactions
-	// ShareState reaches the stored state of share groups on any node.
+	// ShareState gives access to the stored state of share groups, whichever node holds it.
 	ShareState *binding.ShareState
-	// StuckQueues returns this broker's share partitions that cannot write their dead letters.
+	// StuckQueues returns this broker's share partitions that cannot write to their group's dead-letter topic.
 	StuckQueues func() []wire.StuckQueue
 
 	// Validator checks the records of topics with schema validation.
@@ -138,22 +141,23 @@ type Options struct {
 	// Authorizer holds the authorizer's settings. Nil disables authorization.
 	Authorizer *acl.Settings
 
-	// Telemetry receives client metrics. Nil: its APIs are not advertised.
+	// Telemetry receives client metrics. If it is nil, the telemetry APIs are not advertised.
 	Telemetry *telemetry.Receiver
 
 	Configs Configs
-	Loggers *logging.Loggers // nil: the loggers of Logger
-	Audit   *audit.Log       // nil: audit lines go to Logger
+	Loggers *logging.Loggers // if nil, New uses logging.Of(Logger)
+	Audit   *audit.Log       // if nil, audit entries are written to Logger
 
 	// Unclean describes the leader elections that may have lost records. It may be nil.
 	Unclean func() []string
-	// Envelope serves the operations that Kafka's protocol lacks.
+	// Envelope serves Chronik's own admin operations, which arrive in a tagged field of DescribeCluster.
 	Envelope envelope.Server
 
 	Settings Settings
 }
 
-// Settings are the values of properties that requests depend on; node copies them from the configuration.
+// Settings are the values of properties that requests depend on. Package node copies them from the
+// configuration.
 type Settings struct {
 	AutoCreateTopics         bool  // auto.create.topics.enable
 	DeleteTopics             bool  // delete.topic.enable
@@ -186,13 +190,13 @@ type Broker struct {
 	garbage     atomic.Int64 // estimated bytes of garbage since the last forced collection
 	collectAt   atomic.Int64 // earliest time of the next forced collection, in nanoseconds after began
 
-	metadataCache sync.Map // []*cachedMetadata, by the name of the listener
+	metadataCache sync.Map // maps a listener name to its []*cachedMetadata
 	users         atomic.Pointer[sasl.Users]
 	userSessions  userSessions
 
-	// These semaphores limit concurrency.
+	// The following fields are semaphores. Each limits how many of the named things exist concurrently.
 	openBatches      *memory.Account // batches that are being decompressed and checked
-	openLargeBatches *memory.Account // those of them that are larger than openFreely
+	openLargeBatches *memory.Account // open batches that decompress to more than openFreely bytes
 	overdraft        *memory.Account // large requests that are served although the memory account is exhausted
 	largeResponses   *memory.Account // responses about many topics that are being built
 	hashing          *turns.Turns    // passwords and signatures that are being checked

@@ -22,12 +22,12 @@ type call struct {
 	version       int16
 	correlationID int32
 	clientID      string // "" if it was null
-	size          int    // of the body, if kmsg decodes it
-	elements      int    // in the arrays of that body
+	size          int    // bytes in the request body; set only if kmsg decodes the body
+	elements      int    // total number of array elements in the request body; set together with size
 	session       *session
-	start         time.Time       // when it was read
-	queue         time.Duration   // from start until it was served
-	remote        time.Duration   // how long it has waited for other nodes so far
+	start         time.Time       // when the request was read
+	queue         time.Duration   // time from start until the handler ran
+	remote        time.Duration   // time that the handler has spent waiting so far; see awaited
 	ctx           context.Context // for blocking handlers; canceled by Broker.Close or after blockingTimeout
 	quota         *quota.Client   // nil if there are no quotas
 	throttle      time.Duration   // throttle time that the controller has imposed
@@ -40,8 +40,8 @@ func (c *call) host() string { return c.session.host }
 // listener returns the name of the listener that the client uses.
 func (c *call) listener() string { return c.session.client.Endpoint().Name }
 
-// detach returns a call with only the client's identity. Any goroutine can authorize and submit commands with it,
-// also after the request has ended.
+// detach returns a new call that keeps only the request's version and the client's identity. Any goroutine can
+// authorize and submit commands with it, also after the request has ended.
 func (c *call) detach() *call {
 	s := c.session
 	identity := &session{broker: s.broker, client: s.client, host: s.host, user: s.user, subject: s.subject}
@@ -93,7 +93,7 @@ type reply struct {
 	correlationID int32
 	start         time.Time
 	queue         time.Duration
-	local         atomic.Int64 // nanoseconds that the handler took; negative until it has returned
+	local         atomic.Int64 // nanoseconds that the handler ran; negative until the handler has returned
 	quota         *quota.Client
 }
 
@@ -134,7 +134,7 @@ func encode(dst []byte, key, version int16, correlationID int32, resp kmsg.Respo
 	dst = wire.BeginResponse(dst, key, version, correlationID)
 	whole := resp.AppendTo(dst)
 	invariant.Check(whole != nil, "responses-fit", "a response of key %d has a string or an array that is too long for its length", key)
-	if whole != nil { // otherwise send only the header, so that the client fails instead of waiting
+	if whole != nil { // if encoding failed, send only the header, so that the client fails instead of waiting
 		dst = whole
 	}
 	wire.EndResponse(dst, start, 0)

@@ -16,12 +16,12 @@ import (
 // change is an entry for the audit log: what a client changed, and the permission that it needed.
 type change struct {
 	action string
-	name   string   // of the changed resource
-	more   []string // alternating keys and values
+	name   string   // the name of the changed resource
+	more   []string // details for the audit entry, as alternating keys and values
 
 	op  acl.Operation
 	on  acl.ResourceType // the type of the named resource, or the cluster
-	own bool             // the same permission on the cluster is not sufficient
+	own bool             // op must be allowed on the named resource; a grant on the cluster does not apply
 }
 
 // changes lists what a command has changed.
@@ -47,7 +47,7 @@ func changes(cmd *clusterv1.Command, response *clusterv1.Answer) (list []change)
 			add(t.GetCode(), acl.Delete, acl.Topic, t.GetName(), "delete topic", "id", hex.EncodeToString(t.GetTopicId()))
 		}
 	case *clusterv1.Command_CreatePartitions:
-		counts := map[string]int32{} // the response lists each topic once
+		counts := map[string]int32{} // the requested partition count, by topic name
 		for _, t := range k.CreatePartitions.GetTopics() {
 			counts[t.GetName()] = t.GetCount()
 		}
@@ -118,8 +118,8 @@ func moveChanges(cmd *clusterv1.AlterPartitionReassignments, response *clusterv1
 	return list
 }
 
-// configChanges returns one change per property, so that the audit log truncates none. Values that may be
-// secret are hidden.
+// configChanges returns one change per property, so that no audit entry is long enough to be truncated. It
+// hides the values of sensitive or unknown broker properties.
 func configChanges(r *clusterv1.AlterConfigs_Resource) (list []change) {
 	kind := config.Kind(r.GetType())
 	c := change{action: "alter config of " + kind.String(), name: r.GetName(), op: acl.AlterConfigs, on: acl.Cluster}
@@ -197,7 +197,7 @@ func userChanges(cmd *clusterv1.AlterScramCredentials, response *clusterv1.Alter
 
 // possibleChanges lists what a command without a response may have changed.
 func possibleChanges(cmd *clusterv1.Command) []change {
-	if e := cmd.GetElectLeaders(); e.GetAll() { // only the response names the partitions
+	if e := cmd.GetElectLeaders(); e.GetAll() { // an election for all partitions does not list them in the command
 		return []change{{action: "elect leader", name: "all partitions", more: []string{"unclean", strconv.FormatBool(e.GetUnclean())}, op: acl.Alter, on: acl.Cluster}}
 	}
 	return changes(cmd, successResponse(cmd))
@@ -244,7 +244,7 @@ func successResponse(cmd *clusterv1.Command) *clusterv1.Answer {
 		return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateAcls{CreateAcls: a}}
 	case *clusterv1.Command_DeleteAcls:
 		a := &clusterv1.DeleteAclsAnswer{}
-		for _, f := range k.DeleteAcls.GetFilters() { // the ACLs that the filter matched are unknown
+		for _, f := range k.DeleteAcls.GetFilters() { // the matched ACLs are unknown, so report the filter itself
 			a.Results = append(a.Results, &clusterv1.DeleteAclsAnswer_Result{Acls: []*clusterv1.Acl{{
 				ResourceType: f.GetResourceType(), PatternType: f.GetPatternType(), Name: f.GetName(), Principal: f.GetPrincipal(), Host: f.GetHost(),
 				Operation: f.GetOperation(), Permission: f.GetPermission(),

@@ -17,9 +17,10 @@ const (
 	memberTypeConsumer int8 = 1
 )
 
-// ConsumerGroupDescribe (key 69), versions 0 and 1, at the groups' coordinator: epochs, members and assignments. A
-// member's assignment includes the partitions that it has not released yet. A group of another type is
-// GROUP_ID_NOT_FOUND, and a group with an assigned topic that the client may not describe is TOPIC_AUTHORIZATION_FAILED.
+// ConsumerGroupDescribe (key 69), versions 0 and 1, at the groups' coordinator: epochs, members and
+// assignments. A member's assignment includes the partitions that it has not released yet. A group of another
+// type gets GROUP_ID_NOT_FOUND, and a group with an assigned topic that the client may not describe gets
+// TOPIC_AUTHORIZATION_FAILED.
 //
 //   - 1: the protocol of each member (KIP-1099).
 func (b *Broker) consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest, r *reply) {

@@ -8,7 +8,8 @@ import (
 )
 
 // CreateTopics (key 19), versions 2 to 7, at any broker, which forwards it to the controller. A success is
-// reported once every live broker's metadata has the topic, or after a short wait for that.
+// reported once every live broker's metadata has the topic, or after a short timeout if some broker lags
+// behind.
 //   - 2: throttle time.
 //   - 3: unchanged.
 //   - 4: a partition count or replication factor of -1 selects the cluster's default (KIP-464). Like Kafka, the
@@ -57,7 +58,8 @@ func notCreated(topic string, err error) kmsg.CreateTopicsResponseTopic {
 	return t
 }
 
-// newTopic translates a topic of the request. A setting with a null value means the default, so it is omitted.
+// newTopic converts a topic of the request to the controller's format, and also returns its settings as a map.
+// A setting with a null value means the default, so it is omitted.
 func newTopic(rt *kmsg.CreateTopicsRequestTopic) (*clusterv1.CreateTopics_Topic, map[string]string) {
 	t := &clusterv1.CreateTopics_Topic{
 		Name: text(rt.Topic), NumPartitions: rt.NumPartitions, ReplicationFactor: int32(rt.ReplicationFactor),

@@ -37,8 +37,8 @@ func elementBytes(key int16) int {
 	}
 }
 
-// errBody closes a connection whose request has a null in a non-nullable field. wire.CheckBody does not detect
-// that.
+// errBody closes a connection whose request has a null in a non-nullable field, which wire.CheckBody does not
+// detect.
 var errBody = errors.New("a non-nullable field is null")
 
 // decoded serves a request that kmsg decodes. It first checks that the body is as long as its arrays claim,
@@ -61,7 +61,9 @@ func (s *session) decoded(body []byte) (func(), error) {
 // decodeLarge reserves memory for a large request, and then decodes and serves it on the connection's reader.
 func (s *session) decodeLarge(c *call, body []byte, elements int) {
 	own := int64(len(body))
-	n := 2*own + int64(elements)*int64(elementBytes(c.row.key)+responseBytes) // twice the body: the decoded strings, which the response may repeat
+	// Reserve the body's size twice: once for the decoded strings, and once because the response may repeat
+	// them.
+	n := 2*own + int64(elements)*int64(elementBytes(c.row.key)+responseBytes)
 	done, err := s.takeMemory(n, own)
 	if err != nil {
 		s.client.Close(err)
@@ -91,7 +93,7 @@ func (b *Broker) addGarbage(n int64) {
 		return
 	}
 	b.garbage.Store(0)
-	debug.FreeOSMemory() // unlike runtime.GC, it does not keep the freed memory for minutes
+	debug.FreeOSMemory() // unlike runtime.GC, this returns the freed memory to the OS immediately
 }
 
 // decode parses a body that has passed wire.CheckBody, and dispatches the request.
@@ -107,7 +109,7 @@ func (s *session) decode(c *call, body []byte) (func(), error) {
 func (c *call) parse(body []byte) (kmsg.Request, error) {
 	req := kmsg.RequestForKey(c.row.key)
 	req.SetVersion(c.version)
-	if req.ReadFrom(body) != nil { // kmsg's only error would misleadingly mention a response
+	if req.ReadFrom(body) != nil { // report errBody, because kmsg's error text misleadingly mentions a response
 		return nil, fmt.Errorf("broker: %s version %d: %w", c.row.name, c.version, errBody)
 	}
 	return req, nil

@@ -20,7 +20,7 @@ func (b *Broker) deleteGroups(c *call, req *kmsg.DeleteGroupsRequest, r *reply) 
 	g := pendingResponses{left: len(req.Groups) + 1, done: func() { r.send(resp) }}
 	for i, id := range req.Groups {
 		note := c.session.auditCallback(change{action: "delete group", name: id, op: acl.Delete, on: acl.Group, own: true})
-		begun := false // tombstones were submitted
+		begun := false // set once the group's tombstones have been submitted to the log
 		response := func(err error) {
 			if begun || err == nil {
 				note(err)

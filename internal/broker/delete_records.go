@@ -26,7 +26,7 @@ var errCompactOnly = errors.New("cannot delete records by offset from a topic wi
 // one result, for its last offset.
 func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteRecordsResponse()
-	offsets := map[topicPartition]int64{} // of the partitions that have no result yet
+	offsets := map[topicPartition]int64{} // the requested offset of each partition that has no result yet
 	for _, t := range req.Topics {
 		for _, q := range t.Partitions {
 			offsets[topicPartition{t.Topic, q.Partition}] = q.Offset
@@ -46,7 +46,7 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 			}
 			delete(offsets, tp)
 			rt.Partitions = append(rt.Partitions, kmsg.NewDeleteRecordsResponseTopicPartition())
-			r := &rt.Partitions[len(rt.Partitions)-1] // stays valid, because the slice is preallocated
+			r := &rt.Partitions[len(rt.Partitions)-1] // the pointer stays valid, because the slice is preallocated
 			r.Partition, r.LowWatermark = q.Partition, -1
 			if rejected != nil {
 				r.ErrorCode = code(rejected)
@@ -77,14 +77,17 @@ func (b *Broker) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) kmsg.Res
 		}
 		responses[i].LowWatermark = deletions[i].LowWatermark
 	}
-	for _, topic := range slices.Sorted(maps.Keys(changed)) { // audited as repeated: Kafka Streams deletes records every 30 s
+	// Kafka Streams deletes records every 30 s, so the audit log counts identical entries instead of writing
+	// each.
+	for _, topic := range slices.Sorted(maps.Keys(changed)) {
 		rule := c.session.rule(b.authorizer(), change{name: topic, op: acl.Delete, on: acl.Topic, own: true})
 		b.opts.Audit.Repeated(c.session.who(), "delete records", topic, rule)
 	}
 	return resp
 }
 
-// deletable finds a partition whose records users may delete.
+// deletable looks up a partition for DeleteRecords. It returns an error if this broker is not the leader, or if
+// the topic is internal or compact-only.
 func (b *Broker) deletable(topic string, index int32) (*replica.Partition, error) {
 	p, err := b.opts.Replicas.ByName([]byte(topic), index)
 	if err == nil && b.ctl.Image().IsInternalTopic(topic) {

@@ -93,13 +93,13 @@ func (s *session) deniedDeletion(img *metadata.Image, rt *kmsg.DeleteTopicsReque
 	seen := s.allowed(acl.Describe, acl.Topic, name)
 	if seen && t == nil {
 		if s.allowed(acl.Delete, acl.Topic, name) {
-			return nil // the controller's metadata may be newer
+			return nil // let the controller decide: its newer metadata may have the topic
 		}
 		kept.ErrorCode, kept.ErrorMessage = codeUnknownTopicOrPartition, kmsg.StringPtr("the topic does not exist")
 		return &kept
 	}
 	err := s.authorize(acl.Delete, acl.Topic, name)
-	if err == nil && !byID { // otherwise the response would reveal whether the name exists
+	if err == nil && !byID { // require DESCRIBE too, because the result reveals whether the name exists
 		err = s.authorize(acl.Describe, acl.Topic, name)
 	}
 	if err == nil {

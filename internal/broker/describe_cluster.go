@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// Kinds of endpoints.
+// Values of the EndpointType field of DescribeCluster.
 const (
 	endpointBroker     int8 = 1
 	endpointController int8 = 2

@@ -25,7 +25,7 @@ type Configs interface {
 	DescribeBroker() []config.Entry
 	// CheckBroker returns an error if this broker could not run with these dynamic settings.
 	CheckBroker(config.Dynamic) error
-	// CheckGroup returns an error if settings of a group exceed this broker's bounds.
+	// CheckGroup returns an error if a group's settings are outside the range that this broker allows.
 	CheckGroup(settings map[string]string) error
 }
 
@@ -35,8 +35,8 @@ var _ Configs = (*config.Live)(nil)
 // resources, and a broker's description is a hundred times longer than its name.
 const (
 	maxDescribed = 64 << 20
-	// skippedPropertyBytes is what a property that the request filters out counts toward maxDescribed. Examining it costs
-	// as much CPU time as encoding this many bytes.
+	// skippedPropertyBytes is the size that is charged against maxDescribed for each property that the request
+	// filters out. Examining a property costs as much CPU time as encoding this many bytes.
 	skippedPropertyBytes = 64
 )
 
@@ -51,7 +51,7 @@ var errDescribed = metadata.Errorf(codePolicyViolation, "the response would exce
 //
 // An empty broker name means the cluster-wide defaults, which list only the properties that were set.
 func (b *Broker) describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) kmsg.Response {
-	if len(req.Resources) > fewTopics { // each description may be 100 KB
+	if len(req.Resources) > fewTopics { // limit concurrency, because each resource's description may take 100 KB
 		if !c.awaitPlace() {
 			return nil
 		}

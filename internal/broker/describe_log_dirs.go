@@ -40,7 +40,7 @@ func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg
 	for _, p := range b.replicasHere(req.Topics) {
 		log := p.LocalLog()
 		if log == nil {
-			continue // not opened yet, or lost
+			continue // the replica's log is not open yet, or was lost
 		}
 		if n := len(d.Topics); n == 0 || d.Topics[n-1].Topic != p.Topic {
 			t := kmsg.NewDescribeLogDirsResponseDirTopic()

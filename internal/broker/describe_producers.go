@@ -10,8 +10,8 @@ import (
 // sorted, each with its epoch, its last sequence and its open transaction. An id that has been idle for
 // producer.id.expiration.ms is not listed.
 //
-// A partition that the request repeats is described again if it has few producers, and otherwise gets
-// INVALID_REQUEST.
+// A partition that the request repeats is described again if it has at most fewProducers producers, and
+// otherwise gets INVALID_REQUEST.
 func (b *Broker) describeProducers(c *call, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	producers := map[topicPartition]int{} // producer counts of the partitions described so far
@@ -38,8 +38,8 @@ func (b *Broker) describeProducers(c *call, req *kmsg.DescribeProducersRequest) 
 	return resp
 }
 
-// fewProducers is the most producers that a repeated partition may have. That many fit into the memory that is
-// reserved for each element of a request.
+// fewProducers is the most producers that a partition may have for one request to describe it more than once.
+// That many producers fit into the memory that is reserved for each element of a request.
 const fewProducers = responseBytes / 80
 
 func (b *Broker) producersOf(topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {

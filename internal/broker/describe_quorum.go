@@ -72,8 +72,9 @@ func (b *Broker) describeQuorum(c *call, req *kmsg.DescribeQuorumRequest) kmsg.R
 	return resp
 }
 
-// tagQuorum adds what "cluster status" shows beyond Kafka's fields. No other response lists nodes that are only
-// controllers.
+// tagQuorum adds the tagged fields that the "cluster status" command shows: the pending voter change, the rack
+// at risk, and each node's roles, rack and fencing state. They are in this response because no other lists
+// controller-only nodes.
 func tagQuorum(part *kmsg.DescribeQuorumResponseTopicPartition, quorum Quorum, img *metadata.Image) {
 	if quorum.PendingChange != nil {
 		part.UnknownTags.Set(wire.TagVoterChange, []byte(*quorum.PendingChange))

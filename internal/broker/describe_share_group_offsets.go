@@ -20,9 +20,10 @@ import (
 // shareSummaryTimeout is how long one DescribeShareGroupOffsets waits for the coordinators of the share state.
 const shareSummaryTimeout = 10 * time.Second
 
-// DescribeShareGroupOffsets (key 90), versions 0 and 1, at the groups' coordinator: the start offsets of share groups,
-// for the given partitions or for all that have state. The offset is -1 if the group has not read the partition, or if
-// either does not exist. A partition whose state is unavailable has an error, where Kafka reports only -1.
+// DescribeShareGroupOffsets (key 90), versions 0 and 1, at the groups' coordinator: the start offsets of share
+// groups, for the given partitions or for all that have state. The offset is -1 if the group has not read the
+// partition, or if the group or the partition does not exist. A partition whose state is unavailable gets an
+// error code, whereas Kafka reports only offset -1.
 //
 //   - 1: the lag (KIP-1226).
 func (b *Broker) describeShareGroupOffsets(c *call, req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
@@ -33,7 +34,7 @@ func (b *Broker) describeShareGroupOffsets(c *call, req *kmsg.DescribeShareGroup
 	var query shareOffsetsQuery
 	for _, rg := range req.Groups {
 		if seen[rg.GroupID] {
-			continue // a small request could otherwise repeat a large response
+			continue // describe each group once, or a small request could cause a huge response
 		}
 		seen[rg.GroupID] = true
 		err := c.session.authorizeGroupOfType(group.Share, acl.Describe, rg.GroupID)
@@ -62,7 +63,8 @@ type shareOffsetsQuery struct {
 	partitions []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 }
 
-// add returns the response for a topic without offsets, and adds its partitions to the query unless it is denied.
+// add returns a topic's response with every offset still -1. If the topic exists and denied is nil, it adds the
+// partitions to the query, so that the caller can fill in their offsets.
 func (q *shareOffsetsQuery) add(
 	img *metadata.Image, groupID string, rt kmsg.DescribeShareGroupOffsetsRequestGroupTopic, denied error,
 ) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
@@ -85,7 +87,7 @@ func (q *shareOffsetsQuery) add(
 // sharedTopics returns the partitions for which a group has share state, in the topics that the client may describe.
 func (s *session) sharedTopics(img *metadata.Image, groupID string) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic, _ error) {
 	var shared consumer.Set
-	done := make(chan error, 1) // the shard always responds
+	done := make(chan error, 1) // the group coordinator always calls one of the two callbacks
 	s.broker.opts.Groups.Submit(groupID, func(m *group.Machine, _ coordinator.Now) coordinator.Result {
 		return m.SharePartitions(groupID, func(set consumer.Set, err error) {
 			shared = set

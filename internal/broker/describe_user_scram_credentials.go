@@ -16,7 +16,7 @@ func (b *Broker) describeUserScramCredentials(c *call, req *kmsg.DescribeUserSCR
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	if err := c.session.authorizeCluster(acl.Describe); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = code(err), message(err)
-		for range req.Users { // without their names, as in Kafka
+		for range req.Users { // as in Kafka, return one error per requested user, without the user's name
 			r := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 			r.ErrorCode, r.ErrorMessage = resp.ErrorCode, resp.ErrorMessage
 			resp.Results = append(resp.Results, r)
@@ -41,7 +41,7 @@ func (b *Broker) describeUserScramCredentials(c *call, req *kmsg.DescribeUserSCR
 	}
 	for _, u := range users {
 		if times[u.Name] == 0 {
-			continue // already in the response
+			continue // the request repeats this user, who already has a result
 		}
 		r := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 		r.User, r.CredentialInfos = u.Name, credentialInfos(img, u.Name)

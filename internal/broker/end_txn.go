@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// EndTxn (26), versions 0 to 5: commit or abort a transaction. The response follows when the decision has committed,
-// and does not wait for the markers.
+// EndTxn (26), versions 0 to 5: commit or abort a transaction. The response is sent once the decision is
+// committed to the transaction log. It does not wait for the transaction markers.
 //
 //	2  PRODUCER_FENCED
 //	3  flexible

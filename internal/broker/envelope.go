@@ -15,7 +15,8 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// serveEnvelope serves the envelope of a request, if it has one. It fails only if it cannot encode the response.
+// serveEnvelope serves the Chronik admin operation in a request's wire.TagEnvelope tagged field, if there is
+// one. It fails only if it cannot encode the response.
 func (b *Broker) serveEnvelope(c *call, request, response *kmsg.Tags) error {
 	if _, found := wire.Tag(request, wire.TagEnvelope); !found {
 		return nil
@@ -45,7 +46,8 @@ type envelopeCall struct {
 	awaitedBefore time.Duration
 }
 
-// submitError marks an error of Submit, for which an unknown cause means that the controller did not respond.
+// submitError wraps an error from Submit, so that runOperation maps it with submitCode. An error without a
+// Kafka code then means that the controller did not respond.
 type submitError struct{ error }
 
 func (e submitError) Unwrap() error { return e.error }
@@ -72,5 +74,6 @@ func (e envelopeCall) Audit(action, name string, err error, details ...string) {
 	}
 }
 
-// Awaited replaces the waiting time that Submit has recorded, because that lies within the operation's.
+// Awaited records the time since began as the operation's waiting time. It overwrites the waits that Submit has
+// recorded, because they lie within that period and would be counted twice.
 func (e envelopeCall) Awaited(began time.Time) { e.call.remote = e.awaitedBefore + time.Since(began) }

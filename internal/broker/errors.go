@@ -123,7 +123,7 @@ const (
 // errClosedByHandler closes a connection whose handler returned no response.
 var errClosedByHandler = errors.New("broker: this version of the protocol has no response for the request")
 
-// Errors that several APIs have.
+// Errors that several API handlers share.
 var (
 	errInvalidRequest = errors.New("invalid request")
 	// errTwice rejects a repeated entry of a request. Otherwise a few request bytes could repeat a large
@@ -210,7 +210,7 @@ var codes = []struct {
 	{replica.ErrNotEnoughReplicas, codeNotEnoughReplicas},
 	{replica.ErrNotEnoughReplicasAfter, codeNotEnoughReplicasAfter},
 	{replica.ErrMirrored, codePolicyViolation},
-	{replica.ErrCutover, codeNotEnoughReplicas}, // all producers retry it
+	{replica.ErrCutover, codeNotEnoughReplicas}, // every producer retries NOT_ENOUGH_REPLICAS
 	{replica.ErrOpening, codeNotLeaderOrFollower},
 	{replica.ErrRemote, codeKafkaStorageError},
 	{replica.ErrTimedOut, codeRequestTimedOut},
@@ -220,14 +220,14 @@ var codes = []struct {
 	{errTransactions, codeInvalidRequest},
 	{errNoTransactionalID, codeTransactionalIDUnauthorized},
 	{errSeveralProducers, codeInvalidProducerIDMapping},
-	{errUnverified, codeNotEnoughReplicas}, // all producers retry it, and without a metadata request
+	{errUnverified, codeNotEnoughReplicas}, // every producer retries this code without refreshing its metadata
 	{validation.ErrUnavailable, codeNotEnoughReplicas},
 	{errAcks, codeInvalidRequiredAcks},
 	{errInternal, codeInvalidTopic},
 	{errCompactOnly, codePolicyViolation},
 	{errZstdTopic, codeUnsupportedCompressionType},
 	{storage.ErrOutOfRange, codeOffsetOutOfRange},
-	{storage.ErrFirstBatchMissing, codeNotLeaderOrFollower}, // the client resends from the first batch; OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to some
+	{storage.ErrFirstBatchMissing, codeNotLeaderOrFollower}, // makes the producer resend; some treat OUT_OF_ORDER_SEQUENCE_NUMBER as fatal
 	{storage.ErrOutOfOrderSequence, codeOutOfOrderSequence},
 	{storage.ErrInvalidProducerEpoch, codeInvalidProducerEpoch},
 	{storage.ErrInvalidTxnState, codeInvalidTxnState},
@@ -235,7 +235,7 @@ var codes = []struct {
 	{storage.ErrStaleGuard, codeNotLeaderOrFollower},
 	{storage.ErrFencedEpoch, codeNotLeaderOrFollower},
 	{storage.ErrRecordTooLarge, codeRecordListTooLarge},
-	{storage.ErrStorage, codeKafkaStorageError}, // also if the log is corrupt
+	{storage.ErrStorage, codeKafkaStorageError}, // precedes ErrCorrupt, because a repairable corruption matches both
 	{storage.ErrCorrupt, codeCorruptMessage},
 	{storage.ErrTruncating, codeNotLeaderOrFollower},
 	{storage.ErrClosed, codeNotLeaderOrFollower},
@@ -244,7 +244,7 @@ var codes = []struct {
 	{telemetry.ErrUnknownSubscription, codeUnknownSubscriptionID},
 	{telemetry.ErrUnsupportedCodec, codeUnsupportedCompressionType},
 	{telemetry.ErrTooLarge, codeTelemetryTooLarge},
-	{telemetry.ErrInvalidMetrics, codeInvalidRecord}, // wraps errors of package record
+	{telemetry.ErrInvalidMetrics, codeInvalidRecord}, // precedes the errors of package record, which it wraps
 	{record.ErrTooLarge, codeMessageTooLarge},
 	{record.ErrCorrupt, codeCorruptMessage},
 	{record.ErrIncomplete, codeCorruptMessage},
@@ -257,8 +257,8 @@ var codes = []struct {
 	{context.Canceled, codeRequestTimedOut},
 }
 
-// code returns Kafka's code for an error of any package. An error of the controller has its own code. An unknown error is
-// UNKNOWN_SERVER_ERROR.
+// code returns Kafka's code for an error of any package. A *metadata.Error carries its own code. An unknown
+// error maps to UNKNOWN_SERVER_ERROR.
 func code(err error) int16 {
 	if err == nil {
 		return codeNone

@@ -25,7 +25,7 @@ import (
 //   - 17, 18: tagged fields for followers.
 //
 // If replica.selector.class is set, a consumer that sends its rack is redirected to a replica in that rack.
-// Followers serve any consumer that sends a known rack, while other consumers read from the leader. All
+// Followers serve any consumer whose rack has a broker, while other consumers read from the leader. All
 // consumers read below the high watermark. A request with a non-negative replica id is rejected with
 // TOPIC_AUTHORIZATION_FAILED, because brokers replicate over another protocol (package replication).
 //
@@ -38,8 +38,9 @@ import (
 
 const (
 	fetchKey = 1
-	// copyBelow is the length below which a range is copied into the response and not sent from its file (measured by
-	// BenchmarkFileRange in listener). Both take two system calls, but a copied range can share its write with others.
+	// copyBelow is the length below which a range is copied into the response and not sent from its file
+	// (measured by BenchmarkFileRange in listener). Copying and sending from the file both take two system
+	// calls, but a copied range can share its write with others.
 	copyBelow = 16 << 10
 	// copyMost is the response size from which no more ranges are copied. A response may have to wait, and
 	// holds its memory meanwhile.
@@ -61,7 +62,7 @@ type fetchPart struct {
 
 	result  wire.FetchResult
 	records storage.Slice
-	bytes   int  // of records
+	bytes   int  // the length of records, in bytes
 	more    bool // the log has more records after these
 	pending bool // the records need I/O, which the current goroutine must not wait for
 	cold    bool // the records are in the object store, and their download is running or has failed
@@ -69,16 +70,16 @@ type fetchPart struct {
 	forbidden bool         // the client may not read the partition
 	decided   *acl.Edition // the ACL edition that forbidden is based on; nil if undecided
 
-	// These are for parts that wait or are in a fetch session.
+	// The following fields are used only while the fetch waits for records, or in a fetch session.
 	sub        replica.Subscription
-	marked     bool  // in the set's marks; guarded by its mu
-	bytesSince int64 // appended since the last read; guarded by the set's mu
+	marked     bool  // the part is in fetchSet.marks; guarded by fetchSet.mu
+	bytesSince int64 // bytes appended since the last read; guarded by fetchSet.mu
 
-	// These are for parts in a fetch session.
-	listed                        bool  // in the set's toRead
-	forgotten                     bool  // the client has removed it from the session
+	// The following fields are used only in a fetch session.
+	listed                        bool  // the part is in fetchSet.toRead
+	forgotten                     bool  // the client has removed the partition from the session
 	sent                          bool  // a response has included this partition
-	sentHW, sentStable, sentStart int64 // the offsets in the last such response
+	sentHW, sentStable, sentStart int64 // the high watermark, last stable offset and log start offset last sent
 }
 
 // fetchCall is the part of a request that its response needs.
@@ -90,14 +91,14 @@ type fetchCall struct {
 	local         time.Duration // handler time before the wait for records; negative until the wait starts
 	maxBytes      int
 	minBytes      int
-	committed     bool   // read_committed
+	committed     bool   // the isolation level is read_committed
 	rack          string // the consumer's rack; "" if it sent none, or one without brokers
 	endpoint      *listener.Endpoint
 	sessionID     int32
 	memoryTaken   int64 // bytes of the memory account to release with the response
 	quota         *quota.Client
-	throttled     int32  // milliseconds
-	runner        runner // of the current attempt to respond
+	throttled     int32  // the response's throttle time in milliseconds
+	runner        runner // the kind of goroutine that is trying to respond
 }
 
 // fetch serves one request: it responds immediately, or leaves the request waiting for records.
@@ -148,7 +149,7 @@ func (s *session) fetch(c *call, body []byte) (func(), error) {
 		wait = min(wait, manyWait)
 	}
 	if s.overdrawn {
-		wait = 0 // other requests are waiting for this one's memory
+		wait = 0 // respond immediately: other large requests are waiting for this request's memory
 	}
 	set.serve(s, slot, fc, wait)
 	return nil, nil
@@ -233,7 +234,7 @@ func (f *fetchPart) readRecords(b *Broker, fc *fetchCall, q replica.ReadRequest)
 	if b.settings.ReadInRack && f.partition.CheckLeader(q.LeaderEpoch) == nil {
 		f.result.Preferred = f.partition.Nearest(fc.rack, q.Offset)
 		if br := b.ctl.Image().Broker(f.result.Preferred); br == nil || br.Listener(fc.endpoint.Name) == nil {
-			f.result.Preferred = -1 // the consumer could not reach it
+			f.result.Preferred = -1 // the preferred replica has no address on the consumer's listener
 		}
 		if f.result.Preferred >= 0 {
 			q.MaxBytes, q.MinOne = 0, false
@@ -257,11 +258,12 @@ func (f *fetchPart) reject(b *Broker, fc *fetchCall, err error) {
 	f.result.HighWatermark, f.result.LastStable, f.result.LogStart, f.result.Preferred = -1, -1, -1, -1
 	f.result.NullAborted = f.result.NullAborted && !f.unknown()
 	if fc.rack != "" && f.result.Code == codeOffsetOutOfRange && f.partition.CheckLeader(-1) != nil {
-		f.result.LogStart = f.partition.LogStart() // if its offset is lower, franz-go returns to the leader immediately
+		f.result.LogStart = f.partition.LogStart() // franz-go returns to the leader immediately if its fetch offset is below this
 	}
 	if fc.rack != "" && f.partition != nil && (f.result.Code == codeNotLeaderOrFollower || f.result.Code == codeKafkaStorageError) {
 		// Java, sarama and librdkafka 2.1+ leave a follower on these errors. franz-go and older librdkafka stay
-		// until their lease expires, but they honor a preferred replica before they look at the error.
+		// on the follower until its preferred-replica period expires, but they honor a preferred replica before
+		// they look at the error.
 		if leader, _ := f.partition.LeaderEpoch(); leader != b.opts.NodeID {
 			f.result.Preferred = leader
 		}
@@ -361,7 +363,8 @@ func (f *fetchPart) encode(slot *listener.Slot, fc *fetchCall) (beyond int) {
 			slot.Buf = buf
 			return 0
 		}
-		// The cache has just evicted the records. The listener sends them from another goroutine.
+		// The records have just left the cache, and this goroutine must not wait for the disk. They are added
+		// as a file range below, which the listener sends from another goroutine.
 	case small:
 		buf, err := f.records.ReadBytes(wire.AppendFetchPartition(slot.Buf, version, &f.result, n))
 		f.release()

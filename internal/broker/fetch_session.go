@@ -15,12 +15,12 @@ import (
 // request. Epoch 0 starts a session, and epoch -1 requests a fetch without one.
 
 const (
-	// evictAfter is the idle time after which any new session may evict a session, and the age after which a
-	// session with more partitions may. As in Kafka, larger sessions win, because a fetch without a session
-	// costs time for every partition that it lists.
+	// evictAfter controls eviction from a full cache. Any new session may evict a session that has been idle
+	// for this long. A new session may also evict a smaller session that is older than this. As in Kafka,
+	// larger sessions win, because a fetch without a session costs time for every partition that it lists.
 	evictAfter = 2 * time.Minute
-	// evictionBackoff is how long the cache, after it found nothing to evict for a session, rejects sessions of up to
-	// that size without searching again.
+	// evictionBackoff applies after the cache has found nothing to evict for a new session. For this long, it
+	// rejects new sessions of the same or a smaller size without searching again.
 	evictionBackoff = time.Second
 	// endAfter is the idle time after which a session expires. An unused session slows down every append to its
 	// partitions. The time must exceed max.poll.interval.ms, five minutes by default, for which a busy consumer
@@ -28,7 +28,8 @@ const (
 	endAfter = 10 * time.Minute
 	// sweepEvery is the interval between checks for expired sessions.
 	sweepEvery = time.Minute
-	// maxSessionParts bounds the partitions of all sessions. A fetch that would exceed it gets no session.
+	// maxSessionParts bounds the total number of partitions in all sessions. A new session that would exceed it
+	// is not created, unless an eviction makes room.
 	maxSessionParts = 250_000
 )
 
@@ -36,13 +37,13 @@ const (
 type fetchSessions struct {
 	broker *Broker
 	slots  int
-	newID  func() int32 // random, so that a client from before a restart does not hit another client's session
+	newID  func() int32 // returns random ids, so that an id from before a restart is unlikely to match a new session
 
 	mu      sync.Mutex
 	byID    map[int32]*fetchSet
 	parts   int
-	sweeper *time.Timer // nil without sessions
-	full    time.Time   // until then, sessions of up to fullFor partitions are rejected; see evictionBackoff
+	sweeper *time.Timer // runs sweep; nil once a sweep has left the cache empty
+	full    time.Time   // until this time, a full cache evicts nothing for sessions of up to fullFor partitions
 	fullFor int
 }
 
@@ -127,7 +128,7 @@ func (c *fetchSessions) begin(s *session, q *wire.Fetch) *fetchSet {
 	}
 	set.fetchParts, set.index = new(fetchParts), make(map[sessionPartition]*fetchPart, len(q.Partitions))
 	set.update(q)
-	c.resize(set) // the request may have named a partition twice
+	c.resize(set) // correct the size, since the request may have named a partition twice
 	return set
 }
 
@@ -236,7 +237,7 @@ func (c *fetchSessions) resume(s *session, q *wire.Fetch) (*fetchSet, int16) {
 	if set.epoch < 0 {
 		set.epoch = 1
 	}
-	if set.subject != s.subject { // another client is using the session's id
+	if set.subject != s.subject { // a different user or address now uses the session, so authorize it again
 		set.subject, set.decided = s.subject, nil
 		for _, f := range set.index {
 			f.decided = nil
@@ -317,7 +318,8 @@ func (set *fetchSet) retryLookups() {
 	}
 }
 
-// listMarked adds the marked parts to a session's toRead.
+// listMarked adds the parts that have advanced since their last read to toRead. It does nothing for a fetch
+// without a session.
 func (set *fetchSet) listMarked(marks []*fetchPart) {
 	if set.id == 0 {
 		return
@@ -360,13 +362,13 @@ func (set *fetchSet) waits() bool {
 	return set.busy || set.wait != nil
 }
 
-// end unsubscribes a session that was removed from the cache. If a request is being served on it, that happens
-// when the request completes.
+// end unsubscribes a session that was removed from the cache. If a request is being served on the session, end
+// forces its response, and the partitions are unsubscribed when it completes.
 func (set *fetchSet) end() {
 	set.mu.Lock()
 	set.removed = true
 	set.mu.Unlock()
-	set.force(sharedRunner) // the caller may be another client, which evicted the session
+	set.force(sharedRunner) // must not block: the caller may be serving another client, which evicted the session
 	if set.claim() {
 		set.idle()
 	}

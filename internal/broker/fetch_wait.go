@@ -17,25 +17,26 @@ import (
 // it busy, and owns the parts until the set is idle again. Partitions that advance in the meantime are marked,
 // and the owner reads them again. No goroutine therefore waits for another, and mu is held only briefly.
 //
-// A session subscribes to a partition when the partition is added. It reads the partition only if that is
-// marked or was not read to its end, so the cost of a poll depends on what has changed and not on the size of
-// the session. A fetch without a session subscribes when it starts to wait.
+// A session subscribes to a partition when the partition is added. It reads the partition only if the request
+// lists it, the ACLs have changed, it is marked, or its last read failed or left records, so the cost of a poll
+// depends on what has changed and not on the size of the session. A fetch without a session subscribes when it
+// starts to wait.
 type fetchSet struct {
 	broker *Broker
 	id     int32 // 0 without a session
 	byID   bool  // topics are identified by id
 
-	// These belong to the goroutine that marked the set busy.
+	// Only the goroutine that marked the set busy may use the following fields.
 	*fetchParts
 	subject acl.Subject                     // session only: the client for which the parts were authorized
 	index   map[sessionPartition]*fetchPart // session only
 	toRead  []*fetchPart                    // session only: the parts that the request reads
 	decided *acl.Edition                    // session only: the ACL edition of the last read
 	epoch   int32                           // session only: the epoch that the next request must have
-	timer   *time.Timer                     // of the waiting request; created on first use
+	timer   *time.Timer                     // expires the waiting request; created on first use
 	scratch []*fetchPart
 
-	background func() // cached, so that respondInBackground does not allocate
+	background func() // the function that respondInBackground runs; cached to avoid an allocation
 
 	mu         sync.Mutex
 	busy       bool
@@ -48,7 +49,7 @@ type fetchSet struct {
 
 	begun       time.Time // session only: time of the first request
 	used        time.Time // time of the last request; guarded by the cache's mu
-	size        int       // partitions that the cache counts for it; guarded by the cache's mu
+	size        int       // this session's share of fetchSessions.parts; guarded by the cache's mu
 	waitStorage fetchWait // the storage that wait points to
 }
 
@@ -78,7 +79,7 @@ type fetchWait struct {
 	session *session
 	slot    *listener.Slot
 	until   time.Time
-	cold    bool  // a part has depended on the object store
+	cold    bool  // a partition of this request has needed records from the object store
 	timed   bool  // the set's timer is running for this request
 	need    int64 // bytes that must be appended before the next attempt to respond; guarded by the set's mu
 	woken   bool  // a goroutine is about to make that attempt; guarded by the set's mu
@@ -92,8 +93,8 @@ const (
 	readerRunner runner = iota
 	// dedicatedRunner works only for this client, so it may block.
 	dedicatedRunner
-	// sharedRunner also works for other clients, as the committer does. It responds only from memory. If a read
-	// is pending, it passes the busy set to a new goroutine.
+	// sharedRunner also works for other clients, like the goroutine that advances a high watermark. It responds
+	// only from memory. If a read needs I/O, it passes the busy set to a new goroutine.
 	sharedRunner
 )
 
@@ -117,7 +118,7 @@ func (set *fetchSet) Moved(sub *replica.Subscription, bytes int64) bool {
 		f.marked = true
 		set.marks = append(set.marks, f)
 	}
-	f.bytesSince = min(f.bytesSince, math.MaxInt32) + bytes // bytes may be close to math.MaxInt64
+	f.bytesSince = min(f.bytesSince, math.MaxInt32) + bytes // cap the old value, so that the sum cannot overflow
 	w := set.wait
 	if w == nil || set.busy || w.woken {
 		return false
@@ -125,8 +126,8 @@ func (set *fetchSet) Moved(sub *replica.Subscription, bytes int64) bool {
 	w.need -= bytes
 	w.woken = w.need <= 0 || f.full(&w.fetchCall, f.bytesSince)
 	if w.committed && bytes < replica.Everything {
-		// For read_committed, new bytes become readable only when the last stable offset advances. So do the
-		// bytes that it held back at the last read.
+		// For read_committed, new bytes become readable only when the last stable offset advances. The same is
+		// true of bytes that were above the last stable offset at the last read.
 		heldBack := f.result.LastStable < f.result.HighWatermark
 		w.woken = (w.woken || heldBack) && sub.Partition.LastStable() != f.result.LastStable
 	}
@@ -206,9 +207,10 @@ func (set *fetchSet) answer(r runner) {
 	}
 }
 
-// extendWait lets a request without records wait for remote.fetch.max.wait.ms, as Kafka does, even if its own wait is
-// shorter. Otherwise the client would poll the download, or its error, in a tight loop. It reports whether the
-// request has changed.
+// extendWait applies to a request that has no records because they are in the object store. As in Kafka, the
+// request may wait for remote.fetch.max.wait.ms, even if its own maximum wait is shorter. Otherwise the client
+// would poll the download, or its error, in a tight loop. extendWait reports whether it has changed the
+// request's deadline.
 func (set *fetchSet) extendWait(w *fetchWait) bool {
 	until := w.start.Add(set.broker.opts.Configs.Config().Tiering.FetchMaxWait)
 	if w.runner != readerRunner || w.session.overdrawn || w.minBytes > 0 && !w.until.Before(until) {
@@ -281,8 +283,8 @@ func (set *fetchSet) idle() {
 //
 // enough reports that the request need not wait: there are enough bytes, or the client must learn of an error.
 // A partition that has more records than fit into the response is enough too, regardless of the client's
-// minimum, because waiting would not add any of them. If a part is pending, readParts stops there and must be
-// called again.
+// minimum, because waiting would not add any of them. If a part needs I/O that this goroutine must not wait
+// for, readParts returns pending and must be called again on another goroutine.
 func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 	unknown := false
 	set.chosen = set.chosen[:0]
@@ -315,7 +317,7 @@ func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 		switch {
 		case f.unknown(): // delay this error, or the client would retry in a tight loop
 			unknown = true
-		case f.cold: // its error is delayed too
+		case f.cold: // delay a download error too, so that the client does not retry in a tight loop
 			w.cold = true
 		case f.result.Code != codeNone || f.result.DivergingEpoch >= 0 || f.result.Preferred >= 0 || f.more:
 			enough = true
@@ -327,7 +329,8 @@ func (set *fetchSet) readParts(w *fetchWait) (total int, enough, pending bool) {
 	return total, enough || total >= w.minBytes || set.empty() || unknown && set.allUnknown(), false
 }
 
-// allUnknown reports whether none of the partitions exists, so that there is nothing to wait for.
+// allUnknown reports whether every partition is unknown or hidden from the client, so that there is nothing to
+// wait for.
 func (set *fetchSet) allUnknown() bool {
 	for _, f := range set.parts {
 		if !f.unknown() {
@@ -426,7 +429,7 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 			case codeNone:
 			case codeTopicAuthorizationFailed:
 				forbidden = true
-			default: // the replicas may know the topic before the image does, so readParts decides
+			default: // the image may not have the topic id yet, so readParts authorizes the topic later
 				decided = nil
 			}
 		}
@@ -434,7 +437,8 @@ func (set *fetchSet) fill(s *session, q *wire.Fetch) {
 			f := &set.arena[j]
 			*f = fetchPart{id: t.ID, index: q.Partitions[j].Index, want: q.Partitions[j], decided: decided, forbidden: forbidden}
 			f.find(set.broker, t, q.Version >= 13, &name)
-			if before := set.named(f.partition, named); before != nil && !forbidden { // otherwise the result count would reveal which partitions exist
+			// Merge a repeated partition, unless the topic is forbidden: the merge would reveal that it exists.
+			if before := set.named(f.partition, named); before != nil && !forbidden {
 				before.want = f.want
 				continue
 			}

@@ -17,7 +17,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// Kinds of coordinators.
+// Values of the key type field of FindCoordinator.
 const (
 	coordinatorOfGroups       int8 = 0
 	coordinatorOfTransactions int8 = 1
@@ -28,7 +28,8 @@ const (
 // first request creates the topic. While that leader is down, the result is COORDINATOR_NOT_AVAILABLE.
 //
 // If this broker is the coordinator and is still loading its log, the response waits for the load, because some
-// clients fail on COORDINATOR_LOAD_IN_PROGRESS. The broker does not return itself if it may have been replaced.
+// clients fail on COORDINATOR_LOAD_IN_PROGRESS. If another broker may have taken over the partition, this
+// broker returns COORDINATOR_NOT_AVAILABLE instead of naming itself.
 //   - 0: groups only.
 //   - 1: the key type, an error message and throttle time.
 //   - 2: unchanged.
@@ -66,7 +67,7 @@ func (b *Broker) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) kmsg
 		}
 	}
 	c.awaited(began)
-	if c.version < 4 { // the response has no list
+	if c.version < 4 { // versions before 4 report the single result in top-level fields
 		one := resp.Coordinators[0]
 		resp.NodeID, resp.Host, resp.Port, resp.ErrorCode, resp.ErrorMessage = one.NodeID, one.Host, one.Port, one.ErrorCode, one.ErrorMessage
 	}
@@ -113,7 +114,8 @@ func (b *Broker) coordinatorTopic(c *call, kind int8, key string) (string, error
 	case coordinatorOfTransactions:
 		if err := b.requireTransactions(); err != nil {
 			b.rejectedTransactional(c, key, err)
-			// This is one of two codes after which librdkafka does not retry forever. Java's producer shows its message.
+			// CLUSTER_AUTHORIZATION_FAILED is one of only two codes that stop librdkafka from retrying forever.
+			// Java's producer shows the error message.
 			return "", metadata.Errorf(codeClusterAuthorizationFailed, "%v", err)
 		}
 		return txn.Topic, c.session.authorize(acl.Describe, acl.TransactionalID, key)

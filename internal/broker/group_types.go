@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// groupFeatures has the feature that enables each type of group but Classic.
+// groupFeatures maps each group type except Classic to the cluster feature that enables it.
 var groupFeatures = map[group.Type]string{
 	group.Consumer: metadata.GroupVersion, group.Streams: metadata.StreamsVersion, group.Share: metadata.ShareVersion,
 }

@@ -44,15 +44,19 @@ func (b *Broker) addEndpoint(to []wire.Endpoint, node int32, listener string) []
 	return append(to, wire.Endpoint{Node: node, Host: at.Host, Port: at.Port, Rack: br.Rack})
 }
 
-// recordIsolation records that the client produces or fetches while this broker is isolated.
+// recordIsolation sets s.stranded if this broker has lost contact with the quorum and with other brokers. It is
+// called for each Fetch and each rejected Produce partition, so that mustMove can distinguish producers and
+// consumers from admin clients.
 func (s *session) recordIsolation() {
 	if s.broker.opts.Replicas.Isolated() {
 		s.stranded.Store(true)
 	}
 }
 
-// mustMove reports whether the client should get its metadata from another broker. An isolated broker may be the
-// only survivor, so it keeps serving admin clients.
+// mustMove reports whether the client should get its metadata from another broker. That applies to every client
+// if other brokers have taken over this broker's partitions. If this broker has only lost contact with the
+// cluster, it applies to producers and consumers: the broker may be the only survivor, so it keeps serving
+// admin clients.
 func (s *session) mustMove() bool {
 	return s.broker.opts.Replicas.Deposed() || s.broker.opts.Replicas.Isolated() && s.stranded.Load()
 }

@@ -32,7 +32,8 @@ type producerIDs struct {
 	next, end int64
 }
 
-// take returns the next id, or false if the block is exhausted. It discards a block that is below floor.
+// take returns the next id, or false if the block is exhausted. If the next id is below floor, it discards the
+// rest of the block, because another cluster may have issued those ids.
 func (p *producerIDs) take(floor int64) (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,7 +86,7 @@ func (b *Broker) admitProducer(c *call, transactionalID *string) error {
 		return c.session.authorizeProducer()
 	}
 	if err := b.requireTransactions(); err != nil {
-		b.rejectedTransactional(c, *transactionalID, err) // the response has no message field for the remedy
+		b.rejectedTransactional(c, *transactionalID, err) // log the remedy, because the response has no message field
 		return errInvalidRequest
 	}
 	return c.admitTransactional(acl.Write, *transactionalID)

@@ -39,9 +39,9 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	response := func(a group.ListAnswer) {
 		g.one(func() {
 			switch {
-			case errors.Is(a.Err, coordinator.ErrUnconfirmed): // no other broker may be listing this shard's groups
+			case errors.Is(a.Err, coordinator.ErrUnconfirmed): // fail, because it is possible that no other broker lists this shard's groups
 				resp.ErrorCode = codeCoordinatorNotAvailable
-			case errors.Is(a.Err, coordinator.ErrNotCoordinator): // another broker lists this shard's groups, or none can
+			case errors.Is(a.Err, coordinator.ErrNotCoordinator): // skip the shard: it has moved to another broker, or failed to load
 			case a.Err != nil:
 				resp.ErrorCode = code(a.Err)
 			default:

@@ -60,7 +60,7 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 	for _, t := range req.Topics {
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
-		rt.Partitions = slices.Grow(rt.Partitions, len(t.Partitions)) // searches keep pointers to the elements
+		rt.Partitions = slices.Grow(rt.Partitions, len(t.Partitions)) // preallocate, because searches keeps pointers to the elements
 		rejected := c.session.authorize(acl.Describe, acl.Topic, t.Topic)
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
@@ -92,7 +92,8 @@ func (b *Broker) listOffsets(c *call, req *kmsg.ListOffsetsRequest) kmsg.Respons
 	return resp
 }
 
-// addStuckQueues adds the stuck queues that the client may describe, for "cluster status".
+// addStuckQueues adds a tagged field for the "cluster status" command. It lists the share partitions that
+// cannot write to their dead-letter topic, if the client may describe their group and topic.
 func (b *Broker) addStuckQueues(s *session, resp *kmsg.ListOffsetsResponse) {
 	stuck := slices.DeleteFunc(b.opts.StuckQueues(), func(q wire.StuckQueue) bool {
 		return !s.allowed(acl.Describe, acl.Group, q.Group) || !s.allowed(acl.Describe, acl.Topic, q.Topic)
@@ -115,7 +116,7 @@ func (b *Broker) listedPartition(opening context.Context, c *call, topic string,
 	}
 	p, err := b.opts.Replicas.ByName([]byte(topic), q.Partition)
 	if err == nil {
-		if p.Opening() { // clients request a topic's offsets as soon as it is created
+		if p.Opening() { // wait, because clients request offsets right after they create a topic
 			began := time.Now()
 			_ = p.WaitOpen(opening)
 			c.awaited(began)
@@ -172,7 +173,9 @@ func offsetFor(ctx context.Context, p *replica.Partition, timestamp int64, commi
 	if found.Offset < 0 || found.Offset >= readable() {
 		r.Offset, r.Timestamp, r.LeaderEpoch = -1, -1, -1
 		if found.Offset >= 0 {
-			_, err = p.Latest() // a consumer may have read the record before the election
+			// The record exists but is not readable. After an election, the previous leader may already have
+			// exposed it. Latest then returns ErrOffsetNotAvailable, so that the client retries (KIP-207).
+			_, err = p.Latest()
 		}
 		return err
 	}

@@ -14,7 +14,8 @@ import (
 const (
 	// remoteSearches is how many partitions of one request wait for the object store concurrently.
 	remoteSearches = 16
-	// backlogAgeWait is how long "group describe" waits for the object store before it shows a lag as unknown.
+	// backlogAgeWait is how long "group describe" waits for the object store before it shows the age of a
+	// group's backlog as unknown.
 	backlogAgeWait = 2 * time.Second
 )
 
@@ -27,7 +28,7 @@ type offsetSearches struct {
 	began  time.Time
 	remote []func(context.Context)
 
-	unreadable, overdue bool // the tags that "cluster status" requests
+	unreadable, overdue bool // the request has wire.TagUnreadable and wire.TagOverdueTransaction, respectively
 }
 
 func (b *Broker) newSearches(c *call, req *kmsg.ListOffsetsRequest) *offsetSearches {

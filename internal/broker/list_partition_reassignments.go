@@ -16,7 +16,7 @@ func (b *Broker) listPartitionReassignments(c *call, req *kmsg.ListPartitionReas
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
 	if err := c.session.authorizeCluster(acl.Describe); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = code(err), message(err)
-		for _, t := range req.Topics { // as in Kafka
+		for _, t := range req.Topics { // as in Kafka, the error response echoes the requested partitions
 			rt := kmsg.NewListPartitionReassignmentsResponseTopic()
 			rt.Topic = t.Topic
 			for _, index := range t.Partitions {

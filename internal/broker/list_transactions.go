@@ -19,7 +19,8 @@ import (
 //	1  a filter by duration (KIP-994)
 //	2  a filter by an RE2 pattern, which must match the whole id (KIP-1152)
 
-// maxPatternBytes bounds the memory and time that a pattern takes.
+// maxPatternBytes is the maximum length of a transactional id pattern. It bounds the cost of compiling and
+// matching the pattern.
 const maxPatternBytes = 4 << 10
 
 func (b *Broker) listTransactions(c *call, req *kmsg.ListTransactionsRequest) kmsg.Response {
@@ -39,7 +40,8 @@ func (b *Broker) listTransactions(c *call, req *kmsg.ListTransactionsRequest) km
 	return resp
 }
 
-// transactionFilter returns the request's filters by state, producer id and duration, and the states that do not exist.
+// transactionFilter returns a predicate for the request's state, producer id and duration filters. It also
+// returns the state names in the request that are not valid.
 func (b *Broker) transactionFilter(req *kmsg.ListTransactionsRequest) (match func(*txn.Metadata) bool, unknownStates []string) {
 	states := map[txn.State]bool{}
 	for _, name := range req.StateFilters {

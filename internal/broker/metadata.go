@@ -53,10 +53,10 @@ func (b *Broker) metadata(c *call, req *kmsg.MetadataRequest) kmsg.Response {
 		return b.allTopics(c, req)
 	}
 	if repeated && len(req.Topics) > 0 && c.session.mustMove() {
-		// The image names leaders that have been replaced, and clients keep querying a broker to which they are
-		// connected. Closing the connection makes them query another one. The first request is served, because
-		// a new client needs the other addresses, and franz-go fails its records if a connection closes before
-		// its first response.
+		// This broker's image may name leaders that have been replaced, and clients keep querying a broker to
+		// which they are connected. Closing the connection makes them query another one. The first request is
+		// served, because a new client needs the other addresses, and franz-go fails its records if a
+		// connection closes before its first response.
 		return nil
 	}
 	rejected, ok := c.hiddenTopics(req.Topics)
@@ -179,13 +179,13 @@ type metadataView struct {
 	authorized bool
 }
 
-// asked returns the result for a requested topic. refused is the error of its authorization or automatic
+// asked returns the result for a requested topic. rejected is the error of its authorization or automatic
 // creation, if any.
 func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, rejected error) kmsg.MetadataResponseTopic {
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.TopicID = rt.Topic, rt.TopicID
 	byID := rt.TopicID != metadata.ID{}
-	if !byID && code(rejected) == codeTopicAuthorizationFailed { // whether or not it exists
+	if !byID && code(rejected) == codeTopicAuthorizationFailed { // the result must not reveal whether the topic exists
 		missing.ErrorCode = codeTopicAuthorizationFailed
 		return missing
 	}
@@ -206,7 +206,7 @@ func (v *metadataView) asked(rt kmsg.MetadataRequestTopic, rejected error) kmsg.
 			missing.ErrorCode = code(err)
 		}
 	case rt.Topic == nil:
-		missing.ErrorCode = codeUnknownTopicID // neither name nor id
+		missing.ErrorCode = codeUnknownTopicID // the request has neither a name nor an id for this topic
 	default:
 		if t := v.img.TopicByName(*rt.Topic); t != nil {
 			return v.topic(t)
@@ -279,8 +279,8 @@ func replicationFactor(img *metadata.Image, configured int16) int32 {
 	return int32(configured)
 }
 
-// autoCreate creates the unknown topics that have no error in refused yet, and adds errors for those that it
-// cannot create.
+// autoCreate creates the unknown topics that have no error in rejected yet. It adds an error to rejected if the
+// client may not create a topic, or if the controller does not respond or rejects the topic's name.
 func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, rejected map[string]error) {
 	img := b.ctl.Image()
 	cmd := &clusterv1.CreateTopics{}

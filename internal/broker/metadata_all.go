@@ -23,7 +23,7 @@ import (
 // takes a millisecond of CPU time per thousand partitions.
 type cachedMetadata struct {
 	question metadataQuestion
-	sees     []int32 // see session.sees
+	sees     []int32 // the per-topic permissions that the response was built for; see session.sees
 	body     []byte
 
 	mu    sync.Mutex
@@ -31,8 +31,9 @@ type cachedMetadata struct {
 	holds int                      // unsent responses that share body
 }
 
-// hold lets a response share the body. The first holder reserves the body's memory. hold returns false if that
-// is not available. Each connection then gets a copy, and is closed if it does not read it.
+// hold lets a response share the body. The first holder reserves the body's memory. If the memory is not
+// available, hold returns false. Each connection then gets a copy, and is closed if its client does not read
+// the copy.
 func (e *cachedMetadata) hold(a *memory.Account) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -106,7 +107,7 @@ type metadataQuestion struct {
 
 // cachedMetadataResponse is the cached response with the throttle time of one client.
 type cachedMetadataResponse struct {
-	*kmsg.MetadataResponse // without topics
+	*kmsg.MetadataResponse // holds only the throttle time; the encoded body is in all
 	all                    *cachedMetadata
 }
 
@@ -224,7 +225,7 @@ func (s *session) sees(img *metadata.Image, operations bool) []int32 {
 	return sees
 }
 
-// keptMetadata returns a cached response for q that fits accepts, or nil.
+// keptMetadata returns the first cached response for q for which fits returns true, or nil.
 func (b *Broker) keptMetadata(q metadataQuestion, fits func(*cachedMetadata) bool) *cachedMetadata {
 	kept, _ := b.metadataCache.Load(q.listener)
 	list, _ := kept.([]*cachedMetadata)

@@ -12,12 +12,12 @@ import (
 
 // metrics holds the broker's metrics.
 //
-// Each API's counters are created with the broker, so a request needs no label lookup. They are plain atomics
-// that requests which arrived together update once, because client_golang's histogram would cost more than
-// decoding a small request. Label values come from the apis table, never from a client.
+// Each API's counters are created with the broker, so a request needs no label lookup. They are plain atomics,
+// because client_golang's histogram would cost more than decoding a small request. Requests that arrived
+// together share one update. Label values come from the apis table, never from a client.
 type metrics struct {
 	apis   [wireKeys]apiMetrics
-	served []int16 // keys that have a row
+	served []int16 // the keys of the supported APIs
 	errors *prometheus.CounterVec
 
 	authentications *prometheus.CounterVec
@@ -33,7 +33,7 @@ var phases = [...]string{"queue", "local", "remote", "response"}
 // histogram counts durations in the buckets that bounds defines.
 type histogram struct {
 	buckets [len(bounds) + 1]atomic.Uint64 // not cumulative; the last has no bound
-	nanos   atomic.Int64                   // sum of the times
+	nanos   atomic.Int64                   // the sum of the observed durations, in nanoseconds
 }
 
 // observe records n observations of d.
@@ -95,7 +95,7 @@ type apiMetrics struct {
 	name    string
 	total   histogram
 	phases  [len(phases)]histogram // updated after total, with observeMore
-	in, out atomic.Uint64          // bytes
+	in, out atomic.Uint64          // request and response bytes
 }
 
 func newMetrics(r prometheus.Registerer, rows []row) *metrics {

@@ -44,7 +44,8 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 		func(err error) { response(group.CommitAnswer{Err: err}) })
 }
 
-// commitPlan is a request split in two: the offsets for the group, and the response with the errors that are known already.
+// commitPlan holds a checked commit request: the valid offsets to pass to the group coordinator, and a response
+// that already has the errors of the rejected offsets.
 type commitPlan struct {
 	resp    *kmsg.OffsetCommitResponse
 	offsets []group.Offset

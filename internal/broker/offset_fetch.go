@@ -23,7 +23,8 @@ import (
 //   - 9: member id and epoch of the consumer protocol (KIP-848).
 //   - 10: topic ids.
 //
-// A repeated group gets INVALID_REQUEST. So does a repeated partition if its metadata is long.
+// A repeated group gets INVALID_REQUEST. So does a repeated partition whose offset metadata is longer than
+// shortMetadata.
 func (b *Broker) offsetFetch(c *call, req *kmsg.OffsetFetchRequest, r *reply) {
 	if c.version < 8 {
 		b.offsetFetchOne(c, req, r)
@@ -87,7 +88,7 @@ type offsetFetch struct {
 	img        *metadata.Image
 	rejected   error // set if the client may not describe the group
 	all        bool
-	stable     bool // RequireStable
+	stable     bool // the request's RequireStable flag
 	member     *group.MemberEpoch
 	asked      []kmsg.OffsetFetchRequestGroupTopic
 	codes      []int16                // the error code of each topic in asked
@@ -115,7 +116,7 @@ func (b *Broker) newFetch(c *call, groupID string, topics []kmsg.OffsetFetchRequ
 }
 
 // name returns the name of a requested topic, and an error code if its id is unknown or the client may not
-// describe it.
+// describe it. If the group is already rejected, name skips the topic's authorization.
 func (f *offsetFetch) name(t kmsg.OffsetFetchRequestGroupTopic) (string, int16) {
 	name := t.Topic
 	if f.version >= 10 {
@@ -125,13 +126,14 @@ func (f *offsetFetch) name(t kmsg.OffsetFetchRequestGroupTopic) (string, int16) 
 		}
 		name = known.Name
 	}
-	if f.rejected != nil { // the group's error takes precedence
+	if f.rejected != nil { // the response reports the group's error, so do not authorize the topic
 		return name, codeNone
 	}
 	return name, code(f.session.authorize(acl.Describe, acl.Topic, name))
 }
 
-// current reports whether an offset was committed for the topic that exists, and not for a deleted one of the same name.
+// current reports whether an offset is still valid. It returns false only if the offset's topic id shows that
+// the topic was deleted and re-created under the same name.
 func (f *offsetFetch) current(c *group.Committed) bool {
 	t := f.img.TopicByName(c.Topic)
 	return t == nil || c.TopicID == metadata.ID{} || c.TopicID == t.ID
@@ -170,7 +172,7 @@ func (f *offsetFetch) topics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGrou
 
 func (f *offsetFetch) allTopics(a group.FetchAnswer) []kmsg.OffsetFetchResponseGroupTopic {
 	var responded []kmsg.OffsetFetchResponseGroupTopic
-	topic, hidden := "", false // of the previous offset; a topic's offsets are adjacent
+	topic, hidden := "", false // the previous offset's topic, and whether the client may not describe it
 	for i := range a.Offsets {
 		c := &a.Offsets[i]
 		known := f.img.TopicByName(c.Topic)
@@ -202,8 +204,8 @@ func (f *offsetFetch) allTopics(a group.FetchAnswer) []kmsg.OffsetFetchResponseG
 	return responded
 }
 
-// shortMetadata is the longest metadata that a repeated partition may have. That much fits into the memory that
-// is reserved for each element of a request.
+// shortMetadata is the longest offset metadata that is returned again for a partition that the request repeats.
+// That many bytes fit into the memory that is reserved for each element of a request.
 const shortMetadata = responseBytes / 2
 
 func noCommit(partition int32) kmsg.OffsetFetchResponseGroupTopicPartition {

@@ -42,7 +42,7 @@ const (
 	// maxGroups bounds the linear search for a batch's appendGroup. Reaching that many groups triggers the
 	// append.
 	maxGroups = 16
-	// maxMessages is the most partitions that a request may have for its errors to include messages.
+	// maxMessages limits error messages: a request with more partitions than this gets error codes only.
 	maxMessages = 100
 	// maxPending bounds the requests that are appended together.
 	maxPending = 128
@@ -60,20 +60,20 @@ const (
 // pendingProduce holds a session's Produce requests that are not appended yet. It is pooled together with its
 // slices, so that idle connections hold none.
 type pendingProduce struct {
-	requests    []produceRequest // the first n are pending; the rest are kept for reuse
+	requests    []produceRequest // the first numRequests are pending; the rest are kept for reuse
 	numRequests int
-	groups      []appendGroup // the first g are in use, one for each partition
+	groups      []appendGroup // the first numGroups are in use, one for each partition
 	numGroups   int
 	notify      replica.Notifications
-	bytes       int           // of the pending requests
+	bytes       int           // total size of the pending requests' bodies
 	rebuilt     int           // bytes of recompressed batches, reserved from the memory account
 	start       time.Time     // when the requests were read
-	queue       time.Duration // from start until the first was served
-	local       time.Duration // from the end of queue until they were appended
-	remote      time.Duration // the wait for a transaction coordinator, which is not part of local
-	verify      bool          // the only pending request opens a transaction
+	queue       time.Duration // time from start until the first request was served
+	local       time.Duration // processing time, from the end of queue until the batches were appended
+	remote      time.Duration // time waiting for a transaction coordinator or the schema registry; not in local
+	verify      bool          // the only pending request opens a transaction, so verifyGroups must run
 	responded   int           // requests that got an immediate response and are not in the metrics yet
-	out         int           // bytes of their responses
+	out         int           // bytes of the responses that responded counts
 }
 
 var pendingProduces = sync.Pool{New: func() any { return new(pendingProduce) }}
@@ -83,7 +83,7 @@ type produceRequest struct {
 	correlationID int32
 	size          int
 	quota         *quota.Client
-	throttle      int32 // milliseconds
+	throttle      int32 // the response's throttle time in milliseconds
 	timestamps    timestamps
 
 	body      wire.Produce
@@ -139,7 +139,7 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 		r.body.Forget()
 		return s.withMemory(c, body, n, (*session).produce), nil
 	}
-	if repeats(&r.body) { // after withMemory, because the check allocates per partition
+	if repeats(&r.body) { // must follow withMemory, because the check allocates memory per partition
 		dropRepeated(&r.body)
 	}
 	var rejected error
@@ -148,7 +148,8 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 		verify, rejected = s.admitTransaction(r)
 		if verify && !s.hasWaited && s.memoryTaken == 0 {
 			r.body.Forget()
-			return s.afterOpening(nil, c, body, (*session).produce), nil // serve it alone, where it may block
+			// Verification blocks, so serve the request again on its own. There is no partition to wait for.
+			return s.afterOpening(nil, c, body, (*session).produce), nil
 		}
 		p.verify = verify
 	}
@@ -168,7 +169,7 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	for i := range r.body.Topics {
 		s.check(r, &r.body.Topics[i], rejected)
 	}
-	r.schemas = validation.Request{} // the next request needs its own lookups
+	r.schemas = validation.Request{} // schema lookups apply to one request only
 	if p.numRequests == maxPending || p.numGroups >= maxGroups {
 		s.settleProduce()
 	}
@@ -220,7 +221,8 @@ func (s *session) partitionFor(byID bool, t *wire.ProduceTopic, index int32) (*r
 	return p, err
 }
 
-// check checks every batch for one topic and adds the valid ones to groups. If refused is set, it rejects them all.
+// check checks every batch for one topic and adds the valid ones to their partitions' append groups. If
+// rejected is set, it rejects them all.
 func (s *session) check(r *produceRequest, t *wire.ProduceTopic, rejected error) {
 	if a := s.broker.authorizer(); a != nil && rejected == nil {
 		rejected = s.authorizeTopic(a, acl.Write, &s.writes, r.body.Version >= 13, t.Name, t.ID)
@@ -292,7 +294,8 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 
 // limits returns the topic's rules for batches. The clock is read only if they depend on it.
 func (s *session) limits(t *config.Topic, version int16) record.Limits {
-	l := record.Limits{MaxBytes: max(int(t.MaxMessageBytes), 1), NoZstd: version < 7, NoLogAppendTime: t.LogAppendTime()} // 0 would mean no limit
+	// MaxBytes is at least 1, because 0 would mean no limit.
+	l := record.Limits{MaxBytes: max(int(t.MaxMessageBytes), 1), NoZstd: version < 7, NoLogAppendTime: t.LogAppendTime()}
 	if t.LogAppendTime() || t.TimestampBeforeMaxMillis == config.NoLimit && t.TimestampAfterMaxMillis == config.NoLimit {
 		return l
 	}
@@ -373,7 +376,7 @@ func (s *session) settleProduce() {
 		return
 	}
 	s.appendGroups()
-	s.begun = time.Since(p.start) // they all arrived in one read
+	s.begun = time.Since(p.start) // the pending requests arrived in one read, so they share a start time
 	p.local = s.begun - p.queue - p.remote
 	s.throttleProduce(p.requests[:p.numRequests])
 	s.respondToProduce(p.requests[:p.numRequests])

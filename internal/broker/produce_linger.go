@@ -10,28 +10,32 @@ import (
 )
 
 const (
-	// heldWeight is the number of requests over which cadence averages, and maxHeld bounds the effect of one.
+	// heldWeight is the number of requests over which the moving average cadence.held is taken. maxHeld caps
+	// the timestamp span that one request contributes.
 	heldWeight = 16
 	maxHeld    = 100 * time.Millisecond
-	// patienceFactor converts that average to the producer's linger time: two records that fall into one period
-	// at random are a third of it apart. It also keeps fewer than the usual limit of five requests in flight.
+	// patienceFactor converts cadence.held to an estimate of the producer's linger time: two records that
+	// arrive at random within one linger period are on average a third of the period apart. A delay of that
+	// length also keeps the producer below the usual limit of five requests in flight.
 	patienceFactor = 3
 	// A producer is considered asynchronous for pipeliningLasts after it has sent a request while another was
 	// in flight. Requests within splitWrite of each other may be parts of one synchronous write.
 	pipeliningLasts = 10 * time.Second
 	splitWrite      = time.Millisecond
-	// largeBatch is the average size from which batches are synced in their segments, and share no flush.
+	// largeBatch is the average batch size above which a request does not linger. Batches that large are synced
+	// in their own segment files, so they cannot share a flush.
 	largeBatch = 8 << 10
 )
 
-// cadence estimates how long the producer of a connection holds records back to batch them. The broker may hold
-// them for as long again. A producer that sends each record immediately, or needs a response to continue, has no
-// such patience.
+// cadence estimates how long the producer of a connection holds records back to batch them. The estimate is
+// called the producer's patience: the broker may delay the appends by that much, so that more of them share a
+// flush. The patience is zero for a producer that sends each record immediately, or that needs a response to
+// continue.
 type cadence struct {
 	mu          sync.Mutex
-	held        time.Duration // the moving average of the spans
-	last        time.Time     // of the last request or response
-	pipelined   time.Time     // of the last request that overlapped another
+	held        time.Duration // moving average of the time between a request's first and last record
+	last        time.Time     // time of the last request or response
+	pipelined   time.Time     // time of the last request that arrived while another was in flight
 	outstanding int
 }
 
@@ -45,7 +49,7 @@ func (c *cadence) request(now time.Time, span time.Duration) time.Duration {
 		c.pipelined = now
 	}
 	if now.Sub(c.pipelined) >= pipeliningLasts {
-		idle -= span // it may have needed the last response to start on these records
+		idle -= span // a synchronous producer may have started on these records only after the last response
 	}
 	c.last = now
 	c.outstanding++
@@ -77,8 +81,9 @@ func (t timestamps) span() time.Duration {
 	return time.Duration(min(max(t.last-t.first, 0), maxHeld.Milliseconds())) * time.Millisecond
 }
 
-// linger lets the appends of a request wait for others, as far as its producer accepts that. A transaction waits
-// for its records before it commits, and with write.caching there is no flush to share.
+// linger lets a request's appends wait for other appends to share their flush, for up to the producer's
+// patience (see cadence). There is no wait for a transactional request, because the delay would hold up the
+// commit. There is also none for large batches or with write.caching, which have no flush to share.
 func (s *session) linger(r *produceRequest) {
 	patience := s.cadence.request(s.pending.start, r.timestamps.span())
 	caches := func(t target) bool { return t.partition.Config().WriteCaching }

@@ -46,7 +46,7 @@ func (b *Broker) open(batch record.Batch, limit int) (p []byte, done func(), err
 			made = int64(len(p))
 		}
 		p = nil
-		b.addGarbage(2 * made) // growing a buffer leaves as much garbage again as its final size
+		b.addGarbage(2 * made) // count the buffer, plus as much again for the copies made while it grew
 		b.opts.Memory.Give(most)
 		b.openLargeBatches.Give(1)
 	}
@@ -70,7 +70,7 @@ func (s *session) checkRecords(r *produceRequest, topic string, t *config.Topic,
 		}
 	}
 	if s.pending.rebuilt > 0 && s.broker.opts.Memory.Pressed() {
-		s.appendGroups() // release the recompressed batches before waiting for a slot
+		s.appendGroups() // free the memory of the recompressed batches before waiting on openBatches
 	}
 	if err := s.broker.openBatches.Take(s.broker.ctx, 1, 0, memory.Small); err != nil {
 		return nil, err

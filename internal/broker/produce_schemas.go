@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
-// checkSchemas validates an open batch for a topic with schema validation.
+// checkSchemas validates the decompressed records of a batch against the topic's schemas.
 func (s *session) checkSchemas(r *produceRequest, topic string, t *config.Topic, b record.Batch, records []byte) error {
 	err := s.broker.opts.Validator.Check(&r.schemas, topic, t, b, records)
 	if rejected, ok := errors.AsType[*record.RejectedError](err); ok {
@@ -20,9 +20,10 @@ func (s *session) checkSchemas(r *produceRequest, topic string, t *config.Topic,
 	return err
 }
 
-// checkAfterLookup continues a checkBatch that has returned validation.ErrLookup, and has released its slot of openBatches.
-// The connection's reader waits for the registry, so later batches cannot overtake this one. All checks are then repeated,
-// because the leader or the topic's settings may have changed.
+// checkAfterLookup fetches schemas from the registry after checkBatch has returned validation.ErrLookup. No
+// slot of openBatches is held during the wait. The connection's reader waits for the registry, so later batches
+// cannot overtake this one. All checks are then repeated, because the leader or the topic's settings may have
+// changed.
 func (s *session) checkAfterLookup(r *produceRequest, p *replica.Partition, b record.Batch) (record.Batch, error) {
 	s.appendGroups()
 	s.pending.notify.Send() // earlier batches and their consumers must not wait for the registry
@@ -45,6 +46,6 @@ func (s *session) checkAfterLookup(r *produceRequest, p *replica.Partition, b re
 // reject this one forever.
 func reserveSequence(p *replica.Partition, b record.Batch) {
 	if b.ProducerID() >= 0 {
-		_, _ = p.Guard(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()) // after an error, it rejects later batches too
+		_, _ = p.Guard(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()) // if Guard fails, the log rejects later batches anyway
 	}
 }

@@ -112,7 +112,7 @@ func (s *session) verifyGroups() {
 	var partitions []*replica.Partition
 	for i := range s.pending.groups[:s.pending.numGroups] {
 		g := &s.pending.groups[i]
-		a := &g.appends[0] // a request has one batch per partition
+		a := &g.appends[0] // the group has one batch, because only one request is pending
 		if !a.Batch.IsTransactional() {
 			continue
 		}

@@ -96,9 +96,9 @@ type produceWait struct {
 	session      *session
 	slot         *listener.Slot
 	start        time.Time     // when the requests were read
-	queue, local time.Duration // as in pendingProduce
-	numRequests  int           // requests
-	all          bool          // acks=all
+	queue, local time.Duration // copied from the pendingProduce fields of the same names
+	numRequests  int           // the number of requests whose responses are in slot
+	all          bool          // the requests have acks=all
 	timer        *time.Timer
 
 	mu      sync.Mutex
@@ -162,11 +162,11 @@ func (s *session) deferResponses(requests []produceRequest) {
 			w.Reached(p, offset, nil)
 		}
 	}
-	// Start the timer only after all entries are registered. A registration that followed the timer's
-	// cancellations would leak.
+	// Start the timer only after all entries are registered. If the timer fired earlier, expire could not
+	// cancel the later registrations, and they would leak.
 	w.timer.Reset(max(time.Duration(first.body.TimeoutMillis)*time.Millisecond, leastWait))
 	w.mu.Lock()
-	w.countDownLocked() // the reader flushes the connection next
+	w.countDownLocked() // the returned Flusher is not needed: the reader flushes the connection next
 }
 
 // Reached implements replica.Waiter.

@@ -27,7 +27,8 @@ func (b *Broker) pushTelemetry(c *call, req *kmsg.PushTelemetryRequest) kmsg.Res
 		Instance: req.ClientInstanceID, Subscription: req.SubscriptionID, Terminating: req.Terminating,
 		Codec: record.Codec(req.CompressionType), Metrics: req.Metrics,
 	}, c.start)
-	if errors.Is(err, telemetry.ErrTooLarge) || errors.Is(err, telemetry.ErrInvalidMetrics) { // the response has no message
+	// Log the cause, because the response has no message field.
+	if errors.Is(err, telemetry.ErrTooLarge) || errors.Is(err, telemetry.ErrInvalidMetrics) {
 		b.warnLimited("rejected client metrics", "client", c.host(), "client_id", c.clientID, "error", err)
 	}
 	resp.ErrorCode = code(err)

@@ -36,7 +36,8 @@ func (b *Broker) saslHandshake(c *call, req *kmsg.SASLHandshakeRequest) kmsg.Res
 }
 
 // saslAuthenticate serves a SaslAuthenticate request. It retains only the token, because unauthenticated
-// clients wait for their turn and for the failure delay, and could otherwise hold a lot of memory meanwhile.
+// clients wait for password hashing and for the delay after a failure, and could otherwise hold a lot of memory
+// meanwhile.
 func (s *session) saslAuthenticate(c *call, body []byte) (func(), error) {
 	_, err := wire.CheckBody(c.row.key, c.version, body)
 	r := wire.Reader{B: body}
@@ -70,8 +71,10 @@ func authenticate(c *call, token []byte) kmsg.Response {
 	}
 	began := time.Now()
 	reply, lifetime, err := l.next(c.session, token)
-	c.remote += time.Since(began) - l.worked // the waits for a turn, for keys and after a failure
-	if err != nil {                          // hide the cause, which could reveal whether the user exists
+	// All time except password hashing is waiting: in InTurn, for an identity provider's keys, or after a
+	// failure.
+	c.remote += time.Since(began) - l.worked
+	if err != nil { // hide the cause, which could reveal whether the user exists
 		resp.ErrorCode = codeSASLAuthenticationFailed
 		resp.ErrorMessage = kmsg.StringPtr("Authentication failed: invalid user name or password, or a malformed message for SASL mechanism " + l.state.Mechanism())
 		var rejected *sasl.Refused

@@ -31,36 +31,36 @@ type session struct {
 	user     string        // from SASL or the client certificate, or anonymous
 	subject  acl.Subject   // the user and the client's address, for authorization
 	auth     *authState    // nil on a listener without SASL
-	clientID string        // of the last request; cached to avoid an allocation, because it rarely changes
-	quota    *quota.Client // of the last request; nil if there are no quotas
+	clientID string        // the last request's client id; cached to avoid an allocation, because it rarely changes
+	quota    *quota.Client // the quotas that applied to the last request; nil if there are none
 	read     time.Time     // when the requests that are being served were read
 	begun    time.Duration // time from read until the next request is served; negative if unknown
 	wall     int64         // the wall clock for all requests that are settled together; 0 until it is needed
 
 	servedMetadata atomic.Bool
-	stranded       atomic.Bool // see recordIsolation
+	stranded       atomic.Bool // the client produced or fetched while this broker was isolated; see mustMove
 
 	softwareName, softwareVersion string             // from ApiVersions
-	misrouted                     bool               // the connection closes once the response is written
+	misrouted                     bool               // the client expects another cluster or node; see errMisrouted
 	telemetry                     *telemetry.Session // nil until the first telemetry request
 
-	// These describe the request that is being served.
+	// The following fields describe the request that is being served.
 	call        call  // a blocking handler gets a copy
-	hasWaited   bool  // it is being served by afterOpening's function, and may block
-	memoryTaken int64 // bytes reserved for it from the memory account
+	hasWaited   bool  // the request is being served again by afterOpening's function, and may block
+	memoryTaken int64 // bytes reserved for the request from the memory account
 	overdrawn   bool  // the reservation exceeded the account, so other large requests wait for this one
 
 	pending          *pendingProduce    // nil while there is nothing to append
 	lastPartition    *replica.Partition // the target of the last append, which the next request is likely to share
-	cadence          cadence            // of the Produce requests
+	cadence          cadence            // estimates the producer's linger time
 	writes, reads    grantCache         // the topics that the client may write and read
-	transactionalIDs grantCache         // the transactional ids that it may write with
+	transactionalIDs grantCache         // the transactional ids that the client may write with
 	producer         struct {           // the cached result of authorizeProducer
 		by      *acl.Edition
 		allowed bool
 	}
 	fetching wire.Fetch
-	plain    *fetchSet   // for fetches without a fetch session
+	plain    *fetchSet   // reused by fetches that have no fetch session
 	shares   *fetch.Conn // nil until the first request of a share consumer
 
 	mu        sync.Mutex
@@ -101,9 +101,9 @@ func (s *session) FrameLimit(key, _ int16) int {
 	return 0
 }
 
-// decodeShare limits a request that kmsg decodes to the memory account's size divided by decodeShare. Together
-// with its copy, its strings and a response that repeats them, a request uses several times its size, and one
-// such request is always admitted, however much memory others hold.
+// decodeShare limits every request except Produce to the memory account's size divided by decodeShare. Together
+// with its copy, its strings and a response that repeats them, a request uses several times its size, and
+// takeMemory always admits one large request, however much memory other requests hold.
 const decodeShare = 2
 
 // notServedFrame is the largest frame that is read for an unsupported API. Reading it lets Serve report what is
@@ -157,7 +157,7 @@ func (s *session) Serve(frame []byte) (func(), error) {
 	if string(h.ClientID) != s.clientID {
 		s.clientID = string(h.ClientID)
 	}
-	if h.Key != produceKey { // Produce requests are counted when they are settled
+	if h.Key != produceKey { // settleProduce counts the bytes of Produce requests
 		s.broker.metrics.arrived(r.key, len(frame))
 	}
 	if s.auth == nil || s.auth.state.User() != "" { // an unauthenticated client could use another client's id to consume its quota
@@ -249,7 +249,8 @@ const (
 	// partition from the memory account, for the partition's state and its part of the response.
 	manyPartitions = 1000
 	partitionBytes = 768
-	// manyWait is how long such a Fetch may wait for records, because others may wait for its memory.
+	// manyWait is the longest that a fetch with more than manyPartitions partitions waits for records, because
+	// other requests may be waiting for its memory.
 	manyWait = time.Second
 )
 

@@ -42,7 +42,7 @@ func (b *Broker) shareFetch(c *call, req *kmsg.ShareFetchRequest, r *reply) {
 			q.Fetch.Forget = append(q.Fetch.Forget, fetch.PartitionID{Topic: t.TopicID, Index: index})
 		}
 	}
-	// A large request keeps part of the memory that its decoding took, so it may wait only briefly.
+	// A large request holds reserved memory until it has a response, so it may wait for records only briefly.
 	var held int64
 	if n := len(q.Partitions) + len(q.Fetch.Forget); n > manyPartitions {
 		held, q.Fetch.MaxWait = int64(n)*responseBytes, min(q.Fetch.MaxWait, manyWait)
@@ -71,7 +71,8 @@ func (b *Broker) shareFetchLimits(c *call, req *kmsg.ShareFetchRequest) (*fetch.
 	if req.MaxBytes <= 0 { // unlike in Fetch, not even the first batch is returned
 		f.MaxRecords = 0
 	}
-	// The quota is checked before the acquisition: records that were withheld afterward would stay locked.
+	// Apply the quota before records are acquired. Records that were acquired and then withheld from the
+	// response would stay locked.
 	if c.quota != nil {
 		if left, rate, limited := c.quota.Left(quota.Fetch); limited && left < 0 {
 			f.MaxRecords, f.MaxWait = 0, 0
@@ -142,7 +143,7 @@ func (r *reply) throttleShareFetch(timing listener.Timing, result fetch.Response
 }
 
 // addShareRecords hands records to the slot, and returns the bytes that are sent from the file. If the file is
-// unreadable, the listener closes the connection, which releases the locks.
+// unreadable, the listener closes the connection, which releases the member's record locks.
 func addShareRecords(slot *listener.Slot, records storage.Slice) (inFile int) {
 	if records.Len == 0 || records.Len < copyBelow && len(slot.Buf) < copyMost {
 		var err error

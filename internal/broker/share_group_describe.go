@@ -11,9 +11,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// ShareGroupDescribe (key 77), version 1, at the groups' coordinator: epochs, members and assignments. A group of another
-// type is GROUP_ID_NOT_FOUND, and a group with an assigned topic that the client may not describe is
-// TOPIC_AUTHORIZATION_FAILED.
+// ShareGroupDescribe (key 77), version 1, at the groups' coordinator: epochs, members and assignments. A group
+// of another type gets GROUP_ID_NOT_FOUND, and a group with an assigned topic that the client may not describe
+// gets TOPIC_AUTHORIZATION_FAILED.
 func (b *Broker) shareGroupDescribe(c *call, req *kmsg.ShareGroupDescribeRequest, r *reply) {
 	render := func(s *session, id string, d group.ConsumerDescription, err error) kmsg.ShareGroupDescribeResponseGroup {
 		dg, img := kmsg.NewShareGroupDescribeResponseGroup(), b.ctl.Image()

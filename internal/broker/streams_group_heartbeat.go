@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// Kafka 4.4 has no public properties for these values of a response.
+// These heartbeat response values are constants, because Kafka 4.4 has no public properties for them.
 const (
 	taskOffsetIntervalMillis = 60_000
 	acceptableRecoveryLag    = 10_000
@@ -88,7 +88,7 @@ func taskOffset(o kmsg.TaskOffset) streams.TaskOffset {
 	return streams.TaskOffset{Task: streams.Task{Subtopology: o.SubtopologyID, Partition: o.Partition}, Offset: o.Offset}
 }
 
-// ownedTasks returns the tasks that a request reports, or nil. A warm-up task counts as a standby.
+// ownedTasks returns the tasks that a request reports, or nil. A warm-up task is treated as a standby task.
 func ownedTasks(req *kmsg.StreamsGroupHeartbeatRequest) (owned streams.Set, err error) {
 	if req.ActiveTasks != nil {
 		owned = streams.Set{}
@@ -128,7 +128,8 @@ func streamsResponse(req *kmsg.StreamsGroupHeartbeatRequest, a group.StreamsAnsw
 	return resp
 }
 
-// streamsAssignment returns three lists that are not null.
+// streamsAssignment converts a set of tasks to the active, standby and warm-up lists of a response. No list is
+// null, and the warm-up list is always empty.
 func streamsAssignment(set streams.Set) kmsg.StreamsAssignment {
 	ids := func(tasks streams.Tasks) []kmsg.TaskIDs {
 		list := []kmsg.TaskIDs{}

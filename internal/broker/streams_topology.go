@@ -61,8 +61,8 @@ func streamsTopic(rt kmsg.TopicInfo) streams.InternalTopic {
 	return t
 }
 
-// startTopicCreation creates a streams group's internal topics in the background, as the client of a detached
-// call, and reports the outcome to the group. It does not block.
+// startTopicCreation creates a streams group's internal topics in the background, with the permissions of the
+// client of c, which must come from call.detach, and reports the outcome to the group. It does not block.
 func (b *Broker) startTopicCreation(c *call, groupID string, topics []streams.InternalTopic) {
 	report := func(err error) {
 		if err != nil && b.ctx.Err() == nil {
@@ -84,7 +84,8 @@ func (b *Broker) startTopicCreation(c *call, groupID string, topics []streams.In
 	}()
 }
 
-// createStreamsTopics returns the first failure. It creates nothing unless the client may create every topic.
+// createStreamsTopics creates a streams group's internal topics, and returns the first failure. It creates
+// nothing unless the client may create every topic.
 func (c *call) createStreamsTopics(ctx context.Context, topics []streams.InternalTopic) error {
 	const clusterDefault = -1
 	cmd := &clusterv1.CreateTopics{}

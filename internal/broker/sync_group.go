@@ -50,7 +50,7 @@ func (b *Broker) syncGroup(c *call, req *kmsg.SyncGroupRequest, r *reply) {
 
 func syncResponse(a group.SyncAnswer) kmsg.Response {
 	resp := kmsg.NewPtrSyncGroupResponse()
-	resp.MemberAssignment = []byte{} // never null
+	resp.MemberAssignment = []byte{} // the field is not nullable, even in an error response
 	if a.Err != nil {
 		resp.ErrorCode = memberCode(a.Err)
 		return resp

@@ -101,7 +101,7 @@ func (set *fetchSet) throttle(w *fetchWait) (empty bool) {
 	}
 	// A fetch that exceeds only the request time quota still gets its records, and the client is throttled
 	// afterward. An empty response costs as much time as a full one, so a client with a backlog would otherwise
-	// never get any.
+	// never get any records.
 	kind, wait := quota.Request, chargeTime(w.quota, w.localTime())
 	bytes := 0
 	for _, f := range set.chosen {

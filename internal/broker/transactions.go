@@ -21,7 +21,8 @@ func (b *Broker) requireTransactions() error {
 	return nil
 }
 
-// admitTransactional returns an error unless the client may do op on a valid transactional id.
+// admitTransactional returns an error unless the client may perform op on the transactional id, transactions
+// are enabled, and the id is valid.
 func (c *call) admitTransactional(op acl.Operation, id string) error {
 	if err := c.session.authorize(op, acl.TransactionalID, id); err != nil {
 		return err

@@ -47,8 +47,9 @@ func (b *Broker) updateFeatures(c *call, req *kmsg.UpdateFeaturesRequest) kmsg.R
 	return resp
 }
 
-// supportedFeatures returns a release's features for a version of ApiVersions. Clients before version 4 cannot read a
-// range that starts at 0 (KAFKA-17011), so they do not get those features.
+// supportedFeatures converts the feature ranges that this release supports for an ApiVersions response of the
+// given version, and adds the eligible leader replicas feature. Clients before version 4 cannot read a range
+// that starts at 0 (KAFKA-17011), so they do not get those features.
 func supportedFeatures(ranges []metadata.FeatureRange, version int16) (features []kmsg.ApiVersionsResponseSupportedFeature) {
 	for _, f := range append(slices.Clip(ranges), metadata.FeatureRange{Name: metadata.ELRVersion, Max: 1}) {
 		if f.Min == 0 && version < 4 {

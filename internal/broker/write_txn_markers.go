@@ -55,7 +55,7 @@ func (b *Broker) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) kmsg
 		switch results[i].ErrorCode {
 		case codeNone:
 			c.session.changed(allowedBy, markerChange(op, &w))
-		case codeInvalidProducerEpoch, codeCoordinatorFenced, codeNotEnoughReplicas: // nothing was appended
+		case codeInvalidProducerEpoch, codeCoordinatorFenced, codeNotEnoughReplicas: // the marker was not appended, so there is nothing to audit
 		default:
 			c.session.outstanding(allowedBy, markerChange(op, &w))
 		}
