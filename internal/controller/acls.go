@@ -47,10 +47,12 @@ func (d *decision) createACL(r *clusterv1.Acl) *metadata.Error {
 	return nil
 }
 
-// maxACLsScanned bounds the ACLs that the filters of one request may scan. The scan blocks all other commands.
+// maxACLsScanned bounds the total number of ACLs that the filters of one DeleteAcls request may scan, because
+// the scan blocks all other commands.
 const maxACLsScanned = 10_000_000
 
-// deleteACLs deletes the ACLs that match the filters. An ACL that matches several is reported for the first.
+// deleteACLs deletes the ACLs that match the filters. An ACL that matches several filters appears only in the
+// result of the first one.
 func (d *decision) deleteACLs(c *clusterv1.DeleteAcls) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.requireACLs(); err != nil {
 		return nil, err

@@ -10,9 +10,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// admitNode decides whether a node with an empty data directory may become a member. A former member has lost
-// its data, and must rebuild its replicas from other brokers. It is therefore rejected if it had the last
-// complete copy of a partition.
+// admitNode decides whether a node with an empty data directory may join the cluster. If the node id belongs to
+// an existing broker, that broker has lost its data and must rebuild its replicas from other brokers. It is
+// therefore rejected if it had the last complete copy of a partition.
 func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metadata.Error) {
 	req := c.GetRequest()
 	dir, err := d.checkNewNode(req)
@@ -55,8 +55,8 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 	return d.ok(), nil
 }
 
-// checkNewNode makes the checks that do not depend on an earlier node with the same id, and returns the id of the
-// new data directory.
+// checkNewNode runs the checks of a join request that apply to both new and returning node ids. It returns the
+// id of the node's new data directory.
 func (d *decision) checkNewNode(req *clusterv1.JoinRequest) (metadata.ID, *metadata.Error) {
 	dir, ok := toID(req.GetDirectoryId())
 	if !ok || metadata.ReservedID(dir) || req.GetNodeId() < 0 {
@@ -67,7 +67,8 @@ func (d *decision) checkNewNode(req *clusterv1.JoinRequest) (metadata.ID, *metad
 			"run 'chronik-server cluster upgrade' on a member first",
 			metadata.MetadataVersion, metadata.LevelReplication, d.img.FeatureLevel(metadata.MetadataVersion))
 	}
-	if req.GetNodeId() == 0 { // earlier releases read id 0 as "no node"
+	// Node id 0 needs the membership feature, because earlier releases read id 0 as "no node".
+	if req.GetNodeId() == 0 {
 		if err := d.img.RequireMembership("nodes with id 0"); err != nil {
 			return dir, err
 		}

@@ -30,8 +30,8 @@ func (d *decision) alterPartition(c *clusterv1.AlterPartition) (*clusterv1.Answe
 }
 
 // alterISR changes the ISR of one partition, and returns the new state, or nil if the change is rejected. A
-// leader that requests an ISR is serving the partition, so the request clears Recovering unless it sets that
-// flag too.
+// leader that requests an ISR change is serving the partition, so the change clears the partition's Recovering
+// flag, unless the request reports that the leader is still recovering.
 func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition) (*metadata.Partition, int16) {
 	id, _ := toID(a.GetTopicId())
 	t, p := d.img.TopicByID(id), d.img.Partition(id, a.GetIndex())
@@ -59,11 +59,15 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 		return n, metadata.CodeNone
 	}
 	r := d.changeRecord(id, p, *n)
-	if n.Recovering && p.Recovering { // a new ISR member may take over, which is not an unclean election
+	// If a new ISR member takes over as leader, changeRecord marks the change as an unclean election. It is not
+	// one, so remove the mark.
+	if n.Recovering && p.Recovering {
 		r.GetPartitionChange().Recovery = nil
 	}
 	if !d.fits(r) {
-		d.more = false // deciding the command again would reject the partitions that were already changed
+		// Do not ask for the command to be decided again: that would reject the partitions that have already
+		// changed, because their epochs in the request are now stale.
+		d.more = false
 		return nil, metadata.CodeRequestTimedOut
 	}
 	d.emitAndApply(r)
@@ -93,9 +97,9 @@ func (d *decision) requestedISR(p *metadata.Partition, members []*clusterv1.Alte
 	return inOrder(p.Replicas, asked), metadata.CodeNone
 }
 
-// mayJoin reports whether m may be in the ISR: its broker must be available, and m must name the broker's
-// current epoch. A current member may omit the epoch. The leader qualifies even while it is shutting down, so
-// that it can add a member that takes over from it.
+// mayJoin reports whether m may be in the ISR: its broker must be available (see election.next), and m must
+// name the broker's current epoch. A current member may omit the epoch. The leader qualifies even while it is
+// shutting down, so that it can add a member that takes over from it.
 func (d *decision) mayJoin(p *metadata.Partition, m *clusterv1.AlterPartition_Member) bool {
 	b := d.img.Broker(m.GetBrokerId())
 	dir, _ := p.Directory(m.GetBrokerId())
@@ -105,7 +109,8 @@ func (d *decision) mayJoin(p *metadata.Partition, m *clusterv1.AlterPartition_Me
 	return m.GetBrokerEpoch() == b.Epoch || m.GetBrokerEpoch() == 0 && slices.Contains(p.ISR, b.ID)
 }
 
-// withISR returns the state of p with a new ISR. All members of isr must be available.
+// withISR returns the state of p after the leader's request a, which changes the ISR to isr. All members of isr
+// must have passed mayJoin.
 func (d *decision) withISR(t *metadata.Topic, p *metadata.Partition, isr []int32, a *clusterv1.AlterPartition_Partition) *metadata.Partition {
 	n := *p
 	n.ISR, n.Recovering, n.Durable = isr, p.Recovering && a.GetRecovering(), a.GetDurable()
@@ -113,16 +118,19 @@ func (d *decision) withISR(t *metadata.Topic, p *metadata.Partition, isr []int32
 	return d.settled(t, p, &n)
 }
 
-// settled completes a change from p to n with the resulting leader, ELR and epochs.
+// settled returns the final state of a partition whose current state is p and whose proposed state is n. It
+// derives the leader, the ELR and the epochs, and it modifies n.
 //
-// A partition with an ELR cannot become durable, because those replicas have not confirmed that they flushed
-// their records. A partition with a single replica is never durable, because the flag only matters for choosing
-// between replicas.
+// A partition with an ELR cannot become Durable, because the members of the ELR have not confirmed that they
+// flushed their records. A partition with a single replica is never Durable, because the flag only matters for
+// choosing between replicas.
 func (d *decision) settled(t *metadata.Topic, p, n *metadata.Partition) *metadata.Partition {
 	e := d.election(t, n)
 	n.ELR = e.eligible(n, p.ISR, p.ELR)
 	n.Durable = n.Durable && len(n.Replicas) > 1 && (p.Durable || len(n.ELR) == 0)
-	if n.Balancing && !reassigning(n) { // a balancer's move ends by electing the planned leader
+	// The balancer's reassignment has ended. Elect the first replica, which the balancer planned as the leader,
+	// if its disk is healthy.
+	if n.Balancing && !reassigning(n) {
 		preferred := d.img.Broker(n.Replicas[0])
 		n.Balancing, e.preferred = false, preferred != nil && preferred.Sound()
 	}
@@ -150,8 +158,8 @@ func inOrder(replicas, list []int32) []int32 {
 	return without(replicas, func(b int32) bool { return !slices.Contains(list, b) })
 }
 
-// without returns list without the members for which the function out returns true. It copies the list only if
-// there are any.
+// without returns list without the members for which the function out returns true. It never modifies list, and
+// returns list itself if no member is removed.
 func without(list []int32, out func(b int32) bool) []int32 {
 	if !slices.ContainsFunc(list, out) {
 		return list

@@ -8,7 +8,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// checkBackup rejects changes of backup settings that the cluster cannot honor.
+// checkBackup validates the backup.* settings that are new or changed in after, compared with before.
 func (d *decision) checkBackup(kind config.Kind, name string, before, after map[string]string) *metadata.Error {
 	for setting, value := range after {
 		if !strings.HasPrefix(setting, "backup.") || before[setting] == value {
@@ -31,8 +31,9 @@ func (d *decision) checkBackup(kind config.Kind, name string, before, after map[
 	return nil
 }
 
-// commitBackup replaces the backup state. The sweeper relies on the checks here to know which objects can no
-// longer be committed.
+// commitBackup replaces the backup state, if no other broker has changed it since the sender read it. The
+// sweeper (the broker that deletes unreferenced objects from the object store) relies on these checks to know
+// which uploaded objects can no longer be committed.
 func (d *decision) commitBackup(c *clusterv1.CommitBackup) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireFeature("backups", metadata.BackupVersion, 1); err != nil {
 		return nil, err
@@ -40,7 +41,7 @@ func (d *decision) commitBackup(c *clusterv1.CommitBackup) (*clusterv1.Answer, *
 	switch old, next := d.img.Backup(), metadata.BackupStateOf(c.GetState()); {
 	case next.Cluster != d.img.ClusterID() || next.Sequence <= c.GetSequence():
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "invalid backup state %+v", next)
-	case next == old: // a retry
+	case next == old: // a retry of a commit that has succeeded
 	case old.Sequence != c.GetSequence():
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "another broker has changed the backup state")
 	case c.OwnerSequence != nil && c.GetOwnerSequence() != d.img.StoreOwner().Sequence:

@@ -13,8 +13,8 @@ import (
 )
 
 // registerBroker registers a new process of a broker, initially fenced. The broker epoch is the index of the
-// entry. The registration is rejected if another process with the same node id is alive, if the node belongs to
-// another cluster, or if it has another node's data directory.
+// metadata log entry with the registration. The registration is rejected if another process with the same node
+// id is alive, if the node belongs to another cluster, or if it has another node's data directory.
 //
 // The same entry updates the partitions. The broker loses its leaderships, and its replicas on missing
 // directories are lost. After an unclean shutdown it also leaves the ISRs for which it may lack records; see
@@ -34,7 +34,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	}
 	old := d.img.Broker(b.ID)
 	if old != nil {
-		b.Storage = old.Storage // until a heartbeat reports another disk state
+		b.Storage = old.Storage // keep the last known disk state until a heartbeat reports another one
 	}
 	if old != nil && old.Incarnation == b.Incarnation {
 		return d.amendRegistration(old, b)
@@ -75,11 +75,13 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	}}, nil
 }
 
-// rolledBackDirectories returns the data directories that were replaced by an older copy of themselves. Such a
-// directory has not recorded the broker's last epoch, or its controlled shutdown.
+// rolledBackDirectories returns the data directories that were replaced by an older copy of themselves. A
+// directory is an older copy if it lacks the epoch of the broker's last registration, or if the broker started
+// a controlled shutdown and the request does not report a clean shutdown in that epoch.
 //
-// It returns none where an outdated epoch proves nothing: if the last process exited before it could record its
-// epoch, or below metadata.LevelReplication, where a release that records no epoch may have run in between.
+// It returns nil in two cases in which an outdated directory proves nothing. The last registered process may
+// have been interrupted before it recorded its epoch or shutdown. Or the cluster is below
+// metadata.LevelReplication, where a release that records no epoch may have run in between.
 func (d *decision) rolledBackDirectories(req *clusterv1.RegisterRequest, old *metadata.Broker) (older []metadata.ID) {
 	if old == nil || !d.img.Replicates() {
 		return nil
@@ -99,8 +101,9 @@ func (d *decision) rolledBackDirectories(req *clusterv1.RegisterRequest, old *me
 	return older
 }
 
-// electReplicas updates the partitions of b, whose registration must already be in d.img. It returns the number
-// of b's replicas on missing directories, and whether all changes fit into the entry.
+// electReplicas runs elections for the partitions with a replica on b, whose registration must already be in
+// d.img. If b is a dedicated controller, it removes b's replicas instead. It returns the number of b's replicas
+// on missing directories, and whether all changes fit into the entry.
 func (d *decision) electReplicas(b *metadata.Broker) (lost int32, done bool) {
 	if b.ControllerOnly() {
 		return 0, d.withdrawReplicas(b.ID)
@@ -118,7 +121,8 @@ func (d *decision) electReplicas(b *metadata.Broker) (lost int32, done bool) {
 }
 
 // registerInParts handles a registration that does not fit into one entry. It keeps the partition changes that
-// fit, and replaces the registration record with one that fences the old process.
+// fit, and drops the registration record. If the old process is not fenced yet, it adds a record that fences
+// it.
 func (d *decision) registerInParts(old *metadata.Broker) (*clusterv1.Answer, *metadata.Error) {
 	d.records = d.records[1:]
 	if old != nil && !old.Fenced {
@@ -251,7 +255,8 @@ func (d *decision) registered(id int32, epoch int64) (*metadata.Broker, *metadat
 	if b == nil {
 		return nil, metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "broker %d is not registered", id)
 	}
-	// A registration that exists only in a draft has epoch 0, and no process can know of it yet.
+	// Epoch 0 is never valid. A broker has that epoch while its registration is decided but not yet in the log,
+	// and its process has not received a response by then.
 	if b.Epoch != epoch || epoch == 0 {
 		return nil, metadata.Errorf(metadata.CodeStaleBrokerEpoch,
 			"broker %d is registered with epoch %d, but the command has epoch %d: another process has replaced it", id, b.Epoch, epoch)
@@ -259,7 +264,8 @@ func (d *decision) registered(id int32, epoch int64) (*metadata.Broker, *metadat
 	return b, nil
 }
 
-// fenceBroker ends the broker's leaderships, and removes it from every ISR that has other members. Fencing a
+// fenceBroker fences the broker and ends its leaderships. The broker also leaves the ISRs of its partitions,
+// except where the partition ends up leaderless or its leader is in Env.Absent; see election.next. Fencing a
 // fenced broker completes the changes that did not fit into an earlier entry.
 func (d *decision) fenceBroker(c *clusterv1.FenceBroker) (*clusterv1.Answer, *metadata.Error) {
 	b, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
@@ -308,11 +314,13 @@ func (d *decision) shutdownBroker(c *clusterv1.ShutdownBroker) (*clusterv1.Answe
 	return d.ok(), nil
 }
 
-// unregisterBroker removes a broker that has no replicas, and is dead or has been decommissioned.
+// unregisterBroker removes a broker from the cluster. The broker must have no replicas, and must be fenced or
+// decommissioned.
 func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.Answer, *metadata.Error) {
 	id := c.GetBrokerId()
 	b := d.img.Broker(id)
-	// An initial voter may have been lost before it ever registered.
+	// An initial voter can be removed even without a registration, because it may have failed permanently before
+	// it ever registered.
 	isInitialVoter := slices.ContainsFunc(d.img.InitialVoters(), func(f metadata.InitialVoter) bool { return f.Node == id })
 	switch {
 	case !d.img.Replicates():

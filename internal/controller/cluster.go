@@ -6,7 +6,8 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// formCluster bootstraps a cluster. It is the first command, and is idempotent.
+// formCluster bootstraps a cluster, or gives a copy of a cluster a new id (see forkCluster). It is the first
+// command of a new cluster, and is idempotent.
 func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *metadata.Error) {
 	switch id := d.img.ClusterID(); {
 	case c.GetClusterId() == "":
@@ -28,7 +29,9 @@ func (d *decision) formCluster(c *clusterv1.FormCluster) (*clusterv1.Answer, *me
 	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{
 		ClusterId: c.GetClusterId(), Founders: initialVoters, Generation: c.GetGeneration(),
 	}}})
-	for _, f := range d.supportedFeatures() { // an initial voter of an older release cannot register, and exits
+	// A new cluster starts at the highest feature levels that the controller supports. An initial voter whose
+	// release does not support them cannot register, and exits.
+	for _, f := range d.supportedFeatures() {
 		d.setLevel(f.Name, f.Max)
 	}
 	if d.img.HasMembership() {
@@ -71,9 +74,9 @@ func (d *decision) activateController(c *clusterv1.ActivateController) (*cluster
 	return d.ok(), nil
 }
 
-// repairPartitions runs every election that is due, in all partitions. Elections can be outstanding because an
-// earlier controller failed between two entries of one command, or because they waited for log ends or an absent
-// broker.
+// repairPartitions runs the outstanding elections of all partitions, until the entry is full. An election can
+// be outstanding because an earlier controller failed between two entries of one command, or because it waited
+// for log ends or for a broker in Env.Absent.
 func (d *decision) repairPartitions() (*clusterv1.Answer, *metadata.Error) {
 	for t := range d.img.Topics() {
 		for _, p := range t.Partitions {
@@ -85,8 +88,8 @@ func (d *decision) repairPartitions() (*clusterv1.Answer, *metadata.Error) {
 	return d.ok(), nil
 }
 
-// assignDirectories records the data directories in which a broker's logs are durable. If the broker later
-// registers without that directory, the replica is lost.
+// assignDirectories records the data directory in which a broker has stored each of the listed replicas. If the
+// broker later registers without that directory, the replica is lost.
 func (d *decision) assignDirectories(c *clusterv1.AssignDirectories) (*clusterv1.Answer, *metadata.Error) {
 	b, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {
@@ -111,7 +114,8 @@ func (d *decision) assignDirectories(c *clusterv1.AssignDirectories) (*clusterv1
 	return &clusterv1.Answer{More: d.more, Kind: &clusterv1.Answer_AssignDirectories{AssignDirectories: response}}, nil
 }
 
-// assignDirectory returns the record for one partition, or nil if the directory is already recorded.
+// assignDirectory returns the record that assigns b's replica of one partition to a directory, or nil if the
+// replica already has that directory.
 func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirectories_Assignment) (*metadatav1.Record, *metadata.Error) {
 	dir, ok := toID(a.GetDirectoryId())
 	if !ok || metadata.ReservedID(dir) || !b.Online(dir) {
@@ -139,7 +143,8 @@ func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirect
 	n := *p
 	n.Directories = replaced(p, b.ID, dir)
 	if p.Leader == metadata.NoLeader && old == metadata.LostDirectory {
-		n, _ = d.election(t, &n).next(&n) // the replica may be the last one that had all records
+		// The replica is online again and may be the last one that had all records, so run an election.
+		n, _ = d.election(t, &n).next(&n)
 	}
 	n.PartitionEpoch = p.PartitionEpoch + 1
 	return d.changeRecord(topic, p, n), nil

@@ -15,7 +15,8 @@ const (
 	ClassUrgent Class = iota
 	// ClassBroker is for registrations and the other requests of brokers.
 	ClassBroker
-	// ClassClient is for the requests of users. The broker that forwards one records it in the audit log.
+	// ClassClient is for administrative requests. A broker that forwards a command of this class to the
+	// controller records it in the audit log.
 	ClassClient
 	// Classes is the number of classes.
 	Classes
@@ -145,7 +146,7 @@ func TraitsOf(cmd *clusterv1.Command) Traits {
 	return Traits{Class: ClassClient}
 }
 
-// Sender returns the node that a command claims to come from, if it names one.
+// Sender returns the id of the node that cmd claims to come from. ok is false if cmd names no sender.
 func Sender(cmd *clusterv1.Command) (node int32, ok bool) {
 	if sender := TraitsOf(cmd).sender; sender != nil {
 		return sender(cmd), true
@@ -153,7 +154,8 @@ func Sender(cmd *clusterv1.Command) (node int32, ok bool) {
 	return cmd.GetRequestId().GetNode(), cmd.GetRequestId() != nil
 }
 
-// CreatesPartitions reports whether a command creates partitions, for which clients will contact other brokers.
+// CreatesPartitions reports whether cmd creates partitions. The submitting broker then waits for the other
+// brokers to apply the change, because clients will contact them about the new partitions.
 func CreatesPartitions(cmd *clusterv1.Command) bool {
 	creates := TraitsOf(cmd).createsPartitions
 	return creates != nil && creates(cmd)

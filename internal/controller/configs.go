@@ -35,7 +35,7 @@ func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *
 			result.Code, result.Message = int32(err.Code), err.Message
 		case rec != nil && !c.GetValidateOnly():
 			wasTiered := metadata.Tiered(d.img.Config(metadata.ResourceType(r.GetType()), r.GetName()))
-			d.emitAndApply(rec) // so that this resource counts toward the limit for the next one
+			d.emitAndApply(rec) // apply now, so that Limits.Resources includes it when the next resource is checked
 			if wasTiered {
 				d.dropDisabledTier(r.GetName())
 			}
@@ -85,8 +85,9 @@ func (d *decision) alterResource(r *clusterv1.AlterConfigs_Resource) (*metadatav
 	return withReloads(changedSettings(kind, r.GetName(), before, after), kind, r, before), nil
 }
 
-// withReloads adds to rec the file settings that the request sets to their current value, which makes the
-// brokers reload those files. If there are none, it returns rec unchanged, even if rec is nil.
+// withReloads adds an entry to rec for each keystore or truststore location that the request sets to its
+// current value. The entry makes the brokers reload that file. If the request has no such change, withReloads
+// returns rec unchanged, even if rec is nil.
 func withReloads(rec *metadatav1.Record, kind config.Kind, r *clusterv1.AlterConfigs_Resource, before map[string]string) *metadatav1.Record {
 	for _, c := range r.GetChanges() {
 		value, set := before[c.GetName()]
@@ -102,8 +103,8 @@ func withReloads(rec *metadatav1.Record, kind config.Kind, r *clusterv1.AlterCon
 	return rec
 }
 
-// AlteredConfigs applies r to the settings of a resource, and returns the new settings. It does not modify the
-// map before.
+// AlteredConfigs returns the settings that result from applying the changes in r to the settings in before. It
+// does not modify its arguments.
 func AlteredConfigs(before map[string]string, r *clusterv1.AlterConfigs_Resource) (map[string]string, *metadata.Error) {
 	kind := config.Kind(r.GetType())
 	after := maps.Clone(before)
@@ -126,7 +127,8 @@ func AlteredConfigs(before map[string]string, r *clusterv1.AlterConfigs_Resource
 	return after, nil
 }
 
-// checkResource returns an error if a resource cannot have settings.
+// checkResource returns an error if the named resource is invalid or does not exist, or if storing its settings
+// would exceed Limits.Resources.
 func (d *decision) checkResource(kind config.Kind, name string) *metadata.Error {
 	invalid := func(format string, args ...any) *metadata.Error {
 		return metadata.Errorf(metadata.CodeInvalidRequest, format, args...)
@@ -168,12 +170,12 @@ func (d *decision) checkResource(kind config.Kind, name string) *metadata.Error 
 	return nil
 }
 
-// alterEntry changes one setting in the map after.
+// alterEntry applies the change c to the settings in after, which it modifies in place.
 func alterEntry(kind config.Kind, resource string, after map[string]string, c *clusterv1.AlterConfigs_Change) *metadata.Error {
 	name := c.GetName()
 	p := kind.Lookup(name)
 	// A property such as listener.name.EXTERNAL.ssl.client.auth has several spellings. Store it only under the
-	// canonical one, even if it was stored under this one before.
+	// canonical name, p.Name, and move a value that is stored under the request's spelling.
 	if p != nil && p.Name != name {
 		if value, ok := after[name]; ok {
 			delete(after, name)
@@ -225,7 +227,8 @@ func alterEntry(kind config.Kind, resource string, after map[string]string, c *c
 func invalidValueCode(p *config.Property, value string) int16 {
 	_, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
 	switch {
-	// Kafka uses this code for a broker property, and for an integer of a subscription that is out of range.
+	// Kafka returns INVALID_REQUEST for a broker property, and for an out-of-range integer in a client metrics
+	// subscription.
 	case p.Change < config.PerTopic, p.Change == config.PerSubscription && p.Type == config.Int && err == nil:
 		return metadata.CodeInvalidRequest
 	default:

@@ -20,31 +20,32 @@ type Env struct {
 	// ReplicationFactor is the default for a new topic. 0 means 3, or the number of nodes if that is lower.
 	ReplicationFactor int32
 	// UncleanElection and MinInsyncReplicas are this node's static unclean.leader.election.enable and
-	// min.insync.replicas (0 if not set). The upgrade to metadata.LevelReplication records them in the image,
-	// and from then on decisions read them there.
+	// min.insync.replicas (0 if not set). The upgrade to metadata.LevelReplication stores them as cluster-wide
+	// defaults, and from then on decisions read those defaults from the image.
 	UncleanElection   bool
 	MinInsyncReplicas int32
 	// AutoBalance is the controller's static cluster.balance.auto; nil if it is not set.
 	AutoBalance *bool
 	// TopicDefaults returns the default settings of a topic; nil means config.DefaultTopic.
 	TopicDefaults func() config.Topic
-	// LogEnds returns the log ends of a partition's replicas by broker, for an election in which no replica is
-	// known to have all records. It returns false while replicas have yet to report, which postpones the
-	// election. If LogEnds is nil, the first available replica is elected.
+	// LogEnds returns the log ends of a partition's replicas, keyed by broker id, for an election that must
+	// compare logs. It returns false while it is still waiting for replicas to report, which postpones the
+	// election. If LogEnds is nil, the first available candidate is elected.
 	LogEnds func(Inquiry) (map[int32]LogEnd, bool)
-	// Absent has the brokers that are unfenced in the image, but may be dead, because the controller does not
-	// hear from them.
+	// Absent is the set of absent brokers: they are still unfenced in the image, but their heartbeats have
+	// stopped arriving, so they may be dead.
 	Absent map[int32]bool
 	// Features are the features that the controller supports; nil stands for metadata.SupportedFeatures.
 	Features []metadata.FeatureRange
 	// Limits bound one decision. A zero field means the value in DefaultLimits.
 	Limits Limits
-	// Mutations is the client's partition mutation quota, or nil if it has none. The decision updates its Done.
+	// Mutations is the client's partition mutation quota, or nil if the client has none. The decision adds the
+	// partitions that it creates or deletes to Mutations.Done.
 	Mutations *Mutations
 }
 
-// Inquiry is a request for the log ends of a partition's replicas. The partition has no leader in this leader
-// epoch, so the logs do not change.
+// Inquiry is a request for the log ends of a partition's replicas. The partition has no leader in LeaderEpoch,
+// so the logs do not change while they are compared.
 type Inquiry struct {
 	Topic       metadata.ID
 	Partition   int32
@@ -52,14 +53,14 @@ type Inquiry struct {
 	Replicas    []int32
 	// Patient means that the inquiry waits, up to a timeout, for replicas that are down.
 	Patient bool
-	// Members means that Replicas are the available members of the ISR and ELR. Down is then the number of
-	// unavailable members to wait for.
+	// Members means that Replicas lists the available members of the ISR and ELR (eligible leader replicas). Down
+	// is then the number of unavailable members to wait for.
 	Members bool
 	Down    int
 }
 
-// Enough reports whether the reported log ends identify a replica with all committed records, whatever the
-// other replicas report. That requires q.Members.
+// Enough reports whether the log ends received so far identify a replica with all committed records, whatever
+// the other replicas report. It always returns false if q.Members is not set.
 //
 // Every member of the ISR and ELR should have all records, but a disk may have been replaced by an older copy,
 // or may have lost writes. One response is enough if it has Kept set. Otherwise two are needed, at least one
@@ -81,14 +82,14 @@ func (q *Inquiry) Enough(ends map[int32]LogEnd) bool {
 	return q.Members && responses > 1 && usable > 0
 }
 
-// LogEnd is the end of a replica's log. Of two logs, the one whose last record has the higher leader epoch has
-// more of the acknowledged records, whatever their offsets.
+// LogEnd is the end of a replica's log. Epoch is the leader epoch of the last record. Of two logs, the one with
+// the higher Epoch has more of the acknowledged records, whatever their offsets.
 type LogEnd struct {
 	Epoch  int32
 	Offset int64
 	Start  int64 // log start offset; if the ends are equal, the higher start reflects more deletions
-	// Kept means that the log has everything that it had when its broker was last in sync. That is not known
-	// after an unclean shutdown.
+	// Kept means that the log is known to have every record that it had when the replica was last in sync. It is
+	// false if the broker cannot be sure of that, for example after an unclean shutdown.
 	Kept bool
 	// Failed means that the broker cannot use the log. The other fields are then meaningless.
 	Failed bool
@@ -98,8 +99,9 @@ func (a LogEnd) compare(b LogEnd) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Start, b.Start))
 }
 
-// compareMembers is compare for members of the ISR and ELR. An empty log has no epoch, but a member had all
-// records until retention deleted them, so its offset still shows its progress.
+// compareMembers is like compare, but for members of the ISR and ELR. If either log is empty, and so has no
+// epoch, the offsets decide: a member had all records until retention deleted them, so its end offset still
+// shows its progress.
 func (a LogEnd) compareMembers(b LogEnd) int {
 	if a.Epoch < 0 || b.Epoch < 0 {
 		return cmp.Or(cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Epoch, b.Epoch))
@@ -111,7 +113,7 @@ func (a LogEnd) compareMembers(b LogEnd) int {
 type Limits struct {
 	// EntryBytes bounds the size of the records of one decision.
 	EntryBytes int
-	// Partitions is how many partitions one request may create.
+	// Partitions is how many partitions one request may create, and how many topics it may delete.
 	Partitions int
 	// Resources bounds each of three counts: the groups, client metrics subscriptions and brokers with settings;
 	// the entities with client quotas; and the user credentials.
@@ -126,8 +128,8 @@ func DefaultLimits() Limits {
 }
 
 // Decide returns the records for cmd, and the response to send once they are applied. If there are no records,
-// the response is valid as soon as img is known to be committed. To put several decisions into one entry, make
-// each on a metadata.Draft that has the records of the earlier ones.
+// the response is valid as soon as img is known to be committed. To put several decisions into one metadata log
+// entry, pass the image of a metadata.Draft to which the records of the earlier decisions were applied.
 func Decide(img *metadata.Image, cmd *clusterv1.Command, env Env) ([]*metadatav1.Record, *clusterv1.Answer) {
 	if response := retryResponse(img, cmd); response != nil {
 		return nil, response
@@ -300,8 +302,8 @@ func (d *decision) emit(recs ...*metadatav1.Record) {
 	d.bytes += metadata.RecordsSize(recs)
 }
 
-// fits reports whether another change of a partition fits into the entry. If it does not, the command must be
-// decided again for the next entry.
+// fits reports whether r still fits into the metadata log entry. If it does not, fits sets d.more, so that the
+// command is decided again for the next entry.
 func (d *decision) fits(r *metadatav1.Record) bool {
 	if d.bytes+metadata.RecordSize(r) <= d.env.Limits.EntryBytes {
 		return true
@@ -310,7 +312,7 @@ func (d *decision) fits(r *metadatav1.Record) bool {
 	return false
 }
 
-// ok returns a successful response without content.
+// ok returns a successful response without content. Its More field is set if the command must be decided again.
 func (d *decision) ok() *clusterv1.Answer { return &clusterv1.Answer{More: d.more} }
 
 // retryResponse returns the stored response to a command that has already run, or a rejection if it is unknown
@@ -332,8 +334,9 @@ func retryResponse(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answe
 		return reject(metadata.CodeRequestTimedOut,
 			"request %d of node %d is too old: its response is no longer stored, so its outcome is unknown", id.GetSequence(), id.GetNode())
 	}
-	// The responses of an incarnation are deleted when a newer incarnation appears. A late request of the older
-	// one could therefore run a second time, and would delete the responses of the newer one.
+	// The stored responses of a node's process (incarnation) are deleted when a response for another incarnation
+	// is stored. A late request of an old process could therefore run a second time, and would delete the
+	// responses of the current process.
 	if b := img.Broker(id.GetNode()); b != nil && b.Incarnation != incarnation {
 		return reject(metadata.CodeStaleBrokerEpoch,
 			"the request comes from a process that is not the registered incarnation of node %d; register first", id.GetNode())
@@ -341,9 +344,10 @@ func retryResponse(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answe
 	return nil
 }
 
-// finish adds the record that stores the response, and rejects a command whose records do not fit into one
-// entry. A larger entry could not be replicated, and would block all later entries. The response to a command
-// without records is not stored, because deciding it again is harmless.
+// finish adds the record that stores the response of a command with Traits.Once. It also rejects any command
+// whose records do not fit into one entry, because a larger entry could not be replicated, and would block all
+// later entries. The response to a command without records is not stored, because deciding it again is
+// harmless.
 func (d *decision) finish(cmd *clusterv1.Command, response *clusterv1.Answer) *metadata.Error {
 	if len(d.records) == 0 {
 		return nil

@@ -32,8 +32,8 @@ func (d *decision) electLeaders(c *clusterv1.ElectLeaders) (*clusterv1.Answer, *
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_ElectLeaders{ElectLeaders: response}}, nil
 }
 
-// electAllLeaders runs the elections for all partitions, which brokers of earlier releases request. The result
-// omits the partitions that needed no election.
+// electAllLeaders runs an election for every partition in the cluster. Only brokers of earlier releases send
+// this form of the command. The result omits the partitions that needed no election.
 func (d *decision) electAllLeaders(unclean bool) (topics []*clusterv1.ElectLeadersAnswer_Topic) {
 	for t := range d.img.Topics() {
 		result := &clusterv1.ElectLeadersAnswer_Topic{Name: t.Name}

@@ -23,8 +23,8 @@ func (d *decision) failReplicas(c *clusterv1.FailReplicas) (*clusterv1.Answer, *
 	for _, f := range c.GetPartitions() {
 		response.Codes = append(response.Codes, int32(d.failReplica(b.ID, f)))
 	}
-	// Partitions that did not fit have an error code. Deciding the command again would reject the others, whose
-	// leader epochs have changed.
+	// Do not ask for the command to be decided again, even if the entry is full. Partitions that did not fit have
+	// an error code, and a second decision would reject the others, whose leader epochs have changed.
 	d.more = false
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_FailReplicas{FailReplicas: response}}, nil
 }
@@ -41,7 +41,7 @@ func (d *decision) failReplica(broker int32, f *clusterv1.FailReplicas_Partition
 		return metadata.CodeNotLeaderOrFollower
 	case f.GetLeaderEpoch() > p.LeaderEpoch: // the broker has a newer image than this controller
 		return metadata.CodeNotController
-	case f.GetLeaderEpoch() < p.LeaderEpoch: // the broker may have rebuilt the log since
+	case f.GetLeaderEpoch() < p.LeaderEpoch: // a stale report: the broker may have rebuilt the log since
 		return metadata.CodeFencedLeaderEpoch
 	case f.GetUsable() && !d.election(t, p).canSpare(p, broker):
 		return metadata.CodeEligibleLeadersNotAvailable
@@ -61,8 +61,9 @@ func (d *decision) failReplica(broker int32, f *clusterv1.FailReplicas_Partition
 	return metadata.CodeNone
 }
 
-// canSpare reports whether p stays complete and writable without a broker's replica. The broker cannot decide that:
-// the ISR may have shrunk since its report, or have members that are down but not yet fenced.
+// canSpare reports whether p keeps all committed records and stays writable without the replica on broker. Only
+// the controller can check that: the ISR may have shrunk since the broker sent its report, or have members that
+// are down but not yet fenced.
 func (e election) canSpare(p *metadata.Partition, broker int32) bool {
 	others := without(p.ISR, func(b int32) bool { return b == broker || !e.mayLead(p, b) })
 	if slices.Contains(p.ISR, broker) && len(others) < e.minISR {
@@ -71,9 +72,9 @@ func (e election) canSpare(p *metadata.Partition, broker int32) bool {
 	return p.Leader != metadata.NoLeader && len(others) > 0
 }
 
-// awaitLeader handles a failed log of a leaderless partition, and always returns an error code. The replica
-// cannot be discarded until an election has compared the logs, in which this one counts as failed. Only then is
-// it known whether another replica has its records.
+// awaitLeader handles a failed log of a leaderless partition. It attempts an election, and always returns an
+// error code. The failed replica cannot be discarded until an election has compared the logs, because only then
+// is it known whether another replica has its records.
 func (d *decision) awaitLeader(topic metadata.ID, p *metadata.Partition, broker int32, e election) int16 {
 	if !slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), func(b int32) bool { return b != broker && e.mayLead(p, b) }) {
 		return metadata.CodeEligibleLeadersNotAvailable

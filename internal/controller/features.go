@@ -25,7 +25,8 @@ func (d *decision) updateFeatures(c *clusterv1.UpdateFeatures) (*clusterv1.Answe
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "duplicate feature %s in the request", u.GetName())
 		}
 		seen[u.GetName()] = true
-		if u.GetName() == metadata.MetadataVersion { // first, because the other features depend on its new level
+		// Update the metadata version first, because the other features depend on its new level.
+		if u.GetName() == metadata.MetadataVersion {
 			updates = append([]*clusterv1.UpdateFeatures_Update{u}, updates...)
 		} else {
 			updates = append(updates, u)
@@ -66,7 +67,7 @@ func (d *decision) rejectUpdate(u *clusterv1.UpdateFeatures_Update) string {
 	switch {
 	case level == current:
 		return ""
-	case level < current: // for every upgrade type
+	case level < current: // rejected even if the request asks for an unsafe downgrade
 		return fmt.Sprintf("it is at %d, and levels are never lowered, because older releases cannot read the data written since", current)
 	case u.GetType() != clusterv1.UpgradeType_UPGRADE_TYPE_UPGRADE:
 		return fmt.Sprintf("it is at %d, and a downgrade cannot raise it", current)
@@ -112,8 +113,8 @@ func (d *decision) setLevel(name string, level int32) {
 	}
 }
 
-// unsupported returns why a release with these features cannot run at a level, or "". The text starts with a
-// verb, and the caller supplies the subject.
+// unsupported returns why a release that supports features cannot run the named feature at level, or "" if it
+// can. The text starts with a verb, and the caller supplies the subject.
 func unsupported(features []metadata.FeatureRange, name string, level int32) string {
 	for _, f := range features {
 		if f.Name != name {

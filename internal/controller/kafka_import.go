@@ -10,8 +10,9 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// CheckKafkaData rejects a node with Kafka's data if img may lack some of its topics, because the node would
-// treat their logs as strays. data is nil for a node without Kafka's data.
+// CheckKafkaData rejects a node with data imported from Kafka if the cluster imported no Kafka metadata, or
+// older metadata than the node has. img may then lack some of the node's topics, and the node would treat their
+// logs as strays. data is nil for a node without Kafka's data.
 func CheckKafkaData(img *metadata.Image, node int32, data *clusterv1.KafkaData) *metadata.Error {
 	own, imported := data.GetMetadataEnd(), img.KafkaOrigin().GetMetadataEnd()
 	switch {
@@ -27,16 +28,17 @@ func CheckKafkaData(img *metadata.Image, node int32, data *clusterv1.KafkaData) 
 	return nil
 }
 
-// kafkaStoppedCleanly reports whether a broker flushed its logs at the end of its last registration with Kafka.
-// Kafka acknowledges records before it flushes them, so any other broker may have lost some.
+// kafkaStoppedCleanly reports whether an imported broker shut down cleanly the last time it ran Kafka. Kafka
+// acknowledges records before it flushes them, so a broker that did not shut down cleanly may have lost some.
 func (d *decision) kafkaStoppedCleanly(node int32, data *clusterv1.KafkaData) bool {
 	return data.GetClean() && slices.ContainsFunc(d.img.KafkaOrigin().GetBrokers(), func(b *metadatav1.KafkaOrigin_Broker) bool {
 		return b.GetId() == node && (data.BrokerEpoch == nil || data.GetBrokerEpoch() == b.GetEpoch())
 	})
 }
 
-// adoptMinISR makes the static min.insync.replicas of the first broker the cluster's default, unless there is one.
-// Kafka 3 reads it on the brokers, so dedicated controllers usually lack it. No partition has a leader yet.
+// adoptMinISR makes the static min.insync.replicas of the first imported broker that registers the cluster-wide
+// default, unless a default exists. Kafka 3 reads the property on the brokers, so the configuration of
+// dedicated controllers usually lacks it. The change needs no elections, because no partition has a leader yet.
 func (d *decision) adoptMinISR(data *clusterv1.KafkaData) {
 	_, set := d.img.Config(metadata.ResourceBroker, "")[minISRConfig]
 	first := len(d.img.DataBrokers())-len(d.img.AwaitedBrokers()) == 1
@@ -45,7 +47,7 @@ func (d *decision) adoptMinISR(data *clusterv1.KafkaData) {
 	}
 }
 
-// finishImport records that Kafka's original files are no longer needed. Each node removes its own.
+// finishImport records that the import from Kafka is final. Each node then removes its original Kafka files.
 func (d *decision) finishImport() (*clusterv1.Answer, *metadata.Error) {
 	origin := d.img.KafkaOrigin()
 	if origin == nil {

@@ -18,8 +18,8 @@ const (
 	maxPatternBytes   = 1000
 )
 
-// mirrorName excludes dots and uppercase letters, because the name is part of a property name and of an
-// environment variable.
+// mirrorName matches the valid names of mirrors. It excludes dots and uppercase letters, because the name
+// becomes part of a property name and of an environment variable.
 var mirrorName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 
 func (d *decision) putMirror(c *clusterv1.PutMirror) (*clusterv1.Answer, *metadata.Error) {
@@ -114,8 +114,8 @@ func (d *decision) deleteMirror(c *clusterv1.DeleteMirror) (*clusterv1.Answer, *
 	return d.ok(), nil
 }
 
-// checkMirrorConfigs rejects tiering before the cutover: uploads assume that the leader starts its epoch in the
-// log.
+// checkMirrorConfigs rejects tiered storage for a mirrored topic until its cutover has made it writable.
+// Uploads assume that the leader starts its own epoch in the log, but a mirrored log has the source's epochs.
 func (d *decision) checkMirrorConfigs(topic string, after map[string]string) *metadata.Error {
 	if t := d.img.TopicByName(topic); t != nil && t.ReadOnly() && metadata.Tiered(after) {
 		return metadata.Errorf(metadata.CodeInvalidConfig, "the mirrored topic %q cannot be tiered; set remote.storage.enable after its cutover", topic)
@@ -123,8 +123,9 @@ func (d *decision) checkMirrorConfigs(topic string, after map[string]string) *me
 	return nil
 }
 
-// checkMirroredProperties rejects a client's change of a property that the mirror copies. The mirror would
-// revert the change, but until then it could delete records.
+// checkMirroredProperties rejects a client's change of a topic property that the mirror copies from the source.
+// The mirror would revert the change, but in the meantime a value such as a shorter retention could delete
+// records.
 func (d *decision) checkMirroredProperties(c *metadatav1.Config) *metadata.Error {
 	t := d.img.TopicByName(c.GetName())
 	if c.GetType() != metadatav1.ConfigType_CONFIG_TYPE_TOPIC || t == nil || !t.Mirroring() {

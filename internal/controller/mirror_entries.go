@@ -8,8 +8,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// syncMirrorEntries copies ACLs and quotas. It checks the owner of each entry, because an operator may have set it
-// since the sender read the image.
+// syncMirrorEntries applies changes of the ACLs and quotas that a mirror copies from its source cluster. It
+// skips an existing ACL or quota that this mirror did not create, because an operator may have set it since the
+// sender read the image.
 func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireMirroring(); err != nil {
 		return nil, err
@@ -26,7 +27,8 @@ func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1
 		}
 		if err := d.changeEntry(e, change); err != nil {
 			message := metadata.Clip(fmt.Sprintf("the %v is not copied: %s", e, err.Message))
-			if e.ACL.Permission == acl.Deny { // without it, the ACLs that follow would allow too much
+			// Reject the whole command: without this deny ACL, the other ACLs would allow too much.
+			if e.ACL.Permission == acl.Deny {
 				return nil, metadata.Errorf(err.Code, "%s", message)
 			}
 			response.Rejections = append(response.Rejections, message)

@@ -9,11 +9,11 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// maxAborted bounds the aborted transactions that a partition lists.
+// maxAborted bounds how many of the transactions aborted at a cutover are listed in a partition's mirror state.
 const maxAborted = 100
 
-// reportMirror applies the reports that are current. The broker repeats a request until the metadata shows its
-// effect.
+// reportMirror applies a broker's reports about mirrored partitions. It ignores a report whose leader epoch is
+// not the partition's current one. The broker repeats a report until the metadata shows its effect.
 func (d *decision) reportMirror(c *clusterv1.ReportMirror) (*clusterv1.Answer, *metadata.Error) {
 	for _, r := range c.GetPartitions() {
 		id, _ := toID(r.GetTopicId())
@@ -34,8 +34,9 @@ func (d *decision) reportMirror(c *clusterv1.ReportMirror) (*clusterv1.Answer, *
 	return d.ok(), nil
 }
 
-// confirmTruncation records that a broker has truncated its log, and starts copying once all replicas have.
-// Replicas that were added since have only the leader's records, and removed replicas are not waited for.
+// confirmTruncation records that a broker has truncated its log for a reversed mirror, and starts the copying
+// phase once all replicas have confirmed. It does not wait for replicas that were removed after the truncation
+// started, nor for replicas added since then, which have only the leader's records.
 func (d *decision) confirmTruncation(topic metadata.ID, p *metadata.Partition, broker int32) {
 	state := proto.CloneOf(p.Mirror())
 	state.Unconfirmed = without(state.GetUnconfirmed(), func(b int32) bool { return b == broker || !slices.Contains(p.Replicas, b) })
@@ -63,7 +64,9 @@ func (d *decision) reportCopying(t *metadata.Topic, p *metadata.Partition, r *cl
 
 func (d *decision) reportSealing(topic metadata.ID, p *metadata.Partition, r *clusterv1.ReportMirror_Partition) {
 	state := withProgress(p.Mirror(), r.GetProgress())
-	if a := r.GetAborting(); a.GetCount() > state.GetAbortedCount() { // a later leader finds fewer, if some markers were written
+	// Keep the report with the most aborted transactions. A later leader finds fewer open transactions if an
+	// earlier leader has already written some of the abort markers.
+	if a := r.GetAborting(); a.GetCount() > state.GetAbortedCount() {
 		state.Aborted, state.AbortedCount = nil, a.GetCount()
 		for _, txn := range a.GetTransactions()[:min(len(a.GetTransactions()), maxAborted)] {
 			state.Aborted = append(state.Aborted, &clusterv1.MirrorTransaction{
@@ -80,7 +83,7 @@ func (d *decision) reportSealing(topic metadata.ID, p *metadata.Partition, r *cl
 	}
 }
 
-// withProgress returns a copy of a state, with the reported progress if there is any.
+// withProgress returns a copy of state with the progress p. If p is nil, the copy keeps the previous progress.
 func withProgress(state *clusterv1.MirrorPartition, p *clusterv1.MirrorProgress) *clusterv1.MirrorPartition {
 	state = proto.CloneOf(state)
 	if p != nil {

@@ -10,8 +10,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// cutoverLeap skips the leader epochs that an unreachable source may have used. Its clients remember them, and
-// ignore a leader with a lower one.
+// cutoverLeap is added to a partition's leader epoch at a cutover, to skip the epochs that an unreachable
+// source cluster may have used. Clients of the source remember those epochs, and ignore a leader with a lower
+// one.
 const cutoverLeap = 1000
 
 const (
@@ -23,8 +24,8 @@ const (
 	failedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
 )
 
-// transition is the effect of an action on a topic. If the topic's state is listed in the field from, it
-// changes to the state in the field to. If it is listed in the field done, no change is needed.
+// transition is the effect of a ChangeMirror action on a mirrored topic. A topic whose state is listed in
+// "from" changes to the state "to". A topic whose state is listed in "done" needs no change.
 type transition struct {
 	to         clusterv1.MirrorState
 	from, done []clusterv1.MirrorState
@@ -74,7 +75,8 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 	return d.ok(), nil
 }
 
-// changeWholeMirror changes the mirror itself, and returns the topics that change with it.
+// changeWholeMirror applies an action that names no topics. It updates the mirror's Paused and Closed flags,
+// and returns the topics whose state the caller must change.
 func (d *decision) changeWholeMirror(m *clusterv1.Mirror, change transition) (topics []*metadata.Topic) {
 	for t := range d.img.MirrorTopics(m.GetName()) {
 		if slices.Contains(change.from, t.Mirror.GetState()) {
@@ -97,7 +99,8 @@ func (d *decision) changeWholeMirror(m *clusterv1.Mirror, change transition) (to
 	return topics
 }
 
-// pauseMirrors keeps a fork from reading the sources of its original until the operator resumes it.
+// pauseMirrors pauses all mirrors, so that a forked cluster does not read from the original cluster's mirror
+// sources until the operator resumes the mirrors.
 func (d *decision) pauseMirrors() {
 	for _, m := range d.img.Mirrors() {
 		d.changeWholeMirror(m, transitions[clusterv1.ChangeMirror_ACTION_PAUSE])
@@ -123,17 +126,18 @@ func (d *decision) namedMirrorTopics(m *clusterv1.Mirror, names []string, change
 	return topics, nil
 }
 
-// stateRecord returns the record that sets the state of a topic. SinceMs strictly increases, so that
-// FinishPromotion can use it to identify the state.
+// stateRecord returns the record that sets the mirror state of a topic. SinceMs strictly increases, so that
+// finishPromotion can use it to detect that the state has changed in the meantime.
 func (d *decision) stateRecord(t *metadata.Topic, state clusterv1.MirrorState, reason string, now int64) *metadata.Record {
 	n := proto.CloneOf(t.Mirror)
 	n.State, n.Reason, n.SinceMs = state, metadata.Clip(reason), max(now, d.img.NowMillis(), n.GetSinceMs()+1)
 	return metadata.MirrorTopicRecord(t.ID, n)
 }
 
-// sealRecords returns the records that end the copying of a topic. For a promotion, ends are the source's log
-// ends at the time now; for a failover, ends is nil. A partition that is still truncating keeps its leader's
-// log. Its replicas then differ only in their ends, because nothing was copied yet.
+// sealRecords returns the records that stop the copying of a topic and move its partitions to the sealing
+// phase. For a promotion, ends has the source's log ends, and now is when they were current; for a failover,
+// ends is nil. A partition that is still in the truncating phase keeps its leader's log. That is safe because
+// nothing was copied yet, so its replicas differ only in where they end.
 func (d *decision) sealRecords(t *metadata.Topic, ends []*clusterv1.MirrorPoint, now int64) (recs []*metadata.Record) {
 	for i, p := range t.Partitions {
 		progress := p.Mirror().GetProgress()
@@ -154,7 +158,7 @@ func (d *decision) finishPromotion(c *clusterv1.FinishPromotion) (*clusterv1.Ans
 	switch t := d.img.TopicByID(id); {
 	case t == nil:
 		return nil, metadata.Errorf(metadata.CodeUnknownTopicID, "no topic has the ID %s", metadata.FormatID(id))
-	case t.Mirror.GetState() == promoted: // a retry
+	case t.Mirror.GetState() == promoted: // a retry of a promotion that has finished
 	case t.Mirror.GetState() != promoting || t.Mirror.GetSinceMs() != c.GetSinceMs() || len(c.GetSourceEnds()) != len(t.Partitions):
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "topic %q has changed since its source was checked", t.Name)
 	default:

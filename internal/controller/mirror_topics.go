@@ -14,10 +14,12 @@ import (
 )
 
 const (
-	// mirrorHeadroom is how far a mirrored partition's leader epoch is raised above the source's, so that few of
-	// the source's elections interrupt the readers here.
+	// mirrorHeadroom is how far a mirrored partition's leader epoch is raised above the source's. Raising the
+	// epoch interrupts the consumers of this cluster, and the headroom avoids that for most elections at the
+	// source.
 	mirrorHeadroom = 100
-	// maxSourceEpoch leaves room for cutovers and elections.
+	// maxSourceEpoch is the highest leader epoch that is accepted from a source cluster. It leaves room for later
+	// cutovers and elections to raise the epoch without overflow.
 	maxSourceEpoch = math.MaxInt32 - 1_000_000
 )
 
@@ -53,7 +55,8 @@ func sameSource(t *metadata.Topic, from *clusterv1.MirrorSourceTopic) bool {
 	return len(known) == 0 || bytes.Equal(known, sourceTopicID(from.GetSourceTopicId()))
 }
 
-// sourceTopicID returns nil for the zero ID of a source without topic IDs.
+// sourceTopicID returns the topic ID in b, or nil if b is invalid or zero. A source cluster that does not
+// support topic IDs reports the zero ID.
 func sourceTopicID(b []byte) []byte {
 	if id, ok := toID(b); ok && id != (metadata.ID{}) {
 		return id[:]
@@ -76,7 +79,9 @@ func (d *decision) checkSourceTopic(from *clusterv1.MirrorSourceTopic) *metadata
 	return nil
 }
 
-// createMirrorTopic completes request, and creates the topic with the source's properties on top of the local ones.
+// createMirrorTopic creates the local copy of a source topic, and starts copying it. The caller sets the
+// replication factor in request, and this function fills in the rest. The topic gets the properties in local,
+// overridden by the source's properties.
 func (d *decision) createMirrorTopic(
 	m *clusterv1.Mirror, from *clusterv1.MirrorSourceTopic, request *clusterv1.CreateTopics_Topic, local map[string]string,
 ) *metadata.Error {
@@ -100,7 +105,8 @@ func (d *decision) createMirrorTopic(
 	return d.checkMirrorConfigs(t.Name, configs)
 }
 
-// replaceMirrorTopic recreates a stopped topic. It keeps the replication factor and the local properties.
+// replaceMirrorTopic deletes and recreates a topic whose mirroring has stopped, so that it is copied again. The
+// new topic keeps the replication factor and the properties that are not copied from the source.
 func (d *decision) replaceMirrorTopic(m *clusterv1.Mirror, t *metadata.Topic, c *clusterv1.SyncMirrorTopic) *metadata.Error {
 	if t == nil || !bytes.Equal(t.ID[:], c.GetReplaceTopicId()) || !mirroredBy(t, m) || t.Mirror.GetState() != stopped {
 		return metadata.Errorf(metadata.CodeInvalidRequest, "topic %q is not a stopped topic of mirror %q", c.GetTopic().GetName(), m.GetName())
@@ -118,7 +124,8 @@ func (d *decision) updateMirrorTopic(t *metadata.Topic, from *clusterv1.MirrorSo
 	if changed != nil {
 		d.emitAndApply(changed)
 	}
-	if id := sourceTopicID(from.GetSourceTopicId()); id != nil && len(t.Mirror.GetSourceTopicId()) == 0 { // the source now has topic IDs
+	// Record the source's topic ID if the source did not report one when mirroring started.
+	if id := sourceTopicID(from.GetSourceTopicId()); id != nil && len(t.Mirror.GetSourceTopicId()) == 0 {
 		origin := proto.CloneOf(t.Mirror)
 		origin.SourceTopicId = id
 		d.emitAndApply(metadata.MirrorTopicRecord(t.ID, origin))
@@ -148,7 +155,7 @@ func sourceConfigs(from *clusterv1.MirrorSourceTopic) *clusterv1.AlterConfigs_Re
 	return r
 }
 
-// startCopying starts mirroring the partitions of a topic whose index is first or higher.
+// startCopying moves the topic's partitions with an index of at least first to the copying phase.
 func (d *decision) startCopying(topic metadata.ID, first int, from *clusterv1.MirrorSourceTopic) {
 	for _, p := range slices.Clone(d.img.TopicByID(topic).Partitions[first:]) {
 		state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING}
@@ -164,7 +171,9 @@ func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state 
 	state.TruncatedEpoch = p.Mirror().GetTruncatedEpoch()
 	if state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
 		state.TruncatedEpoch = n.LeaderEpoch
-		n.Barrier = metadata.ProducerBarrier{} // it could end up above the source's open transactions
+		// Clear the barrier. The log keeps no producer state below it, and after the truncation it could lie above
+		// the source's open transactions.
+		n.Barrier = metadata.ProducerBarrier{}
 	}
 	return []*metadata.Record{d.changeRecord(topic, p, n), metadata.MirrorPartitionRecord(topic, p.Index, state)}
 }
@@ -179,7 +188,7 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	switch {
 	case t == nil:
 		return nil, metadata.Errorf(metadata.CodeUnknownTopicID, "no topic has the ID %s", metadata.FormatID(id))
-	case t.Mirroring() && mirroredBy(t, m): // a retry
+	case t.Mirroring() && mirroredBy(t, m): // a retry of a reversal that has succeeded
 		return d.ok(), nil
 	case t.ReadOnly() || t.Restore.Active() || d.img.IsInternalTopic(t.Name):
 		return nil, metadata.Errorf(metadata.CodePolicyViolation, "topic %q is internal, mirrored or being restored, so it cannot be reversed", t.Name)
@@ -188,7 +197,7 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	case len(c.GetPoints()) > len(t.Partitions) || slices.ContainsFunc(c.GetPoints(), func(p *clusterv1.MirrorPoint) bool { return p.GetOffset() < 0 }):
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the cutover points do not fit topic %q", t.Name)
 	}
-	if m.GetClosed() { // the mirror of an earlier failback is used again
+	if m.GetClosed() { // reopen a mirror that an earlier promotion or failover closed
 		m = proto.CloneOf(m)
 		m.Closed = false
 		d.emit(metadata.MirrorRecord(m))
@@ -208,7 +217,8 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	return d.ok(), nil
 }
 
-// knownPoint copies a point without any unknown fields from a newer release, which must not enter the log.
+// knownPoint copies p without the unknown protobuf fields that a newer release may have sent, because they must
+// not enter the metadata log.
 func knownPoint(p *clusterv1.MirrorPoint) *clusterv1.MirrorPoint {
 	return &clusterv1.MirrorPoint{Offset: p.GetOffset(), LeaderEpoch: p.GetLeaderEpoch()}
 }

@@ -11,9 +11,9 @@ import (
 // standardFactor is the default replication factor, if the cluster has at least that many nodes.
 const standardFactor = 3
 
-// MoreReplicas returns reassignments for the partitions of a topic that have fewer replicas than the cluster
-// would give them now, or nil if there are none to start. It keeps at most maxConcurrent partitions in
-// reassignment, not counting those that wait for a node that is down.
+// MoreReplicas returns reassignments that add replicas to the partitions of a topic that have fewer than
+// wantedFactor, or nil if there are none to start. It keeps at most maxConcurrent of the topic's partitions in
+// reassignment, not counting those that are leaderless or are adding a replica on a node that is down.
 func MoreReplicas(img *metadata.Image, topic string, maxConcurrent int) *clusterv1.AlterPartitionReassignments {
 	t := img.TopicByName(topic)
 	if t == nil || !img.Replicates() {
@@ -51,9 +51,10 @@ func MoreReplicas(img *metadata.Image, topic string, maxConcurrent int) *cluster
 	}
 }
 
-// wantedFactor returns how many replicas p can have now, up to standardFactor or its current number. Only an active
-// node gets a new replica. A replica on an initial voter that has not registered does not count, because no plan
-// can keep it. Nor does a replica on a draining node, or no node would be left to replace it.
+// wantedFactor returns how many replicas p can have now, at most the greater of standardFactor and its current
+// replica count. Only an active node gets a new replica. A replica on an initial voter that has not registered
+// is not counted, because a reassignment can name only registered brokers. A replica on a draining node is not
+// counted either, because otherwise no node might be left to take it over.
 func wantedFactor(img *metadata.Image, p *metadata.Partition) int {
 	n := 0
 	for _, b := range img.Brokers() {
@@ -64,7 +65,8 @@ func wantedFactor(img *metadata.Image, p *metadata.Partition) int {
 	return min(n, max(standardFactor, len(p.Replicas)))
 }
 
-// planFor returns a plan that has counted the partitions of img. It adds no replica on a node that is down.
+// planFor returns a FactorPlan whose totals include all partitions of img. The plan adds no replica on a node
+// that is fenced, is shutting down or does not accept replicas.
 func planFor(img *metadata.Image) *FactorPlan {
 	var nodes []Node
 	for _, b := range img.Brokers() {

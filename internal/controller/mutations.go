@@ -8,8 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// Mutations is a client's partition mutation quota (KIP-599). Each created or deleted partition takes a token.
-// An operation runs if the balance is not negative, however many tokens it takes.
+// Mutations is a client's partition mutation quota (KIP-599), a token bucket. Each created or deleted partition
+// costs one token. An operation is within the quota if the balance is not negative beforehand, however many
+// tokens it costs.
 type Mutations struct {
 	Left float64 // tokens left before the command; negative if the client has exceeded its quota
 	Rate float64 // new tokens per second
@@ -22,7 +23,8 @@ type Mutations struct {
 	rejected bool
 }
 
-// countMutations counts created or deleted partitions, or returns an error if the client must wait.
+// countMutations charges created or deleted partitions to the client's quota. It returns an error instead if
+// the quota is strict and already exceeded.
 func (d *decision) countMutations(partitions int) *metadata.Error {
 	m := d.env.Mutations
 	if m == nil {
@@ -44,7 +46,8 @@ func (m *Mutations) wait() int32 {
 	return int32(min(math.Ceil(1000*-m.left()/m.Rate), math.MaxInt32))
 }
 
-// throttle sets the throttle time of a response.
+// throttle sets the throttle time in a if the client is over its quota. Under a strict quota it does so only if
+// an operation was rejected.
 func (m *Mutations) throttle(a *clusterv1.Answer) {
 	if m != nil && m.left() < 0 && (m.rejected || !m.Strict) {
 		a.ThrottleMs = m.wait()

@@ -9,8 +9,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// setNodeStates cordons, uncordons, drains or decommissions nodes: all of them, or none. Whether the other nodes
-// can take over the replicas depends on partition sizes, so package balancer checks that.
+// setNodeStates cordons, uncordons, drains or decommissions the listed nodes. If one change is invalid, no node
+// changes. It does not check whether the other nodes have room for the replicas: that depends on partition
+// sizes, so package balancer checks it.
 func (d *decision) setNodeStates(c *clusterv1.SetNodeStates) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireMembership("node states"); err != nil {
 		return nil, err
@@ -76,8 +77,8 @@ func (d *decision) setNodeState(id int32, state metadata.NodeState) {
 	}
 }
 
-// strandedPartitions lists the leaderless partitions of nodes for which every replica that could lead is on a
-// node that is both draining and down.
+// strandedPartitions lists the leaderless partitions that a drain of nodes could never move: every member of
+// the ISR, ELR and last known ELR is on a node that is unregistered, or both draining and fenced.
 func (d *decision) strandedPartitions(nodes []int32) (names []string) {
 	mayReturn := func(id int32) bool {
 		b := d.img.Broker(id)
@@ -117,7 +118,8 @@ func (d *decision) keepsReplicas(node int32) bool {
 	return false
 }
 
-// checkAccepting rejects an assignment that adds a replica on a node that accepts none.
+// checkAccepting returns an error if node does not accept new replicas, for example because it is cordoned or
+// is a dedicated controller.
 func (d *decision) checkAccepting(partition, node int32) *metadata.Error {
 	switch state := d.img.NodeState(node); {
 	case d.img.AcceptsReplicas(d.img.Broker(node)):

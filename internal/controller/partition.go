@@ -14,9 +14,10 @@ import (
 type election struct {
 	// broker looks up a broker in the state after the command.
 	broker func(id int32) *metadata.Broker
-	// absent is Env.Absent.
+	// absent is Env.Absent, the set of unfenced brokers whose heartbeats have stopped arriving.
 	absent map[int32]bool
-	// minISR is the partition's min ISR. It is 0 below metadata.LevelReplication, where there is no ELR.
+	// minISR is the partition's effective min.insync.replicas. It is 0 below metadata.LevelReplication, where
+	// partitions have no ELR (eligible leader replicas, KIP-966).
 	minISR int
 	// unclean allows the election of a replica that may lack records.
 	unclean bool
@@ -24,8 +25,8 @@ type election struct {
 	requested bool
 	// preferred elects the first replica if it is in sync, even if the partition has another leader.
 	preferred bool
-	// dropped is the broker that is registering, if it may have lost unflushed writes; otherwise nil. It may
-	// lack acknowledged records of partitions that are not durable.
+	// dropped is the broker that is registering, if it may have lost unflushed writes; otherwise nil. It may lack
+	// acknowledged records, except in partitions with the Durable flag, whose ISR flushes before it acknowledges.
 	dropped *metadata.Broker
 	// returned is the broker that is registering, if it did not shut down cleanly; otherwise nil. Unlike
 	// dropped, it is also set if only the process crashed, and the page cache survived.
@@ -34,7 +35,7 @@ type election struct {
 	// even of durable partitions.
 	rolledBack []metadata.ID
 	// logEnds calls Env.LogEnds with the topic, index and leader epoch of p filled in. It is nil if Env.LogEnds
-	// is.
+	// is nil.
 	logEnds func(p *metadata.Partition, q Inquiry) (map[int32]LogEnd, bool)
 }
 
@@ -49,22 +50,23 @@ type election struct {
 //  5. with unclean, any of uncleanCandidates, in replica order.
 //
 // A replica is available if its broker is registered, neither fenced nor shutting down, and its directory is
-// online. An absent broker is not elected, but keeps a leadership that it has. A leader that is shutting down
-// stays the leader while no other ISR member can take over.
+// online. A broker in Env.Absent is not elected, but keeps a leadership that it has, unless leaderDeposed
+// applies. A leader that is shutting down stays the leader while no other ISR member can take over.
 //
 // Elections 4 and 5 are unclean, and so is 3 if the comparison is inconclusive. They choose the replica with the
 // highest log end, if the log ends are known. The ISR then has only the leader, and the partition is marked as
 // recovering.
 //
-// If there is a leader, brokers that are fenced or shutting down leave the ISR. If the ISR falls below the min
-// ISR they join the ELR, because nothing is committed then. Brokers whose disks do not keep up also leave, as
-// far as the min ISR allows. If there is no leader, the ISR and ELR do not change: no record can be committed,
-// so every member remains complete and may lead when it returns. A replica on a lost directory always leaves,
-// even as the last member. The last member to leave becomes the last known leader, in case its disk comes back.
+// If there is a leader, followers that are fenced or shutting down leave the ISR. If the ISR falls below the
+// min ISR they join the ELR, because nothing is committed then. Followers whose disks are slow or full also
+// leave, as far as the min ISR allows. If there is no leader, members stay in the ISR and ELR unless they may
+// have lost records (see intact): no record can be committed, so every member remains complete and may lead
+// when it returns. A replica on a lost directory always leaves, even as the last member. The last member to
+// leave becomes the last known leader, in case its disk comes back.
 //
-// The ISR does not shrink while the leader is absent either. After a power failure of all nodes, the first
-// broker to return would otherwise leave the ISR, and the partition would needlessly depend on brokers that are
-// still down.
+// Fenced followers also stay in the ISR while the leader is absent (see Env.Absent). After a power failure of
+// all nodes, the first broker to return would otherwise leave the ISR, and the partition would needlessly
+// depend on brokers that are still down.
 //
 // Logs are compared because a returning member may have lost records without knowing it: its disk may be an
 // older copy. While there is a leader, every ISR member has been in sync since it last started, because a broker
@@ -102,9 +104,11 @@ func (e election) next(p *metadata.Partition) (n metadata.Partition, changed boo
 	return n, true
 }
 
-// intact returns the members of p's ISR or ELR that have not lost records. A broker that returns from an unclean
-// shutdown may have lost some, unless the partition is durable. The only replica of a partition stays, because
-// what it has lost exists nowhere else. Without an ELR, the last member of the ISR stays too.
+// intact filters members, which is p's ISR or ELR, down to the replicas that cannot have lost records. A
+// replica on a lost directory is always removed. A replica is also removed if its directory was rolled back, or
+// if its broker may have lost unflushed writes and p is not Durable, with two exceptions. The only replica of a
+// partition stays, because what it has lost exists nowhere else. Below metadata.LevelReplication, the last
+// member of the ISR stays too.
 func (e election) intact(p *metadata.Partition, members []int32) []int32 {
 	members = without(members, func(b int32) bool { return e.lost(p, b) })
 	if len(p.Replicas) == 1 || e.minISR == 0 && len(members) == 1 {
@@ -116,7 +120,8 @@ func (e election) intact(p *metadata.Partition, members []int32) []int32 {
 	})
 }
 
-// lost reports whether b's replica is lost: it was assigned to a directory, and b has registered without that one.
+// lost reports whether b's replica of p is lost: it was assigned to a data directory that is missing from b's
+// current registration.
 func (e election) lost(p *metadata.Partition, b int32) bool {
 	dir, ok := p.Directory(b)
 	broker := e.broker(b)
@@ -148,7 +153,7 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 		}
 	}
 	if b := e.broker(p.Leader); leads && b != nil && !b.Fenced {
-		return p.Leader, false // it is shutting down, but no other member can take over
+		return p.Leader, false // the leader is shutting down, but no other ISR member can take over
 	}
 	members := slices.Concat(p.ISR, p.ELR)
 	if available := without(inOrder(p.Replicas, members), func(b int32) bool { return !e.mayLead(p, b) }); len(available) > 0 {
@@ -163,10 +168,10 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 	return metadata.NoLeader, false
 }
 
-// uncleanCandidates returns the candidates of an unclean election, at least one of which must be usable. A
-// replica that is being added may have only the start of the log. Unless an operator decides otherwise, it does
-// not end the wait for the original replicas, so that a reassignment causes no loss that would not have
-// happened without it.
+// uncleanCandidates returns the replicas of which at least one must be usable for an unclean election. It omits
+// the replicas that a reassignment is adding, because they may have only the start of the log, and a
+// reassignment must not cause additional data loss. It returns all replicas if an operator requested the
+// election, or if all original replicas are lost.
 func (e election) uncleanCandidates(p *metadata.Partition) []int32 {
 	original := without(replicasBefore(p), func(b int32) bool { return e.lost(p, b) })
 	if e.requested || len(original) == 0 {
@@ -175,7 +180,8 @@ func (e election) uncleanCandidates(p *metadata.Partition) []int32 {
 	return original
 }
 
-// leaderDeposed reports whether p's leader is absent, and is deposed because another ISR member is returning.
+// leaderDeposed reports whether p's leader must lose its leadership, because it is absent while another ISR
+// member registers after an unclean shutdown. The logs are then compared; see next.
 func (e election) leaderDeposed(p *metadata.Partition) bool {
 	return e.returned != nil && e.absent[p.Leader] && p.Leader != e.returned.ID && slices.Contains(p.ISR, e.returned.ID)
 }
@@ -211,8 +217,8 @@ func (e election) electComplete(p *metadata.Partition, available []int32, down i
 	return leader, !q.Enough(ends)
 }
 
-// better reports whether a is a better leader than b, judging by their log ends. If LogEnd.Kept is set for both
-// logs, both have every record, and only the health of the disks decides.
+// better reports whether broker a is a better leader than broker b, judging by their log ends. If both logs
+// have LogEnd.Kept set, or end at the same point, the health of the disks decides.
 func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 	x, responded := ends[a]
 	y, other := ends[b]
@@ -250,14 +256,16 @@ func (e election) electLongest(p *metadata.Partition, candidates []int32) (leade
 		}
 		added := func(b int32) bool { return slices.Contains(p.Adding, b) }
 		if !e.unclean && leader != metadata.NoLeader && added(leader) && slices.ContainsFunc(asked, func(b int32) bool { return ends[b].Failed && !added(b) }) {
-			// The new replica may have only the start of the failed log, which a restart may still recover.
+			// The longest usable log is on a replica that is being added, and an original replica's log has failed.
+			// Elect no leader: the new replica may have only the start of the failed log, which a restart may still
+			// recover.
 			return metadata.NoLeader, false
 		}
 		if slices.ContainsFunc(e.uncleanCandidates(p), usable) {
 			return leader, true
 		}
-		// Only replicas that are being added are usable. Electing one requires an operator's request, which
-		// applies only to a leaderless partition, so do not fall back to a failed log.
+		// No original replica is usable. If a replica that is being added is usable, an operator can elect it, but
+		// only while the partition is leaderless. In that case, do not fall back to a failed log.
 		if leader != metadata.NoLeader {
 			candidates = without(candidates, func(b int32) bool { return ends[b].Failed })
 		}
@@ -275,7 +283,7 @@ func (e election) inSync(p *metadata.Partition, b int32) bool {
 	return slices.Contains(p.ISR, b) && e.mayLead(p, b)
 }
 
-// mayLead reports whether b is available as a new leader.
+// mayLead reports whether b can be elected as a new leader of p: its replica is available, and b is not absent.
 func (e election) mayLead(p *metadata.Partition, b int32) bool {
 	return !e.absent[b] && e.available(p, b)
 }
@@ -286,8 +294,8 @@ func (e election) available(p *metadata.Partition, b int32) bool {
 	return ok && broker != nil && broker.Active() && broker.Online(dir)
 }
 
-// activeISR returns the ISR without the brokers that are fenced or shutting down, so that the leader need not
-// wait for them. It also removes brokers whose disks do not keep up, as far as the min ISR allows.
+// activeISR returns the ISR without the followers that are fenced or shutting down, so that the leader need not
+// wait for them. It also removes followers whose disks are slow or full, as far as the min ISR allows.
 func (e election) activeISR(p *metadata.Partition) []int32 {
 	isr := without(p.ISR, func(b int32) bool {
 		broker := e.broker(b)
@@ -379,7 +387,7 @@ func (d *decision) changeRecord(topic metadata.ID, p *metadata.Partition, n meta
 		c.LastKnownElr = &metadatav1.PartitionChange_Nodes{Ids: n.LastKnownELR}
 	}
 	// The record of every unclean election sets Recovery, even if the partition was already recovering, so that
-	// each one can be detected.
+	// readers of the metadata log can detect each unclean election.
 	if n.Recovering != p.Recovering || unclean {
 		state := metadatav1.Recovery_RECOVERY_NONE
 		if n.Recovering {

@@ -18,8 +18,8 @@ func (d *decision) checkFactor(factor int) *metadata.Error {
 		factor, metadata.MetadataVersion, metadata.LevelReplication)
 }
 
-// newReplicas returns the brokers of each partition of a new topic: those that the request names, or else those
-// that place chooses.
+// newReplicas returns the replica list of each partition of a new topic. It uses the request's manual
+// assignment if there is one, and otherwise calls d.place.
 func (d *decision) newReplicas(t *clusterv1.CreateTopics_Topic) ([][]int32, *metadata.Error) {
 	if len(t.GetAssignments()) > 0 {
 		return d.assignedReplicas(t)
@@ -52,7 +52,9 @@ func (d *decision) defaultFactor(internal bool) int32 {
 		return 1
 	case d.env.ReplicationFactor > 0 && !internal:
 		return d.env.ReplicationFactor
-	case internal: // an internal topic cannot wait for a cordoned node, and gets its missing replicas later
+	case internal:
+		// Count only the nodes that accept replicas, so that a cordoned node cannot block the creation of an
+		// internal topic. MoreReplicas adds the missing replicas later.
 		up, down := d.nodes()
 		return int32(min(standardFactor, max(1, len(up)+len(down))))
 	}
@@ -91,8 +93,8 @@ func sameFactor(replicas [][]int32, factor int) *metadata.Error {
 	return nil
 }
 
-// checkAssignment checks the brokers assigned to one partition. current are those that already have a replica of
-// it.
+// checkAssignment validates the brokers assigned to one partition. current lists the brokers that already have
+// a replica of the partition; they may keep it even if they accept no new replicas.
 func (d *decision) checkAssignment(partition int32, brokers, current []int32) *metadata.Error {
 	if len(brokers) == 0 {
 		return metadata.Errorf(metadata.CodeInvalidReplicaAssignment, "partition %d is not assigned to any broker", partition)
@@ -111,9 +113,9 @@ func (d *decision) checkAssignment(partition int32, brokers, current []int32) *m
 	return d.checkFactor(len(brokers))
 }
 
-// newPartition returns the initial state of a partition of t. It has no records yet, so all replicas on active
-// brokers are in sync and fully flushed. The first of them leads. If they are fewer than the min ISR, nothing
-// can be committed, so the other replicas form the ELR.
+// newPartition returns the initial state of a partition of t. The partition has no records yet, so all replicas
+// on active brokers are in sync and fully flushed, and the first of them is the leader. If the ISR is smaller
+// than the min ISR, nothing can be committed, so the other replicas form the ELR.
 func (d *decision) newPartition(t *metadata.Topic, index int32, replicas []int32) (*metadata.Partition, *metadata.Error) {
 	p := &metadata.Partition{Index: index, Replicas: replicas, Directories: make([]metadata.ID, len(replicas)), Durable: len(replicas) > 1 && d.img.Replicates()}
 	for _, id := range replicas {
@@ -174,7 +176,8 @@ func (d *decision) addPartitions(t *clusterv1.CreatePartitions_Topic, validateOn
 	if topic == nil {
 		return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "topic %q does not exist", t.GetName())
 	}
-	if topic.Restore.Active() { // restore points would omit the records of the new partitions
+	// Backups omit a topic while it is being restored, so they would lack the records of the new partitions.
+	if topic.Restore.Active() {
 		return metadata.Errorf(metadata.CodePolicyViolation, "topic %q is being restored; add partitions when that has finished", t.GetName())
 	}
 	have := len(topic.Partitions)
@@ -205,8 +208,8 @@ func (d *decision) addPartitions(t *clusterv1.CreatePartitions_Topic, validateOn
 	return nil
 }
 
-// addedReplicas returns the brokers of the partitions that are added to a topic. They get as many replicas as
-// its first partition.
+// addedReplicas returns the replica lists of the partitions that are added to a topic. Each gets the
+// replication factor of partition 0, not counting replicas that a reassignment is removing from that partition.
 func (d *decision) addedReplicas(t *clusterv1.CreatePartitions_Topic, topic *metadata.Topic, added int) ([][]int32, *metadata.Error) {
 	have, first := len(topic.Partitions), topic.Partitions[0]
 	factor := len(first.Replicas) - len(first.Removing)

@@ -6,9 +6,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// Misplaced lists the partitions whose preferred replica could lead but does not. It skips partitions that are
-// being reassigned, and brokers whose leader imbalance is at most the given percentage. The imbalance is the
-// share of a broker's preferred partitions that have another leader.
+// Misplaced lists the partitions that need a preferred leader election: another replica leads, although the
+// preferred replica is in sync and has a healthy disk. It skips partitions that are being reassigned, and
+// brokers whose leader imbalance is at most percent. A broker's imbalance is the share of the partitions with
+// it as their preferred replica that it does not lead.
 func Misplaced(img *metadata.Image, percent int) (list []*clusterv1.ElectLeaders_Topic) {
 	if !img.Replicates() {
 		return nil

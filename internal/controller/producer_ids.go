@@ -26,14 +26,16 @@ func (d *decision) allocateProducerIDs(c *clusterv1.AllocateProducerIds) (*clust
 	}}, nil
 }
 
-// maxJumpTarget keeps producer ids exact in JSON parsers and in clients whose numbers are floats.
+// maxJumpTarget bounds the result of producerIDJump, so that producer ids stay exact in JSON parsers and in
+// clients that represent numbers as 64-bit floats.
 const maxJumpTarget = 1 << 53
 
 // producerIDJump returns the record that advances the next producer id to a random value above next.
 //
-// Every cluster counts from 0, and a copy continues from the count of its original. In a log with batches from
-// both, a new producer's batches could be mistaken for retries and dropped. A jump uses a fraction of the
-// remaining ids, initially between 2^41 and 2^48, so that copies of copies do not exhaust them.
+// Every cluster allocates producer ids from 0, and a copy of a cluster continues where its original was, so two
+// clusters can issue the same id. In a log with batches from both clusters, a new producer's batches could then
+// be mistaken for retries and dropped. A jump skips only a fraction of the remaining ids, initially between
+// 2^41 and 2^48, so that copies of copies do not exhaust them.
 func (d *decision) producerIDJump(next int64) *metadatav1.Record {
 	if span := (maxJumpTarget - next) / 32; span > 0 {
 		least := span / 128

@@ -26,7 +26,7 @@ func (d *decision) alterClientQuotas(c *clusterv1.AlterClientQuotas) (*clusterv1
 		case err != nil:
 			result.Code, result.Message = int32(err.Code), err.Message
 		case rec != nil && !c.GetValidateOnly():
-			d.emitAndApply(rec) // so that this entity counts toward the limit for the next one
+			d.emitAndApply(rec) // apply now, so that Limits.Resources includes it when the next entity is checked
 		}
 		response.Results = append(response.Results, result)
 	}

@@ -94,7 +94,8 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 			t.Name, p.Index, p.ISR, p.Replicas)
 	}
 	if d.img.HasMembership() && !slices.Equal(target, p.Target()) {
-		// An operator who cancels a move of the balancer pins the partition too, or the move would start again.
+		// Any change by an operator pins the partition, which excludes it from rebalancing. That includes canceling
+		// a reassignment that the balancer started, because the balancer would otherwise start it again.
 		byOperator := c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_OPERATOR
 		n.Pinned = p.Pinned || byOperator
 		n.Balancing = c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_BALANCER && !a.GetCancel()
@@ -115,9 +116,9 @@ func replicasBefore(p *metadata.Partition) []int32 {
 	return without(p.Replicas, func(b int32) bool { return slices.Contains(p.Adding, b) })
 }
 
-// withTarget returns p being reassigned to target. Until the reassignment ends, the partition also keeps its
-// original replicas. Replicas that an earlier reassignment was adding are dropped immediately, unless they are
-// in target.
+// withTarget returns the state of p at the start of a reassignment to target. Until the reassignment ends, the
+// partition also keeps its original replicas. Replicas that an earlier reassignment was adding are dropped
+// immediately, unless they are in target.
 func withTarget(p *metadata.Partition, target []int32) *metadata.Partition {
 	before := replicasBefore(p)
 	n := *p
@@ -129,7 +130,8 @@ func withTarget(p *metadata.Partition, target []int32) *metadata.Partition {
 	return &n
 }
 
-// directoriesOf returns the data directories that p has for replicas; a new replica has none yet.
+// directoriesOf returns the data directory that p records for each broker in replicas. A broker that has no
+// replica of p yet gets the zero id.
 func directoriesOf(p *metadata.Partition, replicas []int32) []metadata.ID {
 	dirs := make([]metadata.ID, len(replicas))
 	for i, b := range replicas {

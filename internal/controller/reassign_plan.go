@@ -9,18 +9,19 @@ import (
 type Node struct {
 	ID   int32
 	Rack string
-	Down bool // it cannot lead now
+	Down bool // the node cannot lead partitions now
 	// Closed means that the node keeps its replicas but gets no new ones.
 	Closed bool
 }
 
 // FactorPlan chooses replicas for partitions whose replication factor changes, by the same rules as for new
-// partitions. The requester of the reassignments builds the plan, because the request must name the replicas.
+// partitions. The sender of the reassignment request builds the plan, because the request must name the
+// replicas.
 type FactorPlan struct {
 	nodes []node
 	leads map[int32]int // by node, the number of partitions of which it is the preferred leader
-	// topicLeads has the same counts per topic and node. Balanced totals can hide a node that leads all
-	// partitions of a busy topic.
+	// topicLeads counts preferred leaderships per topic and node. It is needed because a node can lead all
+	// partitions of a busy topic even if the totals in leads are balanced.
 	topicLeads map[topicOnNode]int
 }
 
@@ -50,9 +51,9 @@ func (p *FactorPlan) count(topic string, replicas []int32, by int) {
 	}
 }
 
-// Change returns factor replicas for a counted partition, or fewer if too few nodes accept replicas. It keeps as
-// many of the current replicas as possible; that list may be empty. A partition that gains replicas may also get
-// another preferred leader, to even out the leaders.
+// Change returns the new replica list of a partition that was passed to Count. The list has factor replicas, or
+// fewer if too few nodes accept replicas. It keeps as many of the current replicas as possible; replicas may be
+// empty. A partition that gains replicas may also get another preferred leader, to even out the leaders.
 func (p *FactorPlan) Change(topic string, replicas, isr []int32, factor int) []int32 {
 	list := without(replicas, func(b int32) bool { return p.find(b) < 0 })
 	switch {
@@ -75,7 +76,8 @@ func (p *FactorPlan) Change(topic string, replicas, isr []int32, factor int) []i
 	return list
 }
 
-// emptiest returns the node with the fewest replicas, an available one if there is any.
+// emptiest returns the node with the fewest replicas. Before it compares replica counts, it prefers nodes that
+// are not closed, and then nodes that are not down.
 func (p *FactorPlan) emptiest() int32 {
 	number := map[bool]int{true: 1}
 	return slices.MinFunc(p.nodes, func(a, b node) int {
@@ -88,8 +90,8 @@ func (p *FactorPlan) find(id int32) int {
 }
 
 // dispensable returns the index of the replica to remove first. In order of priority, it prefers a replica that
-// is on a node that is down, is out of sync, is on a closed node, is not the preferred leader, shares its rack
-// with the most replicas, and is on the fullest node.
+// is on a node that is down, is out of sync, is on a node that accepts no new replicas, is not the preferred
+// leader, shares its rack with the most replicas, and is on the node with the most replicas.
 func (p *FactorPlan) dispensable(replicas, isr []int32) int {
 	racks := map[string]int{}
 	for _, b := range replicas {
@@ -107,8 +109,9 @@ func (p *FactorPlan) dispensable(replicas, isr []int32) int {
 	return worst
 }
 
-// balance moves to the front the replica whose node is the preferred leader of the fewest partitions, first of
-// the topic and then in total. The other replicas keep their order.
+// balance chooses the preferred leader, and moves it to the front of replicas. It chooses the node that is the
+// preferred leader of the fewest partitions of the topic, and breaks ties by the count over all topics. It
+// never moves a node that is down to the front. The other replicas keep their order.
 func (p *FactorPlan) balance(topic string, replicas []int32) {
 	load := func(b int32) []int { return []int{p.topicLeads[topicOnNode{topic, b}], p.leads[b]} }
 	best := 0

@@ -28,7 +28,8 @@ func AutoBalance(img *metadata.Image, static *bool) bool {
 	return img.Balancer().AutoByDefault
 }
 
-// setRebalancing starts, cancels or finishes a rebalance. Package balancer runs it.
+// setRebalancing records that a rebalance starts, is canceled or has finished. Package balancer plans and
+// requests the reassignments.
 func (d *decision) setRebalancing(c *clusterv1.SetRebalancing) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireMembership("rebalances"); err != nil {
 		return nil, err
@@ -48,8 +49,8 @@ func (d *decision) setRebalancing(c *clusterv1.SetRebalancing) (*clusterv1.Answe
 		d.markRebalancing(false)
 		d.cancelBalancing(func(p *metadata.Partition) bool { return !d.img.Drains(p.Removing) })
 	case clusterv1.SetRebalancing_ACTION_FINISH:
-		// A node that has registered since the balancer's last plan is still fenced. The rebalance must continue
-		// for that node.
+		// A fenced node may have registered after the balancer made its last plan. The rebalance therefore
+		// continues while any node that accepts replicas is fenced.
 		if !slices.ContainsFunc(d.img.Brokers(), func(b *metadata.Broker) bool { return b.Fenced && d.img.AcceptsReplicas(b) }) {
 			d.markRebalancing(false)
 		}
@@ -74,7 +75,8 @@ func (d *decision) rebalanceForNewNode(b *metadata.Broker) {
 	}
 }
 
-// unpin lets the balancer move the partitions of some topics again.
+// unpin clears the Pinned flag of all partitions of the listed topics, so that the balancer may move them
+// again.
 func (d *decision) unpin(topics []string) *metadata.Error {
 	named := map[string]bool{}
 	for _, name := range topics {
@@ -93,7 +95,8 @@ func (d *decision) unpin(topics []string) *metadata.Error {
 			}
 			n := *p
 			n.Pinned, n.PartitionEpoch = false, p.PartitionEpoch+1
-			// The last entry also needs room for the balancer's state and the stored response.
+			// Use only half of the entry, because the command's last entry also needs room for the balancer's state
+			// and the stored response.
 			d.more = d.bytes > d.env.Limits.EntryBytes/2
 			if d.more {
 				return nil
@@ -104,8 +107,9 @@ func (d *decision) unpin(topics []string) *metadata.Error {
 	return nil
 }
 
-// cancelBalancing cancels the balancer's moves that match. A move continues if the partition depends on its new
-// replicas.
+// cancelBalancing cancels the reassignments that the balancer started, in the partitions for which match
+// returns true. A reassignment continues if too few in-sync replicas would remain without the replicas that it
+// added.
 func (d *decision) cancelBalancing(match func(*metadata.Partition) bool) {
 	type move struct {
 		topic string

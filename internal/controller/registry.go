@@ -26,8 +26,8 @@ func (d *decision) announceRegistry(c *clusterv1.AnnounceRegistry) (*clusterv1.A
 	return d.ok(), nil
 }
 
-// The checks below protect the only copy of the schemas. Without it, stored records cannot be decoded, and their
-// IDs would be assigned again.
+// The checks below protect the schema registry's topic, which has the only copy of the schemas. If the schemas
+// were lost, stored records could not be decoded, and schema IDs would be reused.
 
 func (d *decision) isRegistryTopic(name string) bool {
 	return name == metadata.SchemaRegistryTopic && d.img.HasRegistry()

@@ -60,8 +60,9 @@ func (d *decision) recordSettings() {
 }
 
 // checkShared protects the settings that must be the same on all brokers. It rejects a per-broker value, as
-// Kafka does for the min ISR. It also rejects a non-incremental AlterConfigs that omits the cluster-wide min
-// ISR: that API replaces all settings, so a caller who changes another one would remove it by accident.
+// Kafka does for the min ISR. It also rejects a non-incremental AlterConfigs that omits an existing
+// cluster-wide min ISR: that API replaces all settings, so a client that changes another setting would remove
+// the min ISR by accident.
 func (d *decision) checkShared(kind config.Kind, r *clusterv1.AlterConfigs_Resource) *metadata.Error {
 	if kind != config.KindBroker || !d.img.Replicates() {
 		return nil
@@ -105,7 +106,8 @@ func (d *decision) electAfter(c *metadatav1.Config) {
 			}
 		}
 	}
-	d.apply(d.records[from:]...) // the command may change other settings of the same partitions
+	// Apply the partition changes, because a later resource of the same command may affect the same partitions.
+	d.apply(d.records[from:]...)
 }
 
 // alterInParts handles a configuration change that does not fit into one entry. It keeps only the partition

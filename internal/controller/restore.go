@@ -8,8 +8,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// restoreLeap skips the leader epochs that a topic may have used after the restore point. Clients that outlive
-// the topic remember them, and ignore a leader with a lower one.
+// restoreLeap is added to the leader epoch of a restored topic, to skip the epochs that the original topic may
+// have used after the restore point. Clients of the original topic remember those epochs, and ignore a leader
+// with a lower one.
 const restoreLeap = 1000
 
 // restoreTopic creates a topic whose partitions are closed to clients until completeRestore opens them.
@@ -50,15 +51,16 @@ func (d *decision) restoreTopic(c *clusterv1.RestoreTopic) (*clusterv1.Answer, *
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_CreateTopics{CreateTopics: response}}, nil
 }
 
-// completeRestore opens a partition of a cluster restore immediately. The partitions of a topic restore open
-// together, because restore points omit the topic until then, and would lack the records of its producers.
+// completeRestore records that a leader has restored its partition. In a restore of the whole cluster, the
+// partition opens to clients immediately. In a restore of one topic, all partitions open together when the last
+// one is complete: backups omit the topic until then, so they would lack any records produced earlier.
 func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Answer, *metadata.Error) {
 	id, _ := toID(c.GetTopicId())
 	t, p := d.img.TopicByID(id), d.img.Partition(id, c.GetIndex())
 	switch {
 	case p == nil:
 		return nil, metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "the partition does not exist")
-	case !p.Restoring || t.Restore == nil: // a retry
+	case !p.Restoring || t.Restore == nil: // a retry: the partition is already open
 		return d.ok(), nil
 	case p.Leader != c.GetBrokerId() || p.LeaderEpoch != c.GetLeaderEpoch():
 		return nil, metadata.Errorf(metadata.CodeNotLeaderOrFollower, "broker %d does not lead %s-%d in epoch %d",
@@ -90,12 +92,13 @@ func (d *decision) completeRestore(c *clusterv1.CompleteRestore) (*clusterv1.Ans
 	return d.ok(), nil
 }
 
-// filled reports whether the current leader has completed a partition of a topic restore. An earlier leader's
-// report does not count, because an unclean election may have lost records that the point can still provide.
+// filled reports whether the current leader of p has reported that it has restored the partition, in a restore
+// of one topic. An earlier leader's report is ignored, because an unclean election may have lost records that
+// the backup can still provide.
 func filled(p *metadata.Partition) bool { return p.Barrier.LeaderEpoch == p.LeaderEpoch+1 }
 
-// openRecord returns the record that changes p to n and opens it to clients. It starts a new leader epoch, which
-// separates new batches from the restored ones.
+// openRecord returns the record that changes a partition from state p to state n and opens it to clients. It
+// starts a new leader epoch, which separates new batches from the restored ones.
 func (d *decision) openRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadata.Record {
 	n.Restoring, n.LeaderEpoch, n.PartitionEpoch = false, p.LeaderEpoch+1, p.PartitionEpoch+1
 	return d.changeRecord(topic, p, n)

@@ -13,8 +13,10 @@ var validationSettings = []string{
 	"confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy",
 }
 
-// checkValidation rejects new settings of schema validation in a cluster without a registry, where no producer
-// could register a schema. Unchanged settings and defaults pass, so that validation can always be disabled.
+// checkValidation checks the schema validation settings that differ between before and after. They require the
+// registry feature. A value other than the default is also rejected for an internal topic, and if no broker
+// serves the registry, because no producer could then register a schema. Default values skip these two checks,
+// so that validation can always be disabled.
 func (d *decision) checkValidation(topic string, before, after map[string]string) *metadata.Error {
 	for _, name := range validationSettings {
 		value, set := after[name]
@@ -36,7 +38,7 @@ func (d *decision) checkValidation(topic string, before, after map[string]string
 	return nil
 }
 
-// isValidationDefault reports whether the valid value of a setting is its default.
+// isValidationDefault reports whether value, which must be valid for one of validationSettings, is the default.
 func isValidationDefault(value string) bool {
 	value = strings.TrimSpace(value)
 	return strings.EqualFold(value, "false") || config.ParseSubjectStrategy(value) == config.TopicNameStrategy

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// minIterations and maxIterations are Kafka's limits. Too few iterations make passwords cheap to guess. Too
-	// many burden the broker, which repeats them for every PLAIN authentication.
+	// minIterations and maxIterations are Kafka's limits on SCRAM iterations. Too few make passwords cheap to
+	// guess. Too many burden the broker, which computes them for every PLAIN authentication.
 	minIterations, maxIterations = 4096, 16384
 
 	maxUserName = 1 << 10
@@ -58,8 +58,8 @@ func (d *decision) alterScramCredentials(c *clusterv1.AlterScramCredentials) (*c
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_AlterScramCredentials{AlterScramCredentials: response}}, nil
 }
 
-// createInitialUsers creates the initial users from the first registration of an initial voter, unless the
-// cluster has ever had users.
+// createInitialUsers creates the users that a node lists in its first registration. It does nothing unless the
+// node is an initial voter, and the cluster supports users but has never had any.
 func (d *decision) createInitialUsers(node int32, users []*clusterv1.AlterScramCredentials_Credential) {
 	isInitialVoter := slices.ContainsFunc(d.img.InitialVoters(), func(f metadata.InitialVoter) bool { return f.Node == node })
 	if !isInitialVoter || len(d.img.LoginSecret()) > 0 || d.img.FeatureLevel(metadata.MetadataVersion) < metadata.LevelUsers {
@@ -72,8 +72,8 @@ func (d *decision) createInitialUsers(node int32, users []*clusterv1.AlterScramC
 	}
 }
 
-// setCredential emits r, unless it would exceed the limit on credentials. With the cluster's first credential it
-// also creates the secret from which the salts of unknown users are derived.
+// setCredential emits r, unless it would exceed the limit on credentials. With the cluster's first credential
+// it also creates the secret from which brokers derive fake SCRAM salts for unknown users.
 func (d *decision) setCredential(r *metadatav1.Record) *metadata.Error {
 	c := r.GetScramCredential()
 	adds := len(c.GetStoredKey()) > 0 && d.img.ScramCredential(c.GetUser(), metadata.ScramMechanism(c.GetMechanism())) == nil

@@ -6,14 +6,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// Seed loads an image of any size into a new cluster, one entry at a time. Each entry records the progress, so
-// another controller with the same image can resume. No command may be decided until the last entry is applied.
+// Seed loads an existing metadata image of any size into a new cluster, one log entry at a time. Each entry
+// records the progress, so another controller with the same image can resume. No command may be decided until
+// the last entry is applied.
 type Seed struct {
 	image   *metadata.Image
 	records []*metadata.Record
 }
 
-// NewSeed prepares an image that has no cluster id. The cluster must be bootstrapped with its Features.
+// NewSeed returns a Seed for image, which must have no cluster id. The new cluster must be bootstrapped with
+// Env.Features set to the result of Seed.Features.
 func NewSeed(image *metadata.Image) *Seed {
 	s := &Seed{image: image}
 	if image.HasMembership() {
@@ -27,7 +29,8 @@ func NewSeed(image *metadata.Image) *Seed {
 	return s
 }
 
-// Features returns the Env.Features with which a new cluster gets the levels of the seed.
+// Features returns the value of Env.Features that bootstraps a cluster at the feature levels of the seed's
+// image.
 func (s *Seed) Features() []metadata.FeatureRange {
 	features := metadata.SupportedFeatures()
 	for i := range features {
@@ -41,7 +44,8 @@ func (s *Seed) Start() metadata.Seeding {
 	return metadata.Seeding{Digest: s.image.Digest(), Remaining: uint64(len(s.records))}
 }
 
-// Next returns the records of the entry that follows img, which must be loading this seed.
+// Next returns the records of the next entry to load. img is the cluster's current image, in which the loading
+// of this seed must be in progress.
 func (s *Seed) Next(img *metadata.Image, env Env) []*metadata.Record {
 	d, progress := newDecision(img, env), img.Seeding()
 	d.bytes = metadata.RecordSize(progress.Record())
@@ -49,7 +53,8 @@ func (s *Seed) Next(img *metadata.Image, env Env) []*metadata.Record {
 		d.ensureSaltSecret()
 	}
 	for i, r := range s.records[len(s.records)-int(progress.Remaining):] {
-		if ids := r.GetProducerIds(); ids != nil && img.HasMirroring() { // the seed's origin may still issue ids
+		// Skip ahead, because the cluster that the image came from may still be allocating producer ids.
+		if ids := r.GetProducerIds(); ids != nil && img.HasMirroring() {
 			r = d.producerIDJump(ids.GetNext())
 		}
 		if i > 0 && !d.fits(r) {

@@ -7,14 +7,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// node is a node that may get replicas.
+// node is the placement state of a node that may get replicas.
 type node struct {
 	id       int32
 	rack     string
 	down     bool
-	closed   bool          // it keeps its replicas and gets no more
-	replicas int           // its replica count among the partitions that are placed together
-	second   map[int32]int // by leader, how many of those partitions have their second replica here
+	closed   bool          // the node keeps its replicas but gets no new ones
+	replicas int           // the node's replicas among the partitions passed to count
+	second   map[int32]int // by leader id, how many of the counted partitions have their second replica here
 }
 
 // nodes returns the nodes that accept replicas, split by whether they can lead now. A node cannot lead if it is
@@ -38,8 +38,8 @@ func (d *decision) nodes() (up, down []node) {
 	return up, down
 }
 
-// place assigns brokers to each of n new partitions. Leaders are assigned round-robin in the order of the ids,
-// starting at a random broker, so that small topics are spread too.
+// place returns a list of factor brokers for each of n new partitions. Leaders are assigned round-robin in the
+// order of the broker ids, starting at a random broker, so that small topics are spread too.
 func (d *decision) place(n, factor int) ([][]int32, *metadata.Error) {
 	up, down := d.nodes()
 	closed := d.img.ClosedNodes()
@@ -71,8 +71,9 @@ func (d *decision) place(n, factor int) ([][]int32, *metadata.Error) {
 // extend adds replicas to a partition that nodes[leader] leads, until it has factor replicas or no node is left.
 // In order of priority, it prefers a node that:
 //
-//  1. is in the rack with the fewest replicas of the partition, because an outage ends but a bad spread stays;
-//  2. is available;
+//  1. is in the rack with the fewest replicas of the partition, even if it is down, because an outage is
+//     temporary but a poor rack distribution is permanent;
+//  2. is not down;
 //  3. for the second replica, which takes over first, is least often second to this leader, so that the
 //     partitions of a failed node get different leaders;
 //  4. has the fewest replicas;
@@ -124,8 +125,8 @@ func count(nodes []node, replicas []int32, by int) {
 	}
 }
 
-// before reports whether n is a better place than other for the next replica of a partition; see extend. racks
-// counts the partition's replicas by rack.
+// before reports whether n is a better place than other for the next replica of a partition, by rules 1 to 4 of
+// extend. racks counts the partition's replicas by rack, and second is true for the second replica.
 func (n *node) before(other *node, racks map[string]int, second bool, leader int32) bool {
 	switch {
 	case racks[n.rack] != racks[other.rack]:

@@ -9,7 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// adoptionLeap skips the leader epochs that the previous owner of a store may have used after its last upload.
+// adoptionLeap is added to a partition's leader epoch when the partition adopts records that another cluster
+// uploaded. It skips the epochs that the other cluster may have used after its last upload.
 const adoptionLeap = 1000
 
 // checkTiering rejects settings that break a rule of tiered storage, or enable it in a cluster that cannot
@@ -34,15 +35,17 @@ func (d *decision) checkTiering(topic string, before, after map[string]string) *
 	return d.img.RequireTiering()
 }
 
-// dropDisabledTier clears the pointers of a topic if the decision has just disabled its tiering (KIP-950).
+// dropDisabledTier clears the tier pointers of a topic's partitions if the decision has just disabled tiered
+// storage for the topic (KIP-950).
 func (d *decision) dropDisabledTier(name string) {
 	if t := d.img.TopicByName(name); !t.Tiered() && d.img.HasTiering() {
 		d.emitAndApply(metadata.TierRemovedRecord(t.ID))
 	}
 }
 
-// tieredPartition returns the partition of a command, if the sender still leads it. This check fences stale
-// leaders: they can write objects, but nothing ever refers to those.
+// tieredPartition returns the partition that l names, if the sender still leads it and the topic is tiered.
+// This check fences stale leaders: they can still upload objects, but the metadata never refers to those
+// objects.
 func (d *decision) tieredPartition(l *clusterv1.TierLeader) (metadata.ID, *metadata.Partition, *metadata.Error) {
 	id, _ := toID(l.GetTopicId())
 	t, p := d.img.TopicByID(id), d.img.Partition(id, l.GetIndex())
@@ -58,7 +61,8 @@ func (d *decision) tieredPartition(l *clusterv1.TierLeader) (metadata.ID, *metad
 	return id, p, nil
 }
 
-// commitTier replaces the tier pointer of a partition. The sweeper relies on the checks here to know which
+// commitTier replaces the tier pointer of a partition, which describes its records in the object store. The
+// sweeper (the broker that deletes unreferenced objects) relies on the checks here to know which uploaded
 // objects can no longer be committed.
 func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *metadata.Error) {
 	topic, p, err := d.tieredPartition(c.GetLeader())
@@ -69,7 +73,7 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 	switch {
 	case next.Check() != nil || next.Version <= c.GetVersion() || next.LastEpoch > math.MaxInt32-adoptionLeap:
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "invalid tier pointer %+v", next)
-	case !old.Empty() && old.Manifest == next.Manifest && old.Version == next.Version: // a retry
+	case !old.Empty() && old.Manifest == next.Manifest && old.Version == next.Version: // a retry of a commit that has succeeded
 		return d.ok(), nil
 	case old.Version != c.GetVersion():
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the tier pointer has version %d, not %d", old.Version, c.GetVersion())
@@ -84,8 +88,9 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 	}
 	d.emit(metadata.TierRecord(topic, p.Index, next))
 	if !next.Empty() && (old.Adopting && next.End > old.End || next.LastEpoch > p.LeaderEpoch) {
-		// Another cluster wrote these records. The leader compares its log with the pointer when a leadership
-		// starts, and the followers may have to discard committed records, as after an unclean election.
+		// Another cluster wrote the records that the new pointer covers. Start a new leader epoch, because the
+		// leader compares its log with the pointer only when a leadership starts. Shrink the ISR to the leader,
+		// because the followers may have to discard committed records, as after an unclean election.
 		n := *p
 		n.ISR, n.ELR, n.LastKnownELR, n.Recovering, n.Durable = []int32{n.Leader}, nil, nil, true, false
 		n.LeaderEpoch = max(p.LeaderEpoch, next.LastEpoch) + adoptionLeap
@@ -95,7 +100,8 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 	return d.ok(), nil
 }
 
-// trimTier raises the log start of a tiered partition. It needs no new manifest, so it works during a store outage.
+// trimTier raises the log start offset of a tiered partition, and lowers its recorded size in the object store.
+// It changes only the metadata, so it works during an outage of the object store.
 func (d *decision) trimTier(c *clusterv1.TrimTier) (*clusterv1.Answer, *metadata.Error) {
 	topic, p, err := d.tieredPartition(c.GetLeader())
 	if err != nil {
@@ -133,7 +139,8 @@ func (d *decision) registerStore(c *clusterv1.RegisterStore) (*clusterv1.Answer,
 	return d.ok(), nil
 }
 
-// renewStoreOwner replaces the owner token. The sender becomes the sweeper unless an active broker has that role.
+// renewStoreOwner replaces the token with which the cluster claims its prefix in the object store. The sender
+// becomes the sweeper, which deletes unreferenced objects, unless an active broker has that role.
 func (d *decision) renewStoreOwner(c *clusterv1.RenewStoreOwner) (*clusterv1.Answer, *metadata.Error) {
 	owner := d.img.StoreOwner()
 	if owner.Sequence == 0 || !d.img.CanSweep(owner.Sweeper) {
@@ -144,7 +151,9 @@ func (d *decision) renewStoreOwner(c *clusterv1.RenewStoreOwner) (*clusterv1.Ans
 	return d.replaceStoreOwner(owner, follows)
 }
 
-// adoptStore replaces the owner token, and has all leaders compare their pointers with the store.
+// adoptStore takes over the object store from another copy of the cluster. It replaces the owner token and
+// records the adoption, which makes all leaders compare their tier pointers with the store. A command with the
+// sequence number of the last adoption changes only the preference for resolving conflicts.
 func (d *decision) adoptStore(c *clusterv1.AdoptStore) (*clusterv1.Answer, *metadata.Error) {
 	owner := d.img.StoreOwner()
 	owner.Prefer = metadata.Preference(c.GetPrefer())
@@ -157,7 +166,8 @@ func (d *decision) adoptStore(c *clusterv1.AdoptStore) (*clusterv1.Answer, *meta
 	}
 	follows := c.GetSequence() > owner.Sequence
 	if old := d.img.Backup(); follows && old.Sequence > 0 && d.img.RequireTiering() == nil {
-		// The other copy may have swept the objects that this state refers to, so the next backup starts afresh.
+		// Reset the backup state, so that the next backup starts from scratch. The copy of the cluster that owned
+		// the store may have deleted the objects that the old state refers to.
 		d.emit(metadata.BackupState{Cluster: old.Cluster, Sequence: old.Sequence + 1}.Record())
 	}
 	owner.Sequence, owner.Token, owner.Adoption = c.GetSequence(), c.GetToken(), c.GetSequence()
@@ -169,7 +179,7 @@ func (d *decision) replaceStoreOwner(next metadata.StoreOwner, follows bool) (*c
 		return nil, err
 	}
 	switch old := d.img.StoreOwner(); {
-	case old.Sequence == next.Sequence && old.Token == next.Token: // a retry
+	case old.Sequence == next.Sequence && old.Token == next.Token: // a retry of a change that has succeeded
 	case !follows:
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the owner token of the object store was renewed concurrently; try again")
 	default:

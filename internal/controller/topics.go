@@ -36,7 +36,7 @@ func CheckTopicName(name string) *metadata.Error {
 	return nil
 }
 
-// reserved are the names of logs that are not topics.
+// reserved lists the names of the cluster's metadata logs, which no topic may use.
 var reserved = []string{"__raft_metadata", "__cluster_metadata"}
 
 // createTopics creates topics with all their partitions. Each topic has its own result.
@@ -84,8 +84,8 @@ func tooManyPartitions(asked, limit int) *metadata.Error {
 		"the request creates %d partitions, but the limit per request is %d; split it into smaller requests", asked, limit)
 }
 
-// createTopic creates a topic and fills in result. If alone is set, the topic is not applied to d.img, because
-// the rest of the decision does not need to see it.
+// createTopic creates a topic and fills in result. alone means that the command has no other topic. The topic
+// is then not applied to d.img, because the rest of the decision does not need to see it.
 func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, alone bool, result *clusterv1.CreateTopicsAnswer_Topic) *metadata.Error {
 	if err := d.checkNewName(t.GetName()); err != nil {
 		return err
@@ -133,7 +133,7 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 	if !validateOnly {
 		d.emit(recs...)
 	}
-	result.TopicId = id[:] // even with validateOnly, as in Kafka
+	result.TopicId = id[:] // return an id even with validateOnly, as Kafka does
 	return nil
 }
 
@@ -196,7 +196,7 @@ func (d *decision) deleteTopics(c *clusterv1.DeleteTopics) (*clusterv1.Answer, *
 			"the request deletes %d topics, but the limit per request is %d; split it into smaller requests", n, d.env.Limits.Partitions)
 	}
 	asked := map[metadata.ID]int{}
-	alike := map[string]int{} // how often the request names a topic in the same way
+	alike := map[string]int{} // occurrences of each name or id in the request; -1 once reported as a duplicate
 	for _, t := range c.GetTopics() {
 		alike[t.GetName()+string(t.GetTopicId())]++
 		if topic, err := d.findTopic(t); err == nil {
