@@ -9,16 +9,20 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// An Approver reads from a cluster's responses whether it would accept the source that a Seeder offers.
+// An Approver interprets a cluster's handshake responses, to learn whether the cluster accepts this node's
+// existing data (such as a Kafka data directory), which a Seeder describes in this node's Hello.
 type Approver interface {
-	// Approved returns an error if the response rejects the offer, and false if it does not decide.
+	// Approved returns true if the response accepts this node's data, and an error if it rejects the data. It
+	// returns false if the response does neither, or is nil because the handshake failed.
 	Approved(response *clusterv1.Hello) (bool, error)
-	// Waiting is called at intervals until a response decides. cause is the text of the last handshake's error, if any.
+	// Waiting is called every logEvery until the cluster accepts or rejects the data. cause is the error text
+	// of the last handshake, or "" if that handshake succeeded.
 	Waiting(cause string)
 }
 
-// AwaitApproval waits until the cluster that a node will join accepts or rejects the offers of o.Seeders. It opens no
-// file, so it can precede a change of the data directory. Initial voters need no approval, because they choose the seed.
+// AwaitApproval waits until the cluster that this node will join accepts or rejects the data that o.Seeders
+// describe. It opens no file, so the caller can run it before modifying the data directory. It returns nil
+// immediately if the node may bootstrap a cluster, because initial voters choose the seed (seed.go) themselves.
 func AwaitApproval(ctx context.Context, o Options, approver Approver) error {
 	if !o.joins() {
 		return nil

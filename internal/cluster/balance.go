@@ -16,7 +16,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// newBalancer returns the balancer of this node. It needs c.ctl.
+// newBalancer creates this node's partition balancer. c.ctl and c.peers must already be set.
 func (c *Cluster) newBalancer() *balancer.Balancer {
 	return balancer.New(balancer.Options{
 		Controller: c.ctl, Nodes: nodes{c.peers, c}, Auto: c.opts.AutoBalance, CopyRate: c.opts.CopyRate,
@@ -60,7 +60,8 @@ func (c *Cluster) BalanceStatus(ctx context.Context) (*clusterv1.BalanceStatus, 
 	})
 }
 
-// PreviewBalance returns what a change would move. It retries until ctx ends, like Submit.
+// PreviewBalance returns the replica moves that change would cause, without applying it. It retries until ctx
+// is done, like Submit.
 func (c *Cluster) PreviewBalance(ctx context.Context, change *clusterv1.BalanceChange) (*clusterv1.BalancePlan, error) {
 	return callController(ctx, c, func(ctx context.Context, leader int32) (*clusterv1.BalancePlan, error) {
 		if leader == c.opts.NodeID {
@@ -113,7 +114,7 @@ func (n nodes) RemoveDeparted(ctx context.Context) error {
 	if img == nil {
 		return loop.ErrNotController
 	}
-	due := img.RemovedNodes() // an earlier controller may have stopped halfway
+	due := img.RemovedNodes() // an earlier controller may have left unregistered nodes in the Raft configuration
 	due = slices.DeleteFunc(due, func(id int32) bool { return serverOf(n.cluster.configuration(), id) == nil })
 	for _, b := range img.Brokers() {
 		if img.Departing(b.ID) {
@@ -128,9 +129,10 @@ func (n nodes) RemoveDeparted(ctx context.Context) error {
 	return nil
 }
 
-// removeDeparted unregisters a decommissioned node once its vote is handed over, and then removes it from the Raft
-// configuration. Unregistering comes first because it is the point of no return: until then, an operator can
-// uncordon the node. The node learns of its removal with its next heartbeat, and exits.
+// removeDeparted unregisters a decommissioned node, and then removes it from the Raft configuration. It does
+// nothing while the node is still a voter, or while another node is about to be promoted to voter.
+// Unregistering comes first because it is the point of no return: until then, an operator can uncordon the
+// node. The node learns of its removal with its next heartbeat, and exits.
 func (c *Cluster) removeDeparted(ctx context.Context, node int32) error {
 	if err := c.admission.enter(ctx); err != nil {
 		return err
@@ -142,7 +144,7 @@ func (c *Cluster) removeDeparted(ctx context.Context, node int32) error {
 		return loop.ErrNotController
 	case s != nil && s.Suffrage == raft.Voter:
 		return nil
-	case c.promotionDue(img): // a dead voter loses its vote before its successor gets one
+	case c.promotionDue(img): // a dead voter is demoted first, so wait until its successor has been promoted
 		return nil
 	case img.NodeState(node) != metadata.NodeRemoved:
 		response, err := c.ctl.Decide(ctx, &clusterv1.Command{Kind: &clusterv1.Command_UnregisterBroker{

@@ -36,8 +36,9 @@ import (
 // has therefore lost its log, and with it its vote, and the node refuses to start on it. A directory with the
 // log but no id belongs to an initial voter that stopped in between, which reads F from the entry.
 
-// maxVoters limits how many of the initial voters actually vote. The nodes with the lowest ids vote until the
-// racks are registered (voting.go).
+// maxVoters is the largest number of voters in a new cluster. If --peers lists more nodes, those with the
+// lowest ids vote and the rest start as observers. The controller later spreads the voters over the racks
+// (voting.go).
 const maxVoters = 5
 
 // clusterID derives the id of a cluster from its initial voters.
@@ -112,10 +113,10 @@ type bootstrap struct {
 	opts          *Options
 	initialVoters []int32                    // sorted node ids, including this node's
 	heard         map[int32]*clusterv1.Hello // the last Hello of each peer that responds
-	silent        map[int32]error            // the last error of each peer that does not
-	met           []metadata.InitialVoter    // fixed when all initial voters have responded; nil until then
+	silent        map[int32]error            // the error of each peer's last failed handshake
+	met           []metadata.InitialVoter    // the initial voters with their directory ids; set once, when all have responded
 
-	seedWait string // what a Seeder waits for, or ""
+	seedWait string // describes what Seeder.Choose is waiting for; "" if it is not waiting
 }
 
 func newBootstrap(o *Options) *bootstrap {
@@ -132,8 +133,9 @@ func (b *bootstrap) record(s sighting) {
 	}
 }
 
-// unlisted reports whether the peers bootstrap without this node. A node that --peers omits cannot know that by
-// itself, because an initial voter may omit itself too.
+// unlisted reports whether the peers will bootstrap without this node: its own --peers omits it, and so do the
+// initial voters of every peer that has responded. The node's own --peers is not enough to tell, because an
+// initial voter may also omit itself from that flag.
 func (b *bootstrap) unlisted() bool {
 	for _, h := range b.heard {
 		if slices.Contains(h.GetFounders(), b.opts.NodeID) {
@@ -189,8 +191,9 @@ func (b *bootstrap) decision() (initialVoters []metadata.InitialVoter, err error
 	return b.agree(all)
 }
 
-// agree is called once all initial voters have responded. It returns their set if each of them reports the same
-// set.
+// agree returns the set of initial voters if each of them reports the same set as this node. all is the set
+// according to the latest handshakes, and must be complete. agree returns nil while a peer has not reached all
+// the others, and a fatal error if a node id was seen with two directory ids.
 func (b *bootstrap) agree(all []metadata.InitialVoter) ([]metadata.InitialVoter, error) {
 	if at := differ(b.met, all); at >= 0 {
 		return nil, errDuplicateNodeID(b.opts.NodeID, b.met[at], b.opts.NodeID, all[at])
@@ -227,8 +230,7 @@ func errDuplicateNodeID(one int32, a metadata.InitialVoter, other int32, b metad
 		one, a.Node, rpc.FormatUUID(a.Directory), other, rpc.FormatUUID(b.Directory), a.Node)
 }
 
-// decodeInitialVoters decodes and sorts the initial voters that a node has sent: those of its cluster, or of the
-// cluster that it is about to bootstrap.
+// decodeInitialVoters converts a list of initial voters from its protobuf form, and sorts it by node id.
 func decodeInitialVoters(list []*clusterv1.Founder) []metadata.InitialVoter {
 	var initialVoters []metadata.InitialVoter
 	for _, f := range list {
@@ -240,10 +242,11 @@ func decodeInitialVoters(list []*clusterv1.Founder) []metadata.InitialVoter {
 	return initialVoters
 }
 
-// meetMember decides what to do when another node is already a member of a cluster. If this directory is one of
-// that cluster's initial voters, the others merely finished first, and this node bootstraps the same cluster.
-// That is safe because a node with an empty directory has never voted. Otherwise it returns nil, and this node
-// joins.
+// meetMember handles the Hello of a node that is already a member of a cluster. If this directory is one of
+// that cluster's initial voters, the others merely finished first, and meetMember returns the initial voters so
+// that this node bootstraps the same cluster. That is safe because a node with an empty directory has never
+// voted. Otherwise it returns nil, and this node joins. It returns a fatal error if cluster.id does not match,
+// or if this node would replace a registered initial voter's disk without being configured to do so.
 func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.InitialVoter, error) {
 	initialVoters := decodeInitialVoters(h.GetFoundingSet())
 	at := slices.IndexFunc(initialVoters, func(f metadata.InitialVoter) bool { return f.Node == b.opts.NodeID })

@@ -17,17 +17,20 @@ type Broker struct {
 	// Listeners are the Kafka endpoints. Metadata responses show the first one.
 	Listeners []metadata.Listener
 	Rack      string
-	// Cordoned is whether the static cordoned.log.dirs is set.
+	// Cordoned is true if cordoned.log.dirs is set in this node's static configuration.
 	Cordoned bool
-	// Store is the location of the node's object store, without secrets. If it is empty, StoreError may have the reason.
+	// Store is the location of the node's object store, without secrets. If Store is empty because of an error,
+	// StoreError describes that error.
 	Store, StoreError string
-	// Registry is whether registry.listeners is set.
+	// Registry is true if this node serves the schema registry (registry.listeners is set).
 	Registry bool
-	// PreviousEpoch is the broker epoch in the clean-shutdown file; -1 without one.
+	// PreviousEpoch is the broker epoch at the last clean shutdown. It comes from the clean-shutdown file or,
+	// if a start removed that file but never registered, from the registration file
+	// (datadir.Registration.Stopped). It is -1 if neither file records a clean shutdown.
 	PreviousEpoch int64
-	// DirectoryEpochs are the broker epochs recorded in Directories (Options.NoteEpoch), 0 where there is none.
-	// Interrupted lists the incarnations that have started to register or to shut down since then, newest
-	// first.
+	// DirectoryEpochs has, for each of Directories, the broker epoch that Options.NoteEpoch last recorded
+	// there, or 0. Interrupted lists, newest first, the incarnation ids of the processes that have started to
+	// register or to shut down since that epoch was recorded.
 	DirectoryEpochs []int64
 	Interrupted     [][16]byte
 	// BootID changes whenever the host's page cache is lost; it is compared for equality only.
@@ -36,10 +39,10 @@ type Broker struct {
 	InitialUsers []*metadata.ScramCredential
 }
 
-// Register registers this node as a broker. It returns the broker's epoch when this node's
-// own image holds the registration and the subscribers have seen it. The broker is fenced
-// until Serve is called. Register retries until ctx ends, or until another live process has
-// held the node id for Timing.Registration.
+// Register registers this node as a broker. It returns the broker epoch once this node's own image contains the
+// registration and the subscribers have seen it. The broker is fenced until Serve is called. Register retries
+// temporary failures until ctx is done. It returns a *FatalError if the registration is rejected permanently,
+// or if another live process has held the node id for Timing.Registration.
 func (c *Cluster) Register(ctx context.Context, b Broker) (epoch int64, err error) {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()
@@ -71,9 +74,9 @@ func (c *Cluster) Register(ctx context.Context, b Broker) (epoch int64, err erro
 	return r.GetBrokerEpoch(), nil
 }
 
-// noteEpoch records the broker epoch in the data directories. It records nothing below
-// metadata.LevelReplication, because the node could be downgraded to a release that would leave the value
-// stale.
+// noteEpoch records the broker epoch in the data directories. It records nothing while the cluster's metadata
+// version is below metadata.LevelReplication, because the node could still be downgraded to a release that does
+// not update the recorded epoch.
 func (c *Cluster) noteEpoch(epoch int64) error {
 	if !c.Image().Replicates() {
 		return nil
@@ -118,9 +121,10 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 func (c *Cluster) Serve() { c.lifecycle.setWant(clusterv1.Want_WANT_UNFENCE) }
 
 // Drain starts a controlled shutdown. This node transfers Raft leadership. The controller moves the broker's
-// partition leaderships where it can, and fences the broker so that clients notice. Drain returns when all
-// active brokers know of the shutdown, when ctx is done, or after 5 s. The listeners should keep serving until
-// then.
+// partition leaderships where it can, and fences the broker so that clients notice. Drain returns nil when all
+// active brokers know of the shutdown, or immediately if the broker never registered. It returns an error when
+// ctx is done, when Run stops, after drainTimeout, or after drainLeaderWait without a Raft leader. The
+// listeners should keep serving until Drain returns.
 func (c *Cluster) Drain(ctx context.Context) error {
 	select {
 	case <-c.lifecycle.registered:
@@ -161,7 +165,7 @@ func (c *Cluster) Ready() bool {
 	return epoch > 0 && b != nil && b.Epoch == epoch && !b.Fenced
 }
 
-// AwaitReady waits until Ready.
+// AwaitReady waits until Ready returns true. It returns an error if ctx is done or Run stops first.
 func (c *Cluster) AwaitReady(ctx context.Context) error {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()

@@ -43,7 +43,7 @@ type Cluster struct {
 
 	book   *rpc.Book
 	peers  *rpc.Peers
-	server *rpc.Server // nil before Listen, and without a Raft port
+	server *rpc.Server // nil before Listen, and if the node has no Raft port
 
 	images    *images
 	ctl       *loop.Loop
@@ -58,17 +58,18 @@ type Cluster struct {
 	seeds *seeds
 
 	location  atomic.Pointer[location] // nil before locate, and if the node has no Raft port
-	relocated chan struct{}            // signals that location must be saved
+	relocated chan struct{}            // signals keepStateFiles to write location to disk
 
 	admission admission
 	leaving   sync.Map // node id to the time.Time when demoteBeforeRemoval demoted it
 
 	id atomic.Pointer[Identity] // nil until this node belongs to a cluster
-	// metInitialVoters is set during the bootstrap, when this node has reached all other initial voters.
+	// metInitialVoters holds the initial voters with their directory ids, for this node's Hellos. It is set
+	// during the bootstrap, when this node has reached all other initial voters.
 	metInitialVoters atomic.Pointer[[]metadata.InitialVoter]
 	formed           chan struct{} // closed when id is set
 
-	ownDivergence chan ownDivergence // capacity 1
+	ownDivergence chan ownDivergence // carries the controller's report that this node's image has diverged; capacity 1
 
 	began     time.Time
 	contactAt atomic.Int64 // time of the last contact with the cluster, relative to began; see lease.go
@@ -179,17 +180,18 @@ func (c *Cluster) Subscribe(s metadata.Subscriber) {
 	c.images.subscribers = append(c.images.subscribers, s)
 }
 
-// Image returns the newest metadata that this node's subscribers have seen. It is never nil, and its index
-// never decreases.
+// Image returns the newest metadata that this node has published. Once Register has returned, all subscribers
+// have seen that image. It is never nil, and its index never decreases.
 func (c *Cluster) Image() *metadata.Image { return c.images.current.Load() }
 
-// Leader is the Raft leader as this node knows it, and the term; NoNode if none is known.
+// Leader returns the Raft leader and the current term as this node knows them. node is NoNode if no leader is
+// known.
 func (c *Cluster) Leader() (node int32, term uint64) {
 	node, term, _ = c.leader.get()
 	return node, term
 }
 
-// ClusterID is empty until the cluster is formed.
+// ClusterID returns the cluster id, or "" until this node has bootstrapped or joined a cluster.
 func (c *Cluster) ClusterID() string { return c.identity().ClusterID }
 
 func (c *Cluster) networkID() string { return c.identity().networkID }
@@ -210,12 +212,12 @@ func (c *Cluster) Run(ctx context.Context) error {
 	if err := c.checkMark(); err != nil {
 		return errors.Join(err, c.Close())
 	}
-	if err := c.seeds.restore(); err != nil { // before a handshake can report that this node has no seed
+	if err := c.seeds.restore(); err != nil { // must precede serving, or a handshake would report that this node has no seed
 		return errors.Join(err, c.Close())
 	}
 	c.loadNamedNodes()
-	// The server must outlive everything that responds through it, and the publisher everything that publishes,
-	// so both get a separate context and stop last.
+	// The RPC server and the image publisher (images.run) get a separate context and stop last, because the
+	// other components use them while they shut down.
 	last, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var outer sync.WaitGroup
 	outer.Go(func() { c.images.run(last, c.brokersChanged) })
@@ -239,7 +241,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 func (c *Cluster) runWithStores(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// The guard cancels ctx on the first fatal error.
+	// This goroutine cancels ctx on the first fatal error.
 	ended := make(chan struct{})
 	var guard sync.WaitGroup
 	guard.Go(func() {
@@ -259,7 +261,7 @@ func (c *Cluster) runWithStores(ctx context.Context) error {
 	}
 	close(ended)
 	guard.Wait()
-	// A fatal error is the cause of all other errors, so it takes precedence.
+	// A fatal error takes precedence over err, which is usually only a consequence of it.
 	cause := context.Cause(ctx)
 	select {
 	case late := <-c.fatals:
@@ -329,7 +331,8 @@ func (c *Cluster) formAndRun(ctx context.Context) error {
 	coreCtx, stopCore := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopCore()
 
-	// parts send commands and heartbeats to the controller, so they stop before core.
+	// The goroutines in parts call the controller, so they stop before those in core, which run the controller
+	// and Raft.
 	var core, parts sync.WaitGroup
 	core.Go(func() { c.ctl.Run(coreCtx) })
 	raftEnded := make(chan error, 1)
@@ -384,8 +387,9 @@ func (c *Cluster) checkClusterID(img *metadata.Image) error {
 	return nil
 }
 
-// setMembers copies the members and their directories from the Raft configuration of a new instance into the
-// address book. It returns an error if this node is not a member, or if its flags contradict the configuration.
+// setMembers copies the members and their directory ids from the configuration of a newly started Raft instance
+// into the address book. It returns a fatal error if the command-line flags contradict the configuration, or if
+// this node bootstrapped the cluster but is not in the configuration with this data directory.
 func (c *Cluster) setMembers(conf raft.Configuration) error {
 	members := make(map[int32][16]byte)
 	for _, s := range conf.Servers {

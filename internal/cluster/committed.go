@@ -17,12 +17,14 @@ import (
 
 const (
 	committedName = "committed"
-	// committedInterval is how often the commit index is recorded, if it has advanced. That is often enough: an
-	// older copy of a disk lacks more than the entries of one interval.
+	// committedInterval is how often the commit index is recorded, if it has advanced. Entries committed since
+	// the last recording are not protected. That is acceptable, because a restored copy of a disk is usually
+	// much older than one interval.
 	committedInterval = 5 * time.Second
 )
 
-// loadCommitted reads the recorded commit index. If the file is missing or unreadable, no entry is protected.
+// loadCommitted reads the recorded commit index into m.committed. If the file is missing or unreadable, the
+// index stays 0 and mayDelete allows every deletion.
 func (m *member) loadCommitted() {
 	text, err := vfs.ReadFile(m.opts.FS, filepath.Join(m.opts.Path, committedName))
 	if err != nil {
@@ -36,10 +38,11 @@ func (m *member) loadCommitted() {
 	if snapshots, _ := m.stores.Snapshots.List(); len(snapshots) > 0 {
 		last = max(last, snapshots[0].Index)
 	}
-	m.committed.Store(min(index, last)) // the file has no checksum, and must not protect future entries
+	m.committed.Store(min(index, last)) // the file has no checksum, so distrust an index beyond the end of the log
 }
 
-// keepCommitted periodically records the commit index of an instance, until ctx is done.
+// keepCommitted periodically records the Raft instance's applied index, up to which all entries are committed.
+// It runs until ctx is done.
 func (m *member) keepCommitted(ctx context.Context, inst *instance) {
 	for clock.Sleep(ctx, committedInterval) == nil {
 		index := inst.raft.AppliedIndex()

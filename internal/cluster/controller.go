@@ -10,7 +10,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// newLoop returns the controller of this node. It needs c.peers.
+// newLoop creates this node's controller. c.peers and c.seeds must already be set.
 func (c *Cluster) newLoop() *loop.Loop {
 	o := &c.opts
 	return loop.New(loop.Options{
@@ -26,7 +26,7 @@ func (c *Cluster) newLoop() *loop.Loop {
 	})
 }
 
-// host is this node as its controller sees it.
+// host implements loop.Host, through which the controller accesses the node that it runs on.
 type host struct{ cluster *Cluster }
 
 // Formation implements loop.Host.
@@ -52,7 +52,8 @@ func (h host) Diverged(index uint64, other int32) {
 	}
 }
 
-// nodes are all nodes, this one included, as its controller sees them.
+// nodes implements loop.Nodes and balancer.Nodes, through which the controller queries any node, including this
+// one.
 type nodes struct {
 	*rpc.Peers
 	cluster *Cluster

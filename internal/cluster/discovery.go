@@ -21,19 +21,21 @@ import (
 // That rule alone would allow a second cluster: all initial voters may have lost their disks or been removed,
 // while nodes that joined later are still running. Two checks detect those nodes:
 //   - No node bootstraps until every --join address is known not to lead to a member.
-//   - A cluster whose initial voters are all out of service calls them (claimPeers), and a node that received
-//     such a call does not bootstrap. A node that is listed in its own --peers waits claimWait for the call.
+//   - A cluster whose initial voters are all out of service sends them handshakes (claimPeers), and a node that
+//     received such a handshake does not bootstrap. Its sender is called the claimant. A node that expects
+//     other nodes to exist (expectsCalls) waits claimWait for a claimant.
 
 const (
 	// claimEvery is how often a cluster calls its initial voters while none of them is in service.
 	claimEvery = 500 * time.Millisecond
-	// claimWait is how long a node waits for that call before it bootstraps.
+	// claimWait is how long a node waits for a handshake from an existing cluster (claimPeers) before it
+	// bootstraps.
 	claimWait = 4 * claimEvery
 )
 
 // sighting is the outcome of one handshake during discovery.
 type sighting struct {
-	peer    int32 // from --peers, or NoNode
+	peer    int32 // the node id from --peers, or NoNode if only the address was known
 	address string
 	hello   *clusterv1.Hello
 	err     error
@@ -112,7 +114,8 @@ func (c *Cluster) discover(ctx context.Context) (initialVoters []metadata.Initia
 	}
 }
 
-// retrySeed reports whether err is a temporary failure to fetch the seed, and logs it.
+// retrySeed reports whether err is a temporary failure to fetch the seed, in which case it logs a warning. It
+// returns false for nil and for a *FatalError.
 func (c *Cluster) retrySeed(err error) bool {
 	if err == nil || errors.As(err, new(*FatalError)) {
 		return false
@@ -121,7 +124,8 @@ func (c *Cluster) retrySeed(err error) bool {
 	return true
 }
 
-// obstacle returns the reason to suspect that a cluster already exists, or "".
+// obstacle returns why this node must not bootstrap, because a cluster may already exist, or "" if nothing
+// suggests one. unknown maps each --join address that may still lead to a member to its last error.
 func (c *Cluster) obstacle(unknown map[string]error) string {
 	if who, ok := c.book.Claimant(); ok {
 		return fmt.Sprintf("node %d of the running cluster %s has called this node; add that node's address to --join, "+
@@ -149,7 +153,8 @@ func (c *Cluster) logDiscovery(b *bootstrap, obstacle string, waited time.Durati
 	}
 }
 
-// poll repeats the handshake with a peer until ctx ends, because its Hello changes until all initial voters have met.
+// poll repeats the handshake with a peer until ctx is done, and sends each outcome to seen. One handshake is
+// not enough, because the peer's Hello changes once it has reached all initial voters.
 func (c *Cluster) poll(ctx context.Context, p Peer, seen chan<- sighting) {
 	for ctx.Err() == nil {
 		h, err := c.handshake(ctx, p.ID)
@@ -189,9 +194,9 @@ func report(ctx context.Context, seen chan<- sighting, s sighting) {
 	}
 }
 
-// claimPeers calls the nodes in --peers while none of them is in service, so that they join this cluster if
-// they return with empty disks. The controller makes the calls, or every node if there is no controller. It
-// runs until ctx is done.
+// claimPeers sends handshakes to the nodes in --peers while none of them is an unfenced broker, so that they
+// join this cluster instead of bootstrapping another if they return with empty disks. Only nodes that joined
+// the cluster do this: the Raft leader, or each of them while it knows no leader. It runs until ctx is done.
 func (c *Cluster) claimPeers(ctx context.Context) {
 	if len(c.opts.Peers) == 0 || !c.identity().Joined { // while an initial voter has its disk, its peers cannot bootstrap
 		return

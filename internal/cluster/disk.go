@@ -15,7 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/raftstore"
 )
 
-// A slow disk must only slow a node down. Three rules ensure that:
+// A slow disk must only slow a node down. A write to the metadata log is late once it has been pending for
+// Timing.StorageStall. Three rules apply:
 //   - A leader steps down over a late write to the metadata log only if the other voters can do without it.
 //     While the write is still pending, a majority of all voters must complete a write to their own disks. So a
 //     sole voter waits for its disk, and so do three voters on equally slow volumes.
@@ -30,7 +31,7 @@ const (
 	probeRetry = 50 * time.Millisecond
 	// stepDownMemory is how long a step-down caused by a slow disk increases maxStall.
 	stepDownMemory = 10 * time.Minute
-	// maxGrowth bounds the growth of maxStall and of the election timeout, as a power of two.
+	// maxGrowth is how many times maxStall and the election timeout may double.
 	maxGrowth = 6
 )
 
@@ -107,7 +108,7 @@ func (m *member) awaitLateWrite(inst *instance, w *raftstore.LateWrite) (giveUp 
 	ctx, cancel := context.WithCancel(inst.ctx)
 	defer cancel()
 	var others <-chan fasterVoters
-	if inst.raft.State() == raft.Leader { // a majority can commit without a slow follower
+	if inst.raft.State() == raft.Leader { // only a leader needs to step down; a majority can commit without a slow follower
 		others = m.probeVoters(ctx, inst)
 	}
 	var deadline <-chan time.Time
@@ -123,8 +124,8 @@ func (m *member) awaitLateWrite(inst *instance, w *raftstore.LateWrite) (giveUp 
 				return true, ""
 			}
 		case r := <-others:
-			// Allow ten times the latency of a probe: a write of the log is several flushes,
-			// and may wait for another write.
+			// Wait at least ten times the latency of the slowest probe, because a write to the log takes
+			// several flushes and may queue behind another write.
 			deadline = time.After(max(m.maxStall(), 10*r.slowest) - time.Since(w.Since))
 			successor = r.first
 		case <-deadline:
@@ -135,8 +136,9 @@ func (m *member) awaitLateWrite(inst *instance, w *raftstore.LateWrite) (giveUp 
 	}
 }
 
-// maxStall is the minimum time that a leader waits for its own disk. It doubles with every recent step-down.
-// Otherwise intermittently slow disks would pass the leadership around forever.
+// maxStall returns how long a leader waits for its own disk, at least, before it steps down. It doubles with
+// every recent step-down after the first. Otherwise intermittently slow disks would pass the leadership around
+// forever.
 func (m *member) maxStall() time.Duration {
 	if time.Since(m.lastStepDown) > stepDownMemory {
 		m.stepDowns = 0

@@ -22,7 +22,8 @@ import (
 // own image of that index (package loop). A node that differs from the majority has a bug or bad memory. It
 // stops, because it would act on a state that the cluster does not have.
 
-// divergedStatus carries the index of a loop.DivergedError to the broker.
+// divergedStatus converts a loop.DivergedError to a gRPC status whose details carry the index. asDiverged
+// decodes it on the broker.
 func divergedStatus(e *loop.DivergedError) error {
 	s := status.New(codes.DataLoss, e.Error())
 	if d, err := s.WithDetails(&clusterv1.ShardDigestsRequest{Index: e.Index}); err == nil {
@@ -67,7 +68,7 @@ type Divergence struct {
 	NotCompared error  // why OtherShards is missing
 }
 
-// Error names the shards in which the images differ.
+// Error implements error. The message names the shards (separately digested parts of an image) that differ.
 func (d *Divergence) Error() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "the metadata image of node %d differs from the majority's at index %d (digest %016x, node %d has %016x)",
@@ -111,7 +112,8 @@ func (c *Cluster) divergenceError(ctx context.Context, index uint64, other int32
 	return &FatalError{Reason: ReasonDiverged, Err: d}
 }
 
-// dumpImage writes the newest image beside the metadata log, as a snapshot.
+// dumpImage writes this node's current image beside the metadata log, in snapshot format. index only names the
+// file; the image may be newer.
 func (c *Cluster) dumpImage(index uint64) (name string, err error) {
 	name = filepath.Join(c.opts.Path, fmt.Sprintf("diverged-%d.snapshot", index))
 	f, err := c.opts.FS.Create(name)

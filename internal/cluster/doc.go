@@ -1,12 +1,14 @@
 // Package cluster runs __raft_metadata, the replicated log of the cluster metadata, on hashicorp/raft. It makes
 // this node a member of its cluster and keeps it registered as a broker. While this node is the Raft leader, it
-// gives the controller (package controller/loop) the log to write to.
+// gives the controller (package controller/loop, "the loop") the log to write to. An image (metadata.Image) is
+// the immutable state of the metadata after one entry of that log.
 //
 // # A metadata change
 //
 //	Submit (any node) -> leader's loop -> raft.Apply -> FSM of every node -> images -> subscribers
 //
-// Submit returns when the subscribers of its own node have seen the entry.
+// Submit returns when the subscribers of its own node have seen the entry. For most commands it limits that
+// wait to Timing.CatchUp.
 //
 // The guarantees, with the files that implement them:
 //
@@ -24,7 +26,8 @@
 //   - The controller fences a node whose process has exited, that is silent, whose disk has failed, or that
 //     announces its shutdown. It never fences a node because the controller itself was paused or the machine is
 //     busy (package loop, succession.go, timeouts.go).
-//   - A node that may have been replaced as partition leader learns that within a second (lease.go).
+//   - With the default timeouts, a node that may have been replaced as partition leader detects that within a
+//     second (lease.go).
 //   - A node whose image differs from the majority's at the same index exits (diverged.go).
 //   - A node that was left out when its cluster was recovered serves no clients, even if its disk reappears
 //     (quorum_recovery.go, generation.go).

@@ -15,12 +15,13 @@ import (
 // first marks its directory. Otherwise a supervisor would keep restarting it until the other process happens to
 // be down, and it would then replace that process with an outdated log and outdated votes.
 
-// duplicateName is the file that marks a directory, beside the metadata log. It holds the other process's address.
+// duplicateName is the file, beside the metadata log, that marks a data directory as a duplicate. It holds the
+// address of the other process.
 const duplicateName = "duplicate"
 
-// checkDuplicate stops this node if the error of a call reports that it is a duplicate. A registered broker
-// yields only to a later registration, because the rejecting node may not have seen this broker's registration
-// yet.
+// checkDuplicate stops this node if err, the error of an RPC, reports that another process runs on a copy of
+// this data directory. If this broker is already registered, it stops only if the other process has a higher
+// broker epoch, because the rejecting node may not have seen this broker's registration yet.
 func (c *Cluster) checkDuplicate(err error) {
 	address, epoch, ok := rpc.AsDuplicate(err)
 	if own := c.lifecycle.epoch.Load(); ok && (own == 0 || own < epoch) {
@@ -28,7 +29,8 @@ func (c *Cluster) checkDuplicate(err error) {
 	}
 }
 
-// markDuplicate marks the data directory, and returns the error with which the node exits.
+// markDuplicate marks the data directory as a duplicate of the process at address, and returns the error with
+// which the node exits.
 func (c *Cluster) markDuplicate(address string) error {
 	if err := vfs.ReplaceFileDurable(c.opts.FS, filepath.Join(c.opts.Path, duplicateName), []byte(address+"\n")); err != nil {
 		c.log.Error("cannot mark the data directory as a duplicate", "error", err)
@@ -36,7 +38,8 @@ func (c *Cluster) markDuplicate(address string) error {
 	return c.errDuplicate(address)
 }
 
-// checkMark returns an error if an earlier process has marked the data directory.
+// checkMark returns a fatal error if an earlier process has marked the data directory as a duplicate, or if the
+// marker file cannot be read.
 func (c *Cluster) checkMark() error {
 	address, err := vfs.ReadFile(c.opts.FS, filepath.Join(c.opts.Path, duplicateName))
 	switch {

@@ -66,8 +66,8 @@ func (e *FatalError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause, for errors.Is and errors.As.
 func (e *FatalError) Unwrap() error { return e.Err }
 
-// Mistake reports whether the error is an operator's mistake, which a restart with the same settings cannot
-// fix.
+// Mistake reports whether the reason is ReasonUnwanted: an operator's mistake, which a restart with the same
+// settings cannot fix.
 func (e *FatalError) Mistake() bool { return e.Reason == ReasonUnwanted }
 
 func fatalf(r Reason, format string, args ...any) error {

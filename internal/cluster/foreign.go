@@ -7,8 +7,8 @@ import (
 )
 
 // foreignPeers remembers which peers belong to a different cluster. A node has such peers if its data directory
-// was moved between clusters, or if --peers is wrong. Without this check it would wait forever for a majority
-// that rejects it.
+// was moved between clusters, or if --peers is wrong. Unless the node detects them, it waits forever for a
+// majority that rejects it.
 type foreignPeers struct {
 	mu       sync.Mutex
 	clusters map[int32]string // cluster id by node id, for foreign peers only
@@ -29,9 +29,9 @@ func (s *foreignPeers) record(peer int32, clusterID, own string) bool {
 	return true
 }
 
-// checkForeignPeers returns a fatal error if no node in --peers is a member of this node's cluster, and a majority
-// belongs to another cluster. This node may have a quorum without them, and would then serve the wrong
-// cluster's data.
+// checkForeignPeers returns a fatal error if no node in --peers is a member of this node's cluster, and too
+// many of them belong to another cluster (checkMajority). This node may have a quorum without them, and would
+// then serve the wrong cluster's data.
 func (c *Cluster) checkForeignPeers(ctx context.Context) error {
 	conf := c.configuration()
 	if slices.ContainsFunc(c.opts.Peers, func(p Peer) bool { return serverOf(conf, p.ID) != nil }) {

@@ -19,7 +19,8 @@ import (
 // atomically. The metadata logs are untouched, including their uncommitted tails. The fork's first controller
 // finds the former id in its image, and commits the new id like any other change.
 
-// NewClusterID returns a random cluster id in Kafka's form. Like Kafka's, it never looks like a flag.
+// NewClusterID returns a random cluster id in Kafka's format. As in Kafka, it never starts with "-", which
+// would look like a command-line flag.
 func NewClusterID() string {
 	for {
 		raw := randomID()

@@ -39,10 +39,11 @@ type fsm struct {
 	image  atomic.Pointer[metadata.Image]
 	failed error // once set, no more entries are applied
 
-	// bytes and entries since the last snapshot, for member.snapshots.
+	// bytes and entries are the total size and the number of the entries since the last snapshot.
+	// member.snapshots reads them.
 	bytes   atomic.Int64
 	entries atomic.Int64
-	onEntry func() // called after each entry; must not block
+	onEntry func() // if not nil, is called for each decoded entry, before it is applied; must not block
 	// onRestore, if not nil, is called after a snapshot has replaced the image.
 	onRestore func()
 }
@@ -89,8 +90,9 @@ func (f *fsm) Apply(l *raft.Log) any {
 	return applied{image: img}
 }
 
-// accept returns an error if this node must not run on an image. The controller would also reject the registration of
-// a node whose release lacks a feature level, but by then that node could have become the controller.
+// accept returns an error if img has a feature level that this release does not support, or if f.check rejects
+// img. The controller also checks feature levels when a broker registers, but by then this node could have
+// become the controller itself.
 func (f *fsm) accept(img *metadata.Image) error {
 	if err := img.CheckSupported(metadata.SupportedFeatures()); err != nil {
 		return fatalf(ReasonRecord, "%w", err)
@@ -101,7 +103,7 @@ func (f *fsm) accept(img *metadata.Image) error {
 	return nil
 }
 
-// Snapshot implements raft.FSM. An image is immutable, so its pointer is the snapshot.
+// Snapshot implements raft.FSM. Images are immutable, so it returns the current image without copying it.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.failed != nil {
 		return nil, f.failed
@@ -159,7 +161,7 @@ func (snapshot) Release() {}
 func (m *member) lastChange(inst *instance) uint64 {
 	applied := inst.fsm.image.Load().Index()
 	if last, err := m.stores.Log.LastIndex(); err == nil && last <= applied {
-		return applied // the usual case, which must not read and decode a large entry
+		return applied // the usual case; avoid reading and decoding an entry, which may be large
 	}
 	stored := uint64(0)
 	for l, err := range backwards(m.stores.Log) {

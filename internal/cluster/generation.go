@@ -9,8 +9,9 @@ import (
 // nodes of an earlier generation. Those nodes can still reach each other, so each of them also exits as soon as
 // it meets a node of a later generation.
 
-// generationOf returns the generation that a recovery starts, which is unique to its time and node. If two
-// nodes were recovered separately, the one that was recovered first exits when it meets the other.
+// generationOf returns the generation number for a quorum recovery on node at the wall-clock time millis. A
+// later recovery gets a higher number, and the node id breaks ties. If two nodes were recovered separately, the
+// node that was recovered first therefore exits when it meets the other.
 func generationOf(millis int64, node int32) uint64 {
 	return uint64(millis)<<20 | uint64(node)&(1<<20-1)
 }

@@ -49,7 +49,8 @@ func (c *Cluster) checkLeader() error {
 // unhealthy.
 const imageGrace = 500 * time.Millisecond
 
-// checkImage compares the image that this broker uses with the committed log.
+// checkImage returns an error if this node's published image does not catch up with the current commit index
+// within imageGrace.
 func (c *Cluster) checkImage() error {
 	inst := c.member.current.Load()
 	if inst == nil {
@@ -64,8 +65,8 @@ func (c *Cluster) checkImage() error {
 	}
 }
 
-// imageHolds returns an error unless the log is applied up to committed, and the subscribers have seen the
-// image at index made.
+// imageHolds returns an error unless Raft has applied the log up to the index committed, and the published
+// image (Cluster.Image) has reached the index made.
 func (c *Cluster) imageHolds(inst *instance, committed, made uint64) error {
 	if applied := inst.raft.AppliedIndex(); applied < committed {
 		return fmt.Errorf("the metadata image is %d entries behind", committed-applied)
@@ -110,7 +111,8 @@ func (c *Cluster) health() Health {
 	return h
 }
 
-// lastContact returns the milliseconds since the last message from the leader.
+// lastContact returns the milliseconds since the last message from the Raft leader. It returns 0 on the leader,
+// and before the first message.
 func lastContact(i *instance) float64 {
 	last := i.raft.LastContact()
 	if i.raft.State() == raft.Leader || last.IsZero() {

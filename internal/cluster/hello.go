@@ -32,7 +32,7 @@ func (c *Cluster) hello() *clusterv1.Hello {
 	return h
 }
 
-// handshake exchanges Hellos with a node and returns the node's.
+// handshake sends this node's Hello to node id, and returns the Hello with which that node responds.
 func (c *Cluster) handshake(ctx context.Context, id int32) (*clusterv1.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -60,7 +60,7 @@ func (c *Cluster) applyHello(h *clusterv1.Hello) {
 		c.book.Vouch(m.GetNodeId(), m.GetRaftAddress())
 		told[m.GetNodeId()] = m.GetRaftAddress()
 	}
-	if c.needsJoinAddresses() { // any of them may be the leader, which needs this node's address
+	if c.needsJoinAddresses() { // any reported member may be the leader, which must learn this node's address
 		c.book.SetTold(told)
 	}
 }
@@ -101,8 +101,9 @@ func (c *Cluster) addressUnpublished() bool {
 	return c.identity().Joined && (own == nil || own.Awaited())
 }
 
-// needsJoinAddresses reports whether this node knows no leader and should look for members at the --join addresses. It may
-// have no log with their addresses yet, or all nodes may have moved while it was down.
+// needsJoinAddresses reports whether this node knows no leader and has --join addresses at which to look for
+// members. It needs them if it has not received the members' addresses in the log yet, or if all members moved
+// while it was down.
 func (c *Cluster) needsJoinAddresses() bool {
 	leader, _ := c.Leader()
 	return leader == NoNode && len(c.opts.Join) > 0
@@ -116,8 +117,8 @@ func (c *Cluster) outside(node, leader int32) bool {
 }
 
 // introduce performs a handshake with every known node, so that both sides learn each other's current address
-// regardless of --peers. It skips removed nodes. A node that knows no leader may itself have been removed, and
-// learns that here. It runs until ctx is done.
+// regardless of --peers. While a leader is known, it skips nodes that have left the cluster. A node that knows
+// no leader may itself have been removed, and learns that from the responses. It runs until ctx is done.
 func (c *Cluster) introduce(ctx context.Context) {
 	met, removed := make(map[int32]bool), 0
 	for ctx.Err() == nil {
@@ -130,7 +131,7 @@ func (c *Cluster) introduce(ctx context.Context) {
 				if c.lifecycle.epoch.Load() != 0 { // until this node is registered, checkForeignPeers may be using the connection
 					c.peers.Disconnect(id)
 				}
-				delete(met, id) // it may join again
+				delete(met, id) // repeat the handshake if the node joins again
 				continue
 			}
 			if met[id] && leader != NoNode {

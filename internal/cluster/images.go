@@ -22,8 +22,8 @@ const digestRing = 1024
 //     entries are replayed.
 //   - latest is the next image to deliver. It never moves backward, because publish ignores images that are not
 //     newer.
-//   - current is the image that Cluster.Image returns. Every subscriber has seen it, so a broker never shows a
-//     client a partition that its own replica manager does not know.
+//   - current is the image that Cluster.Image returns. Once delivery has started, every subscriber has seen it,
+//     so a broker never shows a client a partition that its own replica manager does not know.
 //
 // Only the publisher, the goroutine of run, calls subscribers and writes current and delivered. While a
 // subscriber is slow, the deltas of new images are merged, not queued.
@@ -34,8 +34,8 @@ type images struct {
 
 	mu     sync.Mutex
 	latest *metadata.Image
-	// delta leads from lastTaken to latest. It is nil if an image between them is missing;
-	// the publisher then computes it with metadata.Diff.
+	// delta holds the changes from lastTaken to latest. It is nil if they are not all known, as after a
+	// snapshot was restored; the publisher then computes it with metadata.Diff.
 	delta     *metadata.Delta
 	lastTaken *metadata.Image // the image that the publisher took last
 	// pendingSince is when latest started to wait for delivery, or zero if nothing is waiting.

@@ -26,7 +26,8 @@ const (
 	lateVoterWait = 100 * time.Millisecond
 )
 
-// bootstrapCluster makes this node a member of a new cluster. It writes the bootstrap entry first and the identity second.
+// bootstrapCluster makes this node a member of a new cluster. It writes the bootstrap entry to the log before
+// it saves the cluster id; bootstrap.go explains why that order matters.
 func (c *Cluster) bootstrapCluster(initialVoters []metadata.InitialVoter) error {
 	entry := &raft.Log{Index: 1, Term: 0, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(initialVoters))}
 	if err := c.member.stores.Log.StoreLog(entry); err != nil {
@@ -149,7 +150,7 @@ func (c *Cluster) form(ctx context.Context) error {
 	}
 	term, _ := stores.Stable.GetUint64([]byte("CurrentTerm")) // 0 if there is none
 	switch known := c.ClusterID() != ""; {
-	case len(snapshots) > 0 && last == 0 && term == 0: // on its snapshot alone, the node would reuse terms and delete newer topics
+	case len(snapshots) > 0 && last == 0 && term == 0: // with only a snapshot, the node would reuse terms and delete newer topics
 		return fatalf(ReasonStorage, "the metadata log (%s) has snapshots, but its raft.db is missing or empty; restore that file or, "+
 			"in a cluster, move the data directory away and start the node with --replace-disk", c.opts.Path)
 	case has && known:

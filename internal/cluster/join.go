@@ -19,7 +19,8 @@ import (
 
 // A node joins an existing cluster in these steps. It may exit between any two of them, and repeats them at its
 // next start:
-//   - It sends a join request to any member. It is a member by the time the response arrives (members.go).
+//   - It sends a join request to any member. The leader adds the node to the Raft configuration before it
+//     responds (members.go).
 //   - It stores the Raft term from the response, and never participates in an earlier term.
 //   - It stores the cluster id. From here on, a missing metadata log means that the log was lost.
 //   - Raft starts, and receives the log from the leader. The node registers as a broker, which publishes its
@@ -34,8 +35,8 @@ const (
 	longestJoinRetry = time.Second
 )
 
-// join makes this node a member of the cluster that one of the addresses leads to. It tries all addresses
-// concurrently, because any of them may hang.
+// join makes this node a member of an existing cluster. It looks for a member at the addresses in found, --join
+// and --peers. It tries all addresses concurrently, because any of them may hang.
 func (c *Cluster) join(ctx context.Context, found ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	met := make(chan sighting)
@@ -82,9 +83,9 @@ func (c *Cluster) joinAddresses(found []string) []string {
 
 // askToJoin sends one join request to the node in m. Any error but a *FatalError may be temporary.
 //
-// takenSince records when the cluster first reported that another process has this node's id. That report is
-// retried for a while: a new controller considers a process that exited before its election alive until the
-// session expires.
+// takenSince records when the cluster first reported that another process has this node's id. That rejection
+// becomes fatal only after Timing.Registration, because a new controller considers a process that exited before
+// the election alive until its session expires.
 func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Time) (*clusterv1.JoinResponse, error) {
 	h := m.hello
 	if m.err != nil {

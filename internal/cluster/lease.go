@@ -21,23 +21,25 @@ import (
 //   - It is the Raft leader, and hears from a majority.
 //   - A majority, including this node, knows no Raft leader, so no controller can move its partitions.
 //
-// In addition, its image must have every change in the metadata logs of the nodes that it hears from, because a
-// returning node reaches them before it has caught up.
+// In addition, the node's image must contain every change in the metadata logs of the nodes that it hears from.
+// A node that reconnects after an outage reaches those nodes before it has caught up, and its image is stale
+// until then.
 
 // CutOff reports whether other brokers have probably taken over the partitions that this broker leads according
 // to its image. That is the case after two session timeouts without contact.
 func (c *Cluster) CutOff() bool { return c.sinceContact() > 2*c.opts.Timing.Session }
 
-// Deposed reports whether this node is cut off while the cluster continues without it: a peer has just reported
-// a Raft leader that this node cannot hear, and changes that it lacks. It is never true if the quorum is lost.
+// Deposed reports whether this node is cut off while the cluster continues without it: within the last two
+// session timeouts, a peer has reported a Raft leader that this node cannot hear, and changes that this node
+// lacks. A lost quorum alone does not make it true, because then no peer has a leader.
 func (c *Cluster) Deposed() bool {
 	at := time.Duration(c.bypassed.Load())
 	return at > 0 && time.Since(c.began)-at < 2*c.opts.Timing.Session && c.CutOff()
 }
 
-// Lease reports whether it is certain that no other broker leads the partitions that this broker leads
-// according to its image. The controller moves a leadership only after the session has expired, or else
-// notifies this broker immediately.
+// Lease reports whether this node was in contact with the cluster within the last session timeout. If so, no
+// other broker has taken over the partitions that this broker leads according to its image: the controller
+// moves a leadership only after the session has expired, or else notifies this broker immediately.
 func (c *Cluster) Lease() bool { return c.sinceContact() < c.opts.Timing.Session }
 
 // sinceContact returns the time since this node's last contact with the cluster.
@@ -70,7 +72,7 @@ func (c *Cluster) checkContact(ctx context.Context) bool {
 	case !leads && leader != NoNode && responded != nil && now.Sub(responded.sent) < 2*c.opts.Timing.Beat && c.recordBeatContact(responded):
 		return true
 	}
-	asked, needed := []int32{leader}, 1 // the leader may not be the controller yet, or heartbeats are suspended
+	asked, needed := []int32{leader}, 1 // no usable heartbeat response: the leader may not be the controller yet, or heartbeats are suspended
 	if leads || leader == NoNode {
 		asked, needed = majorityWith(inst, c.opts.NodeID)
 	}
@@ -83,9 +85,10 @@ func (c *Cluster) checkContact(ctx context.Context) bool {
 	return agreed
 }
 
-// recordLeaderContact records when this node, the Raft leader, last heard from a majority. It returns false if the
-// voters must be queried instead: after a pause of this process, the messages that it reads may have been sent
-// before another leader took over.
+// recordLeaderContact records when this node, as the Raft leader, last heard from a majority. It returns false
+// if this node is not the leader, if its controller is inactive and its image lags its log, or if the last
+// recorded contact is more than two heartbeat intervals old. In the last case this process may have been
+// paused, so the messages that it reads now may have been sent before another leader took over.
 func (c *Cluster) recordLeaderContact() bool {
 	inst := c.member.current.Load()
 	leader, _, _ := c.leader.get()
@@ -109,8 +112,9 @@ func (c *Cluster) recordLeaderContact() bool {
 	return true
 }
 
-// recordBeatContact records the contact that an accepted heartbeat proves. It returns false if this node's image is
-// older than the controller's was.
+// recordBeatContact uses a heartbeat that the controller accepted as proof of contact with the cluster. It
+// records nothing and returns false if this node's image has not reached the index in the controller's
+// response.
 func (c *Cluster) recordBeatContact(b *respondedBeat) bool {
 	if !c.hasImage(b.index) {
 		return false

@@ -19,8 +19,8 @@ import (
 )
 
 // Unregister removes a dead node without replicas from the cluster. It retries until ctx is done, like Submit.
-// A rejection is reported in answer, not in err. tried reports that an earlier attempt got no response, so that
-// attempt may have succeeded and caused the rejection.
+// A rejection is reported in response, not in err. tried is true if an earlier attempt failed with an unknown
+// outcome. That attempt may have removed the node, which would explain a rejection of the retry.
 func (c *Cluster) Unregister(ctx context.Context, node int32) (response *clusterv1.Answer, tried bool, err error) {
 	ctx, cancel := c.whileRunning(ctx)
 	defer cancel()
@@ -107,7 +107,7 @@ func (c *Cluster) expel(ctx context.Context, node int32) (*clusterv1.Answer, err
 	} else if a, err = unregister(false); err != nil || a.GetCode() != 0 {
 		return a, err
 	}
-	c.leaving.Delete(node) // it may join again
+	c.leaving.Delete(node) // allow the node to become a voter if it joins again
 	c.log.Info("removed node from cluster", "node", node)
 	return a, nil
 }
@@ -133,9 +133,9 @@ func rejection(format string, args ...any) *clusterv1.Answer {
 	return &clusterv1.Answer{Code: int32(metadata.CodeInvalidRequest), Message: fmt.Sprintf(format, args...)}
 }
 
-// demoteBeforeRemoval demotes a live node that is the only voter or one of two, and returns a response that tells the
-// operator to stop it, or why it cannot be demoted. It returns nil for a node that can be stopped without a
-// demotion.
+// demoteBeforeRemoval demotes a live node that is the only voter or one of two, and returns a rejection that
+// asks the operator to stop it. If the node cannot be demoted or stopped safely, the rejection explains why. It
+// returns nil for a node that can be stopped without a demotion.
 func (c *Cluster) demoteBeforeRemoval(ctx context.Context, img *metadata.Image, node int32) (*clusterv1.Answer, error) {
 	conf := c.configuration()
 	voters := otherVoters(conf, NoNode)
@@ -167,7 +167,7 @@ func (c *Cluster) demoteBeforeRemoval(ctx context.Context, img *metadata.Image, 
 		}
 	}
 	if node == c.opts.NodeID {
-		c.member.handOver() // the next leader continues
+		c.member.handOver() // a leader does not demote itself; the caller retries with the next leader
 		return nil, loop.ErrNotController
 	}
 	if err := c.demote(ctx, serverOf(conf, node)); err != nil {
@@ -179,7 +179,8 @@ func (c *Cluster) demoteBeforeRemoval(ctx context.Context, img *metadata.Image, 
 	return a, nil
 }
 
-// heir returns a healthy observer that may vote, nil if there is none.
+// heir returns a healthy observer with the controller role, which can replace the only voter. It returns nil if
+// there is none.
 func (c *Cluster) heir(img *metadata.Image, conf raft.Configuration) *raft.Server {
 	for _, n := range c.candidates(img, conf) {
 		if !n.Voter && n.Healthy && img.Broker(n.ID) != nil && img.Broker(n.ID).Roles != metadata.BrokerOnly {
@@ -201,9 +202,9 @@ func (c *Cluster) respondsSoon(ctx context.Context, node int32) bool {
 	return alive()
 }
 
-// removed reports whether the sender of a Hello is no longer a member of this cluster. If the node is now a
-// member with another data directory, replacedBy is that directory's id. Only the Raft leader knows the current
-// members, so other nodes return false.
+// removed reports whether the sender of a Hello is no longer a member of this cluster. If the sender's node id
+// now belongs to a member with another data directory, replacedBy is that directory's id. Only the active
+// controller is sure to know the current members, so other nodes return false.
 func (c *Cluster) removed(h *clusterv1.Hello) (removed bool, replacedBy []byte) {
 	if c.ctl.Image() == nil || h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER || h.GetClusterId() != c.networkID() {
 		return false, nil

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// registerRetry is the pause after a registration was rejected with a temporary error.
+	// registerRetry is the shortest pause after a registration was rejected with a temporary error.
 	registerRetry = 50 * time.Millisecond
-	// registerTimeout bounds one attempt. A registration is an entry in the metadata log, and may have to wait
-	// for another entry.
+	// registerTimeout bounds one attempt to register, to join, or to contact a node by its address. It is long
+	// because a registration is an entry in the metadata log, and may have to wait for another entry.
 	registerTimeout = 30 * time.Second
 	// logEvery is how often a long wait is logged.
 	logEvery = 5 * time.Second
@@ -53,7 +53,7 @@ type lifecycle struct {
 // respondedBeat is the last heartbeat that the controller accepted.
 type respondedBeat struct {
 	sent  time.Time
-	index uint64 // of the controller's image; 0 if its release does not report it
+	index uint64 // index of the controller's image; 0 if the controller's release does not report it
 	// silence is how long the controller had been out of contact with a majority when it responded.
 	silence time.Duration
 }
@@ -64,7 +64,8 @@ func newLifecycle(c *Cluster) *lifecycle {
 	}
 }
 
-// register sends req to the controller until the controller accepts it.
+// register sends req to the controller until the controller accepts it, the failure is permanent, or ctx is
+// done.
 func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest) (*clusterv1.RegisterResponse, error) {
 	start := time.Now()
 	logged := start
@@ -230,8 +231,8 @@ func (l *lifecycle) draining() bool {
 	}
 }
 
-// beat sends one heartbeat and handles the response. An unhealthy node sends none, because a heartbeat asserts
-// that the disk and the listener work, not just that this goroutine runs.
+// beat sends one heartbeat and handles the response. An unhealthy node sends none unless it is shutting down,
+// because a heartbeat asserts that the disk and the listener work, not just that this goroutine runs.
 func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*clusterv1.BeatReply, error)) error {
 	h := l.cluster.health()
 	want := clusterv1.Want(l.want.Load())

@@ -24,7 +24,9 @@ import (
 // locationName is the file that holds a location, beside the metadata log.
 const locationName = "location"
 
-// location is where a data directory was last used. It spares an ordinary start the search through the metadata log.
+// location records the cluster id and Raft address with which a data directory was last used, and the stored
+// addresses that the node must not dial. If the id and the address are unchanged at startup, the node need not
+// search the metadata log for its former address.
 type location struct {
 	ClusterID string         `json:"clusterId"`
 	RaftAddr  string         `json:"raftAddress"`
@@ -38,7 +40,7 @@ func (c *Cluster) locate(ctx context.Context) error {
 	}
 	var last location
 	if err := c.loadStateFile(locationName, &last); err != nil {
-		last = location{} // the metadata log has the address too
+		last = location{} // without the file, foreignAddresses finds the former address in the metadata log
 	}
 	now := location{ClusterID: c.ClusterID(), RaftAddr: c.opts.RaftAddr, Excluded: last.Excluded}
 	if last.ClusterID != now.ClusterID || last.RaftAddr != now.RaftAddr {
@@ -54,8 +56,8 @@ func (c *Cluster) locate(ctx context.Context) error {
 		if len(foreign) == 0 {
 			chans.Signal(c.relocated)
 		} else {
-			// This must be durable before the node registers its new address. Afterward, a restart could no
-			// longer detect the move.
+			// The excluded addresses must be on disk before the node registers its new address. Afterward, a
+			// restart could no longer detect the move.
 			c.saveStateFile(locationName, now)
 		}
 	}

@@ -19,8 +19,9 @@ import (
 // next leader's, this entry is where the two logs match, and Raft looks for it only in the log. Without it,
 // Raft would reject the leader's entries and receive the same snapshot forever.
 //
-// In a discarded log this entry is a no-op. It is never applied, because the snapshot covers it. It is never
-// sent either: the preceding entries are missing, so a follower that needs it gets the snapshot.
+// When the log was discarded, the entry at the snapshot's index is a synthetic no-op. It is never applied,
+// because the snapshot includes that index. It is never sent either: the preceding entries are missing, so a
+// follower that needs it gets the snapshot.
 type logView struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
@@ -32,7 +33,8 @@ func newLogView(log raft.LogStore, snapshots raft.SnapshotStore) logView {
 	return logView{LogStore: log, snapshots: snapshots, behind: new(atomic.Bool)}
 }
 
-// restored is called after Raft has restored its newest snapshot.
+// restored is called after Raft has restored its newest snapshot. It sets v.behind if the log ends before that
+// snapshot.
 func (v logView) restored() {
 	last, err := v.LastIndex()
 	if list, failed := v.snapshots.List(); err == nil && failed == nil && len(list) > 0 {
@@ -52,7 +54,9 @@ func (v logView) GetLog(index uint64, l *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (v logView) StoreLog(l *raft.Log) error { return v.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. Raft leaves a gap only after a snapshot that it has installed.
+// StoreLogs implements raft.LogStore. Raft appends beyond the end of the log only after it has installed a
+// snapshot. In that case StoreLogs discards the old log, and stores a no-op at the snapshot's index before the
+// new entries.
 func (v logView) StoreLogs(logs []*raft.Log) error {
 	last, err := v.LastIndex()
 	if err != nil {
@@ -84,8 +88,8 @@ func (v logView) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// DeleteRange implements raft.LogStore. When it deletes a prefix, it keeps the entry at which
-// a snapshot ends.
+// DeleteRange implements raft.LogStore. When it deletes a prefix that ends at a snapshot's index, it keeps the
+// entry at that index, unless the whole log is deleted. v.mayDelete can veto the deletion of a suffix.
 func (v logView) DeleteRange(low, high uint64) error {
 	first, err := v.FirstIndex()
 	if err != nil {
@@ -113,8 +117,8 @@ func (v logView) DeleteRange(low, high uint64) error {
 	return v.LogStore.DeleteRange(low, high)
 }
 
-// base returns a no-op with the term of the entry at index if a snapshot ends there; nil if
-// none does.
+// base returns a no-op entry with the index and term of the snapshot that ends at index. It returns nil if no
+// snapshot ends there.
 func (v logView) base(index uint64) (*raft.Log, error) {
 	list, err := v.snapshots.List()
 	if err != nil {

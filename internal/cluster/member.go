@@ -25,8 +25,8 @@ const logCache = 512
 const transferPoll = 5 * time.Millisecond
 
 // member is this node as a member of the Raft group. It owns the stores and the Raft instance that uses them.
-// It restarts Raft in place when an abandoned write has poisoned the store, or when a snapshot conflicts with
-// the log.
+// It restarts Raft within the process when a late write was abandoned (disk.go), which leaves the store
+// unusable until it is reset, or when a snapshot conflicts with the log.
 type member struct {
 	opts      *Options
 	log       *slog.Logger
@@ -49,7 +49,7 @@ type member struct {
 	// probe makes another node write to the disk of its metadata log.
 	probe func(ctx context.Context, node int32) error
 
-	committed   atomic.Uint64 // see committed.go
+	committed   atomic.Uint64 // the recorded commit index; entries up to it are never truncated (committed.go)
 	stalled     atomic.Bool   // a late write was abandoned and is still pending
 	storeFailed atomic.Bool   // the store has failed permanently
 	late        lateWrites
@@ -58,7 +58,7 @@ type member struct {
 	stepDowns    int // recent step-downs caused by a slow disk
 	lastStepDown time.Time
 
-	current  atomic.Pointer[instance] // nil while none runs
+	current  atomic.Pointer[instance] // the running Raft instance, or nil
 	restarts chan restart
 	leader   *leaderView
 }
@@ -66,7 +66,7 @@ type member struct {
 // restart is a request for a new Raft instance on the same stores.
 type restart struct {
 	from       uint64    // before the new instance starts, delete the log from this index on; 0: keep all of it
-	term       uint64    // of the entry at from; if that entry has been replaced since, nothing is deleted
+	term       uint64    // term of the entry at index from; if the entry now has another term, nothing is deleted
 	reportedBy *instance // the instance that reported the conflict at from
 }
 
@@ -92,7 +92,7 @@ type instance struct {
 	work    sync.WaitGroup
 }
 
-// The stores and the transport call these; they do not block.
+// The stores call onStall and onDrained, and the transport calls onConflict. These callbacks do not block.
 
 func (m *member) onStall()   { m.stalled.Store(true) }
 func (m *member) onDrained() { m.requestRestart(restart{}) }
@@ -225,7 +225,7 @@ func (m *member) config(inst *instance) *raft.Config {
 	c.LocalID = m.serverID()
 	c.HeartbeatTimeout = t.Heartbeat
 	c.ElectionTimeout = m.electionTimeout(0)
-	c.LeaderLeaseTimeout = t.Heartbeat // starts only when raftrpc stops covering for late followers
+	c.LeaderLeaseTimeout = t.Heartbeat // raftrpc fakes heartbeat responses of late followers; this timeout starts when it stops
 	c.CommitTimeout = t.Commit
 	c.MaxAppendEntries = 64
 	c.BatchApplyCh = false // batching breaks Apply's timeout, and the controller batches anyway
@@ -270,14 +270,15 @@ func (m *member) handOver() {
 
 // transfer transfers leadership to the follower that lags least, if one responds.
 func (m *member) transfer(inst *instance) {
-	// After a failure or a stall of the store, Raft's main goroutine may have exited.
+	// Only a leader with other voters can transfer. Also skip the transfer after a failure or a stall of the
+	// store, because Raft's main goroutine may have exited.
 	if m.stalled.Load() || m.storeFailed.Load() || inst.raft.State() != raft.Leader ||
 		onlyVoter(inst.configuration(), m.opts.NodeID) {
 		return
 	}
 	m.ctl.EndAndWait(inst)
-	// Wait for the loss of leadership, not for the future: Raft never completes a request that arrives during a
-	// write if it is stopped afterward.
+	// Poll for the loss of leadership instead of waiting for the future. If the request arrives during a write
+	// and Raft is then stopped, the future never completes.
 	inst.raft.LeadershipTransfer()
 	for end := time.Now().Add(2*m.opts.Timing.Election + time.Second); inst.raft.State() == raft.Leader; time.Sleep(transferPoll) {
 		if time.Now().After(end) {
@@ -358,9 +359,9 @@ func (m *member) lostLeadership(inst *instance, term uint64) {
 	m.log.Log(context.Background(), level, "leadership lost", "node", m.opts.NodeID, "term", term, "term_now", now, "cause", cause)
 }
 
-// snapshots takes a snapshot whenever the entries since the last one have grown to
-// SnapshotBytes, until the instance is stopped. Raft itself only counts entries, and 8192
-// entries of 1 MiB are 8 GiB.
+// snapshots takes a snapshot whenever the entries since the last snapshot have grown to SnapshotBytes, until
+// the instance is stopped. Raft's own threshold only counts entries, and its default here, 8192 entries of up
+// to 1 MiB each, would allow 8 GiB of log.
 func (m *member) snapshots(inst *instance) {
 	for {
 		select {
@@ -400,7 +401,8 @@ type leaderView struct {
 	mu   sync.Mutex
 	node int32
 	term uint64
-	// lastNode was the leader in lastTerm. It keeps its value while node is NoNode.
+	// lastNode is the most recent known leader, and lastTerm is its term. Both keep their values while node is
+	// NoNode.
 	lastNode int32
 	lastTerm uint64
 	// ctx is canceled when node changes, which aborts the calls to the former leader.

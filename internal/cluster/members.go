@@ -32,12 +32,12 @@ import (
 // fails in between, the new node repeats its request, and the controller continues from the configuration that
 // it finds.
 //
-// An observer counts toward no majority. The log that it receives may contain older configurations in which its
-// lost disk is a voter. Raft does not mistake that for its own vote, because the server ids differ
-// (raftrpc.JoinedID).
+// An observer (a Raft non-voter) is not part of any majority. The log that a node with a new disk receives may
+// contain older configurations in which the same node id, on the lost disk, is a voter. Raft does not conclude
+// that the new member is a voter, because the server ids differ (raftrpc.JoinedID).
 
-// changeMembers changes the Raft configuration between two of the controller's entries, and returns when the
-// change is committed.
+// changeMembers changes the Raft configuration while the controller has no entry in flight, and returns when
+// the change is committed.
 func (c *Cluster) changeMembers(ctx context.Context, change func(*raft.Raft, time.Duration) raft.IndexFuture) error {
 	inst := c.member.current.Load()
 	if inst == nil {
@@ -65,7 +65,8 @@ func (c *Cluster) configuration() raft.Configuration {
 	return inst.configuration()
 }
 
-// admission is a cancelable mutex. It is held from reading the Raft configuration until changing it.
+// admission is a mutex whose acquisition can be canceled. It serializes membership changes: the holder reads
+// the Raft configuration and changes it before releasing the mutex.
 type admission chan struct{}
 
 func (a admission) enter(ctx context.Context) error {
@@ -109,7 +110,9 @@ func joinRejection(code int16, format string, args ...any) *clusterv1.JoinRespon
 	return &clusterv1.JoinResponse{Code: int32(code), Message: fmt.Sprintf(format, args...)}
 }
 
-// admit adds a node to the cluster as an observer. It is idempotent.
+// admit serves a join request on the Raft leader. It adds the node as an observer, after removing any member
+// with the same node id and another data directory. The request can be repeated while the node is an observer,
+// but is rejected once the node is a voter with this directory.
 func (c *Cluster) admit(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	if err := c.admission.enter(ctx); err != nil {
 		return nil, err
@@ -166,7 +169,7 @@ func nextChange(conf raft.Configuration, node int32, dir metadata.ID) func(*raft
 		}
 	case s.Address == raftrpc.Address(node, dir):
 		return nil
-	case s.Suffrage == raft.Voter: // AddNonvoter would give its vote to the new disk
+	case s.Suffrage == raft.Voter: // demote the old disk first, so that the new disk cannot inherit its vote
 		return func(r *raft.Raft, timeout time.Duration) raft.IndexFuture { return r.DemoteVoter(s.ID, 0, timeout) }
 	}
 	return func(r *raft.Raft, timeout time.Duration) raft.IndexFuture { return r.RemoveServer(s.ID, 0, timeout) }
@@ -192,8 +195,8 @@ func (c *Cluster) welcome() *clusterv1.JoinResponse {
 	return r
 }
 
-// watchPeers keeps the members in the address book up to date and renews the lease, until ctx is done. One
-// goroutine does both, because every wakeup costs an idle node CPU time.
+// watchPeers keeps the members in the address book up to date and checks this node's contact with the cluster
+// (lease.go), until ctx is done. One goroutine does both, because every wakeup costs an idle node CPU time.
 func (c *Cluster) watchPeers(ctx context.Context) {
 	var last []raft.Server
 	for ctx.Err() == nil {
@@ -203,7 +206,7 @@ func (c *Cluster) watchPeers(ctx context.Context) {
 		}
 		wait := c.opts.Timing.Beat
 		if !c.checkContact(ctx) {
-			wait /= 4 // perhaps a leader is being elected
+			wait /= 4 // check again sooner, because a leader may be about to be elected
 		}
 		_ = clock.Sleep(ctx, clock.UntilTick(wait))
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// metrics covers this node's role in the Raft group. The controller loop, the transport and the stores have
-// separate metrics.
+// metrics holds the metrics of this node's Raft instance and of Submit. The controller loop, the transport and
+// the stores have separate metrics.
 type metrics struct {
 	elected       prometheus.Counter
 	restarts      prometheus.Counter
@@ -71,7 +71,8 @@ func (c *Cluster) watchRaft(r prometheus.Registerer) {
 		func(*instance) float64 { return float64(c.leaderless()) })
 }
 
-// leaderless returns how many partitions have no leader, if the controller of this node is active.
+// leaderless returns how many partitions have no leader. It returns 0 unless the image names this node as the
+// controller.
 func (c *Cluster) leaderless() (n int) {
 	img := c.Image()
 	if controller, _ := img.Controller(); controller != c.opts.NodeID {

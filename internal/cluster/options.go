@@ -44,7 +44,7 @@ type Identity struct {
 	// ForkedFrom are the ids that the cluster had before it was forked. Early entries of the metadata log carry them.
 	ForkedFrom []string
 
-	networkID string // see networkID; set by setIdentity
+	networkID string // the id by which members recognize each other (func networkID); set by setIdentity
 }
 
 // Health is the state that the broker's heartbeats report. Heartbeats must stop when the disk or the listener
@@ -60,7 +60,8 @@ type Health struct {
 	FailedDirectories [][16]byte
 }
 
-// Options configures a Cluster. Fields without a default must be set.
+// Options configures a Cluster. DirectoryID, Incarnation, SaveIdentity, FS and Path are required. A node with
+// Peers or Join also requires RaftAddr and RaftListen.
 type Options struct {
 	// NodeID is --node-id, 0 or more.
 	NodeID int32
@@ -83,41 +84,45 @@ type Options struct {
 	Listed bool
 	// Join are addresses (host:port) of members of the cluster that this node joins if it belongs to none yet.
 	Join []string
-	// JoinAwaitAll delays the bootstrap until a node has responded at every address of Join.
+	// JoinAwaitAll delays the bootstrap until a node has responded at every address of Join. Without it, an
+	// address whose name does not exist or whose port is closed does not delay the bootstrap.
 	JoinAwaitAll bool
 	// ClusterID, if set, is the id of the cluster that this node bootstraps or joins.
 	ClusterID string
 	// Seeders supply the metadata with which a cluster that this node bootstraps starts.
 	Seeders []Seeder
-	// Proposal is the seed that the other initial voters may fetch from this node, if any.
+	// Proposal is the initial metadata (seed.go) that this node proposes for a new cluster, or nil. The other
+	// initial voters may fetch it.
 	Proposal *metadata.Image
-	// ReplaceDisk is set if this node was a member and has lost its disk. Such a node never bootstraps.
+	// ReplaceDisk is set if this node was a member and has lost its disk. It makes a node with Peers join the
+	// existing cluster instead of bootstrapping one.
 	ReplaceDisk bool
 	// ReplaceDiskAuto lets the node replace a lost disk if it finds a cluster, and bootstrap if it finds none.
 	ReplaceDiskAuto bool
-	// Roles are those of process.roles.
+	// Roles is the value of process.roles.
 	Roles metadata.Roles
-	// Voters returns the current value of raft.voters, 0 if it is not set. Default: it is not.
+	// Voters returns the current value of raft.voters, the desired number of voters, or 0 if that property is
+	// not set. Default: always 0.
 	Voters func() int
 	// RaftAddr is where other nodes reach this node's Raft port (host:port); empty when it has none.
 	RaftAddr string
-	// RaftListen is where the Raft port is bound (host:port). Empty binds none:
-	// only for a node without peers.
+	// RaftListen is the address (host:port) to which the Raft port is bound. If it is empty, the node has no
+	// Raft port, which is allowed only without Peers and Join.
 	RaftListen string
 	// Network creates listeners and connections. Default rpc.TCP.
 	Network rpc.Network
 	// Authorizer is the digest of the authorizer's settings, which should be equal on all nodes. It is empty
 	// without an authorizer.
 	Authorizer string
-	// Security of the Raft ports; nil: they are plaintext.
+	// Security holds the TLS settings of the Raft port. If it is nil, connections between nodes are plaintext.
 	Security *rpc.Security
 	// NewNodes lists the hosts from which nodes may join, or return after a move. It applies only if Security
 	// is set.
 	NewNodes map[int32][]string
-	// Version of the program, for handshakes.
+	// Version is this program's release, which the node reports in handshakes.
 	Version string
 
-	// FS and Path hold the metadata log, Path is <data>/__raft_metadata-0.
+	// Path is the directory of the metadata log, <data>/__raft_metadata-0, on the file system FS.
 	FS   vfs.FS
 	Path string
 	// OpenStores opens the log, the vote and the snapshots below Path. Default raftstore.OpenBolt.
@@ -141,11 +146,13 @@ type Options struct {
 
 	// AutoBalance is the static cluster.balance.auto; nil if it is not set.
 	AutoBalance *bool
-	// TopicDefaults returns the settings of a topic that has none of its own; nil means config.DefaultTopic.
+	// TopicDefaults returns the configuration of a topic without overrides. If it is nil, config.DefaultTopic
+	// applies.
 	TopicDefaults func() config.Topic
 	// CopyRate returns the current replica.copy.rate. Default: 0.
 	CopyRate func() int64
-	// DiskUsage reports this node's volume and logs to the balancer. Default: neither is known.
+	// DiskUsage reports the usage of this node's volume and the sizes of its logs to the balancer. Default: an
+	// empty response.
 	DiskUsage func(*clusterv1.DiskUsageRequest) *clusterv1.DiskUsageResponse
 
 	// LogEnd returns the end of this node's log of a partition. Default: every log is reported as failed.
@@ -157,10 +164,10 @@ type Options struct {
 	// Backlogs serves a request for consumer lag. Default: an empty response.
 	Backlogs func(*clusterv1.BacklogsRequest) *clusterv1.BacklogsResponse
 
-	// Quotas are the client quotas; the controller checks changes of partitions against
-	// them. Default: none.
+	// Quotas are the client quotas. The controller checks the creation and deletion of partitions against them.
+	// Default: none.
 	Quotas *quota.Quotas
-	// Clock is the wall clock that entries carry. Default clock.Wall.
+	// Clock supplies the timestamps of metadata log entries. Default clock.Wall.
 	Clock clock.Clock
 	// Logger gets a line for every event of interest to an operator. Default: none.
 	Logger *slog.Logger
@@ -175,19 +182,22 @@ type Options struct {
 	Limits Limits
 }
 
-// Timing holds every duration. Zero values take the defaults.
+// Timing holds the configurable timeouts and intervals. Zero values take the defaults.
 type Timing struct {
 	// Heartbeat is how long a follower waits for the leader before it starts an election, randomized up to
 	// twice that. Default 200 ms; use 1 s for links slower than 30 ms.
 	Heartbeat time.Duration
-	// Election is how long a candidate waits for votes. Default 200 ms.
+	// Election is how long a candidate waits for votes. It must be at least Heartbeat. Default 200 ms, or
+	// Heartbeat if that is longer.
 	Election time.Duration
-	// Lease is how long a leader remains leader without contact with a majority. It must not exceed Heartbeat.
-	// Default 160 ms.
+	// Lease is how long the Raft leader treats a silent follower as merely late. Only after that does the
+	// silence start to count toward a step-down (package raftrpc). It must not exceed Heartbeat. Default 160
+	// ms.
 	Lease time.Duration
-	// Commit is how long followers may take to learn of a commit that was not announced and that no entry
-	// follows. 2*Commit + Beat must be less than Session, or a broker whose connection broke briefly loses its
-	// lease. Default 100 ms.
+	// Commit is Raft's CommitTimeout: how often an idle leader sends its commit index to the followers. It
+	// matters when a follower has missed the announcement of a commit and no further entry follows. 2*Commit +
+	// Beat must be less than Session, or a broker whose connection broke briefly loses its lease
+	// (Cluster.Lease). Default 100 ms.
 	Commit time.Duration
 	// SnapshotInterval is how often the snapshot threshold is checked. Default 30 s.
 	SnapshotInterval time.Duration
@@ -218,7 +228,7 @@ type Timing struct {
 	LeaderCheck time.Duration
 }
 
-// Limits holds every size. Zero values take the defaults.
+// Limits holds the configurable sizes and thresholds. Zero values take the defaults.
 type Limits struct {
 	// SnapshotEntries is the number of new entries that triggers a snapshot. Default 8192.
 	SnapshotEntries uint64
@@ -231,8 +241,9 @@ type Limits struct {
 	EntryBytes int
 	// DefaultPartitions is the partition count of a topic that is created without one. Default 1.
 	DefaultPartitions int32
-	// Imbalance is the percentage of a broker's preferred partitions that may have another leader
-	// (leader.imbalance.per.broker.percentage). A negative value means 0. Default 10.
+	// Imbalance is the percentage of a broker's preferred partitions that may have another leader before the
+	// controller moves their leadership back (leader.imbalance.per.broker.percentage). A negative value means
+	// 0. Default 10.
 	Imbalance int
 }
 

@@ -2,7 +2,8 @@ package cluster
 
 import "github.com/chronik-stream/chronik/internal/platform/problem"
 
-// Problems implements problem.Source. Only the controller reports problems, except for those of a Seeder.
+// Problems implements problem.Source. Any node may report the problems of its Seeders. Only the controller
+// reports a pending voter change and the balancer's problems.
 func (c *Cluster) Problems() (problems []problem.Problem) {
 	for _, seeder := range c.opts.Seeders {
 		problems = append(problems, seeder.Problems(c.Image(), c.ctl.Image())...)

@@ -24,7 +24,8 @@ type QuorumInfo struct {
 	// PendingChange describes the change of the voters that is due, and is empty if none is. It is nil if the
 	// leader runs a release that does not report it.
 	PendingChange *string
-	// RackAtRisk is a rack whose loss would cost the quorum although the voters could be spread better, or "".
+	// RackAtRisk names a rack that holds so many voters that its failure would lose the quorum, although the
+	// nodes span enough racks to avoid that. It is "" if there is no such rack.
 	RackAtRisk string
 }
 
@@ -104,8 +105,9 @@ func (c *Cluster) quorumLocally(ctx context.Context) (QuorumInfo, error) {
 			r.LogEnd, r.LastFetch, r.LastCaughtUp = int64(p.Index)+1, p.HeardMillis, p.CaughtUpMillis
 		}
 		if r.LogEnd > int64(image.Index()) {
-			// Heartbeats carry the index of the image. Raft's own entries after the last change, such as
-			// configuration changes, do not advance the image, so add them here.
+			// Heartbeats report the index of the replica's image, which Raft's own entries, such as
+			// configuration changes, do not advance. This replica has the leader's latest image, so count those
+			// committed entries as applied too.
 			r.LogEnd = max(r.LogEnd, int64(q.HighWatermark)+1)
 		}
 		if node == c.opts.NodeID {

@@ -26,9 +26,10 @@ import (
 // raft.RecoverCluster would replace the log with a snapshot, in several steps that a crash can interrupt. The
 // two entries are a single write.
 //
-// The new generation is stored in meta.properties first. If the process exits in between, the node is still one
-// of several voters and rejects the others, so it serves no clients, and the recovery can be repeated. In the
-// opposite order, lost disks that reappear could become leader of a node that is already recovered.
+// The new generation is stored in meta.properties before the two entries are written. If the process exits in
+// between, the node is still one of several voters and rejects the others, so it serves no clients, and the
+// recovery can be repeated. In the opposite order, a node whose lost disk reappears could become the Raft
+// leader of the recovered node.
 
 // SurvivorOptions configures OpenSurvivor. Fields without a default must be set.
 type SurvivorOptions struct {
@@ -38,7 +39,7 @@ type SurvivorOptions struct {
 	Path    string
 	// OpenStores opens the log, the vote and the snapshots below Path. Default raftstore.OpenBolt.
 	OpenStores raftstore.Opener
-	// Clock is the wall clock that entries carry. Default clock.Wall.
+	// Clock supplies the new generation number and the timestamp of the recovery's entry. Default clock.Wall.
 	Clock clock.Clock
 }
 
@@ -79,7 +80,7 @@ func OpenSurvivor(o SurvivorOptions) (*Survivor, error) {
 	}
 	stores, err := o.OpenStores(raftstore.Options{
 		FS: o.FS, Dir: o.Path, Clock: o.Clock,
-		OnLate: func(*raftstore.LateWrite) {}, // wait: no other node could take over
+		OnLate: func(*raftstore.LateWrite) {}, // keep waiting for a slow write, because no other node could take over
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open the metadata log: %w", err)
@@ -167,8 +168,8 @@ func (s *Survivor) takeMembers(members raft.Configuration) error {
 // Alone reports whether the node is already the only voter, and so needs no recovery.
 func (s *Survivor) Alone() bool { return len(s.Voters) == 1 && s.Voters[0] == s.Node }
 
-// Recover makes the node the only member of its cluster, in a new generation. It may be called once. After an error the data directory is as it was, or the
-// recovery is complete or can be repeated.
+// Recover makes the node the only member of its cluster, in a new generation. It may be called only once per
+// Survivor. After an error, either the recovery is complete or it can safely be repeated.
 func (s *Survivor) Recover() error {
 	meta := *s.meta
 	meta.Generation = max(generationOf(s.opts.Clock.NowMillis(), s.Node), s.Image.Generation()+1, meta.Generation) // an earlier attempt may have written meta.properties

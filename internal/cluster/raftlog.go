@@ -65,7 +65,7 @@ func (i *instance) configuration() raft.Configuration {
 // a future during shutdown.
 func (i *instance) await(f raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // exits when the future completes
+	go func() { done <- f.Error() }() // outlives await if the instance stops before the future completes
 	select {
 	case err := <-done:
 		return outcome(err)

@@ -15,7 +15,8 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-// relayTimeout is short, because a client's later requests wait behind the relayed one.
+// relayTimeout bounds the call that ProblemsOf makes to another node. It is short because the later requests of
+// the client that asked for the problems wait behind that call.
 const relayTimeout = time.Second
 
 // ProblemsOf returns the problems that a node detects. Releases up to 0.3.0 report none.

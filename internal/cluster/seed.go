@@ -27,7 +27,7 @@ import (
 // deletes its copy when the last entry of the seed is committed, because every later leader has that entry.
 
 const (
-	seedName    = "seed" // beside the metadata log
+	seedName    = "seed" // the file that holds the seed, beside the metadata log
 	seedChunk   = 1 << 20
 	seedTimeout = time.Minute
 )
@@ -36,13 +36,14 @@ const (
 type seeds struct {
 	clusterv1.UnimplementedSeedsServer
 	cluster *Cluster
-	// image is this node's proposal until it stores the cluster's seed, and nil once that is loaded.
+	// image is Options.Proposal until the initial voters have chosen the seed, and then the chosen seed. It is
+	// nil if there is no seed, and once the whole seed is committed to the metadata log.
 	image atomic.Pointer[metadata.Image]
 }
 
 func (s *seeds) path() string { return filepath.Join(s.cluster.opts.Path, seedName) }
 
-// store makes img the cluster's seed. With nil, this node has nothing to load.
+// store saves img on disk and in memory as the cluster's seed. If img is nil, it deletes any stored seed.
 func (s *seeds) store(img *metadata.Image) error {
 	if err := s.write(img); err != nil {
 		return fatalf(ReasonStorage, "store the initial metadata: %w", err)
@@ -86,7 +87,8 @@ func (s *seeds) restore() error {
 	return nil
 }
 
-// release deletes the seed when it is loaded, unless ctx ends first.
+// release waits until the whole seed is committed to the metadata log, and then deletes this node's copy. It
+// keeps the copy if ctx is done first.
 func (s *seeds) release(ctx context.Context) {
 	loaded := func() bool {
 		img := s.cluster.Image()
@@ -164,7 +166,8 @@ func (s *seeds) of(ctx context.Context, node int32) (*metadata.Image, error) {
 	}
 }
 
-// adopt stores the seed of an initial voter that has bootstrapped first. Only a *FatalError is permanent.
+// adopt fetches and stores the seed of member, a node that already belongs to the cluster. If member has no
+// seed, it deletes this node's. The caller may retry after any error but a *FatalError.
 func (s *seeds) adopt(ctx context.Context, member *clusterv1.Hello) error {
 	if !member.GetHasSeed() {
 		return s.store(nil)

@@ -10,30 +10,34 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// A Seeder supplies the seed of a new cluster from one kind of source. A node has every Seeder, even one whose source
-// it lacks, so that it can reject an initial voter that has that source. The methods may be called concurrently.
+// A Seeder supplies the seed (initial metadata) of a new cluster from one kind of source, such as Kafka's data
+// directories or a backup. A node has every Seeder, even if it does not use that source, so that it can reject
+// an initial voter that does. The methods may be called concurrently.
 type Seeder interface {
-	// Offer adds this node's source to one of its Hellos.
+	// Offer adds a description of this node's source, if it has one, to a Hello that this node sends.
 	Offer(own *clusterv1.Hello)
-	// Respond records the source of a caller, and completes the response to it. clusterID is the ID of this node's
-	// cluster, or else the configured one.
+	// Respond is called for each incoming handshake. It may record the source that the caller's Hello
+	// describes, and add fields to the response. clusterID is this node's cluster id or, before it has one,
+	// Options.ClusterID. img is this node's current image.
 	Respond(caller, response *clusterv1.Hello, clusterID string, img *metadata.Image)
 	// Check returns an error if another initial voter cannot bootstrap a cluster with this node.
 	Check(voter *clusterv1.Hello) error
-	// Choose returns the seed, or what it still waits for, or neither if this node lacks the source. voters has the
-	// Hellos of all initial voters, sorted by node ID. fetch returns the Options.Proposal of one of them. An error
-	// that does not come from fetch stops the node.
+	// Choose returns the seed, or a description of what it is still waiting for, or neither if this node does
+	// not use the source. voters has the Hellos of all initial voters, sorted by node id. fetch returns the
+	// Options.Proposal of one of them. Any error that does not come from fetch stops the node.
 	Choose(ctx context.Context, voters []*clusterv1.Hello,
 		fetch func(ctx context.Context, node int32) (*metadata.Image, error)) (seed *metadata.Image, waitingFor string, err error)
-	// Problems reports on the seeded cluster. onController is the controller's image, or nil on the other nodes.
+	// Problems returns the health problems that concern the import or restore. img is this node's image.
+	// onController is the controller's image if this node is the controller, and otherwise nil.
 	Problems(img, onController *metadata.Image) []problem.Problem
 }
 
 // fetchError is a temporary failure to fetch a proposal.
 type fetchError struct{ error }
 
-// chooseSeed stores the seed, or sets b.seedWait. The initial voters must have agreed on each other. Only a
-// *FatalError is permanent.
+// chooseSeed asks the Seeders for the seed and stores it. If a Seeder is still waiting, it sets b.seedWait
+// instead. It must be called only after b.decision has returned the initial voters. The caller may retry after
+// any error but a *FatalError.
 func (c *Cluster) chooseSeed(ctx context.Context, b *bootstrap) error {
 	var voters []*clusterv1.Hello
 	for _, id := range b.initialVoters {
@@ -65,10 +69,11 @@ func (c *Cluster) chooseSeed(ctx context.Context, b *bootstrap) error {
 			return c.seeds.store(seed)
 		}
 	}
-	return c.seeds.store(nil) // an abandoned bootstrap may have left one
+	return c.seeds.store(nil) // delete any seed that an abandoned bootstrap has left
 }
 
-// checkSources returns an error unless another initial voter has the same source of a seed as this node.
+// checkSources returns a fatal error if a Seeder finds that another initial voter would seed the cluster from a
+// different source than this node, for example from another backup.
 func (b *bootstrap) checkSources(voter *clusterv1.Hello) error {
 	for _, seeder := range b.opts.Seeders {
 		if err := seeder.Check(voter); err != nil {
@@ -78,7 +83,9 @@ func (b *bootstrap) checkSources(voter *clusterv1.Hello) error {
 	return nil
 }
 
-// expectsCalls reports whether this node waits claimWait for calls of other nodes before it bootstraps.
+// expectsCalls reports whether this node waits claimWait before it bootstraps, so that other nodes can contact
+// it first. A node with a seed waits if the seed expects brokers that are not initial voters. A node without a
+// seed waits if its own --peers lists it, because a cluster may already exist (discovery.go).
 func (c *Cluster) expectsCalls() bool {
 	if seed := c.seeds.image.Load(); seed != nil {
 		return len(without(seed.AwaitedBrokers(), c.opts.initialVoters())) > 0
@@ -86,7 +93,8 @@ func (c *Cluster) expectsCalls() bool {
 	return c.opts.Listed
 }
 
-// expectBroker lets a broker of the seed join over TLS with a certificate for a host that it has advertised.
+// expectBroker prepares for a broker that is listed in the seed but has not registered yet. It lets that broker
+// join over TLS with a certificate for the host of any of its advertised listeners.
 func (c *Cluster) expectBroker(b *metadata.Broker) {
 	for _, l := range b.Listeners {
 		c.book.Vouch(b.ID, net.JoinHostPort(l.Host, "0"))

@@ -9,9 +9,9 @@ import (
 // command's result is kept.
 const resultRing = 256
 
-// sequences numbers the commands of this incarnation. It issues a number only if that is less than resultRing
-// ahead of the oldest outstanding one. Later commands therefore never evict the result of a command that is
-// still being retried, and every retry gets the same response.
+// sequences assigns sequence numbers to the commands that this process submits. It issues a number only if that
+// number is less than resultRing ahead of the oldest outstanding number. Later commands therefore never evict
+// the result of a command that is still being retried, and every retry gets the same response.
 type sequences struct {
 	mu          sync.Mutex
 	next        uint64              // the next number, from 1
@@ -24,7 +24,8 @@ func newSequences() *sequences {
 	return &sequences{next: 1, low: 1, outstanding: make(map[uint64]struct{}), freed: make(chan struct{})}
 }
 
-// acquire returns the next number, waiting for room in the window.
+// acquire returns the next sequence number. It blocks while that number would be resultRing or more ahead of
+// the oldest outstanding number.
 func (s *sequences) acquire(ctx context.Context) (uint64, error) {
 	for {
 		s.mu.Lock()

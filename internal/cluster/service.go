@@ -42,8 +42,9 @@ func (s service) Handshake(ctx context.Context, h *clusterv1.Hello) (*clusterv1.
 	return response, nil
 }
 
-// CurrentIndex returns the commit index that this node knows. If the request contains an index, it first waits
-// until this node's subscribers have seen that index.
+// CurrentIndex returns the term, the leader and the commit index that this node knows. If req.Shown is set, it
+// first waits until this node's published image has reached that index. Otherwise the response also contains
+// the voters and the index of the last change in this node's log.
 func (s service) CurrentIndex(ctx context.Context, req *clusterv1.CurrentIndexRequest) (*clusterv1.CurrentIndexResponse, error) {
 	if err := s.cluster.images.awaitIndex(ctx, req.GetShown()); err != nil {
 		return nil, err

@@ -9,5 +9,6 @@ func (c *Cluster) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	}
 }
 
-// Conn returns the connection to another node, for calls to such a service.
+// Conn returns the gRPC connection to another node's Raft port, for calling a service that the node has added
+// with RegisterService.
 func (c *Cluster) Conn(node int32) grpc.ClientConnInterface { return c.conn(node) }

@@ -10,7 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// namedNodesName is the file that lists the nodes whose certificates must name them, beside the metadata log.
+// namedNodesName is the file, beside the metadata log, that lists the nodes that have presented a TLS
+// certificate with their node URI. Those nodes must present that URI from then on (rpc.Book.RequireURI).
 const namedNodesName = "named-nodes"
 
 // loadNamedNodes restores the list of nodes that have presented certificates with their URIs. A start without
@@ -30,7 +31,8 @@ func (c *Cluster) loadNamedNodes() {
 	}
 }
 
-// keepStateFiles writes the small files beside the metadata log when their content changes, until ctx ends.
+// keepStateFiles rewrites the files locationName and namedNodesName whenever their content changes, until ctx
+// is done.
 func (c *Cluster) keepStateFiles(ctx context.Context) {
 	for {
 		select {

@@ -16,7 +16,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// leaderRetry is the pause before a command is sent to the leader again.
+// leaderRetry is the shortest pause before a failed call to the Raft leader is retried.
 const leaderRetry = 10 * time.Millisecond
 
 // awaitBrokersTimeout bounds how long Submit waits for the other brokers to apply a change.
@@ -29,8 +29,8 @@ var errNoLeader = errors.New("the metadata log has no known leader")
 var errImageLate = errors.New("the controller has responded, but this node's metadata does not have the change yet")
 
 // Submit sends a command to the controller, wherever it runs, and returns the response once the local image
-// reflects the change. It retries with the same RequestId until ctx is done, so the command is applied at most
-// once.
+// reflects the change. It waits at most Timing.CatchUp for the image, unless the command changes access
+// permissions. It retries with the same RequestId until ctx is done, so the command is applied at most once.
 //
 // A rejection is reported in the response. The error is ErrTimedOut, ErrStopped or context.Canceled, and means
 // that the outcome is unknown.
@@ -96,7 +96,8 @@ func (c *Cluster) submitOnce(ctx context.Context, cmd *clusterv1.Command) (*clus
 	return a, err
 }
 
-// conn returns the connection to a node, on the data directory that is known for it.
+// conn returns the connection to a node. If the address book has the node's directory id, the connection
+// reaches only a process with that data directory.
 func (c *Cluster) conn(node int32) grpc.ClientConnInterface {
 	directory, _ := c.book.Directory(node)
 	return c.peers.Conn(node, directory)

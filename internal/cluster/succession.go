@@ -11,7 +11,7 @@ import (
 // Package rpc detects the exit of a node's process immediately, so nothing waits for a timeout: the controller
 // fences the broker and, if the node was the Raft leader, a follower starts an election.
 
-// standPoll is how often a potential candidate checks whether to start an election.
+// standPoll is the polling interval while a node waits to start an election, or for another node to respond.
 const standPoll = 5 * time.Millisecond
 
 // onGone is called when the process of a node has exited.

@@ -15,24 +15,25 @@ import (
 var errNoMajority = errors.New("this node cannot reach a majority of the voters, or lacks their latest metadata")
 
 // hedgeDelay is how long a quorum read waits for the voters that responded last time before it also queries the
-// others.
+// others. It is also the pause before a failed read is retried.
 const hedgeDelay = 10 * time.Millisecond
 
 // quorumReads lets concurrent calls of Sync share one read.
 type quorumReads struct {
-	started atomic.Uint64 // the number of the latest read
-	turn    chan struct{} // capacity 1; its token guards the fields below
+	started atomic.Uint64 // sequence number of the most recently started read
+	turn    chan struct{} // a mutex of capacity 1, locked by sending; guards the fields below
 
 	finished uint64
-	err      error   // of the finished read
-	majority []int32 // the voters that completed the latest successful read
+	err      error   // result of the last finished read, whose sequence number is in finished
+	majority []int32 // the voters that formed the majority in the last successful read
 }
 
 // Sync returns nil once Image has every change that was committed before the call.
 //
-// Every committed change is in the logs of a majority of the voters. Sync therefore asks a majority for their last
-// change and waits for it. Unlike Lease, it depends on no clock, and also covers elections that do not wait for a
-// session to expire. It takes one round trip, writes nothing, and needs no controller.
+// Every committed change is in the logs of a majority of the voters. Sync therefore asks a majority for the
+// index of their last change, and waits until Image has reached it. Unlike Lease, it depends on no clock, and
+// also detects partition leader elections that happen before a session expires. It normally takes one round
+// trip, writes nothing, and needs no controller.
 func (c *Cluster) Sync(ctx context.Context) error {
 	r := &c.reads
 	before := r.started.Load() // a read that is already running may have missed a change
@@ -70,7 +71,9 @@ func (c *Cluster) readQuorum(ctx context.Context) error {
 	return errNoMajority
 }
 
-// catchUpWithMajority returns a majority of the voters whose changes are all in Image, or nil.
+// catchUpWithMajority waits until Image has all changes in the logs of a majority of the voters, and returns
+// those voters, or nil if it fails. If preferred is not nil, it queries the remote voters that are not in it
+// only after hedgeDelay.
 func (c *Cluster) catchUpWithMajority(ctx context.Context, preferred []int32) (majority []int32) {
 	ctx, cancel := context.WithCancel(ctx)
 	var calls sync.WaitGroup
@@ -116,7 +119,7 @@ func (c *Cluster) catchUpWith(ctx context.Context, node int32, voters []int32) b
 }
 
 // Isolated reports whether this node is cut off while the other voters may be continuing without it. It is
-// false if too many of their processes have exited.
+// false if so many voters have exited that the rest cannot form a majority (QuorumExited).
 func (c *Cluster) Isolated() bool { return c.CutOff() && !c.QuorumExited() }
 
 // QuorumExited reports whether so many voters refuse connections that the rest are not a majority. That is

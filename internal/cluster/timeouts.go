@@ -11,9 +11,10 @@ import (
 // slow, and while elections fail to produce a leader. Package raftrpc extends the leader's lease, and package
 // loop extends broker sessions.
 
-// electionTimeout is how long a candidate waits for votes. It covers three writes at the disk's recent latency,
-// because the candidate's own vote and the other votes become durable one after the other. It doubles with
-// every candidacy after the first.
+// electionTimeout returns how long a candidate waits for votes. It starts at Timing.Election and doubles with
+// every candidacy after the first. It doubles further until it allows for three writes at the disk's recent
+// latency, because the candidate's own vote and the other votes become durable one after the other. It doubles
+// at most maxGrowth times.
 func (m *member) electionTimeout(candidacies int) time.Duration {
 	growth := max(candidacies-1, 0)
 	for latency := m.stores.WriteLatency(); growth < maxGrowth && m.opts.Timing.Election<<growth < 3*latency; {

@@ -19,12 +19,13 @@ import (
 // time from the current members, and this file applies it.
 
 const (
-	// voterCheck is the interval between two plans.
+	// voterCheck is how often the controller checks whether the voters should change.
 	voterCheck = 500 * time.Millisecond
 	// voterProbation is how long a node must have been healthy before it votes. A new controller waits as long
 	// before it changes anything, because it does not know yet which nodes are healthy.
 	voterProbation = 3 * time.Second
-	// leavingFor is how long a node gets no vote after it was demoted so that it can be stopped.
+	// leavingFor is how long a node cannot become a voter again after demoteBeforeRemoval has demoted it, which
+	// gives the operator time to stop it.
 	leavingFor = 10 * time.Minute
 )
 
@@ -125,7 +126,7 @@ func (c *Cluster) candidates(img *metadata.Image, conf raft.Configuration) (node
 		switch {
 		case roles == metadata.BrokerOnly, img.Departing(id), img.NodeState(id) == metadata.NodeRemoved, c.isLeaving(id):
 			n.Fitness = voters.Barred
-		case roles == metadata.ControllerOnly: // takes precedence: a former broker is still marked as drained
+		case roles == metadata.ControllerOnly: // checked before Drains, because a broker that became controller-only is still marked as drained
 			n.Fitness = voters.Dedicated
 		case img.NodeState(id).Drains():
 			n.Fitness = voters.Reluctant
@@ -140,7 +141,8 @@ func (c *Cluster) isLeaving(node int32) bool {
 	return ok && time.Since(since.(time.Time)) < leavingFor
 }
 
-// voterPolicy returns how many nodes should vote. Until the cluster is upgraded, no voter loses its vote.
+// voterPolicy returns how many nodes should vote. Until the cluster is upgraded to the membership feature
+// (Image.HasMembership), it returns the zero Policy, under which every voter keeps its vote.
 func (c *Cluster) voterPolicy(img *metadata.Image) voters.Policy {
 	dedicated := len(img.Brokers()) - len(img.DataBrokers())
 	switch size := c.opts.Voters(); {
@@ -173,7 +175,8 @@ func (c *Cluster) pendingVoterChange() string {
 	return ""
 }
 
-// rackAtRisk returns a rack whose loss would cost the quorum although the voters could be spread better, or "".
+// rackAtRisk returns a rack that holds so many voters that its failure would lose the quorum, although the
+// nodes span enough racks to avoid that. It returns "" if there is no such rack.
 func (c *Cluster) rackAtRisk() string {
 	return voters.RackAtRisk(c.candidates(c.Image(), c.configuration()))
 }
@@ -195,6 +198,7 @@ func (c *Cluster) CheckQuorumWithout() error {
 	return fmt.Errorf("the quorum needs this node, because it has fewer than three voters: %s", idList(all))
 }
 
-// healthy returns the nodes that are unfenced and caught up with the metadata log. The controller learns a
-// node's progress up to two heartbeats late, so the window includes that delay.
+// healthy returns the active brokers that send heartbeats and were caught up with the metadata log within the
+// last voterProbation. It allows two more heartbeat intervals, because the controller learns a node's progress
+// that late. It returns nil unless this node is the controller.
 func (c *Cluster) healthy() []int32 { return c.ctl.Healthy(voterProbation + 2*c.opts.Timing.Beat) }
