@@ -3,8 +3,8 @@ package replica
 import "context"
 
 // Backlog returns how many offsets lie between a consumer's committed offset and the high watermark. A negative
-// offset means that nothing is committed, so the whole log counts. Past the high watermark, the backlog is unknown: -1.
-// This broker must lead the partition.
+// committed offset means that nothing is committed, so the backlog is the whole log. If the committed offset is
+// above the high watermark, the backlog is unknown and the result is -1. This broker must lead the partition.
 func (p *Partition) Backlog(committed int64) (int64, error) {
 	end, err := p.Latest()
 	if err != nil {
@@ -20,9 +20,10 @@ func (p *Partition) Backlog(committed int64) (int64, error) {
 	return max(end-committed, -1), nil
 }
 
-// BacklogAge returns the age in milliseconds of the next batch that a consumer at the committed offset would read,
-// measured from the batch's greatest timestamp. It is 0 only if there is nothing to read, and -1 if the age is unknown.
-// It may read from the disk. If ctx ends before the object store responds, the age is unknown, but a later call finds it.
+// BacklogAge returns the age in milliseconds of the next batch that a consumer at the committed offset would
+// read, measured from the batch's greatest timestamp. It is 0 only if there is nothing to read, and -1 if the
+// age is unknown. It may read from the disk. If ctx ends before the object store responds, the result is -1, but
+// the lookup continues so that a later call can return the age.
 func (p *Partition) BacklogAge(ctx context.Context, committed, nowMillis int64) int64 {
 	log, err := p.leaderLog()
 	if err != nil {

@@ -18,7 +18,7 @@ func (b *broadcast) changed() <-chan struct{} {
 	}
 }
 
-// signal is cheap if no goroutine is waiting.
+// signal wakes the goroutines that wait on a channel from changed. It is cheap if no goroutine is waiting.
 func (b *broadcast) signal() {
 	if b.next.Load() == nil {
 		return

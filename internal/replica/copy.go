@@ -14,14 +14,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
-// This file lets a leader fill its log with the batches of another log. They keep their offsets and leader epochs, so
-// the leader starts no epoch in its log. Every leader copies the same batches, so a later one continues at its log
-// end. Followers replicate as usual.
+// This file lets a leader fill its log with the batches of a backup or of a mirror's source. The batches keep
+// their offsets and leader epochs, so the leader starts no epoch in its log. Every leader copies the same
+// batches, so after an election the new leader resumes the copy at its own log end offset. Followers replicate
+// as usual.
 
-// copyPoll is the longest pause between checks of a condition that has no notification.
+// copyPoll is the longest pause between two checks of the condition that awaitCopy polls.
 const copyPoll = time.Second
 
-// Restoring reports whether the partition is being restored in a leader epoch.
+// Restoring reports whether the partition is being restored from a backup, and is in the given leader epoch.
 func (p *Partition) Restoring(epoch int32) bool {
 	v := p.view.Load()
 	return v.access == metadata.AccessFilling && v.epoch == epoch
@@ -34,7 +35,8 @@ type Copy struct {
 	epoch     int32
 }
 
-// newCopyLocked returns nil if the log is not open, or if a fetch response from the previous leader is still changing it.
+// newCopyLocked returns a Copy for the leader epoch. It returns nil if the log is not open, or if a fetch
+// response from the previous leader is still changing it.
 func (p *Partition) newCopyLocked(epoch int32) *Copy {
 	if p.log == nil || p.applyingFetch {
 		return nil
@@ -76,8 +78,8 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 	return c, err
 }
 
-// awaitCopy waits until done returns true. It calls done with the partition's mutex held, and fails if the
-// leadership ends or the partition opens for writes first.
+// awaitCopy waits until done returns true. It calls done with the partition's mutex held, and returns an error
+// if the leadership ends, the partition opens for writes, the log fails, or ctx ends first.
 func (p *Partition) awaitCopy(ctx context.Context, epoch int32, done func() bool) error {
 	check := func() (bool, error) {
 		p.mu.Lock()
@@ -103,8 +105,9 @@ func (c *Copy) End() int64 { return c.log.End() }
 // Producers returns the producer state that results from the copied batches.
 func (c *Copy) Producers() []producers.Producer { return c.log.Producers() }
 
-// Append appends checked batches, which may have gaps between their offsets. It replaces a missing or decreasing leader
-// epoch with the preceding one. It does not wait for the flush.
+// Append appends validated batches, which may have gaps between their offsets. If the leader epoch of a batch is
+// missing or lower than that of the preceding batch, Append replaces it with the preceding batch's epoch. It
+// does not wait for the flush.
 func (c *Copy) Append(batches []record.Batch) (PendingWrite, error) {
 	p := c.partition
 	if err := p.view.Load().leads(c.epoch); err != nil {
@@ -121,8 +124,9 @@ func (c *Copy) Append(batches []record.Batch) (PendingWrite, error) {
 	return PendingWrite{partition: p, epoch: c.epoch, end: c.log.End()}, appends[0].Err
 }
 
-// bridged returns batches in the form in which they can follow a log's end offset and last epoch. No segment spans
-// more than 2^31 offsets, so a longer gap gets empty batches.
+// bridged adapts batches to a log whose end offset is next and whose last leader epoch is epoch. It raises their
+// leader epochs in place so that the epochs never decrease. A segment spans at most 2^31 offsets, so it also
+// inserts empty batches into any longer offset gap.
 func bridged(batches []record.Batch, next int64, epoch int32) []record.Batch {
 	list := make([]record.Batch, 0, len(batches))
 	add := func(b record.Batch) {

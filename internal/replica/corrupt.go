@@ -10,8 +10,9 @@ import (
 // Package repair fixes corrupt ranges without involving the controller. This file handles the two outcomes that
 // change the replica: an offline log can be opened again, or a log must be copied as a whole.
 
-// Recopy requests a new copy of a corrupt log that cannot be repaired. A usable log stays in service unless the
-// ISR can spare it, so the caller repeats the request for as long as the log is corrupt.
+// Recopy requests that a corrupt log that cannot be repaired be copied again from another replica. A log that is
+// still usable stays in service unless writes can continue without this replica (see spareLocked). The request
+// may therefore have no effect, and the caller repeats it for as long as the log is corrupt.
 func (p *Partition) Recopy(cause error) {
 	p.mu.Lock()
 	p.corrupt = cause
@@ -20,20 +21,21 @@ func (p *Partition) Recopy(cause error) {
 	p.Reopen()
 }
 
-// Reopen has the manager examine the partition's log again, after a repair of its files.
+// Reopen queues the partition for Run, which examines its log again. It is called after a repair of its files.
 func (p *Partition) Reopen() {
 	p.manager.mark(p)
 	chans.Signal(p.manager.wake)
 }
 
-// spareLocked reports whether writes continue without this replica, according to this broker's image. The controller
-// checks that again, unless it runs version 0.3.0.
+// spareLocked reports whether writes can continue without this replica, according to this broker's image. The
+// controller checks that again, unless it runs version 0.3.0.
 func (p *Partition) spareLocked() bool {
 	isr := p.want.state.ISR
 	return p.want.leader != metadata.NoLeader && (!slices.Contains(isr, p.manager.opts.NodeID) || len(isr) > max(p.want.minISR, 1))
 }
 
-// repairState reports whether the files of a partition's offline log are being repaired, or have been.
+// repairState reports whether a partition's offline log still awaits a repair (pending), and whether a repair
+// has changed its files so that it can be reopened (restored).
 func (m *Manager) repairState(p *Partition) (pending, restored bool) {
 	log := m.dir.Log(p.Topic, p.Index)
 	if log == nil || log.ID().TopicID != p.TopicID || log.Err() == nil {

@@ -58,10 +58,13 @@ func (m *Manager) DeleteRecords(ctx context.Context, list []DeleteRecords) {
 	}
 }
 
-// concurrentStarts limits the log start offsets that one request commits at a time. They share Raft entries.
+// concurrentStarts limits how many log start offsets of tiered partitions one request commits concurrently.
+// Concurrent commits share Raft entries.
 const concurrentStarts = 64
 
-// prepareDeletions checks the deletions, and commits those of tiered partitions. It returns the local work.
+// prepareDeletions validates the deletions, and commits the new log start offsets of tiered partitions to the
+// cluster metadata. It returns the trims to apply to the local logs; of[i] is the deletion that trims[i] belongs
+// to.
 func (m *Manager) prepareDeletions(ctx context.Context, list []DeleteRecords) (trims []storage.Trim, of []*DeleteRecords) {
 	var commits errgroup.Group
 	commits.SetLimit(concurrentStarts)
@@ -98,7 +101,8 @@ func (m *Manager) prepareDeletions(ctx context.Context, list []DeleteRecords) (t
 	return trims, of
 }
 
-// behind returns the deletions that some replica has not applied yet.
+// behind updates LowWatermark and Err of each deletion, and returns the deletions that must still wait for a
+// follower. It reuses the storage of list.
 func behind(list []*DeleteRecords) []*DeleteRecords {
 	left := list[:0]
 	for _, d := range list {
@@ -110,7 +114,8 @@ func behind(list []*DeleteRecords) []*DeleteRecords {
 	return left
 }
 
-// lowWatermark returns the offset up to which deleted records stay deleted: see leadership.lowWatermark.
+// lowWatermark returns the lowest log start offset of the replicas that are alive or can be elected. No clean
+// election can bring back the records below that offset.
 func (p *Partition) lowWatermark() (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,15 +6,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// A broker whose link to the controller is down gets fenced without learning of it: its image still names it
-// the leader, while the followers have moved on. Its clients would wait for their request timeouts, so the
-// broker redirects them with ErrNotLeader while Options.Deposed reports that state.
+// A broker whose link to the controller is down gets fenced without learning of it: its image still names it the
+// leader, while the followers have moved on. Its clients would wait for their request timeouts, so the broker
+// redirects them with ErrNotLeader while Options.Deposed returns true. The broker is then called deposed.
 //
-// A broker that hears no other node cannot know whether it was replaced or the others have failed. It still
-// serves the records that it has, but redirects the requests that would wait for an unreachable follower.
+// A broker that receives nothing from any other node is called isolated. It cannot know whether it was replaced
+// or the others have failed. It still serves the records that it has, but redirects the requests that would wait
+// for an unreachable follower.
 
-// lostChecks is how many consecutive link checks must find no message before a follower counts as lost: 1 to
-// 1.5 seconds of silence.
+// lostChecks is how many consecutive link checks must find no message before an isolated broker regards a peer
+// as unreachable. That takes 1 to 1.5 seconds.
 const lostChecks = 2
 
 // Deposed reports whether other brokers have taken over the replicated partitions that this broker's image
@@ -24,8 +25,8 @@ func (m *Manager) Deposed() bool { return m.deposed.Load() }
 // Isolated reports whether this broker has lost contact with the quorum and with other brokers.
 func (m *Manager) Isolated() bool { return len(load(&m.links.lost)) > 0 }
 
-// Isolated reports whether the high watermark is stalled by a follower that this broker neither hears nor can
-// remove from the ISR.
+// Isolated reports whether this broker has lost contact with both the quorum and a member of the partition's
+// ISR. A leader can then neither advance the high watermark nor remove that member from the ISR.
 func (p *Partition) Isolated() bool { return slices.ContainsFunc(load(&p.manager.links.lost), p.InISR) }
 
 // deposed reports whether producers, and consumers that would wait, must use another broker for the partition.
@@ -33,7 +34,8 @@ func (p *Partition) deposed(v *view) bool {
 	return v.shared && (p.manager.deposed.Load() || p.Isolated())
 }
 
-// redirects reports whether a consumer at an offset must use another broker.
+// redirects reports whether the consumer that sent q must use another broker. A deposed broker redirects all
+// consumers of a replicated partition, and an isolated broker only those that would wait for new records.
 func (p *Partition) redirects(v *view, q *ReadRequest) bool {
 	if !p.deposed(v) {
 		return false
@@ -45,8 +47,10 @@ func (p *Partition) redirects(v *view, q *ReadRequest) bool {
 	return p.manager.Deposed() || q.Offset >= end
 }
 
-// checkDeposed updates Deposed and Isolated. While either holds, each call releases the clients that wait.
-// Coordinators release their own clients: after ErrNotLeader they would reload their state.
+// checkDeposed updates the results of Deposed and Isolated. While either is true, each call fails the waiting
+// produce requests of the affected partitions with ErrNotLeader, and wakes their consumers. It skips internal
+// topics, because ErrNotLeader would make a coordinator reload its state. Coordinators redirect their clients
+// themselves.
 func (m *Manager) checkDeposed(img *metadata.Image) {
 	deposed := m.opts.Deposed != nil && m.opts.Deposed()
 	wasDeposed := m.deposed.Swap(deposed)
@@ -72,7 +76,8 @@ func (m *Manager) checkDeposed(img *metadata.Image) {
 	n.Send()
 }
 
-// lostBrokers returns the brokers that this one does not hear, if it is isolated.
+// lostBrokers returns the brokers from which no message has arrived for lostChecks link checks. It returns nil
+// unless this broker has lost contact with the quorum.
 func (m *Manager) lostBrokers(img *metadata.Image) (lost []int32) {
 	if m.opts.Isolated == nil || !m.opts.Isolated() {
 		return nil

@@ -4,14 +4,14 @@
 //
 // # Reconciliation
 //
-// A Manager receives every metadata image. It compares the partitions that the image assigns to this broker
-// with the ones it has, and works until they match: it creates, opens and deletes logs, and gives them new
-// leader epochs. OnImage ends a lost leadership immediately. Run does all disk work, always for the newest
-// image, so images can safely be merged or skipped. Between the two, a partition is in the opening state, and
-// requests that need it can Wait.
+// A Manager receives every metadata image. It compares the partitions that the image assigns to this broker with
+// the ones it has, and works until they match: it creates, opens and deletes logs, and gives them new leader
+// epochs. OnImage ends a lost leadership immediately. Run does the disk work, always for the newest image, so
+// images can safely be merged or skipped. From OnImage until Run has prepared its log, a partition that this
+// broker is to lead is in the opening state (ErrOpening), and requests that need it can wait.
 //
 // A partition without an assigned directory is new: its log is created, synced and reported to the controller.
-// If a partition has an assigned directory, or had records at the last shutdown, and its log is missing, the
+// If a partition has an assigned directory, or had records at the last checkpoint, and its log is missing, the
 // log is lost. A lost log is never recreated automatically, because an empty log would be mistaken for the
 // complete one.
 //
@@ -29,18 +29,20 @@
 // TestReplicationModel can run them with the controller's decisions through 20,000 fault schedules. Package
 // replication transfers the records.
 //
-// A leader's appends are flushed and replicated in rounds, which may linger for batching producers (linger.go).
+// A leader flushes and replicates its appends in groups, called rounds. A round may be delayed so that more
+// appends can share it (linger.go).
 //
 // The goroutine that advances the high watermark completes the Waiters (produce requests) and marks the
 // Subscriptions (fetch requests). That goroutine is the data directory's committer or the one that appends. It
 // collects the work in Notifications: first every response is marked complete, then each connection is flushed
 // once, and only then are readers woken. A producer's acknowledgment therefore never waits for a consumer.
 //
-// A follower that the leader cannot hear from leaves the ISR within about two seconds (links.go). A follower
-// that may have missed a tombstone or a transaction marker copies the log again (purges.go).
+// A follower whose link to the leader is broken leaves the ISR within about two seconds, if writes wait for it
+// and the remaining ISR is large enough (links.go). A follower that may have missed a tombstone or a transaction
+// marker copies the log again (purges.go).
 //
 // A follower of a tiered log copies only the leader's local records (tier.go). A new leader that lacks uploaded
-// records continues after them (tier_align.go).
+// records resets its log to the offset after the last uploaded record (tier_align.go).
 //
 // # Locks
 //

@@ -18,9 +18,10 @@ import (
 // service until another replica has taken over (corrupt.go).
 //
 // If other brokers have replicas, no operator is needed. This broker reports the failure to the controller,
-// which elects another leader. Run then renews the log: it recovers the log, which follows the new leader. If
-// recovery fails, or the log fails again before it is in sync, Run creates an empty log that copies the
-// leader's. The files of the failed log are set aside for a while.
+// which elects another leader. Run then renews the log, which means that it recovers or replaces it. It first
+// tries to recover the log, so that the replica can follow the new leader. If recovery fails, or the log fails
+// again before it is in sync, Run creates an empty log and the replica copies the leader's records. The files of
+// the failed log are moved aside and kept for a while.
 //
 // The last log that has all records is never replaced: the controller rejects the report, and a restart may
 // recover the log. The log of a partition with a single replica is never replaced either.
@@ -30,13 +31,14 @@ type FailedLog struct {
 	Topic     string
 	TopicID   metadata.ID
 	Partition int32
-	// LeaderEpoch is the newest epoch in which this broker has used the log.
+	// LeaderEpoch is the partition's leader epoch in this broker's newest image. This broker has not used the
+	// log in a later epoch.
 	LeaderEpoch int32
 	// Usable is set for a corrupt log that is still in service.
 	Usable bool
 
-	// Code is the response's Kafka error code. Success alone does not permit recreating the log; only an image
-	// does.
+	// Code is the response's Kafka error code. Success alone does not permit recreating the log; the broker
+	// waits for an image that records the failure (see renewable).
 	Code int16
 
 	partition *Partition
@@ -108,8 +110,9 @@ func (m *Manager) reportFailed(ctx context.Context) {
 	}
 }
 
-// failedLogs returns the logs to report. It drops the other logs from the queue, for example those that may be
-// renewed by now and those without another replica. A new image or a new failure queues them again.
+// failedLogs returns the logs to report. It drops the other logs from the queue, for example those whose failure
+// the image already records (see renewable) and those without another replica. A new image or a new failure
+// queues them again.
 func (m *Manager) failedLogs() (list []FailedLog) {
 	m.mu.Lock()
 	parts := slices.SortedFunc(maps.Keys(m.failed), comparePartitions)
@@ -164,7 +167,8 @@ type renewal struct {
 	empty  bool          // the log had no records after the renewal
 }
 
-// renewalDue reports whether the backoff since the partition's last renewal has passed.
+// renewalDue reports whether the partition's failed log may be recovered or recreated now: either that has not
+// happened before, or the backoff since the last time has passed.
 func (m *Manager) renewalDue(p *Partition) bool {
 	r := m.renewals[p]
 	return r == nil || time.Since(r.at) >= r.pause
@@ -199,7 +203,7 @@ func (m *Manager) reopen(p *Partition) bool {
 	log, corrupt := p.log, p.corrupt != nil
 	p.mu.Unlock()
 	if found := m.dir.Log(p.Topic, p.Index); found != nil && errors.Is(found.Err(), storage.ErrIncomplete) {
-		log = found // it was never opened, and lacks only its last records
+		log = found // the log was offline from startup because it lacks its last records; Reopen keeps the rest
 	}
 	if r := m.renewals[p]; log == nil || corrupt || errors.Is(log.Err(), storage.ErrCorrupt) || r != nil && r.behind {
 		return false

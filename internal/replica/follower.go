@@ -18,7 +18,7 @@ import (
 var ErrNotFollower = errors.New("replica: not a follower in the leader epoch of the fetch")
 
 // Position returns the next fetch request for the partition, or false if this broker does not follow it in the
-// leader epoch.
+// given leader epoch or has no usable log.
 func (p *Partition) Position(leaderEpoch int32) (FollowerFetch, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,8 +40,8 @@ func (p *Partition) WhenFlushed(do func()) {
 	}
 }
 
-// Joining reports whether a reassignment is adding this broker's replica. The partition then has its full
-// replication factor without it.
+// Joining reports whether a reassignment is adding this broker's replica. The other replicas then already
+// provide the full replication factor.
 func (p *Partition) Joining() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,7 +56,7 @@ func (p *Partition) followsLocked(leaderEpoch int32) bool {
 // Fetched is a leader's fetch response for one partition.
 type Fetched struct {
 	Partition   *Partition
-	LeaderEpoch int32 // of the fetch
+	LeaderEpoch int32 // the leader epoch in which the fetch was sent
 	FetchOffset int64 // the log end offset when the fetch was sent
 	Leader      LeaderLog
 	Batches     []record.Batch // already validated
@@ -78,7 +78,8 @@ func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
 	return m.QueueFetched(list, flushed)
 }
 
-// QueueFetched is TakeFetched for a caller that starts the directory's round itself.
+// QueueFetched is TakeFetched for a caller that starts the flush itself, for example with
+// storage.Directory.StartRound.
 func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 	defer releaseLogs(list)
 	appends, appendOf := make([]storage.Replicated, 0, len(list)), make([]*Fetched, 0, len(list))
@@ -109,13 +110,13 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 			appendOf = append(appendOf, f)
 		}
 	}
-	if len(appends) > 0 { // first, so that their flush overlaps the truncations
+	if len(appends) > 0 { // append before truncating, so that the flush runs during the truncations
 		waiting = m.dir.AppendReplicated(appends, flushed)
 	}
 	for i := range appends {
 		appendOf[i].end(appends[i].Err)
 	}
-	if len(cuts) > 0 { // there may be thousands after a failover
+	if len(cuts) > 0 { // a failover may cause thousands of truncations, so start the flush before them
 		m.dir.StartRound()
 		m.dir.TruncateTo(cuts)
 	}

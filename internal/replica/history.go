@@ -26,8 +26,9 @@ func lastEpoch(log history) int32 {
 	return -1
 }
 
-// epochEnd is history.EpochEnd for another log or a client. The empty log of a mirrored partition may have no epoch at
-// all, because its leader starts none. Every epoch then ends where that log does.
+// epochEnd is history.EpochEnd for a request from a follower or a client. The empty log of a mirrored partition
+// may have no epoch at all, because its leader starts none. For an empty log that does not know the requested
+// epoch, epochEnd therefore reports that the epoch ends at the log end offset.
 func epochEnd(log history, requested int32) (epoch int32, end int64) {
 	start := log.Start()
 	if epoch, end = log.EpochEnd(requested); epoch < 0 && requested >= 0 && start == log.End() {
@@ -51,8 +52,9 @@ func diverging(log history, last int32, offset int64) (epoch int32, end int64, d
 	return epoch, end, epoch < last || end < offset, nil
 }
 
-// cutAt returns the offset to which a follower truncates after the leader has responded that epoch ends at end.
-// One round may not be enough: the follower's next fetch repeats the comparison with the remaining log.
+// cutAt returns the offset to which a follower truncates after the leader has responded that the given epoch
+// ends at offset end in the leader's log. One truncation may not be enough: the follower's next fetch repeats
+// the comparison with the remaining log.
 func cutAt(log history, epoch int32, end int64) int64 {
 	own, ownEnd := log.EpochEnd(epoch)
 	switch {
@@ -71,8 +73,9 @@ type LeaderLog struct {
 	Watermark  int64 // the high watermark
 	OutOfRange bool  // the fetch offset is outside the log
 
-	// Prefix, with OutOfRange, restarts the follower of a tiered log. Partition.Fetched sets only its End, and
-	// Partition.Prefix reads the rest.
+	// If Prefix is set, the follower of a tiered log must discard its records and continue at Prefix.End, with
+	// the leader epochs and producer state in Prefix. OutOfRange is then set too. Partition.Fetched fills in
+	// only Prefix.End, and Partition.Prefix reads the rest.
 	Prefix *storage.Prefix
 
 	Diverges bool // the follower's log diverges; in the leader's log, Epoch ends at EpochEnd
@@ -80,7 +83,7 @@ type LeaderLog struct {
 	EpochEnd int64
 
 	// PurgeOffset is the storage.Log.PurgeOffset of the leader. Legacy is set for a leader of version 0.2.0,
-	// which neither reports nor checks it.
+	// which neither reports its purge offset nor checks fetches against it (see purges.go).
 	PurgeOffset int64
 	Legacy      bool
 }
@@ -117,10 +120,11 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 	case a.Diverges:
 		at := cutAt(log, a.Epoch, a.EpochEnd)
 		if at == start && at > max(log.Start(), a.Start) {
-			return truncate, at // keeps the state of the remote records
+			return truncate, at // unlike a reset, this keeps the epochs and producer state of the remote records
 		}
 		if begin := max(start, a.Start); at <= begin {
-			// No common record remains. Truncating is no option, because either log may start inside a batch.
+			// The logs have no record in common. Reset the log instead of truncating it, because the start
+			// offset of either log may lie inside a batch.
 			return resetLog, begin
 		}
 		return truncate, max(start, at)
@@ -131,8 +135,8 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 	case a.OutOfRange:
 		return truncate, min(end, a.End)
 	case first >= 0 && first < min(end, a.Start) && start < end:
-		// The leader's log starts inside this batch. It no longer has the epochs that would show whether the
-		// local records diverge, so they are discarded.
+		// The leader's log starts inside the response's first batch. The leader no longer has the epochs that
+		// would show whether the local records diverge, so they are discarded.
 		return resetLog, end
 	}
 	return takeRecords, end

@@ -12,24 +12,26 @@ import (
 // watermarks, and reports them once all brokers have done so. Appends and replication continue; only
 // acknowledgements wait.
 //
-// A watermark may still rise just after Hold, if its update began earlier. That is harmless: any record that
-// the newly committed records depend on was committed before the hold, so the backup includes it too.
+// A watermark may still rise just after Hold, if its update started earlier. The backup remains consistent: any
+// record that the newly committed records depend on was committed before the hold, so the backup includes it
+// too.
 
 var (
-	// ErrHoldEnded means that the high watermarks moved before they were reported.
+	// ErrHoldEnded means that the hold is no longer active, so the high watermarks may have moved.
 	ErrHoldEnded = errors.New("the hold of the high watermarks timed out")
 	// ErrWatermarkLags means that a new leader does not know yet which of its records are committed.
 	ErrWatermarkLags = errors.New("the new leader's high watermark has not reached the start of its epoch")
 )
 
-// hold points to the backup cut for which the high watermarks are stopped, or is nil.
+// hold is the current freeze of the high watermarks for a backup. Its pointer is nil if they are not frozen.
 type hold struct{ cut atomic.Pointer[heldCut] }
 
 type heldCut struct {
 	id uint64
-	// before has the state of the partitions that this broker led just before the hold. Log start offsets are
-	// not frozen. By the time of Release, they may reflect a DeleteRecords that followed an offset commit on a
-	// broker that was released earlier.
+	// before has the state, just before the hold, of the partitions that this broker leads. Release reports
+	// these earlier log start offsets, because a hold does not freeze them. By the time of Release, a client may
+	// have committed an offset on a broker that was released earlier and then called DeleteRecords here. The
+	// backup would contain that deletion but not the commit.
 	before map[*Partition]Committed
 }
 
@@ -41,8 +43,9 @@ type Committed struct {
 	Index, LeaderEpoch int32
 	// Start is the log start offset, and End the high watermark.
 	Start, End int64
-	// CompactedTo is how far compaction may go without removing a record in favor of one that is uncommitted now, or
-	// belongs to an open transaction. See storage.Log.CompactionReach.
+	// CompactedTo is the greater of the last stable offset and storage.Log.CompactionReach. While the log's
+	// CompactionReach stays at or below it, compaction has removed no record in favor of one that is uncommitted
+	// now or belongs to an open transaction.
 	CompactedTo int64
 }
 
@@ -67,8 +70,8 @@ func (p *Partition) Committed(leaderEpoch int32) (Committed, error) {
 	}, nil
 }
 
-// Hold stops the high watermarks until Release, or until the timeout. Hold does nothing during another
-// hold, so that a series of calls cannot prolong it.
+// Hold freezes the high watermarks until Release is called with the same cut id, or until the timeout. Hold does
+// nothing during another hold, so that a series of calls cannot prolong it.
 func (m *Manager) Hold(cut uint64, timeout time.Duration) {
 	h := &heldCut{id: cut, before: map[*Partition]Committed{}}
 	for _, p := range m.all() {

@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 )
 
-// OnImage implements metadata.Subscriber. It does only the urgent work, under short locks: it adds partitions
-// in the opening state, removes partitions, and ends lost leaderships. Run does all disk work.
+// OnImage implements metadata.Subscriber. It does only the urgent work, under short locks: it adds partitions in
+// the opening state, removes partitions, and ends lost leaderships. It leaves the disk work to Run.
 func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if joinersChanged(m.img.Swap(img), img) {
 		m.rescan.Store(true)
@@ -25,7 +25,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 			m.removeTopic(n, td.ID)
 			continue
 		}
-		resolve := sync.OnceValue(func() *config.Topic { return m.resolve(t) }) // at most once, however many partitions are new
+		resolve := sync.OnceValue(func() *config.Topic { return m.resolve(t) }) // resolves the settings at most once for all new partitions
 		var changed *config.Topic
 		if td.Whole || td.Configs {
 			changed = resolve()
@@ -49,15 +49,15 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 func (m *Manager) resolve(t *metadata.Topic) *config.Topic {
 	c := m.opts.Resolve(t.Configs)
 	c.IndexThrottled()
-	if t.Restore.Active() || t.ReadOnly() { // a partition opens only after its ISR has flushed the copied records
+	if t.Restore.Active() || t.ReadOnly() { // the ISR must flush the copied records before the partition accepts writes
 		c.WriteCaching = false
 	}
 	return &c
 }
 
 // updatePartition passes a partition its state in the image, and adds or removes the partition if it was
-// reassigned. changed holds the topic's settings if they have changed, and is nil otherwise. resolve always
-// returns them.
+// reassigned. changed holds the topic's settings if they have changed, and is nil otherwise. The function
+// resolve returns the topic's current settings in either case.
 func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *metadata.Partition, changed *config.Topic, resolve func() *config.Topic) {
 	directory, here := part.Directory(m.opts.NodeID)
 	m.table.RLock()
@@ -101,7 +101,7 @@ func (m *Manager) enter(t *metadata.Topic, p *Partition) {
 func (p *Partition) update(n *Notifications, part *metadata.Partition, directory metadata.ID, resolved *config.Topic) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.manager.mark(p) // first, so that Busy is true by the time a request sees the opening state
+	p.manager.mark(p) // before the view changes, so that Busy is true when a request sees the opening state
 	if p.corrupt != nil && directory == metadata.LostDirectory {
 		p.failLocked(n, p.corrupt) // another replica has taken over
 	}
@@ -121,7 +121,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	wasInISR := v.inISR
 	v.inISR = slices.Contains(part.ISR, p.manager.opts.NodeID)
 	if wasInISR && !v.inISR {
-		defer n.moved(p.subs, Everything) // after the view is stored: waiting consumers must return to the leader
+		defer n.moved(p.subs, Everything) // sends waiting consumers back to the leader; deferred so that they see the new view
 	}
 	if p.failed != nil {
 		p.manager.enqueueFailed(p)
@@ -137,7 +137,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		p.advanceLocked(n) // writes may have waited for a replica that has left the ISR
 		if p.lead != nil && len(p.lead.followers) > 0 && v.err == nil {
 			m := p.momentLocked(&v)
-			p.changeISRLocked(&m, true) // this image may be why the controller rejected the last proposal
+			p.changeISRLocked(&m, true) // a proposal that was rejected because of a stale image may succeed now
 		}
 		return
 	}
@@ -187,7 +187,7 @@ func (m *Manager) reconfigure(t *metadata.Topic, resolved *config.Topic) {
 		n := new(Notifications)
 		if p.lead != nil && p.want.epoch == part.LeaderEpoch {
 			p.lead.follow(part, p.want.minISR)
-			p.advanceLocked(n) // writes may have waited for a greater minimum ISR
+			p.advanceLocked(n) // a lower min.insync.replicas may unblock the high watermark
 		}
 		p.mu.Unlock()
 		n.Send()

@@ -23,7 +23,8 @@ type ISRChange struct {
 	// Durable means that every member has flushed all acknowledged records, and that records are acknowledged
 	// only after a flush.
 	Durable bool
-	// Recovering extends the recovery from an unclean election.
+	// Recovering asks the controller to keep the partition in the recovering state that follows an unclean
+	// election; see leadership.inherited.
 	Recovering bool
 
 	// The response: a Kafka error code, and the state after the change.
@@ -93,13 +94,13 @@ func (m *Manager) changeISRs(ctx context.Context) {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(isrPause): // the changes may have been applied, so the retry must propose the same ones
+			case <-time.After(isrPause): // the controller may have applied the changes, so retry them unchanged
 			}
 		}
 	}
 }
 
-// current drops the changes that a newer image has superseded.
+// current returns the changes that no newer image has superseded.
 func current(changes []*ISRChange) []*ISRChange {
 	var left []*ISRChange
 	for _, c := range changes {
@@ -123,7 +124,8 @@ func joinersChanged(before, img *metadata.Image) bool {
 	})
 }
 
-// scanISRs checks the ISR of every replicated partition that this broker leads. For keep, see changeISRLocked.
+// scanISRs checks the ISR of every replicated partition that this broker leads, and queues the changes that are
+// due. If keep is set, no replica is removed for lagging.
 func (m *Manager) scanISRs(keep bool) {
 	n, slow := new(Notifications), m.opts.Slow()
 	for _, p := range m.all() {
@@ -141,8 +143,8 @@ func (m *Manager) scanISRs(keep bool) {
 }
 
 // minISR returns the effective min.insync.replicas of a partition whose topic has the settings c. From
-// metadata.LevelReplication on, elections rely on this value. The controller reads it from the metadata, so the
-// leader must too.
+// metadata.LevelReplication on, elections rely on the leader and the controller using the same value, so both
+// read it from the metadata.
 func (m *Manager) minISR(topic metadata.ID, part *metadata.Partition, c *config.Topic) int {
 	img := m.img.Load()
 	if t := img.TopicByID(topic); t != nil && img.Replicates() {

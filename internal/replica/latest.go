@@ -50,7 +50,8 @@ func (p *Partition) LastStable() int64 {
 func (p *Partition) watermarks(log *storage.Log) (hw, stable int64) {
 	for {
 		hw = p.hw.Load()
-		// The log forgets a transaction only after hw has passed its marker.
+		// The log forgets a transaction once the high watermark has passed its marker, so the last stable offset
+		// is valid only if the high watermark did not move during the call.
 		if stable = log.LastStable(hw); p.hw.Load() == hw {
 			return hw, stable
 		}

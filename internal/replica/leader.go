@@ -14,7 +14,7 @@ var errOtherStream = errors.New("replica: the follower has another stream for th
 
 // FollowerFetch is a follower's fetch request for one partition. It also describes the follower's log.
 type FollowerFetch struct {
-	Via         *Subscription // the subscription of the stream that carried it; see Follow
+	Via         *Subscription // the subscription of the stream that carried the fetch; see Partition.Follow
 	Broker      int32
 	BrokerEpoch int64 // identifies the follower's process
 	LeaderEpoch int32
@@ -24,7 +24,7 @@ type FollowerFetch struct {
 	LastEpoch   int32 // leader epoch of the last record, or -1
 	Watched     bool  // consumers are reading from the follower
 	Corrupt     bool  // the records that the follower last received at End were corrupt
-	SkipsTiered bool  // follower.fetch.last.tiered.offset.enable
+	SkipsTiered bool  // the follower need not copy uploaded records (follower.fetch.last.tiered.offset.enable)
 }
 
 // Fetched records a follower's fetch, which may raise the high watermark or let the follower join the ISR. If
@@ -107,14 +107,15 @@ func (p *Partition) ReadFollower(broker, leaderEpoch int32, from int64, maxBytes
 		return storage.Slice{}, err
 	}
 	read := v.log.Read
-	if from < p.hw.Load() { // a follower that is behind delays no write, and cannot detect every corrupt header itself
+	if from < p.hw.Load() { // a follower cannot detect every corrupt header; verifying committed records delays no write
 		read = v.log.ReadVerified
 	}
 	s, err := read(from, v.log.End(), maxBytes, minOne)
 	if errors.Is(err, storage.ErrClosed) {
 		err = ErrNotLeader
 	}
-	// Checked after the read: the cleaner may have purged since the follower's fetch was accepted.
+	// Check the purge offset after the read, because the cleaner may have purged tombstones or markers since the
+	// follower's fetch was accepted.
 	if err == nil && from < v.log.PurgeOffset() && !p.mayReadPurged(broker, leaderEpoch) {
 		s.Release()
 		return storage.Slice{}, errPurged

@@ -16,29 +16,33 @@ type leadership struct {
 	self       int32
 	epochStart int64 // the log end offset when the leader epoch started
 
-	// These fields come from the newest image, never from the controller's responses. minISR and isr must be
-	// from the same image, because a replica that leaves an ISR smaller than minISR can still be elected.
+	// The next four fields come from the newest image, never from the controller's responses. minISR and isr
+	// must be from the same image: a replica that leaves an ISR smaller than minISR can still be elected, as one
+	// of the eligible leader replicas (elr, KIP-966).
 	partitionEpoch int32
 	isr, elr       []int32
 	minISR         int // min.insync.replicas, capped at the number of replicas that are not being added
-	// recovering is set after an unclean election, until the leader has proposed an ISR. A reassignment may be
-	// waiting for that.
+	// recovering is set from an unclean election until the controller accepts an ISR proposal that ends the
+	// recovery. The leader sends that proposal even if the ISR is unchanged, because a reassignment may be
+	// waiting for the recovery to end.
 	recovering bool
 	// inherited is set if the partition is recovering and a transaction from an earlier leader epoch is open.
-	// That transaction may have lost its marker, so the leader extends the recovery, which tells later leaders
-	// of the risk.
+	// That transaction may have lost its marker, so the leader asks the controller to keep the partition in the
+	// recovering state. Later leaders then also know that markers may be missing.
 	inherited bool
-	// confirmed is set once the controller has found nothing to change in this partition epoch.
+	// confirmed is set once the controller has accepted a proposal in this partition epoch that changed nothing.
+	// It keeps the leader from repeating that proposal while inherited is set.
 	confirmed bool
 
 	// durable means that every ISR member has flushed all acknowledged records, so that a member that loses
-	// power can stay in the ISR. While it is set, only flushed records count, even with write.caching. cached
-	// is the highest offset that the high watermark may have reached through unflushed records.
+	// power can stay in the ISR. While it is set, only flushed records advance the high watermark, even with
+	// write.caching. cached is the highest offset that the high watermark may have reached through unflushed
+	// records.
 	durable bool
 	cached  int64
 
-	// proposed is the ISR of the pending request to the controller, or nil. Until the outcome is known, the
-	// high watermark waits for the members of both sets, because the controller may elect any of them
+	// proposed is the ISR of the pending request to the controller, or nil. Until the outcome is known, the high
+	// watermark waits for the members of both isr and proposed, because the controller may elect any of them
 	// (KIP-497). proposedDurable is that request's value for durable.
 	proposed        []int32
 	proposedDurable bool
@@ -53,7 +57,7 @@ type leadership struct {
 // follower is the state of another replica, as reported by its fetches.
 type follower struct {
 	id          int32
-	brokerEpoch int64 // identifies the process that the other fields describe
+	brokerEpoch int64 // identifies the follower's process whose fetches the other fields describe
 	end         int64 // log end offset; -1 until the first fetch in this leader epoch
 	synced      int64 // flushed offset
 	start       int64 // durable log start offset
@@ -66,11 +70,11 @@ type follower struct {
 	keptUp            time.Time // when a fetch last showed the follower caught up, or only slightly behind
 	heard             time.Time // time of the last fetch
 
-	// copier is the broker epoch of the process that is copying the whole log and has not flushed up to the
-	// purge offset yet; 0 if there is none. See purges.go.
+	// copier is the follower's broker epoch while it copies the log from the beginning and has not yet flushed
+	// up to the leader's purge offset. Otherwise it is 0. See purges.go.
 	copier int64
 
-	early *FollowerFetch // the last fetch from a process that the image does not list yet
+	early *FollowerFetch // the last fetch with a broker epoch that is newer than the image; see noteEarly
 }
 
 // moment is the input to a leadership's decisions: the state of the leader's log, the time, and the newest
@@ -78,18 +82,19 @@ type follower struct {
 type moment struct {
 	start, end, synced int64 // of the leader's log
 	caching            bool  // write.caching
-	markerEnd          int64 // with write.caching: the offset after the last transaction marker, read after end
+	markerEnd          int64 // with write.caching: the offset after the last transaction marker; must be read after the field end
 	now                time.Time
 	lag                time.Duration // replica.lag.time.max.ms
 	img                *metadata.Image
 	slow               bool    // the leader's own disk is slow
-	silent             []int32 // brokers that the leader does not hear; see links.go
+	silent             []int32 // brokers from which the leader receives no messages; see links.go
 }
 
-// claim returns the offset up to which a replica counts as having records. That is its flushed offset, or with
-// write.caching its log end offset, but only after the controller has recorded that the partition is not
-// durable. A replica that has not flushed the last transaction marker counts only with its flushed offset, so
-// that the high watermark never passes a marker that a power failure could erase.
+// claim returns the offset up to which a replica acknowledges records, given its log end offset (end) and its
+// flushed offset (synced). That is normally the flushed offset. With write.caching it is the log end offset,
+// unless the partition has followers and is durable or proposed as durable. A replica that has not flushed the
+// last transaction marker always acknowledges only its flushed offset, so that the high watermark never passes a
+// marker that a power failure could erase.
 func (l *leadership) claim(m *moment, end, synced int64) int64 {
 	if m.caching && synced >= m.markerEnd && (len(l.followers) == 0 || !l.durable && (l.proposed == nil || !l.proposedDurable)) {
 		return end
@@ -104,8 +109,8 @@ type member struct {
 	brokerEpoch int64
 }
 
-// lead starts the leadership for a leader epoch. Each ISR member has replica.lag.time.max.ms to fetch before it
-// can be removed.
+// lead starts the leadership for a leader epoch. Each ISR member has replica.lag.time.max.ms to catch up before
+// it can be removed for lagging.
 func lead(self int32, p *metadata.Partition, minISR int, end int64, now time.Time) *leadership {
 	l := &leadership{self: self, epochStart: end, cached: end, partitionEpoch: -1}
 	l.follow(p, minISR)
@@ -158,10 +163,12 @@ func (l *leadership) find(id int32) *follower {
 	return nil
 }
 
-// note records a fetch whose log matches the leader's. It must not be called if the response is a truncation.
+// note records a fetch from a follower whose log matches the leader's. It must not be called if the response is
+// a truncation.
 //
 // It returns ErrStaleBroker for a process that a newer one has replaced, and ErrNotReplica for a broker without
-// a replica. A process that the image does not list yet is served, but its fetch counts only later (noteEarly).
+// a replica. If the image does not have the follower's broker epoch yet, note saves the fetch for noteEarly and
+// returns nil.
 func (l *leadership) note(q *FollowerFetch, m *moment) error {
 	f := l.find(q.Broker)
 	if f == nil {
@@ -194,8 +201,8 @@ func (l *leadership) note(q *FollowerFetch, m *moment) error {
 			f.keptUp = m.now
 		}
 	}
-	// A follower fetches several times while it flushes. Its target stays fixed until it is reached, because
-	// the follower might never reach a moving one.
+	// A follower fetches several times while it flushes. endAtFetch stays fixed until the follower reaches it,
+	// because under constant writes the follower might never reach a target that moves with each fetch.
 	if reached || f.endAtFetch < 0 {
 		f.fetched, f.endAtFetch = m.now, m.end
 	}
@@ -203,8 +210,8 @@ func (l *leadership) note(q *FollowerFetch, m *moment) error {
 	return nil
 }
 
-// noteEarly records the fetches that arrived before the image listed their processes. The next fetch may be far
-// off, because a follower that has all records fetches again only when there are more.
+// noteEarly records the saved fetches whose broker epochs the image has now caught up with. Waiting for the next
+// fetch could take long, because a follower that has all records fetches again only when there are more.
 func (l *leadership) noteEarly(m *moment) {
 	for i := range l.followers {
 		f := &l.followers[i]
@@ -219,7 +226,8 @@ func (l *leadership) noteEarly(m *moment) {
 	}
 }
 
-// inSync reports whether the follower is caught up, or was within replica.lag.time.max.ms.
+// inSync reports whether the follower is caught up now, or was caught up within the last
+// replica.lag.time.max.ms.
 func (l *leadership) inSync(f *follower, m *moment) bool {
 	return f.end >= 0 && l.claim(m, f.end, f.synced) >= m.end || !f.caughtUp.IsZero() && m.now.Sub(f.caughtUp) <= m.lag
 }
@@ -250,9 +258,10 @@ func (l *leadership) waitsFor(f *follower, m *moment) bool {
 	return f.end >= 0 && l.keepsUp(f, m) && l.eligible(f, m)
 }
 
-// watermark returns how far the high watermark may rise: to the lowest claim of the leader and the followers
-// that it waits for. It stalls below the minimum ISR, because a replica that leaves such an ISR stays eligible
-// to lead (KIP-966) and must have all committed records.
+// watermark returns how far the high watermark may rise: to the lowest offset acknowledged (see claim) by the
+// leader and by the followers for which waitsFor is true. moves is false if one of those followers has not
+// fetched yet, or if the ISR is smaller than min.insync.replicas. A replica that leaves an ISR of that size
+// stays eligible to lead (KIP-966), so it must have all committed records.
 func (l *leadership) watermark(m *moment) (offset int64, moves bool) {
 	if len(l.isr) < l.minISR {
 		return 0, false
@@ -292,15 +301,16 @@ func (l *leadership) stillEnough() bool {
 // change returns the ISR to propose to the controller, or nil if no change is needed or possible now. hw is the
 // high watermark.
 //
-// A follower joins when it has caught up, its claim has reached both the high watermark and the start of the
-// leader epoch, it has deleted the records that the leader has deleted, and the controller would accept it.
-// Reaching the high watermark alone proves nothing, because that stalls below the minimum ISR.
+// A follower joins when it has caught up, the offset that it acknowledges has reached both the high watermark
+// and the start of the leader epoch, it has deleted the records that the leader has deleted, and the controller
+// would accept it. Reaching the high watermark alone proves nothing, because the high watermark stalls below the
+// minimum ISR.
 //
 // Unless keep is set, a follower is removed when it has not caught up for the maximum lag. A leader with a slow
 // disk may be the cause of the lag itself, so it removes only followers that have not even fetched for that
 // long. A follower behind a broken link is removed sooner (cutOff).
 func (l *leadership) change(hw int64, m *moment, keep bool) []member {
-	for i := range l.followers { // while the log does not grow, no fetch refreshes these times
+	for i := range l.followers { // caught-up followers of an idle log do not fetch, so refresh their timestamps here
 		if f := &l.followers[i]; f.end >= 0 && l.claim(m, f.end, f.synced) >= m.end {
 			f.caughtUp, f.keptUp = m.now, m.now
 		}
@@ -329,11 +339,12 @@ func (l *leadership) change(hw int64, m *moment, keep bool) []member {
 	return members
 }
 
-// durableWith reports whether the partition is durable with this ISR: only flushed records count, and each
-// member has flushed the records that were acknowledged from the cache. A partition with a single replica is
-// never proposed as durable, because no other broker could lead it.
+// durableWith reports whether the partition is durable with the given ISR: write.caching is off, and each member
+// has flushed the records that were acknowledged while it was on. A partition that is already durable stays so
+// until write.caching is turned on. A partition with a single replica is never proposed as durable, because no
+// other broker could lead it.
 func (l *leadership) durableWith(isr []int32, m *moment) bool {
-	if m.caching || l.durable || len(l.followers) == 0 || len(isr) < l.minISR { // below the minimum, ELR members may not have flushed
+	if m.caching || l.durable || len(l.followers) == 0 || len(isr) < l.minISR { // below the minimum ISR, electable replicas outside it may not have flushed
 		return !m.caching && l.durable
 	}
 	return m.synced >= l.cached && !slices.ContainsFunc(l.followers, func(f follower) bool {

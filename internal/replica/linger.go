@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// largeRound is the size at which a round stops lingering: its fixed costs no longer matter.
+	// largeRound is the number of waiting bytes at which a round starts without further delay. At that size, the
+	// fixed cost of a flush and a fetch response no longer matters.
 	largeRound = 256 << 10
 	// chanceWeight is the number of appends over which linger.chance averages.
 	chanceWeight = 16
@@ -18,10 +19,10 @@ const (
 
 // linger decides when a leader starts a round, which flushes its new records and sends them to the followers.
 //
-// Each append has a maximum delay, called its patience, which is zero if a client is waiting for the append.
-// The actual delay is the patience multiplied by the probability that another append arrives within that time.
-// The first wait to end starts the round for all appends. Followers never linger, so the nodes need no common
-// clock.
+// Each append has a maximum delay, called its patience, which is zero if a client is waiting for the append. The
+// actual delay is the patience multiplied by the probability that another append arrives within that time. The
+// round starts for all waiting appends as soon as the first of their delays expires. Followers never linger, so
+// the nodes need no common clock.
 type linger struct {
 	flush func()       // starts the local flush
 	limit atomic.Int64 // upper bound of any append's patience
@@ -31,7 +32,7 @@ type linger struct {
 	chance    float64   // moving average of how often an append arrives within its patience after the previous append
 	due       time.Time // start of the next round; zero if no append is waiting
 	bytes     int64     // size of the waiting appends
-	followers []Reader  // to wake in the next round
+	followers []Reader  // the follower streams that the next round wakes
 	timer     *time.Timer
 }
 
@@ -51,7 +52,7 @@ func (m *Manager) WakeWithRound(follower Reader) bool {
 
 // appends collects the appends that one goroutine adds to a round.
 type appends struct {
-	linger    *linger // nil if there are none
+	linger    *linger // nil if nothing was appended
 	patience  time.Duration
 	bytes     int64
 	followers []Reader
@@ -60,7 +61,7 @@ type appends struct {
 // submit starts the round, or leaves the appends waiting for it. It resets a for reuse.
 func (a *appends) submit() {
 	if g := a.linger; g != nil && g.add(a) {
-		g.flush() // first: the goroutine that is woken last runs first, and the followers have the longer path
+		g.flush() // wake the followers last: Go runs the last woken goroutine first, and replication takes longer
 		for _, f := range a.followers {
 			f.Wake()
 		}
@@ -69,7 +70,8 @@ func (a *appends) submit() {
 	*a = appends{followers: a.followers[:0]}
 }
 
-// add reports whether the round is due. If so, a receives all its followers.
+// add adds the appends in a to the next round, and reports whether that round must start now. If so, it moves
+// all followers that wait for the round to a.followers, for the caller to wake.
 func (g *linger) add(a *appends) (due bool) {
 	patience := min(a.patience, time.Duration(g.limit.Load()))
 	g.mu.Lock()
@@ -114,7 +116,8 @@ func (g *linger) delayLocked(patience time.Duration) bool {
 // start starts a round now.
 func (g *linger) start() { (&appends{linger: g}).submit() }
 
-// union adds the readers that set lacks. A set has at most two streams per broker.
+// union appends the readers that are not yet in set. A linear search is enough, because set holds at most two
+// replication streams per broker.
 func union(set []Reader, readers ...Reader) []Reader {
 	for _, r := range readers {
 		if !slices.Contains(set, r) {

@@ -22,11 +22,12 @@ import (
 const (
 	// linkCheckInterval matches the tick of the replication streams, so an idle broker wakes once for both.
 	linkCheckInterval = 500 * time.Millisecond
-	// silentChecks is how many consecutive checks must find no message: 1.5 to 2 seconds of silence.
+	// silentChecks is how many consecutive checks must find no message from a broker before it is regarded as
+	// silent. That takes 1.5 to 2 seconds.
 	silentChecks = 3
 )
 
-// Link records the signs of life on the replication streams from one broker.
+// Link records whether messages arrive on the replication streams from one broker.
 type Link struct {
 	heard  atomic.Bool
 	misses int // consecutive checks without a message; owned by watchLinks
@@ -38,11 +39,11 @@ func (l *Link) Heard() { l.heard.Store(true) }
 // links is the state of this broker's links. The lists are sorted and immutable.
 type links struct {
 	all    sync.Map                // broker id to *Link
-	silent atomic.Pointer[[]int32] // the active brokers that this one does not hear
-	broken atomic.Pointer[[]int32] // see BrokenLinks
-	lost   atomic.Pointer[[]int32] // while this node is isolated, the brokers that it does not hear; see deposed.go
+	silent atomic.Pointer[[]int32] // the active brokers that have sent no message for silentChecks checks
+	broken atomic.Pointer[[]int32] // the silent brokers that BrokenLinks reports; see reportLinks
+	lost   atomic.Pointer[[]int32] // the unreachable brokers while this broker is isolated; see deposed.go
 
-	slowDisk atomic.Bool // Options.Slow at the last check that found a silent broker
+	slowDisk atomic.Bool // the last check found a silent broker while this broker's own disk was slow
 }
 
 func load(list *atomic.Pointer[[]int32]) []int32 {
@@ -93,8 +94,9 @@ func (m *Manager) watchLinks(ctx context.Context) {
 	}
 }
 
-// findSilent counts one check and returns the silent brokers. A late check means that this process was paused
-// or starved and may not have read its streams, so the count restarts for every link that was healthy.
+// findSilent updates the number of missed checks of each link, and returns the silent brokers. late means that
+// this check is overdue: the process was paused or starved and may not have read its streams, so the count
+// restarts for every link that was healthy.
 func (m *Manager) findSilent(img *metadata.Image, late bool) (silent []int32) {
 	self := img.Broker(m.opts.NodeID)
 	for _, b := range img.Brokers() {
@@ -112,8 +114,9 @@ func (m *Manager) findSilent(img *metadata.Image, late bool) (silent []int32) {
 	return silent
 }
 
-// reportLinks publishes and logs the broken links. A broker that has lost the controller reports only that
-// link: it has been fenced without knowing it, and the other brokers have closed their idle streams to it.
+// reportLinks publishes and logs the broken links. A broker whose lease has expired reports at most its link to
+// the controller: it has been fenced without knowing it, and the other brokers have closed their idle streams to
+// it.
 func (m *Manager) reportLinks(img *metadata.Image, silent []int32) {
 	broken := silent
 	if len(silent) > 0 && !m.opts.Lease() {
@@ -136,9 +139,10 @@ func (m *Manager) reportLinks(img *metadata.Image, silent []int32) {
 	}
 }
 
-// cutOff reports whether a follower leaves the ISR before replica.lag.time.max.ms: it is silent, writes wait
-// for it, and the min ISR holds without the silent followers. A leader with a slow disk may be the cause of
-// the silence itself.
+// cutOff reports whether a follower must leave the ISR without waiting for replica.lag.time.max.ms. That is the
+// case if the follower is silent, it lacks some of the leader's records, and at least min.insync.replicas ISR
+// members are not silent. The result is false while the leader's disk is slow, because the leader may then be
+// the cause of the silence.
 func (l *leadership) cutOff(f *follower, m *moment) bool {
 	if !slices.Contains(m.silent, f.id) || l.claim(m, f.end, f.synced) >= m.end || m.slow {
 		return false

@@ -14,7 +14,7 @@ type LogEnd struct {
 	Kept bool
 }
 
-// LogEnd returns false if the log cannot be used.
+// LogEnd returns the extent of this broker's replica, or false if its log cannot be used.
 func (p *Partition) LogEnd() (LogEnd, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -27,8 +27,9 @@ type Options struct {
 	Resolve func(overrides map[string]string) config.Topic
 	// RestorePause returns how long retention pauses after a restore. It may be nil if no topic is restored.
 	RestorePause func() time.Duration
-	// Created reports to the controller (AssignDirectories) that the logs of new partitions are durable in DirectoryID. Run
-	// calls it, from one goroutine; it may block. After an error it is called again a second later.
+	// Created reports to the controller (AssignDirectories) that the logs of new partitions are durable in
+	// DirectoryID. One goroutine of Run calls it, and it may block. After an error it is called again a second
+	// later.
 	Created func(ctx context.Context, created []Created) error
 	// Follow is called by Run to start fetching a partition from its leader, or with leader -1 to stop. It must
 	// not block.
@@ -76,7 +77,7 @@ type Manager struct {
 	tier Tier // nil without an object store
 
 	img  atomic.Pointer[metadata.Image] // the newest image passed to OnImage
-	busy atomic.Bool                    // done is not nil
+	busy atomic.Bool                    // true while the field done is not nil, so that Busy needs no lock
 
 	urgent atomic.Bool // clients are waiting for Run to reconcile an open log; see hurry
 	rescan atomic.Bool // brokers or links have changed in a way that affects ISRs
@@ -93,23 +94,23 @@ type Manager struct {
 	byLog map[*storage.Log]*Partition
 
 	mu         sync.Mutex
-	dirty      map[*Partition]struct{}    // to be reconciled
-	gone       []*Partition               // to be deleted
-	unreported map[*Partition]struct{}    // created and not reported
-	isrChanges []*ISRChange               // to be sent to the controller
+	dirty      map[*Partition]struct{}    // partitions that Run must reconcile
+	gone       []*Partition               // removed partitions whose logs Run must delete
+	unreported map[*Partition]struct{}    // new logs that the controller does not know of yet
+	isrChanges []*ISRChange               // proposals to send to the controller
 	failed     map[*Partition]struct{}    // failed or corrupt logs that may need a report to the controller
-	trims      map[*Partition]leaderStart // followers with records that their leaders have deleted
-	wake       chan struct{}              // for Run, of capacity 1
-	reportWake chan struct{}              // for the reporter, of capacity 1
-	isrWake    chan struct{}              // for changeISRs, of capacity 1
-	failedWake chan struct{}              // for reportFailed, of capacity 1
-	trimWake   chan struct{}              // for followStarts, of capacity 1
-	alignWake  chan struct{}              // for alignLogs, of capacity 1
-	done       chan struct{}              // closed when dirty and gone are empty; nil while they are
+	trims      map[*Partition]leaderStart // log start offsets that followStarts must apply
+	wake       chan struct{}              // wakes Run; all wake channels have capacity 1
+	reportWake chan struct{}              // wakes reporter
+	isrWake    chan struct{}              // wakes changeISRs
+	failedWake chan struct{}              // wakes reportFailed
+	trimWake   chan struct{}              // wakes followStarts
+	alignWake  chan struct{}              // wakes alignLogs
+	done       chan struct{}              // closed and set to nil when Run has worked off dirty and gone
 
 	starts broadcast // signals DeleteRecords that a follower's log start or the image may have changed
 
-	flush Notifications // for OnFlush, which is called by one goroutine at a time
+	flush Notifications // reused by OnFlush, which only one goroutine calls at a time
 
 	// unopened holds the partitions whose logs Run will try to open again, with the last error. Only Run uses
 	// it.
@@ -142,8 +143,8 @@ func New(o Options) (*Manager, error) {
 	return m, nil
 }
 
-// Open gives the manager its data directory. The directory's logs must have been recovered, and its OnFlush and OnFail must
-// be the manager's. Open comes before the first OnImage.
+// Open gives the manager its data directory. The directory's logs must have been recovered, and its OnFlush and
+// OnFail must be the manager's. Open must be called before the first OnImage.
 func (m *Manager) Open(dir *storage.Directory) {
 	m.dir = dir
 }
@@ -231,7 +232,8 @@ func (m *Manager) all() []*Partition {
 // Busy reports whether Run still has work to do for the images so far.
 func (m *Manager) Busy() bool { return m.busy.Load() }
 
-// Wait returns when Run has done its work for the images so far, or with the cause of ctx.
+// Wait blocks until Run has done its work for the images so far. If ctx ends first, it returns
+// context.Cause(ctx).
 func (m *Manager) Wait(ctx context.Context) error {
 	m.mu.Lock()
 	done := m.done

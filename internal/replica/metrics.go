@@ -9,7 +9,7 @@ import (
 
 // metrics are a manager's counters. They are summed over all partitions to bound the number of series.
 type metrics struct {
-	appendedBytes          atomic.Uint64 // as leader
+	appendedBytes          atomic.Uint64 // bytes of batches appended as leader
 	created, deleted, lost prometheus.Counter
 	renewed, recopied      prometheus.Counter
 	isrShrinks, isrExpands prometheus.Counter
@@ -62,7 +62,8 @@ func newMetrics(r prometheus.Registerer, m *Manager) *metrics {
 	return v
 }
 
-// underReplicated reports whether this broker leads the partition and a replica is not in sync.
+// underReplicated reports whether this broker leads the partition and its ISR is smaller than its number of
+// replicas, not counting those that a reassignment is adding.
 func (p *Partition) underReplicated() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +91,7 @@ func (l *lags) Collect(c chan<- prometheus.Metric) {
 }
 
 // lags raises each follower's entry in the map most to its lag in this partition. A follower that has not
-// fetched from this leader counts as lacking the whole log.
+// fetched from this leader is assumed to lack the whole log.
 func (p *Partition) lags(most map[int32]int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

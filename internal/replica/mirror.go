@@ -18,7 +18,8 @@ var (
 	ErrCutover = errors.New("the mirrored topic accepts writes when its cutover is complete")
 )
 
-// writable is view.check for a request that changes the log.
+// writable is view.check for a request that changes the log: it also rejects a partition that is read-only
+// because it is mirrored.
 func (p *Partition) writable(v *view, epoch int32) error {
 	if err := v.check(epoch); err != nil || v.access.AcceptsWrites() {
 		return err
@@ -51,11 +52,13 @@ func (p *Partition) Mirror(epoch int32) (*Copy, error) {
 // CopyState describes the log of a Copy.
 type CopyState struct {
 	Start, End, HighWatermark, LastStable int64
-	// LastEpoch is the leader epoch of the last record, and CommittedEpoch that of the last committed one, or -1.
+	// LastEpoch is the leader epoch of the last record, and CommittedEpoch that of the last committed record.
+	// Each is -1 if the log has no such record.
 	LastEpoch, CommittedEpoch int32
 }
 
-// State does no I/O. Unlike the other methods, any goroutine may call it.
+// State returns the current offsets and leader epochs of the log. It does no I/O. Unlike the other methods of
+// Copy, it may be called from any goroutine.
 func (c *Copy) State() CopyState {
 	s := CopyState{Start: c.log.Start(), LastEpoch: lastEpoch(c.log), CommittedEpoch: -1}
 	s.HighWatermark, s.LastStable = c.partition.watermarks(c.log)
@@ -73,7 +76,8 @@ type Move struct {
 	Err    error
 }
 
-// MoveCopies performs moves, at most one per log. Together they rewrite the directory's checkpoints only once.
+// MoveCopies resets each move's log to its offset, and stores the result in Err. A log may appear only once in
+// moves. The whole batch rewrites the directory's checkpoints only once.
 func (m *Manager) MoveCopies(moves []Move) {
 	cuts := make([]storage.Truncation, len(moves))
 	for i, move := range moves {
@@ -103,7 +107,8 @@ func (c *Copy) FollowStart(offset int64) {
 	}
 }
 
-// WriteMarker appends a marker to a sealing partition. It does not wait for the flush.
+// WriteMarker appends a transaction marker to a mirrored partition whose copy has ended and whose open
+// transactions are being aborted (metadata.AccessSealing). It does not wait for the flush.
 func (c *Copy) WriteMarker(m Marker, nowMillis int64) error {
 	v := c.partition.view.Load()
 	if err := v.check(c.epoch); err != nil {
@@ -121,7 +126,9 @@ func (c *Copy) WriteMarker(m Marker, nowMillis int64) error {
 	return marker[0].Err
 }
 
-// MirroredEnd returns the end of the records whose leader epochs are below ownEpoch, and the epoch of the last one.
+// MirroredEnd returns the end offset of the mirrored records, and the leader epoch of the last of them, or -1 if
+// there is none. Mirrored records have leader epochs below ownEpoch, and the records written in this cluster do
+// not.
 func (c *Copy) MirroredEnd(ownEpoch int32) *clusterv1.MirrorPoint {
 	_, end := c.log.EpochEnd(ownEpoch - 1)
 	point := &clusterv1.MirrorPoint{Offset: end, LeaderEpoch: -1}
@@ -131,16 +138,17 @@ func (c *Copy) MirroredEnd(ownEpoch int32) *clusterv1.MirrorPoint {
 	return point
 }
 
-// Truncated reports whether this replica has durably truncated its log for a failback, in a leader epoch.
+// Truncated reports whether this replica has durably truncated its log for a failback in the given leader epoch.
 func (p *Partition) Truncated(epoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.truncated && p.want.epoch == epoch
 }
 
-// truncateForFailback removes the records that the new source lacks from the open logs that need it, and fails a
-// partition if it cannot. Comparing leader epochs with the leader could miss those records later, because both clusters
-// may have used the same epochs. It runs before a replica leads or follows.
+// truncateForFailback truncates the open logs of those partitions that are in metadata.AccessTruncating, to
+// remove the records that the mirror's new source lacks. If a truncation fails, the partition goes offline. It
+// runs before a replica leads or follows: the usual comparison of leader epochs could miss those records,
+// because both clusters may have used the same epochs.
 func (m *Manager) truncateForFailback(partitions ...*Partition) {
 	var cuts []storage.Truncation
 	var of []*Partition
@@ -149,7 +157,7 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 		w, log, done := p.want, p.log, p.truncated || p.failed != nil
 		p.mu.Unlock()
 		if w.state.Access() == metadata.AccessTruncating && !w.deleted && log != nil && !done {
-			log.Follow(w.epoch) // ends the appends of earlier epochs
+			log.Follow(w.epoch) // from now on, the log rejects appends of earlier epochs
 			cuts, of = append(cuts, failbackCut(log, &w)), append(of, p)
 		}
 	}
@@ -179,7 +187,8 @@ func failbackCut(log *storage.Log, w *want) storage.Truncation {
 	if _, end := log.EpochEnd(point.GetLeaderEpoch()); end >= 0 { // an unclean election may have replaced mirrored records
 		offset = min(offset, end)
 	}
-	// Compaction may have removed a value in favor of a discarded one, and the source may have purged a tombstone.
+	// A compacted log is emptied and copied again. Compaction may have removed a value in favor of a record that
+	// the truncation would discard, and the source may have purged a tombstone that this log lacks.
 	if offset <= log.Start() || w.topic.Compacted() {
 		return storage.Truncation{Log: log, Reset: true, LeaderEpoch: w.epoch}
 	}

@@ -12,7 +12,8 @@ type Flusher interface {
 type Waiter interface {
 	// Reached is called once for each registration that was not canceled, with no lock held. err is nil if the
 	// offset is acknowledged, and otherwise the reason why it never will be. Reached marks responses as
-	// complete, but does not write them. It returns the connection if that has something to write.
+	// complete, but does not write them. It returns the connection if the connection has something to write, and
+	// otherwise nil.
 	Reached(p *Partition, target int64, err error) Flusher
 }
 
@@ -56,8 +57,8 @@ type Notifications struct {
 	appends   appends
 }
 
-// Linger lets the gathered appends wait up to the duration patience for other appends that can share their
-// round.
+// Linger allows the flush and replication of the appends collected in n to be delayed by at most patience, so
+// that later appends can share them (see linger).
 func (n *Notifications) Linger(patience time.Duration) { n.appends.patience = patience }
 
 // appended is like moved, but for followers, which are not woken until the append's round starts.

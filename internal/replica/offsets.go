@@ -32,7 +32,8 @@ func (p *Partition) Offsets() (Offsets, error) {
 	return offsetsOf(log), nil
 }
 
-// FollowerOffsets is Offsets for followers, which are also served during a restore.
+// FollowerOffsets returns the bounds of the leader's log for a response to a follower. Unlike Offsets, it also
+// succeeds while the partition is closed to clients, for example during a restore.
 func (p *Partition) FollowerOffsets() (Offsets, error) {
 	v := p.view.Load()
 	if v.err != nil {
@@ -70,8 +71,10 @@ func (p *Partition) EpochAt(offset int64) int32 {
 	return v.epoch
 }
 
-// NextEpoch returns the leader epoch that clients may pair with the latest offset. That is the current one, except in a
-// mirrored partition: clients compare positions by epoch first, and would regard its next records as older.
+// NextEpoch returns the leader epoch that clients may pair with the latest offset. That is the current epoch,
+// except in a mirrored partition, whose records keep the source's lower epochs. Clients compare positions by
+// epoch first, so with the current epoch they would regard the next mirrored records as older than their
+// position.
 func (p *Partition) NextEpoch(current int32, latest int64) int32 {
 	if p.view.Load().access == metadata.AccessReadOnly {
 		return p.EpochAt(latest)
@@ -87,10 +90,10 @@ func (p *Partition) EpochEnd(current, requested int32) (epoch int32, end int64, 
 		return -1, -1, err
 	}
 	if requested > v.epoch {
-		if p.Superseded() { // -1 would make clients reset their offsets
+		if p.Superseded() { // this broker's epoch may be stale, and returning -1 would make clients reset their offsets
 			return -1, -1, ErrUnknownLeaderEpoch
 		}
-		return -1, -1, nil // the topic was deleted and created again
+		return -1, -1, nil // the client's epoch comes from a deleted topic of the same name
 	}
 	epoch, end = epochEnd(v.log, requested)
 	return epoch, end, nil

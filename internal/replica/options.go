@@ -28,7 +28,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 		MinCompactionLagMillis: t.MinCompactionLagMillis, MaxCompactionLagMillis: t.MaxCompactionLagMillis,
 	}
 	o.Tiered = t.RemoteStorageEnable
-	if o.Tiered { // the leader applies total retention through the tier pointer
+	if o.Tiered { // the log applies only local retention; the leader applies total retention through the tier pointer
 		millis, bytes := t.LocalRetention()
 		o.RetentionMillis, o.RetentionBytes = retention(millis), retention(bytes)
 	} else if t.Deleting() {
@@ -38,12 +38,12 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 	if topic := img.TopicByName(name); topic != nil && topic.Restore != nil {
 		o.RetainUntil = topic.Restore.PausedUntil(m.opts.RestorePause())
 	}
-	if w.state.ReadOnly() { // the log start follows the source's
+	if w.state.ReadOnly() { // a mirror's log start offset follows its source's, so retention must delete nothing
 		o.RetainUntil = math.MaxInt64
 	}
 	if img.IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom
-		o.HoldImported = name == metadata.TransactionStateTopic // replaced records name the partitions that may lack a marker
+		o.HoldImported = name == metadata.TransactionStateTopic // compaction would remove records that name the partitions that may lack a marker
 		if name == metadata.ShareGroupStateTopic {
 			o.Deltas = compaction.ShareUpdates
 		}
@@ -51,7 +51,8 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 	return o
 }
 
-// retention converts a retention setting to a log option, in which 0 would mean unset.
+// retention converts a retention setting to a log option. A setting of 0 becomes storage.RetainNothing, because
+// an option of 0 means unset.
 func retention(v int64) int64 {
 	if v == 0 {
 		return storage.RetainNothing

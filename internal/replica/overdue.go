@@ -11,8 +11,9 @@ import (
 // overdueMargin is how long a coordinator may need to abort a transaction that has timed out. Kafka allows the same.
 const overdueMargin = 5 * time.Minute
 
-// OverdueTransaction returns the oldest open transaction of a partition that this broker leads, if no timeout can
-// explain its age. Either it hangs, or its coordinator cannot write the marker. It blocks read_committed consumers.
+// OverdueTransaction returns the oldest open transaction of a partition that this broker leads, and whether it
+// has been open for longer than transaction.max.timeout.ms plus overdueMargin. An overdue transaction either
+// hangs, or its coordinator cannot write the marker. It blocks read_committed consumers.
 func (p *Partition) OverdueTransaction() (storage.OpenTransaction, bool) {
 	v := p.view.Load()
 	if v.err != nil || !v.access.ServesReads() {

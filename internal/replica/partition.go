@@ -26,32 +26,32 @@ type Partition struct {
 	view    atomic.Pointer[view]
 	hw      atomic.Int64
 
-	stalled atomic.Bool // see SetStalled
+	stalled atomic.Bool // this follower fails to store the leader's records; see SetStalled
 
-	opened broadcast // signals WaitOpen
+	opened broadcast // wakes WaitOpen when the partition leaves the opening state
 
 	restored      bool // a repair has reopened the log without the controller; only Run uses it
 	wasReplicated bool // the partition had other replicas at the last reconcile; only Run uses it
 
 	mu               sync.Mutex
-	want             want        // from the newest image
+	want             want        // the desired state, from the newest image
 	lead             *leadership // nil unless this broker leads and the log has started the leader epoch
 	log              *storage.Log
 	applyingFetch    bool         // a fetch response is changing the log
-	alignment        *alignment   // nil unless this leader has needed the object store
+	alignment        *alignment   // nil unless a new leader had to align its log with the object store; see tier_align.go
 	copyBegun        bool         // BeginCopy has prepared the log for the current leader epoch
-	truncated        bool         // see Truncated
+	truncated        bool         // the log was truncated for a failback in the current leader epoch
 	copyEpoch        int32        // the leader epoch in which the whole log is being copied from a leader of version 0.2.0
 	failed           error        // why the log cannot be used; see failed.go
 	failedIn         int32        // the leader epoch at the failure; the log was not used in a later one
 	corrupt          error        // why the log should be replaced, although it is still usable
-	irreplaceable    bool         // the controller has responded that no other replica can take over, and that was logged
-	backup           purgeLease   // see KeepTombstones
+	irreplaceable    bool         // the log has failed, and the controller has responded that no other replica can take over
+	backup           purgeLease   // the tombstones that a running backup still needs; see KeepTombstones
 	wasInSync        bool         // the replica has been in the ISR since this process started
 	waiters          []registered // in order of arrival
 	subs             []*Subscription
 	lastConsumerLeft time.Time       // when the last consumer of this follower unsubscribed
-	onReader         func()          // see OnReader
+	onReader         func()          // makes this follower send a new fetch; see OnReader
 	tails            []*Subscription // the followers' subscriptions; see Follow
 	unannounced      []appended      // appends of which readers have not been notified
 }
@@ -68,13 +68,13 @@ type view struct {
 	shared  bool  // other brokers have replicas too
 	removed bool  // this broker no longer has a replica
 	offline bool  // the log cannot be used
-	moving  bool  // being reassigned: the next leader may have only the records below the high watermark
+	moving  bool  // a reassignment is running; the next leader may have only the records below the high watermark
 	topic   *config.Topic
-	access  metadata.Access // changes only with the leader epoch
+	access  metadata.Access // whether clients may read and write; changes only with the leader epoch
 }
 
-// acksOneWaitsForISR reports whether acks=1 waits for the high watermark, because another replica is about to
-// become the leader. It does not wait below the minimum ISR, where the high watermark stalls.
+// acksOneWaitsForISR reports whether acks=1 waits for the high watermark, because a reassignment may make
+// another replica the leader. acks=1 does not wait below the minimum ISR, where the high watermark stalls.
 func (v *view) acksOneWaitsForISR() bool { return v.moving && v.inSync }
 
 // want is the desired state of a partition on this broker, according to the cluster metadata.
@@ -90,8 +90,9 @@ type want struct {
 // inSync reports whether the ISR is large enough for acks=all.
 func (w *want) inSync() bool { return len(w.state.ISR) >= w.minISR }
 
-// appended describes an append by its end offset and size. If several appends were merged, from is the offset
-// up to which readers have been notified; otherwise it is 0.
+// appended describes an append by its end offset and its size in bytes. The field from is 0 unless join has
+// merged several appends. It is then the offset that the high watermark must pass before readers are notified
+// again.
 type appended struct{ from, end, bytes int64 }
 
 // registered is a waiter and the offset that it waits for.
@@ -121,7 +122,8 @@ func (p *Partition) LocalLog() *storage.Log {
 	return p.log
 }
 
-// hasLog reports whether the partition's log is open and not due for renewal.
+// hasLog reports whether the partition has a log that Run can keep. It returns false if no log was opened yet,
+// or if the log has failed and may now be recovered or replaced (see renewable).
 func (p *Partition) hasLog() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,15 +139,14 @@ func (p *Partition) LeaderEpoch() (leader, epoch int32) {
 // HighWatermark returns the offset below which consumers may read.
 func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 
-// Opening reports whether the partition's log is being prepared for a new leadership. A partition that serves no
-// reads does not count, because that lasts too long to wait for.
+// Opening reports whether the partition's log is being prepared for a new leadership. It returns false during a
+// restore or a truncation for a failback, which last too long for a request to wait.
 func (p *Partition) Opening() bool {
 	v := p.view.Load()
 	return v.err == ErrOpening && v.access.ServesReads()
 }
 
-// WaitOpen waits until the partition has left the opening state, so that it is usable or has an error. If ctx
-// ends first, it returns the cause.
+// WaitOpen waits until Opening returns false. If ctx ends first, it returns context.Cause(ctx).
 func (p *Partition) WaitOpen(ctx context.Context) error {
 	for {
 		opened := p.opened.changed()
@@ -175,8 +176,9 @@ func (p *Partition) Deleted() bool { return p.view.Load().removed }
 // InSync reports whether the ISR is large enough for acks=all.
 func (p *Partition) InSync() bool { return p.view.Load().inSync }
 
-// StillInSync reports whether enough replicas are in sync after an append with acks=all. A replica that is
-// about to join or leave the ISR counts, because the high watermark has waited for it.
+// StillInSync reports whether enough replicas are in sync after an append with acks=all. The replicas of a
+// proposed ISR are included, because the high watermark has waited for them. If this broker no longer leads the
+// partition, the result is true.
 func (p *Partition) StillInSync() bool {
 	if p.InSync() {
 		return true
@@ -197,7 +199,8 @@ func (p *Partition) InISR(broker int32) bool {
 // this broker's knowledge.
 func (p *Partition) Shared() bool { return p.view.Load().shared }
 
-// CheckLeader returns nil if this broker leads the partition in this epoch; -1 stands for any epoch.
+// CheckLeader returns nil if this broker leads the partition in the given leader epoch, and clients may read it.
+// An epoch of -1 matches any epoch.
 func (p *Partition) CheckLeader(epoch int32) error {
 	v := p.view.Load()
 	return v.check(epoch)
@@ -206,7 +209,8 @@ func (p *Partition) CheckLeader(epoch int32) error {
 // Offline reports whether the partition's log is lost or has failed here.
 func (p *Partition) Offline() bool { return p.view.Load().offline }
 
-// Unreadable returns the error of the last read of the partition's records, or nil if that read succeeded.
+// Unreadable returns why some records of the local log could not be read at the last attempt. It returns nil if
+// no records are known to be unreadable, or if the log is not open.
 func (p *Partition) Unreadable() error {
 	if l := p.LocalLog(); l != nil {
 		return l.Unreadable()
@@ -223,7 +227,7 @@ func (v *view) check(epoch int32) error {
 	return err
 }
 
-// closed returns the error of a partition that serves no reads.
+// closed returns the error for a partition that serves no reads because it is being truncated or restored.
 func (v *view) closed() error {
 	if v.access == metadata.AccessTruncating {
 		return ErrTruncating
@@ -231,7 +235,8 @@ func (v *view) closed() error {
 	return ErrRestoring
 }
 
-// leads is like check, but ignores the access. It serves followers and a Copy.
+// leads is like check, but also succeeds while the partition is closed to clients. Follower fetches and Copy use
+// it, because both continue during a restore.
 func (v *view) leads(epoch int32) error {
 	switch {
 	case v.err == ErrOpening:
@@ -259,7 +264,8 @@ func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) err
 	return p.AppendInEpoch(-1, batches, n)
 }
 
-// AppendInEpoch is AppendLeader for a caller that must append in this leader epoch or not at all.
+// AppendInEpoch is AppendLeader for a caller that must append in the given leader epoch or not at all. Unlike
+// AppendLeader, it does not check whether this broker is deposed or isolated (see deposed.go).
 func (p *Partition) AppendInEpoch(epoch int32, batches []storage.Append, n *Notifications) error {
 	v := p.view.Load()
 	if err := p.writable(v, epoch); err != nil {
@@ -280,7 +286,7 @@ func (p *Partition) append(v *view, epoch int32, batches []storage.Append, n *No
 	}
 	a := sum(batches)
 	p.manager.metrics.appendedBytes.Add(uint64(a.bytes))
-	p.note(a, v.caching, n) // even if the leadership is lost: the records may be readable in the next one
+	p.note(a, v.caching, n) // even after a lost leadership: the records may become readable in a later epoch
 	now := p.view.Load()
 	switch {
 	case epoch < 0 && now.leader == v.leader && now.epoch == v.epoch+1 && (now.err == nil || now.err == ErrOpening):
@@ -328,7 +334,7 @@ func (p *Partition) note(a appended, caching bool, n *Notifications) {
 	if a.bytes > 0 {
 		if last := len(p.unannounced) - 1; last+1 < maxUnannounced {
 			p.unannounced = append(p.unannounced, a)
-		} else { // the high watermark has stalled for a long time
+		} else { // the list is full because the high watermark has stalled
 			p.unannounced[last].join(a)
 		}
 		n.appended(p.tails, a.bytes)
@@ -368,12 +374,14 @@ func (p *Partition) Acknowledged(target int64, all bool) bool {
 	return v.err == nil && p.reached(v, target, all)
 }
 
-// Await reports whether all records below target are acknowledged, and registers w if they are not. If all is
-// set, they must be below the high watermark. Otherwise this replica must have flushed them, or with
-// write.caching only appended them.
+// Await reports whether all records below target are acknowledged. If they are not, it registers w, or calls
+// w.Reached with an error if this broker cannot serve the partition as leader. If all is set (acks=all), records
+// are acknowledged once they are below the high watermark. Otherwise it is enough that this replica has flushed
+// them, or with write.caching has appended them.
 //
-// During a reassignment, nothing above the high watermark is acknowledged. The reassignment may end with
-// another leader, and a partition with one replica promises as much for acks=1 as for acks=all.
+// During a reassignment, acks=1 also waits for the high watermark, unless the ISR is below its minimum size. A
+// partition with one replica promises the same durability for acks=1 as for acks=all, and the reassignment may
+// elect a leader that has only the records below the high watermark.
 func (p *Partition) Await(target int64, all bool, w Waiter) bool {
 	v := p.view.Load()
 	if v.err == nil && p.reached(v, target, all) {
@@ -471,7 +479,7 @@ func (p *Partition) advanceLocked(n *Notifications) {
 		for _, s := range p.tails {
 			s.Reader.Moved(s, WatermarkRose)
 		}
-		if old < p.lead.epochStart { // the records of earlier leaders are not among the unannounced appends
+		if old < p.lead.epochStart { // records of earlier leaders became readable, and p.unannounced does not list them
 			n.moved(p.subs, Everything)
 		}
 	}
@@ -507,7 +515,7 @@ func (p *Partition) announceReadableLocked(n *Notifications) {
 func (p *Partition) momentLocked(v *view) moment {
 	m := moment{start: v.log.Start(), synced: v.log.Flushed(), end: v.log.End(), caching: v.caching}
 	if v.caching {
-		if end := v.log.MarkerEnd(); end > v.log.PurgeOffset() { // a follower never sees a purged marker
+		if end := v.log.MarkerEnd(); end > v.log.PurgeOffset() { // ignore a purged marker: no follower can receive and flush it
 			m.markerEnd = end
 		}
 	}

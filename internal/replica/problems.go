@@ -49,8 +49,8 @@ func (p *Partition) offlineProblem() problem.Problem {
 	return offline
 }
 
-// byRole returns ofLeader on the partition's leader. On any other broker, it replaces the message with
-// ofFollower.
+// byRole returns the problem ofLeader unchanged if this broker leads the partition. Otherwise it replaces the
+// problem's message with ofFollower and a reference to this node's log.
 func (p *Partition) byRole(ofLeader problem.Problem, ofFollower string) problem.Problem {
 	self := p.manager.opts.NodeID
 	if state := p.manager.img.Load().Partition(p.TopicID, p.Index); state == nil || state.Leader != self {

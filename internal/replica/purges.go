@@ -18,15 +18,15 @@ import (
 //  2. The leader purges nothing that a live or copying follower has not flushed.
 //
 // The first rule provides safety. A copy that starts from an empty log is exempt from it, because the cleaner
-// purges a record only after an earlier pass has removed the records that depend on it. The second rule keeps
-// that true while the copy runs. Only one leader can vouch for a copy, so a leader change restarts a copy that
-// is still below the new leader's purge offset.
+// purges a tombstone or marker only after an earlier pass has removed the records that it deletes or aborts. The
+// second rule keeps that true while the copy runs. Only the leader under which a copy started knows that it is
+// exempt, so a leader change restarts a copy that is still below the new leader's purge offset.
 
 // errPurged means that the follower may not read from its offset. Its next fetch decides what it must do.
 var errPurged = errors.New("replica: the log has purged tombstones or markers at or above the fetch offset")
 
-// recopy is the response that makes a follower discard its log: the logs have no epoch in common. Followers of
-// version 0.2.0 understand it too.
+// recopy turns l into the response that makes a follower discard its log, by reporting that the two logs have no
+// epoch in common. Followers of version 0.2.0 understand it too.
 func recopy(l LeaderLog) LeaderLog {
 	l.Diverges, l.Epoch, l.EpochEnd = true, -1, -1
 	return l
@@ -42,7 +42,8 @@ func (m *Manager) noteRecopy(f *Fetched) {
 		"topic", f.Partition.Topic, "partition", f.Partition.Index, "log_end", f.FetchOffset, "leader_log_end", f.Leader.End)
 }
 
-// missedPurge reports whether a follower must discard its log, and tracks copies that start from an empty log.
+// missedPurge reports whether a follower must discard its log because it ends below the leader's purge offset,
+// purged, and is not exempt. It also records in follower.copier when a copy from an empty log starts and ends.
 func (l *leadership) missedPurge(q *FollowerFetch, purged int64, m *moment) (bool, error) {
 	f := l.find(q.Broker)
 	if f == nil {
@@ -52,7 +53,7 @@ func (l *leadership) missedPurge(q *FollowerFetch, purged int64, m *moment) (boo
 		return false, nil
 	}
 	if b := m.img.Broker(q.Broker); b == nil || b.Epoch != q.BrokerEpoch {
-		return false, errPurged // the ISR and ELR in this image describe another process
+		return false, errPurged // the image has another broker epoch, so its ISR and ELR do not apply to this fetch
 	}
 	if q.Flushed >= purged || f.copier != q.BrokerEpoch {
 		f.copier = 0
@@ -63,15 +64,16 @@ func (l *leadership) missedPurge(q *FollowerFetch, purged int64, m *moment) (boo
 	return q.End < purged && !l.exempt(f), nil
 }
 
-// exempt reports whether a follower may read below the purge offset. Members of the ISR and the ELR have all
-// committed records, so they get there only if the purge offset is too high. They can be elected and must never
-// discard their logs.
+// exempt reports whether a follower may read below the purge offset. That applies to a follower that copies the
+// log from the beginning, and to members of the ISR and the ELR (eligible leader replicas). Those members have
+// all committed records, so they fetch below the purge offset only if it is too high. They can be elected and
+// must never discard their logs.
 func (l *leadership) exempt(f *follower) bool {
 	return f.copier != 0 || slices.Contains(l.isr, f.id) || slices.Contains(l.elr, f.id)
 }
 
-// purgeLimit returns the lowest flushed offset of the followers that are live or copying. A fenced follower
-// does not count, so a dead broker does not stop the removal of tombstones.
+// purgeLimit returns the lowest flushed offset of the followers that are live or copying. A fenced follower is
+// ignored unless it is copying, so a dead broker does not stop the removal of tombstones.
 func (l *leadership) purgeLimit(img *metadata.Image) int64 {
 	limit := int64(math.MaxInt64)
 	for i := range l.followers {
@@ -83,7 +85,8 @@ func (l *leadership) purgeLimit(img *metadata.Image) int64 {
 	return limit
 }
 
-// purgeLimit is the callback of storage.Log.LimitPurges.
+// purgeLimit returns the offset from which the cleaner must keep tombstones and markers, for the leader's
+// followers or for a backup. It is the callback of storage.Log.LimitPurges.
 func (p *Partition) purgeLimit() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,8 +124,9 @@ func (p *Partition) mayReadPurged(broker, leaderEpoch int32) bool {
 	return f != nil && p.lead.exempt(f)
 }
 
-// checkPurgesLocked applies the first rule on behalf of a leader of version 0.2.0, which does not report its
-// purge offset. Any gap in the fetched records may have held a tombstone or a marker.
+// checkPurgesLocked protects a follower whose leader runs version 0.2.0, and so does not report its purge
+// offset. Any offset gap in the fetched records may have held a tombstone or a marker. A gap therefore makes the
+// follower discard its log, unless it is already copying from an empty log in this leader epoch.
 func (p *Partition) checkPurgesLocked(f *Fetched) {
 	if f.FetchOffset <= p.log.Start() {
 		p.copyEpoch = f.LeaderEpoch

@@ -31,8 +31,8 @@ type ReadResult struct {
 	More bool
 	// Pending reports that a NoWait read needs I/O. The caller repeats it on a goroutine that may block.
 	Pending bool
-	// Cold reports that the records are in the object store and not cached. With an error, their download has failed.
-	// Subscribers are woken when a download ends.
+	// Cold reports that the records are in the object store and not cached. If the read also returns an error,
+	// the records could not be downloaded. Subscribers are woken when a download ends.
 	Cold bool
 	// DivergingEpoch is -1 unless the reader's log diverges from this one. In that case there are no records,
 	// and the reader truncates its log to DivergingEnd, or to its own end of DivergingEpoch if that is lower.

@@ -24,7 +24,7 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 	if p.lead == nil {
 		return metadata.NoLeader
 	}
-	remote := p.log.Start() <= offset && offset < p.log.TieredEnd() // followers report their local starts
+	remote := p.log.Start() <= offset && offset < p.log.TieredEnd() // f.start covers only local records, but followers also serve uploaded ones
 	var best *follower
 	for i := range p.lead.followers {
 		f := &p.lead.followers[i]
@@ -33,7 +33,7 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 			continue
 		}
 		if p.manager.silent(f.id) || !slices.ContainsFunc(p.tails, func(s *Subscription) bool { return s.broker == f.id }) {
-			continue // it is not fetching, and would send the consumer back
+			continue // the follower is not fetching, and would send the consumer back to the leader
 		}
 		if best == nil || f.end > best.end {
 			best = f
@@ -47,8 +47,8 @@ func (p *Partition) Nearest(rack string, offset int64) int32 {
 
 // ReadReplica is ReadLeader for a follower. It returns records below the high watermark that this broker knows,
 // and none between that and its log end. For an offset that it lacks, and for a reader whose log diverges, it
-// returns storage.ErrOutOfRange, which sends clients back to the leader. A replica that has stopped following
-// returns ErrNotLeader.
+// returns storage.ErrOutOfRange, which sends clients back to the leader. A replica that is not in the ISR, is
+// stalled, or has lost contact with its leader returns ErrNotLeader.
 func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 	v := p.view.Load()
 	res := ReadResult{HighWatermark: -1, LastStable: -1, LogStart: -1, DivergingEpoch: -1, DivergingEnd: -1}
@@ -76,14 +76,15 @@ func (p *Partition) ReadReplica(q ReadRequest) (ReadResult, error) {
 }
 
 // SetStalled records whether this replica fails to store what its leader sends, for example on a full disk.
-// While it does, it serves no consumers.
+// While it is stalled, it serves no consumers.
 func (p *Partition) SetStalled(stalled bool) {
 	if p.stalled.CompareAndSwap(!stalled, stalled) && stalled {
 		p.wakeReaders()
 	}
 }
 
-// redirectReaders wakes the consumers of the replicas whose leaders are silent.
+// redirectReaders wakes the consumers of the followers whose leaders are silent (see links.go), so that their
+// next read returns ErrNotLeader.
 func (m *Manager) redirectReaders() {
 	for _, p := range m.all() {
 		if leader, _ := p.LeaderEpoch(); m.silent(leader) {
@@ -102,8 +103,9 @@ func (p *Partition) wakeReaders() {
 	n.Send()
 }
 
-// watchedFor is how long a follower still counts as watched after a consumer has left. Clients without a fetch
-// session subscribe and unsubscribe with each request.
+// watchedFor is how long a follower keeps reporting to the leader that it has consumers (FollowerFetch.Watched)
+// after the last one has unsubscribed. Clients without a fetch session subscribe and unsubscribe with each
+// request.
 const watchedFor = 10 * time.Second
 
 // OnReader registers f, which is called when this follower should send the leader a fresh fetch:

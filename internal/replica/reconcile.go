@@ -31,8 +31,8 @@ func (m *Manager) markBusyLocked() {
 }
 
 // Run reconciles the partitions with the images until ctx ends. Open must have been called. Only Run's own
-// goroutine creates, opens and deletes logs and passes leader epochs to them. Work that waits for the
-// controller or the object store runs on other goroutines, so that it does not delay new partitions. They have
+// goroutine creates, opens and deletes logs and passes leader epochs to them. Work that waits for the controller
+// or the object store runs on other goroutines, so that it does not delay new partitions. Those goroutines have
 // all exited when Run returns.
 func (m *Manager) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
@@ -60,9 +60,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// pass handles the queued partitions and reports whether there were any. Partitions with open logs come first:
-// after a broker failure, clients are waiting for the new leaders, and the leaders for their followers.
-// Deletions come before new logs, because a recreated topic has the same directory names.
+// pass handles the queued partitions. It returns false if there were none, or if ctx has ended. Partitions with
+// open logs come first: after a broker failure, clients are waiting for the new leaders, and the leaders for
+// their followers. Deletions come before new logs, because a recreated topic has the same directory names.
 func (m *Manager) pass(ctx context.Context) bool {
 	m.mu.Lock()
 	gone, dirty := m.gone, m.dirty
@@ -87,7 +87,7 @@ func (m *Manager) pass(ctx context.Context) bool {
 		if p.LocalLog() == nil && m.dir.Log(p.Topic, p.Index) != nil {
 			there = append(there, p)
 		} else {
-			missing = append(missing, p) // or due for renewal
+			missing = append(missing, p) // the log must be created, or has failed and must be recovered or replaced
 		}
 	}
 	for i, p := range slices.Concat(there, missing) {
@@ -105,7 +105,7 @@ func (m *Manager) pass(ctx context.Context) bool {
 // reconcileOpen reconciles the partitions whose logs are open, and returns the others.
 func (m *Manager) reconcileOpen(dirty map[*Partition]struct{}) (closed []*Partition) {
 	sorted := slices.SortedFunc(maps.Keys(dirty), comparePartitions)
-	m.truncateForFailback(sorted...) // together, because each truncation rewrites the checkpoints of all logs
+	m.truncateForFailback(sorted...) // in one call, because each call rewrites the checkpoints of all logs
 	for _, p := range sorted {
 		if p.hasLog() {
 			m.reconcile(p)
@@ -196,8 +196,8 @@ func (m *Manager) reconcile(p *Partition) {
 		m.enqueueNew(p, &w)
 	} else {
 		log.SetOptions(m.logOptions(p.Topic, &w))
-		// The replica was removed and added while this broker was down, or a repair finished before the report
-		// of the log's failure took effect.
+		// An open log must be reported again in two cases: the replica was removed and added while this broker
+		// was down, or a repair finished before the report of the log's failure took effect.
 		if w.directory == (metadata.ID{}) || p.restored {
 			m.enqueueNew(p, &w)
 		}
@@ -216,7 +216,7 @@ func (m *Manager) reconcile(p *Partition) {
 	if w.state.Access() == metadata.AccessTruncating {
 		m.truncateForFailback(p)
 		if !p.Truncated(w.epoch) {
-			return // it has failed, or is queued again
+			return // the truncation failed, or a newer image has queued the partition again
 		}
 	}
 	if p.aligned(log, &w) {
@@ -232,7 +232,9 @@ func (m *Manager) reconcile(p *Partition) {
 	}
 }
 
-// beginEpoch prepares a log to lead. If a corrupt epoch prevents that, a replicated log fails and another one leads.
+// beginEpoch starts the leader epoch in the log. A corrupt epoch in the log's last batch can prevent that. A
+// sole replica repairs that epoch first; with several replicas, the error takes this one offline and another one
+// leads.
 func beginEpoch(log *storage.Log, w *want) error {
 	if len(w.state.Replicas) == 1 {
 		if err := log.RepairLastEpoch(w.epoch); err != nil {
@@ -287,9 +289,9 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	n.Send()
 }
 
-// open finds or creates the log of a partition. If renew is set, it recovers a failed log or replaces it with
-// an empty one. After an error, again reports that a retry may succeed: the log does not exist yet, so creating
-// it later loses nothing.
+// open finds or creates the log of a partition. If renew is set, it recovers a failed log or replaces it with an
+// empty one. If restored is set, the log has already been reopened after a repair. After an error, again reports
+// that a retry may succeed: the log does not exist yet, so creating it later loses nothing.
 func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storage.Log, again bool, err error) {
 	id := storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID}
 	if renew && !restored && !m.reopen(p) {
@@ -311,7 +313,8 @@ func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storag
 		log = nil
 	}
 	if log == nil {
-		// A log that was never reported has no directory in the metadata, but may have had records.
+		// The log is lost if it existed before: either the metadata has its directory, or it was never reported
+		// but had records at the last checkpoint.
 		there := w.directory != metadata.ID{} || slices.Contains(m.dir.Missing(), id)
 		if there && !renew {
 			return nil, false, m.lost(p, w)
@@ -319,7 +322,7 @@ func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storag
 		if log, err = m.dir.Create(id, m.logOptions(p.Topic, w)); err != nil {
 			return nil, true, err
 		}
-		if !renew && w.state.Mirror() == nil { // the source's producers have written to its log before
+		if !renew && w.state.Mirror() == nil { // a recopied or mirrored log may get records of producers that wrote before it was created
 			log.SetNewProducers(m.img.Load().NextProducerID())
 		}
 		m.metrics.created.Inc()
@@ -349,8 +352,9 @@ func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storag
 	return log, false, nil
 }
 
-// created reports whether the directory of a replica, as the metadata records it, shows that this broker has created
-// the log. Any earlier log of that name was removed before, so a different topic id is no evidence of a deleted topic.
+// created reports whether the metadata has a directory for a replica, which shows that this broker has created
+// the log. The broker removed any earlier log of that name before it did so. If the log now has a different
+// topic id, it is therefore not a leftover of a deleted topic, and must not be moved aside.
 func created(directory metadata.ID) bool { return directory != metadata.ID{} }
 
 // enqueueNew queues a report of the log's directory, if the controller does not know it. Any earlier failure of
@@ -383,8 +387,9 @@ func (m *Manager) lost(p *Partition, w *want) error {
 }
 
 // SetStraysAside sets aside the logs that img does not assign to this broker, such as those of topics that were
-// deleted while it was down. img must be at least as new as this broker's registration. A log without a topic
-// id stays in place, and so does a copy of a log that an operator has made under another name.
+// deleted while it was down. img must be at least as new as this broker's registration. Three kinds of logs stay
+// in place: a log without a topic id, an operator's copy of a log under another name, and a log with the wrong
+// topic id whose name is that of a replica that this broker has created (see created).
 func (m *Manager) SetStraysAside(img *metadata.Image) error {
 	for _, log := range m.dir.Logs() {
 		id := log.ID()

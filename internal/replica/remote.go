@@ -10,8 +10,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// This file extends reads and searches below the local start. Each tries the local log first: the local start only
-// rises, so records that leave the disk in between are found in the store.
+// This file extends reads and offset lookups to the records below the local log start offset, which are only in
+// the object store. Each operation tries the local log before the store. The local start only rises, so records
+// that are deleted from the disk between the two steps are found in the store.
 
 var (
 	// ErrDownloading means that remote records are not cached yet. The partition wakes its readers when that changes.
@@ -23,9 +24,10 @@ var (
 
 // Remote reads from the object store.
 type Remote interface {
-	// Read is storage.Log.ReadCommitted. It may wait for the disk, but returns ErrDownloading instead of waiting for the store.
+	// Read is storage.Log.ReadCommitted for remote records. It may wait for the disk, but returns ErrDownloading
+	// instead of waiting for the store.
 	Read(l RemoteLog, q RemoteRead) (storage.Slice, []record.AbortedTxn, error)
-	// OffsetForTime is storage.Log.OffsetForTime. It may omit records that are also local.
+	// OffsetForTime is storage.Log.OffsetForTime for remote records. It may omit records that are also local.
 	OffsetForTime(ctx context.Context, l RemoteLog, timestamp int64) (storage.TimestampOffset, error)
 	// MaxTimestamp returns the greatest timestamp from the log start on, or -1.
 	MaxTimestamp(ctx context.Context, l RemoteLog) (int64, error)
@@ -66,7 +68,7 @@ func isRemote(log *storage.Log, offset int64) bool {
 	return offset < log.LocalStart() && offset >= log.Start()
 }
 
-// TierPointer returns the partition's pointer in the newest image.
+// TierPointer returns the description of the partition's records in the object store, from the newest image.
 func (p *Partition) TierPointer() metadata.TierPointer {
 	if state := p.manager.img.Load().Partition(p.TopicID, p.Index); state != nil {
 		return state.Tier()
@@ -113,7 +115,7 @@ func (p *Partition) readRemote(log *storage.Log, q RemoteRead) (storage.Slice, [
 	return s, aborted, remoteError(err)
 }
 
-// readRemote is the part of read for offsets below the local start. Like storage.Log.ReadRecords, it skips
+// readRemote continues ReadResult.read for offsets below the local start. Like storage.Log.ReadRecords, it skips
 // leading batches without records.
 func (r *ReadResult) readRemote(p *Partition, log *storage.Log, q ReadRequest, below int64) error {
 	s, aborted, err := p.readRemote(log, RemoteRead{From: q.Offset, Below: below, MaxBytes: q.MaxBytes, MinOne: q.MinOne, Committed: q.Committed})
@@ -152,7 +154,8 @@ func (p *Partition) remoteOffsetForTime(ctx context.Context, l RemoteLog, timest
 	return found, nil
 }
 
-// remoteMaxTimestampOffset returns the first remote record with the greatest timestamp, or else the local result.
+// remoteMaxTimestampOffset returns the first remote record with the greatest timestamp. It returns local, the
+// result from the local log, if no remote timestamp is at least as great.
 func (p *Partition) remoteMaxTimestampOffset(ctx context.Context, l RemoteLog, local storage.TimestampOffset) (storage.TimestampOffset, error) {
 	least := max(local.Timestamp, 0)
 	if l.Start >= l.LocalStart || l.Pointer.Empty() || l.Pointer.MaxTimestamp < least {
@@ -168,7 +171,7 @@ func (p *Partition) remoteMaxTimestampOffset(ctx context.Context, l RemoteLog, l
 	return p.remoteOffsetForTime(ctx, l, greatest, local)
 }
 
-// batchTimestamp is storage.Log.BatchTimestamp across both tiers.
+// batchTimestamp is storage.Log.BatchTimestamp for both the object store and the local log.
 func (p *Partition) batchTimestamp(ctx context.Context, log *storage.Log, from, below int64) (timestamp int64, found bool, err error) {
 	if isRemote(log, from) {
 		l := p.remoteLog(log)

@@ -32,7 +32,8 @@ func (m *Manager) reporter(ctx context.Context) {
 	}
 }
 
-// report makes all new logs durable, together, and reports them. It returns false if it must be called again.
+// report syncs all new logs to disk in one batch, and reports them to the controller. It returns false if it
+// must be called again.
 func (m *Manager) report(ctx context.Context) bool {
 	m.mu.Lock()
 	parts := slices.SortedFunc(maps.Keys(m.unreported), comparePartitions)

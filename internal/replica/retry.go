@@ -13,15 +13,16 @@ const (
 	lastRetry  = 30 * time.Second
 )
 
-// retry is Run's timer for the next attempt. Its pause doubles for as long as a log is missing.
+// retry is Run's timer for the next attempt to open the logs in Manager.unopened. Its pause doubles, up to
+// lastRetry, for as long as any of them remain.
 type retry struct {
 	due   <-chan time.Time // nil while the timer is stopped
 	timer *time.Timer
 	pause time.Duration
 }
 
-// arm starts the timer if a log is still missing and the timer is stopped. If none is missing, it resets the
-// backoff.
+// arm starts the timer if it is stopped and left is set, which means that unopened logs remain. If none remain,
+// arm stops the timer and resets the backoff.
 func (r *retry) arm(left bool) {
 	switch {
 	case !left:
@@ -40,7 +41,7 @@ func (r *retry) stop() {
 	}
 }
 
-// tryUnopened queues the partitions whose logs could not be created.
+// tryUnopened queues the partitions whose logs Run must try again to create, recover or replace.
 func (m *Manager) tryUnopened() {
 	for p := range m.unopened {
 		m.mark(p)
@@ -63,11 +64,12 @@ func (m *Manager) notOpened(p *Partition, again bool, err error) {
 	p.fail(err)
 }
 
-// opened clears the failure, if any, of a partition whose log is now open. renew is set if the log was renewed.
+// opened clears the failure, if any, of a partition whose log is now open. renew is set if a failed log was
+// recovered or replaced.
 func (m *Manager) opened(p *Partition, log *storage.Log, renew bool) {
 	delete(m.unopened, p)
 	p.mu.Lock()
-	p.wasInSync = p.wasInSync && !renew // this log has not been in sync
+	p.wasInSync = p.wasInSync && !renew // a recovered or replaced log may lack committed records
 	failed := p.failed != nil
 	p.failed, p.corrupt, p.irreplaceable = nil, nil, false
 	if failed && !p.want.deleted {

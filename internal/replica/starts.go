@@ -9,8 +9,8 @@ import (
 )
 
 // This file deletes the records on followers that their leaders have deleted. The deletion waits for the disk,
-// so it runs in the background, where it does not delay replication. A leader follows the start of its tier
-// pointer, or of its mirror's source, in the same way.
+// so it runs in the background, where it does not delay replication. A leader uses the same mechanism to raise
+// its log start offset to that of its tier pointer or of its mirror's source.
 
 // trimPause is the delay before a retry if new log start offsets could not be made durable.
 const trimPause = time.Second
@@ -21,7 +21,8 @@ type leaderStart struct {
 	offset int64
 }
 
-// followStart queues the raising of a partition's log start offset to its leader's.
+// followStart queues a request to raise the partition's log start offset to at.offset. The request is dropped if
+// at.leader is no longer the leader when it is processed.
 func (m *Manager) followStart(p *Partition, at leaderStart) {
 	m.mu.Lock()
 	m.trims[p] = at
@@ -29,7 +30,7 @@ func (m *Manager) followStart(p *Partition, at leaderStart) {
 	chans.Signal(m.trimWake)
 }
 
-// followStarts is the goroutine of Run that raises the starts of the queued partitions.
+// followStarts is the goroutine of Run that raises the log start offsets of the queued partitions.
 func (m *Manager) followStarts(ctx context.Context) {
 	for {
 		select {
@@ -60,7 +61,7 @@ func (m *Manager) trim() (done bool) {
 	var of []*Partition
 	for p, at := range queued {
 		p.mu.Lock()
-		if (p.followsLocked(p.want.epoch) || p.view.Load().err == nil) && p.want.leader == at.leader { // a new leader reports its own log start
+		if (p.followsLocked(p.want.epoch) || p.view.Load().err == nil) && p.want.leader == at.leader { // ignore an offset from a former leader
 			trims, of = append(trims, storage.Trim{Log: p.log, Offset: at.offset}), append(of, p)
 		}
 		p.mu.Unlock()

@@ -14,19 +14,19 @@ var errNoStore = fmt.Errorf("%w: the topic is tiered, but this node has no objec
 
 // Tier is what leaders need from tiered storage.
 type Tier interface {
-	// RaiseStart commits a log start offset to the partition's tier pointer, and returns when this node's image has
-	// it. It sends no request to the store.
+	// RaiseStart commits a log start offset to the partition's tier pointer, and returns when this node's image
+	// has the new offset. It sends no request to the object store.
 	RaiseStart(ctx context.Context, p *Partition, leaderEpoch int32, offset int64) error
-	// EndState reads the state at the tiered end from the store.
+	// EndState reads the partition's TieredState from the object store.
 	EndState(ctx context.Context, p *Partition) (TieredState, error)
 }
 
-// TieredState is the state of a log at its tiered end.
+// TieredState is the state of a log at its tiered end, which is the offset after its last uploaded record.
 type TieredState struct {
 	End       int64
 	Epochs    []storage.Epoch
 	Producers []byte              // in the format of a .snapshot file
-	Aborted   []record.AbortedTxn // includes all that have their markers at or above End
+	Aborted   []record.AbortedTxn // the transactions that are open at End and were aborted later
 }
 
 // SetTier connects the manager to tiered storage. It must precede Run.
@@ -42,7 +42,7 @@ func (p *Partition) LeaderLog(leaderEpoch int32) (log *storage.Log, lastStable i
 	return v.log, lastStable, nil
 }
 
-// followPointerLocked passes the tier pointer to the log.
+// followPointerLocked passes the range of uploaded offsets from the partition's metadata.TierPointer to the log.
 //
 // The pointer is the only authority on the log start of remote records. A replica's own log start offset may be
 // too high, for example after the loss of its recovery point, and would delete history if that replica became
@@ -51,7 +51,9 @@ func (p *Partition) followPointerLocked() {
 	if p.log == nil {
 		return
 	}
-	// A follower's image may be older than its log, which would then forget the epochs of the remote records.
+	// A follower ignores an image in which nothing was uploaded yet (version 0). That image may be stale: the
+	// leader may already have sent the leader epochs of uploaded records, and an empty range would make the log
+	// discard those epochs.
 	if t := p.want.state.Tier(); t.Version > 0 || p.want.leader == p.manager.opts.NodeID {
 		p.log.SetTiered(t.Start, t.End)
 	}
@@ -72,7 +74,9 @@ func (p *Partition) raiseTieredStart(ctx context.Context, leaderEpoch int32, off
 	}
 }
 
-// restartOffset returns where a follower of a tiered log continues, if it cannot or need not copy all records.
+// restartOffset reports whether a follower of a tiered log must discard its log, and the offset at which it then
+// continues. That applies if its next records are only in the object store. It also applies to an empty follower
+// that cannot be elected, if it is at another offset or lacks the state of the earlier records.
 func (p *Partition) restartOffset(log *storage.Log, q *FollowerFetch) (offset int64, restarts bool) {
 	start, local := log.Start(), log.LocalStart()
 	if log.TieredEnd() == 0 || q.End >= local && q.LastEpoch >= 0 {
@@ -98,12 +102,13 @@ func (p *Partition) electable(broker int32) bool {
 	return p.lead == nil || slices.Contains(slices.Concat(p.lead.isr, p.lead.proposed, p.lead.elr), broker)
 }
 
-// Prefix returns the state with which a follower restarts at an offset. It reads from the disk, not from the store.
+// Prefix returns the leader epochs and the producer state that a follower needs to continue at the offset end
+// without the earlier records. It reads from the disk, not from the object store.
 func (p *Partition) Prefix(leaderEpoch int32, end int64) (*storage.Prefix, error) {
 	v := p.view.Load()
 	if err := v.leads(leaderEpoch); err != nil {
 		return nil, err
 	}
 	prefix, err := v.log.Prefix(end)
-	return prefix, cmp.Or(err, p.view.Load().leads(leaderEpoch)) // a former leader's log may have changed
+	return prefix, cmp.Or(err, p.view.Load().leads(leaderEpoch)) // check again: the log may have changed if the leadership was lost
 }

@@ -17,25 +17,30 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
-// This file aligns a new leader's log with the object store. Only stable records are uploaded, so a replica that
-// has lost nothing holds all of them and the markers of their transactions. It leads without a store request.
+// This file aligns a new leader's log with the object store. Only records below the last stable offset are
+// uploaded, so a replica that has lost nothing has all uploaded records and the markers of their transactions.
+// That replica becomes the leader without a request to the store.
 //
-// Otherwise the store wins, and the partition stays in the opening state until the log agrees with it. Both steps
-// follow from the log and the pointer alone, so the next leader completes an interrupted alignment.
+// For any other replica the store is authoritative, and the partition stays in the opening state until the log
+// is aligned in two steps. First, a log that lacks uploaded records is reset to the tiered end, the offset after
+// the last uploaded record. Second, the leader appends the transaction markers that the log has lost. The log
+// and the tier pointer alone show which steps are needed, so the next leader completes an interrupted alignment.
 
 const (
-	alignPause   = time.Second // between attempts
+	alignPause   = time.Second // delay before a failed alignment is retried
 	alignWorkers = 16
 )
 
-// alignment is the progress of a leader that needs the store. The partition's mutex guards it.
+// alignment is the progress of a new leader in aligning its log with the object store. The partition's mutex
+// guards it.
 type alignment struct {
 	epoch int32
 	done  bool
 	err   error // error of the last attempt
 }
 
-// lacksTiered reports whether a log ends or diverges below the tiered end.
+// lacksTiered reports whether a log lacks uploaded records: it ends below the tiered end, or its leader epoch at
+// the last uploaded offset differs from the epoch in the tier pointer.
 func lacksTiered(log *storage.Log, w *want) bool {
 	t := w.state.Tier()
 	if log.End() < t.End {
@@ -52,11 +57,14 @@ func lacksTiered(log *storage.Log, w *want) bool {
 func lacksMarkers(log *storage.Log, w *want) bool {
 	t := w.state.Tier()
 	oldest, open := log.OldestTransaction()
-	// The uploader may never have seen a transaction that starts below the log start.
+	// The uploader may never have seen a transaction that starts below the log start offset, so that transaction
+	// can still be open in a complete log. It suggests a lost marker only after an unclean election.
 	return open && !t.Empty() && oldest.First < t.End && (oldest.First >= t.Start || w.state.Recovering)
 }
 
-// aligned reports whether the partition's state can be published. If not, it schedules the alignment.
+// aligned reports whether reconcile may publish the partition's state. A new leader must wait for BeginCopy
+// during a restore, and otherwise until its log agrees with the object store. aligned schedules that alignment
+// if it is needed.
 func (p *Partition) aligned(log *storage.Log, w *want) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -30,8 +30,9 @@ func (p *Partition) Guard(producerID int64, epoch int16, sequence int32) (*Guard
 	return g, err
 }
 
-// NeedsVerification returns false if this broker leads the partition and the producer has an open transaction in
-// this epoch.
+// NeedsVerification reports whether a transactional batch must be verified with the transaction coordinator. It
+// returns false only if this broker leads the partition and the producer has an open transaction in the given
+// producer epoch.
 func (p *Partition) NeedsVerification(producerID int64, epoch int16) bool {
 	v := p.view.Load()
 	return v.err != nil || !v.log.InTransaction(producerID, epoch)
@@ -53,7 +54,7 @@ type Marker struct {
 	// Version2 is set if the coordinator bumped ProducerEpoch for this marker. The marker then cannot end a
 	// transaction of the same epoch, which would be the producer's next one (KIP-1228).
 	Version2 bool
-	// Overrides is producers.Rules.Overrides.
+	// Overrides, if positive, is a coordinator epoch that does not fence this marker; see producers.Rules.
 	Overrides int32
 }
 
@@ -62,9 +63,9 @@ func (m Marker) Rules() producers.Rules {
 	return producers.Rules{Version2: m.Version2, Overrides: m.Overrides}
 }
 
-// Append returns the marker for Partition.Write. It takes effect once the high watermark has passed NextOffset,
-// which implies a flush by the whole ISR even with write.caching. A repeated marker may be reported as a
-// duplicate.
+// Append returns the marker as a batch for Partition.Write. The marker takes effect once the high watermark has
+// reached the batch's NextOffset, which implies a flush by the whole ISR even with write.caching. A repeated
+// marker may be reported as a duplicate.
 func (m Marker) Append(nowMillis int64) storage.Append {
 	return storage.Append{
 		Batch: record.NewMarker(m.ProducerID, m.ProducerEpoch, record.Marker{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}, nowMillis),
