@@ -19,6 +19,7 @@ type eviction struct {
 type evictions struct {
 	expired atomic.Pointer[eviction] // each run of retention replaces it
 	urgent  atomic.Pointer[eviction] // for space or because of corruption
+	blocked atomic.Bool              // the last attempt has failed or was skipped
 }
 
 // OnEviction registers a function that is called when a log requests an eviction. It must precede Run, and f must
@@ -52,6 +53,14 @@ func (l *Log) requestedEviction() (furthest eviction) {
 // EvictionEnd returns the offset below which the deletion of local copies is requested. There is nothing to
 // evict unless it exceeds the local start.
 func (l *Log) EvictionEnd() int64 { return min(l.requestedEviction().start, l.TieredEnd()) }
+
+// SetEvictionBlocked records whether the last attempt at the requested eviction has failed or was skipped. While such a
+// request is open, a full disk takes its space from other logs.
+func (l *Log) SetEvictionBlocked(blocked bool) { l.evictions.blocked.Store(blocked) }
+
+func (l *Log) evictionBlocked() bool {
+	return l.evictions.blocked.Load() && l.EvictionEnd() > l.LocalStart()
+}
 
 // Evict performs the requested eviction, but only below the offset verified, up to which the caller has just
 // read the records back from the object store. A partial eviction ends at a segment boundary, because deleting

@@ -136,6 +136,9 @@ func (d *Directory) oldestUploaded(bytes int64) map[*Log]int64 {
 	}
 	var all []uploaded
 	for _, l := range d.Logs() {
+		if l.evictionBlocked() {
+			continue
+		}
 		segments, bound, written := *l.segments.Load(), l.evictable(), int64(0)
 		for i := 1; i < len(segments) && segments[i].base <= bound && l.Err() == nil; i++ {
 			size, _ := segments[i-1].extent()

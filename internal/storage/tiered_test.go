@@ -158,6 +158,23 @@ func TestReclaimDropsTheCacheAndThenUploadedSegments(t *testing.T) {
 	}
 }
 
+func TestReclaimPassesOverALogWhoseEvictionIsBlocked(t *testing.T) {
+	d, l := tieredLog(t, vfstest.NewMem(), -1)
+	l.SetTiered(0, 6)
+	l.requestUrgentEviction(eviction{1, deletedForSpace})
+	for _, blocked := range []bool{true, false} {
+		l.SetEvictionBlocked(blocked)
+		if _, counted := d.oldestUploaded(1)[l]; counted == blocked {
+			t.Errorf("blocked %t, but counted %t", blocked, counted)
+		}
+	}
+	l.SetEvictionBlocked(true)
+	evict(t, l)
+	if got := d.oldestUploaded(1)[l]; got != 2 {
+		t.Errorf("without an open request, the new local start is %d, want 2", got)
+	}
+}
+
 func TestRepairEvictsCorruptRecordsThatWereUploaded(t *testing.T) {
 	disk := vfstest.NewMem()
 	_, l := tieredLog(t, disk, -1)

@@ -82,7 +82,9 @@ func (m *Manager) evictAll(ctx context.Context) (more bool, err error) {
 	workers.SetLimit(evictionWorkers)
 	for _, log := range due {
 		workers.Go(func() error {
+			start := log.LocalStart()
 			more, err := m.evict(ctx, log)
+			log.SetEvictionBlocked(err != nil || log.LocalStart() == start)
 			if more {
 				unfinished.Store(true)
 			}
