@@ -31,7 +31,7 @@ const (
 var (
 	// brokerFile matches what Kafka or Chronik creates in a data directory, except for logs, the lock and the identity.
 	brokerFile = regexp.MustCompile(`^(.*-offset-checkpoint|\.kafka_cleanshutdown|bootstrap\.checkpoint|kafka-export\.json|remote-log-index-cache|remote-cache|` +
-		`__(cluster|raft)_metadata-0.*|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|shared\.wal.*)(\.tmp)?$`)
+		`__(cluster|raft)_metadata-0.*|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|object-store\.json|shared\.wal.*)(\.tmp)?$`)
 	retiredLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-(delete|stray|future)$`)
 	logFile    = regexp.MustCompile(`^(\d{20}\.|partition\.metadata|(leader-epoch|txnindex)-checkpoint|incomplete$)`)
 )

@@ -85,8 +85,9 @@ func (n *Node) buildTier() error {
 	n.stores.tier = tier.New(tier.Options{
 		NodeID: n.cfg.NodeID, Store: n.stores.archive, Location: location, Cluster: n.cluster, Replicas: n.replicas,
 		FS: n.env.FS, SpoolDir: filepath.Join(n.dir.path, remote.CacheDir, "copies"), // which starts empty
-		Settings: func() config.Tiering { return n.live.Config().Tiering },
-		Clock:    n.env.Clock, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,
+		PlacePath: filepath.Join(n.dir.path, tier.PlaceFile),
+		Settings:  func() config.Tiering { return n.live.Config().Tiering },
+		Clock:     n.env.Clock, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,
 	})
 	n.replicas.SetTier(n.stores.tier)
 	n.storage.OnEviction(n.stores.tier.OnEviction)

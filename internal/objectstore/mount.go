@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"fmt"
+	"path"
 	"strings"
 	"sync/atomic"
 
@@ -23,6 +24,15 @@ func newMount(fsys vfs.FS, dir string) *mount {
 	m := &mount{fs: fsys, dir: dir}
 	m.deepest.Store(new(m.current()))
 	return m
+}
+
+// MountPoint returns the mount point that contains the directory of a file URL, or "" if there is none or it is unknown.
+func MountPoint(fsys vfs.FS, location string) string {
+	u, err := ParseURL(location)
+	if err != nil || u.Scheme != SchemeFile {
+		return ""
+	}
+	return (&mount{fs: fsys, dir: path.Join("/", u.Path)}).current()
 }
 
 // check returns an error if a file system that contained the directory is no longer mounted.

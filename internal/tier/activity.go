@@ -2,7 +2,7 @@ package tier
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -34,7 +34,7 @@ func ParseOwnerKey(key string) (cluster string, ok bool) {
 	return cluster, ok && found && !strings.Contains(name, "/")
 }
 
-// LastActivity reads the newest owner object of any cluster in a store. The result is zero without an intact one.
+// LastActivity reads the newest owner object of any cluster in a store. The result is zero without one.
 func LastActivity(ctx context.Context, store objectstore.Store, cluster string) (Activity, error) {
 	var newest string
 	for info, err := range store.List(ctx, ownerPrefixOf(cluster)) {
@@ -53,10 +53,10 @@ func LastActivity(ctx context.Context, store objectstore.Store, cluster string) 
 		return Activity{}, err
 	}
 	owner, err := decodeOwner(content)
-	if errors.Is(err, errCorruptOwner) {
-		return Activity{}, nil
+	if err != nil {
+		return Activity{}, fmt.Errorf("%s: %w", newest, err)
 	}
-	return owner.Activity, err
+	return owner.Activity, nil
 }
 
 // Borrows reports whether a partition may refer to the tiered objects of another cluster. It visits all partitions.

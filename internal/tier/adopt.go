@@ -28,14 +28,22 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 		return false, err
 	}
 	err = m.claim(ctx, 0)
-	foreign := errors.Is(err, errForeign) || errors.Is(err, errCorruptOwner)
+	moved := errors.Is(err, errOtherPlace)
+	if moved { // the other brokers follow when they find the owner object
+		if err := m.recordPlace(); err != nil {
+			return false, fmt.Errorf("cannot record the location of the object store: %w", err)
+		}
+		defer chans.Signal(m.checkNow)
+		err = m.claim(ctx, 0)
+	}
+	foreign := errors.Is(err, errForeign) || errors.Is(err, ErrCorruptOwner)
 	if err != nil && !foreign {
 		return false, err
 	}
 	img := m.o.Cluster.Image()
 	resolves := prefer != img.StoreOwner().Prefer && isAdopting(img)
 	if !foreign && !resolves && !m.disputed.Load() {
-		return false, nil
+		return moved, nil
 	}
 	if (foreign || m.disputed.Load()) && !deleteUnknown {
 		if err := m.checkUnknownPoints(ctx); err != nil {

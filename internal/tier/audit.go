@@ -3,6 +3,7 @@ package tier
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // An audit finds the missing and corrupt objects of a partition, and uploads again what this replica has. Leaders, and
@@ -102,7 +104,7 @@ func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string
 	if !ok {
 		return nil
 	}
-	s, err := m.survey(ctx, r.id, r.pointer)
+	s, err := m.survey(ctx, r.id, r.pointer, r.cluster)
 	if err != nil {
 		return err
 	}
@@ -131,13 +133,19 @@ func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string
 // scrub reads the suspected objects, and on the leader some random ones. It also reads the objects that are recorded as
 // corrupt, which the operator may have restored. It continues after a failure of the store.
 func (m *Manager) scrub(ctx context.Context, r replicaLog, s *survey, suspects []string, credit *atomic.Int64) (failure error) {
-	s.faults = slices.DeleteFunc(s.faults, func(f fault) bool {
-		if f.kind != manifest.KindData || s.sizes[f.key] != f.Size || (storedObject{ctx, m, f.key}).verify(f.Object) != nil {
-			return false
+	var remaining []fault
+	for _, f := range s.faults {
+		if f.kind == manifest.KindData && s.sizes[f.key] == f.Size {
+			err := storedObject{ctx, m, f.key}.verify(f.Object)
+			if err == nil {
+				_ = m.delete(ctx, f.key+corruptSuffix) // or else each audit reads the object again
+				continue
+			}
+			f.chunks, _ = errors.AsType[object.Losses](err)
 		}
-		_ = m.delete(ctx, f.key+corruptSuffix) // or else each audit reads the object again
-		return true
-	})
+		remaining = append(remaining, f)
+	}
+	s.faults = remaining
 	for _, i := range rand.Perm(len(s.objects)) {
 		o := s.objects[i]
 		key := r.id.Key(o.Name, manifest.KindData)
@@ -148,7 +156,8 @@ func (m *Manager) scrub(ctx context.Context, r replicaLog, s *survey, suspects [
 			credit.Add(-o.Size)
 		}
 		if err := (storedObject{ctx, m, key}).verify(o); isCorrupt(err) {
-			s.faults = append(s.faults, fault{o, manifest.KindData, key, true})
+			chunks, _ := errors.AsType[object.Losses](err)
+			s.faults = append(s.faults, fault{Object: o, kind: manifest.KindData, key: key, corrupt: true, chunks: chunks})
 		} else {
 			failure = cmp.Or(failure, err)
 		}

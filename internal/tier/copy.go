@@ -76,12 +76,10 @@ func (v *view) requireConsent(lost object.Losses, logStart int64) error {
 	return nil
 }
 
-// awaitsConsent reports whether an error is a loss in history that a cluster restore has yet to copy. Unlike the
-// original of a fork, a restore point promises to keep its objects, so none of them counts as expired.
+// awaitsConsent reports whether an error is a loss in history that a cluster restore has yet to copy.
 func (l *leader) awaitsConsent(err error) bool {
 	_, lost := errors.AsType[object.Losses](err)
-	origin := l.m.o.Cluster.Image().RestoreOrigin()
-	return lost && origin != nil && !origin.GetReleased()
+	return lost && l.m.readsRestoreSource()
 }
 
 // CopyLosses returns the lost ranges at which the copy of a restored partition's history has stopped.

@@ -32,6 +32,8 @@ type leader struct {
 	summary   atomic.Pointer[summary]
 	usage     atomic.Pointer[Usage]
 	failure   failure
+	// gaps has the offsets without an object, if mend may not replace an unreadable root or page because of them.
+	gaps atomic.Pointer[[]manifest.Extent]
 
 	// uploaded has the objects of an unfinished upload, so that a retry continues after them. Only steps use it.
 	uploaded []manifest.Object
@@ -113,8 +115,13 @@ func (l *leader) step(ctx context.Context) (worked bool, err error) {
 			return false, err
 		}
 		did, err := task(v, ctx)
-		if errors.Is(err, objectstore.ErrNotFound) && !v.pointer.Adopting && v.pointer.Borrows(v.cluster) && !l.awaitsConsent(err) {
-			return true, v.recoverFork(ctx, err)
+		if isFault(err) && !v.pointer.Adopting && v.pointer.Borrows(v.cluster) && !l.awaitsConsent(err) {
+			if l.m.readsRestoreSource() {
+				return true, v.rebuildBorrowed(ctx, err)
+			}
+			if errors.Is(err, objectstore.ErrNotFound) {
+				return true, v.recoverFork(ctx, err)
+			}
 		}
 		if isFault(err) {
 			l.m.Suspect(l.id, "")

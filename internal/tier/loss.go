@@ -28,24 +28,53 @@ func (m *Manager) damageOf(img *metadata.Image, id manifest.Partition) (d damage
 		return d
 	}
 	faults, localStart := m.ledger.faultsOf(id)
+	var gaps []manifest.Extent
+	if l := (*m.leaders.Load())[id]; l != nil {
+		gaps = *cmp.Or(l.gaps.Load(), &gaps)
+	}
 	for _, f := range faults {
-		start, end := max(f.Start, p.Tier().Start), min(f.End, localStart)
-		switch last := len(d.lost) - 1; {
-		case f.End <= start:
+		if f.End <= p.Tier().Start {
 			continue
-		case f.kind != manifest.KindData || start >= end:
-			d.repairing = cmp.Or(d.repairing, &f)
-			continue
-		case last >= 0 && d.lost[last].End == start:
-			d.lost[last].End = end
-		default:
-			d.lost = append(d.lost, manifest.Extent{Start: start, End: end})
 		}
-		if d.lostKey == "" && !f.Placeholder() {
-			d.lostKey = f.key
+		lost, repairable := f.lostOffsets(p.Tier().Start, localStart, gaps)
+		if repairable {
+			d.repairing = cmp.Or(d.repairing, &f)
+		}
+		for _, e := range lost {
+			if last := len(d.lost) - 1; last >= 0 && d.lost[last].End == e.Start {
+				d.lost[last].End = e.End
+			} else {
+				d.lost = append(d.lost, e)
+			}
+			if d.lostKey == "" && !f.Placeholder() {
+				d.lostKey = f.key
+			}
 		}
 	}
 	return d
+}
+
+// lostOffsets returns the offsets of a fault that the leader cannot repair, or else whether it has any to repair.
+func (f fault) lostOffsets(logStart, localStart int64, gaps []manifest.Extent) (lost []manifest.Extent, repairable bool) {
+	add := func(start, end int64) {
+		if start = max(start, logStart); start < end {
+			lost = append(lost, manifest.Extent{Start: start, End: end})
+		}
+	}
+	switch {
+	case f.kind != manifest.KindData:
+		for _, gap := range gaps {
+			add(max(gap.Start, f.Start), min(gap.End, f.End, localStart))
+		}
+	case len(f.chunks) > 0 && max(f.Start, logStart) < localStart: // a corrupt object is only replaced as a whole
+		for _, c := range f.chunks {
+			add(c.Start, c.End)
+		}
+		return lost, false
+	default:
+		add(f.Start, min(f.End, localStart))
+	}
+	return lost, len(lost) == 0
 }
 
 func (d damage) describeLoss() string {
@@ -98,9 +127,9 @@ func (m *Manager) lossProblems() (problems []problem.Problem) {
 		case len(d.lost) > 0:
 			problems = append(problems, problem.Problem{
 				Kind: problem.ObjectStore, Topic: img.TopicByID(id.Topic).Name, Partition: id.Index, Detail: "at " + d.describeLoss(),
-				Message: "with lost records that neither the object store nor the leader has; start all replicas, because each uploads " +
-					"its copy within remote.storage.sweep.interval.ms; otherwise restore the objects, or give up the records " +
-					"through those offsets with 'chronik-server topic truncate'",
+				Message: "with lost records that neither the object store nor the leader has; check the mount and remote.storage.url; " +
+					"start all replicas, because each uploads its copy within remote.storage.sweep.interval.ms; otherwise restore " +
+					"the objects, or give up the records through those offsets with 'chronik-server topic truncate'",
 			})
 		case d.repairing != nil:
 			problems = append(problems, problem.Problem{

@@ -55,7 +55,9 @@ type Options struct {
 	Settings func() config.Tiering // the current values
 	// SpoolDir is the directory in FS for the temporary files of copies. The caller empties it when the node starts.
 	SpoolDir string
-	FS       vfs.FS
+	// PlacePath is the path of PlaceFile in FS.
+	PlacePath string
+	FS        vfs.FS
 
 	Clock      clock.Clock
 	Logger     *slog.Logger

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sort"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
@@ -45,7 +47,7 @@ func (v *view) mend(ctx context.Context) (worked bool, err error) {
 			v.mendDue.Store(true)
 		}
 	}()
-	s, err := v.m.survey(ctx, v.id, v.pointer)
+	s, err := v.m.survey(ctx, v.id, v.pointer, v.cluster)
 	if err != nil || len(s.faults) == 0 {
 		return false, err
 	}
@@ -55,25 +57,55 @@ func (v *view) mend(ctx context.Context) (worked bool, err error) {
 		return false, err
 	}
 	chosen := heaviestChain(append(unlisted, listed...))
-	readable := !slices.ContainsFunc(s.faults, func(f fault) bool { return f.kind != manifest.KindData })
-	if readable && totalWeight(chosen) <= totalWeight(listed) {
+	if s.readable() && totalWeight(chosen) <= totalWeight(listed) {
 		return false, nil
-	}
-	root, err := v.rootWith(s.root, v.fillGaps(chosen))
-	if err != nil {
-		return false, err
 	}
 	if err := v.m.checkShared(ctx); err != nil {
 		return false, interrupted(err) // the owner check reports it
+	}
+	objects := v.fillGaps(chosen)
+	// The sweeper of an earlier release deletes an object that the operator restores in place of a placeholder.
+	if gaps := gapsOf(objects); len(gaps) > 0 && v.m.o.Cluster.Image().FeatureLevel(metadata.BackupVersion) < metadata.LevelKeptPoints {
+		if s.readable() { // the audit reports and repairs the objects that the manifest names
+			return false, nil
+		}
+		v.gaps.Store(&gaps)
+		return false, v.uploadGaps(ctx, gaps)
+	}
+	root, err := v.rootWith(s.root, objects)
+	if err != nil {
+		return false, err
 	}
 	if err := v.commit(ctx, root); err != nil {
 		return false, err
 	}
 	v.described = nil
+	v.gaps.Store(nil)
 	v.m.o.Logger.Info("rebuilt the manifest from the objects in the store", "topic", v.topic, "partition", v.id.Index)
 	v.m.ledger.retry(v.id, nil)
 	chans.Signal(v.m.auditNow)
 	return true, nil
+}
+
+// uploadGaps uploads the local records of offsets that have no object as spares, which the next mend finds.
+func (v *view) uploadGaps(ctx context.Context, gaps []manifest.Extent) error {
+	r, tiered := v.m.replicaOf(v.log)
+	if !tiered {
+		return nil
+	}
+	for _, gap := range gaps {
+		start, end := r.localPart(&manifest.Root{}, gap)
+		label := fmt.Sprintf("offsets %d to %d", start, end-1)
+		if start >= end || v.m.ledger.hasSpare(v.id, label) {
+			continue
+		}
+		if err := v.m.uploadSpares(ctx, r, start, end); err != nil {
+			return fmt.Errorf("upload %s again: %w", label, err)
+		}
+		v.m.ledger.addSpare(v.id, label)
+		v.mendDue.Store(true)
+	}
+	return nil
 }
 
 func (v *view) intact(o manifest.Object) candidate {
@@ -136,8 +168,8 @@ func (v *view) describeAll(ctx context.Context, s *survey, known map[string]bool
 	workers, ctx := errgroup.WithContext(ctx)
 	workers.SetLimit(describeWorkers)
 	for _, key := range unknown {
-		_, name, kind, ok := manifest.ParseKey(v.cluster, key)
-		if !ok || kind != manifest.KindData {
+		name, ok := s.dataName(key)
+		if !ok {
 			continue
 		}
 		workers.Go(func() error {
@@ -208,6 +240,16 @@ func (v *view) fillGaps(chain []candidate) (objects []manifest.Object) {
 		objects = append(objects, manifest.NewPlaceholder(v.newName(), next, p.End, p.MaxTimestamp, p.RetainFrom))
 	}
 	return objects
+}
+
+// gapsOf returns the offsets of the placeholders.
+func gapsOf(objects []manifest.Object) (gaps []manifest.Extent) {
+	for _, o := range objects {
+		if o.Placeholder() {
+			gaps = append(gaps, o.Extent)
+		}
+	}
+	return gaps
 }
 
 // rootWith returns a root that lists other objects. Without the old root, its state comes from the log.

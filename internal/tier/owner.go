@@ -37,9 +37,11 @@ const (
 	checkTimeout = 15 * time.Second
 )
 
+// ErrCorruptOwner is the error for an owner object that cannot be decoded.
+var ErrCorruptOwner = errors.New("the owner object is corrupt")
+
 var (
 	errForeign      = errors.New("another copy of this cluster owns it")
-	errCorruptOwner = errors.New("the owner object is corrupt")
 	errOwnerChanged = interrupted(errors.New("the owner of the object store has changed"))
 )
 
@@ -52,7 +54,7 @@ type ownerObject struct {
 
 func decodeOwner(content []byte) (o ownerObject, err error) {
 	if err := json.Unmarshal(content, &o); err != nil {
-		return o, fmt.Errorf("%w (%w); 'chronik-server cluster adopt-store' replaces it", errCorruptOwner, err)
+		return o, fmt.Errorf("%w (%w); 'chronik-server cluster adopt-store' replaces it", ErrCorruptOwner, err)
 	}
 	return o, nil
 }
@@ -173,13 +175,20 @@ func (m *Manager) claim(ctx context.Context, after int64) error {
 	}
 	for {
 		done, err := m.advanceClaim(ctx, after)
-		if errors.Is(err, errForeign) {
+		if errors.Is(err, errForeign) || errors.Is(err, errOtherPlace) {
 			m.owned.Store(false)
 		}
-		if done || err != nil {
+		if err != nil {
 			return err
 		}
+		if done {
+			break
+		}
 	}
+	if err := m.recordPlace(); err != nil { // a full disk needs the store to free space
+		m.o.Logger.Warn("cannot record the location of the object store", "file", m.o.PlacePath, "error", err)
+	}
+	return nil
 }
 
 // registerStore completes a registration from before "cluster upgrade", and checks that all brokers agree.
@@ -212,7 +221,7 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 	newest, err := newestOwner(img, keys)
 	if err != nil {
 		m.owned.Store(false)
-		if err := m.checkSameImport(ctx, img, keys); err != nil && !errors.Is(err, errCorruptOwner) {
+		if err := m.checkSameImport(ctx, img, keys); err != nil && !errors.Is(err, ErrCorruptOwner) {
 			return false, err
 		}
 		if !disputed {
@@ -222,11 +231,16 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 		}
 		return false, err
 	}
+	if newest == "" {
+		if err := m.checkPlace(img); err != nil {
+			return false, err
+		}
+	}
 	owner, stored := img.StoreOwner(), ownerObject{}
 	unwritten := owner.Sequence > 0 && newest != ownerKey(img)
 	if adopting := unwritten && owner.Adoption == owner.Sequence; newest != "" && !adopting {
 		stored, err = load(ctx, m, newest, decodeOwner)
-		if errors.Is(err, errCorruptOwner) && m.owned.Load() { // an earlier check has found this broker's address
+		if errors.Is(err, ErrCorruptOwner) && m.owned.Load() { // an earlier check has found this broker's address
 			stored = ownerObject{Addresses: addresses(img)}
 			after = owner.Sequence
 		} else if err != nil {

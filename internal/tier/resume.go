@@ -188,6 +188,10 @@ func (l *leader) replaceSweptRoot(ctx context.Context) (worked bool, err error) 
 	if err != nil || !inv.lacks(v.pointer.Manifest) {
 		return false, err
 	}
+	if writer != v.cluster && l.m.readsRestoreSource() { // a newer manifest of the source is not the point's history
+		return false, fmt.Errorf("the source of the restore lacks %s, which the partition needs to open; replace the object, "+
+			"start a replica with a complete log, or restore the cluster again", v.id.Key(v.pointer.Manifest, manifest.KindRoot))
+	}
 	v.version, v.adoption = max(v.version, inv.version+1), v.owner.Adoption
 	newest, err := v.newestManifest(ctx, inv)
 	switch {

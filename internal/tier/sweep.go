@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 const sweepWorkers = 8
@@ -53,10 +55,12 @@ func (s *sweeper) sweep(ctx context.Context) error {
 		return interrupted(err) // the owner check reports it
 	}
 	// The order matters: the image must know the topic of every listed object that is still in use.
-	keys, err := m.list(ctx, manifest.ClusterPrefix(m.o.Cluster.Image().ClusterID()))
+	objects, err := m.listObjects(ctx, manifest.ClusterPrefix(m.o.Cluster.Image().ClusterID()))
 	if err != nil {
 		return err
 	}
+	sizes := listingOf(objects)
+	keys := slices.Sorted(maps.Keys(sizes))
 	img, err := m.currentImage(ctx)
 	if err != nil {
 		return err
@@ -64,7 +68,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	if _, err := newestOwner(img, keys); err != nil {
 		return interrupted(err)
 	}
-	found, unreadable := m.findGarbage(ctx, img, keys)
+	found, unreadable := m.findGarbage(ctx, img, sizes)
 	if m.backups != nil {
 		found, err = m.backups.Garbage(ctx, img, keys, found)
 		unreadable = cmp.Or(unreadable, err)
@@ -90,9 +94,9 @@ func (s *sweeper) sweep(ctx context.Context) error {
 
 // findGarbage returns the keys that img does not refer to, and that no later image can refer to. It ignores keys
 // that it does not understand. A partition with an unreadable manifest keeps all its objects, and causes an error.
-func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, keys []string) (garbage []string, err error) {
+func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, sizes listing) (garbage []string, err error) {
 	settled := map[manifest.Partition][]string{}
-	for _, key := range keys {
+	for key := range sizes {
 		id, name, _, ok := manifest.ParseKey(img.ClusterID(), strings.TrimSuffix(key, corruptSuffix))
 		switch p := img.Partition(id.Topic, id.Index); {
 		case !ok:
@@ -112,17 +116,17 @@ func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, keys []s
 	workers.SetLimit(sweepWorkers)
 	for id, keys := range settled {
 		workers.Go(func() error {
-			used, hasGaps, err := m.referenced(ctx, id, img.Partition(id.Topic, id.Index).Tier())
+			used, gaps, err := m.referenced(ctx, id, img.Partition(id.Topic, id.Index).Tier(), sizes)
 			if err != nil {
 				return err
 			}
+			keys = slices.DeleteFunc(keys, func(key string) bool {
+				key = strings.TrimSuffix(key, corruptSuffix)
+				return used[key] || m.mayFill(ctx, key, sizes, gaps)
+			})
 			mu.Lock()
 			defer mu.Unlock()
-			garbage = append(garbage, slices.DeleteFunc(keys, func(key string) bool {
-				key = strings.TrimSuffix(key, corruptSuffix)
-				// The operator may have restored any data object to fill a gap.
-				return used[key] || hasGaps && strings.HasSuffix(key, "."+string(manifest.KindData))
-			})...)
+			garbage = append(garbage, keys...)
 			return nil
 		})
 	}
@@ -130,24 +134,40 @@ func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, keys []s
 	return garbage, err
 }
 
-// referenced returns the keys of all objects that a pointer needs, and whether its manifest has placeholders.
-func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metadata.TierPointer) (used map[string]bool, hasGaps bool, err error) {
+// referenced returns the keys of all objects that a pointer needs, and the offsets for which the listing has no intact
+// object.
+func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metadata.TierPointer, sizes listing,
+) (used map[string]bool, gaps []manifest.Extent, err error) {
 	root, err := m.loadManifest(ctx, id, p)
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
 	used = map[string]bool{id.Key(p.Manifest, manifest.KindRoot): true}
 	for _, page := range root.Pages {
 		used[id.Key(page.Name, manifest.KindPage)] = true
 	}
+	cluster := m.o.Cluster.Image().ClusterID()
 	for o, err := range root.Objects(manifest.Above(p.Start), m.pages(ctx, id)) {
 		if err != nil {
-			return nil, false, err
+			return nil, nil, err
 		}
-		used[id.Key(o.Name, manifest.KindData)] = true
-		hasGaps = hasGaps || o.Placeholder()
+		key := id.Key(o.Name, manifest.KindData)
+		used[key] = true
+		if o.Name.Cluster == cluster && !sizes.intact(key, o.Size) {
+			gaps = append(gaps, manifest.Extent{Start: max(o.Start, p.Start), End: o.End})
+		}
 	}
-	return used, hasGaps, nil
+	return used, gaps, nil
+}
+
+// mayFill reports whether an unreferenced object may have records of a gap. It is then a spare, or the operator has
+// restored it, and the leader can commit it at any time.
+func (m *Manager) mayFill(ctx context.Context, key string, sizes listing, gaps []manifest.Extent) bool {
+	if len(gaps) == 0 || !sizes.has(key) || !strings.HasSuffix(key, "."+string(manifest.KindData)) {
+		return false
+	}
+	index, err := object.ReadIndex(storedObject{ctx, m, key}, sizes[key])
+	return err != nil || slices.ContainsFunc(gaps, func(gap manifest.Extent) bool { return index.Base < gap.End && gap.Start < index.End })
 }
 
 // deleteAll deletes objects for as long as the store has the owner that it had in img. An object that cannot be

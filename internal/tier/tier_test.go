@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
@@ -47,7 +48,7 @@ func newLeader(store objectstore.Store) *leader {
 	})
 	m := New(Options{
 		NodeID: 1, Store: store, Cluster: &localCluster{img}, Clock: clock.Wall{}, Registerer: prometheus.NewRegistry(),
-		Settings: func() config.Tiering { return config.Tiering{} },
+		Settings: func() config.Tiering { return config.Tiering{} }, FS: vfstest.NewMem(), PlacePath: "/" + PlaceFile,
 	})
 	m.owned.Store(true)
 	return &leader{m: m, id: manifest.Partition{Topic: id}, epoch: 5}

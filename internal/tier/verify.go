@@ -55,13 +55,14 @@ func (s storedObject) verifyFooter(o manifest.Object) (*object.Index, error) {
 	return index, nil
 }
 
-// verify reads a whole data object, and checks its checksums.
+// verify reads a whole data object, and checks its checksums. If only chunks are corrupt, the error is object.Losses.
 func (s storedObject) verify(o manifest.Object) error {
 	index, err := s.verifyFooter(o)
 	if err != nil {
 		return err
 	}
 	var buffer []byte
+	var corrupt object.Losses
 	for chunks := index.Chunks; len(chunks) > 0; {
 		start, n := chunks[0].Pos, 1
 		for n < len(chunks) && chunks[n].Pos-start < verifyBytes {
@@ -74,10 +75,13 @@ func (s storedObject) verify(o manifest.Object) error {
 		}
 		for _, c := range chunks[:n] {
 			if err := c.Verify(object.Checksum(0, buffer[c.Pos-start:][:c.Size])); err != nil {
-				return fmt.Errorf("%s: %w", s.key, err)
+				corrupt = append(corrupt, object.Loss{Start: c.Base, End: c.End, Err: fmt.Errorf("%s: %w", s.key, err)})
 			}
 		}
 		chunks = chunks[n:]
+	}
+	if len(corrupt) > 0 {
+		return corrupt
 	}
 	return nil
 }

@@ -117,8 +117,8 @@ var tierUploadMutants = []mutant{
 		Tests: tests{"test/fake/objectstore": "TestRestoredDataObjectsReturnToTheLog"},
 		Edits: []edit{{
 			File: "internal/tier/sweep.go",
-			Old:  `used[key] || hasGaps &&`,
-			New:  `used[key] || hasGaps && !MUTATED &&`,
+			Old:  `used[key] || m.mayFill(`,
+			New:  `used[key] || !MUTATED && m.mayFill(`,
 		}},
 	},
 	{

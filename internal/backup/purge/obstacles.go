@@ -46,7 +46,7 @@ func (p *Plan) findObstacles(ctx context.Context) error {
 // checkInactive needs the owner object, because a running cluster may have disabled its backups.
 func (p *Plan) checkInactive(ctx context.Context) error {
 	activity, err := tier.LastActivity(ctx, p.o.Store, p.o.Cluster)
-	if err != nil {
+	if err != nil && !errors.Is(err, tier.ErrCorruptOwner) { // which only hides when the cluster last ran
 		return err
 	}
 	p.LastWrite = max(p.LastWrite, activity.Time)

@@ -1,6 +1,7 @@
 package purge
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
@@ -109,5 +111,15 @@ func TestAnInterruptedDeletionContinues(t *testing.T) {
 	}
 	if err := p.Execute(t.Context()); err != nil || !slices.Equal(keys(), others) {
 		t.Errorf("the error is %v, and %q remain; want %q", err, keys(), others)
+	}
+}
+
+func TestACorruptOwnerObjectProtectsWhatItsClusterMayRead(t *testing.T) {
+	store := storeWith(t, map[string]string{ownerKey("reader", 1): "{"})
+	if _, err := New(t.Context(), Options{Store: store, Cluster: "dead", Now: now}); !errors.Is(err, tier.ErrCorruptOwner) {
+		t.Errorf("the plan returned %v", err)
+	}
+	if got := plan(t, storeWith(t, map[string]string{ownerKey("dead", 2): "{"}), Options{}).Obstacles; len(got) > 0 {
+		t.Errorf("the cluster's own corrupt object causes the obstacles %q", got)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
@@ -250,5 +251,34 @@ func TestCoordinatorsOpenWithoutLostRecords(t *testing.T) {
 		wantOffsets(t, c.startRestore(req), "g=1")
 		c.skipLost("t: " + lostState + " __transaction_state")
 		c.wantKeys("t", 0, "a", "b")
+	})
+}
+
+// The source loses its manifest after the partition has opened, and before its history is copied.
+func TestAnOpenPartitionRebuildsTheManifestOfItsSource(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups := newStore("backups")
+		source := start(t, setup{store: backups})
+		keys := source.createTiered("t", 1) // offsets 0 and 1 are tiered
+		s := source.stop(backups)
+		tiered := s.tiered("t")
+		for lost, removed := range [][]string{{tiered.Keys[0]}, {tiered.Keys[0], tiered.Ranges[0].Key}} {
+			own := newStore("own")
+			heal := own.Inject(storetest.Rule{Ops: storetest.Put, Key: metadata.FormatID(s.image.TopicByName("t").ID), Mode: storetest.Fail})
+			restored := start(t, setup{store: own, from: backups})
+			restored.awaitRestored()
+			undo := s.remove(removed...)
+			heal()
+			if lost > 0 {
+				restored.skipLost("t: 0 to 0")
+			}
+			restored.AwaitImage("the copy of the history", func(img *metadata.Image) bool { return !img.NeedsRestoreSource() })
+			restored.wantKeys("t", 0, keys[lost:]...)
+			if start, _ := restored.offsets("t", 0); start != 0 {
+				t.Errorf("the log starts at offset %d", start)
+			}
+			restored.Kill()
+			undo()
+		}
 	})
 }

@@ -1,0 +1,163 @@
+package tier
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
+)
+
+// putObject stores a data object with one chunk for each offset, and returns its entry and its key.
+func putObject(t *testing.T, v *view, start, end int64) (manifest.Object, string) {
+	builder := object.NewBuilder(start)
+	var content []byte
+	for offset := start; offset < end; offset++ {
+		records := record.NewBuilder()
+		records.Add(offset, nil, make([]byte, object.ChunkBytes))
+		b, err := records.Build()
+		must(t, err)
+		b.SetBaseOffset(offset)
+		must(t, builder.Add(b))
+		content = append(content, b...)
+	}
+	footer, info := builder.Finish(nil)
+	o := manifest.Object{
+		Name: v.newName(), Extent: manifest.Extent{Start: start, End: end, Bytes: int64(len(content))}, Size: info.Size, IndexSize: info.FooterSize,
+	}
+	key := v.id.Key(o.Name, manifest.KindData)
+	must(t, v.m.put(t.Context(), key, append(content, footer...)))
+	return o, key
+}
+
+func commitAll(t *testing.T, v *view, objects ...manifest.Object) {
+	root := &manifest.Root{}
+	root.Append(objects, []manifest.Epoch{{Epoch: v.epoch}})
+	must(t, v.commit(t.Context(), root))
+}
+
+func TestSweepsKeepOnlyTheObjectsThatCanFillAGap(t *testing.T) {
+	for _, gap := range []string{"none", "missing", "corrupt", "placeholder"} {
+		v := viewOf(newLeader(storetest.NewMem()))
+		_, truncated := putObject(t, v, 0, 1)
+		_, spare := putObject(t, v, 1, 2)
+		o, key := putObject(t, v, 1, 2)
+		want := []string{truncated}
+		switch gap {
+		case "none":
+			want = append(want, spare)
+		case "missing":
+			must(t, v.m.delete(t.Context(), key))
+		case "corrupt":
+			must(t, v.m.put(t.Context(), key+corruptSuffix, nil))
+		case "placeholder":
+			o = manifest.NewPlaceholder(v.newName(), 1, 2, 0, 0)
+		}
+		commitAll(t, v, o)
+		objects, err := v.m.listObjects(t.Context(), "c/")
+		must(t, err)
+		got, err := v.m.findGarbage(t.Context(), v.m.o.Cluster.Image(), listingOf(objects))
+		must(t, err)
+		slices.Sort(got)
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: the garbage is %q, want %q", gap, got, want)
+		}
+	}
+}
+
+func TestOnlyCorruptChunksAreLost(t *testing.T) {
+	store := storetest.NewMem()
+	v := viewOf(newLeader(store))
+	o, key := putObject(t, v, 0, 5)
+	commitAll(t, v, o)
+	content, err := objectstore.ReadAll(t.Context(), store, key, o.Size)
+	must(t, err)
+	content[o.Bytes*3/10] ^= 1
+	content[o.Bytes*7/10] ^= 1
+	must(t, v.m.put(t.Context(), key, content))
+	for range 2 { // before and after the corruption is recorded
+		s, err := v.m.survey(t.Context(), v.id, viewOf(v.leader).pointer, v.cluster)
+		must(t, err)
+		must(t, v.m.scrub(t.Context(), replicaLog{id: v.id}, s, []string{key}, new(atomic.Int64)))
+		v.m.ledger.findings[v.id] = &finding{faults: s.faults, localStart: o.End}
+		want := []manifest.Extent{{Start: 1, End: 2}, {Start: 3, End: 4}}
+		if got := v.m.damageOf(v.m.o.Cluster.Image(), v.id).lost; !slices.Equal(got, want) {
+			t.Errorf("the lost offsets are %v, want %v", got, want)
+		}
+		must(t, v.m.put(t.Context(), key+corruptSuffix, nil))
+	}
+}
+
+func TestAnEmptyStoreInAnotherPlaceNeedsAnAdoption(t *testing.T) {
+	const unmounted, mounted = "sda / ext4\n", "sda / ext4\nnas /share nfs\n"
+	for name, test := range map[string]struct {
+		location, mounts string
+		emptied, denied  bool
+	}{
+		"an emptied store": {"file:///share", mounted, true, false},
+		"a moved store":    {"file:///other", mounted, false, false},
+		"no mount":         {"file:///share", unmounted, true, true},
+		"a wrong URL":      {"file:///share/typo", mounted, true, true},
+	} {
+		m := newLeader(storetest.NewMem()).m
+		m.o.Location, m.o.Logger = "file:///share", slog.New(slog.DiscardHandler)
+		must(t, m.o.FS.MkdirAll("/proc/self"))
+		must(t, vfs.ReplaceFile(m.o.FS, "/proc/self/mounts", []byte(mounted)))
+		must(t, m.claim(t.Context(), 0))
+
+		m.o.Location = test.location
+		must(t, vfs.ReplaceFile(m.o.FS, "/proc/self/mounts", []byte(test.mounts)))
+		if test.emptied {
+			m.o.Store = storetest.NewMem()
+		}
+		err := m.claim(t.Context(), 0)
+		if !test.denied {
+			must(t, err)
+			continue
+		}
+		if keys, _ := m.list(t.Context(), ""); !errors.Is(err, errOtherPlace) || m.Owned() || len(keys) > 0 {
+			t.Errorf("%s: the claim returned %v, and wrote %q", name, err, keys)
+		}
+		if adopted, err := m.Adopt(t.Context(), "", false, m.o.Cluster.Submit); !adopted || err != nil {
+			t.Errorf("%s: the adoption returned %t, %v", name, adopted, err)
+		}
+		must(t, m.claim(t.Context(), 0))
+	}
+}
+
+func TestPlaceholdersNeedTheirFeatureLevel(t *testing.T) {
+	l := newLeader(storetest.NewMem())
+	l.m.o.Logger = slog.New(slog.DiscardHandler)
+	must(t, l.m.o.FS.MkdirAll("/data"))
+	dir, err := storage.OpenDirectory(storage.DirectoryOptions{FS: l.m.o.FS, Path: "/data"})
+	must(t, err)
+	must(t, dir.Recover(t.Context()))
+	log, err := dir.Create(storage.LogID{Topic: "t", TopicID: l.id.Topic}, storage.LogOptions{})
+	must(t, err)
+	must(t, commitObjects(t.Context(), viewOf(l), manifest.PageObjects+1))
+	root, err := l.m.loadManifest(t.Context(), l.id, viewOf(l).pointer)
+	must(t, err)
+	must(t, l.m.delete(t.Context(), l.id.Key(root.Pages[0].Name, manifest.KindPage)))
+
+	c := l.m.o.Cluster.(*localCluster)
+	for _, level := range []int32{1, metadata.LevelKeptPoints} {
+		c.img, _ = c.img.Apply(c.img.Index()+1, []*metadata.Record{metadata.FeatureRecord(metadata.BackupVersion, level)})
+		v := viewOf(l)
+		v.log = log
+		v.mendDue.Store(true)
+		committed, err := v.mend(t.Context())
+		if must(t, err); committed != (level == metadata.LevelKeptPoints) || committed != (v.gaps.Load() == nil) {
+			t.Errorf("level %d: committed %t, with the gaps %v", level, committed, v.gaps.Load())
+		}
+	}
+}
