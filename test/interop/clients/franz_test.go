@@ -16,7 +16,7 @@ type franz struct {
 	secure    []kgo.Opt
 }
 
-func newFranz(_ *testing.T, bootstrap []string) client { return &franz{bootstrap: bootstrap} }
+func newFranz(_ *testing.T, bootstrap []string) testClient { return &franz{bootstrap: bootstrap} }
 
 func (f *franz) open(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(append(opts, kgo.SeedBrokers(f.bootstrap...)), f.secure...)...)

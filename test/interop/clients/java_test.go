@@ -84,8 +84,8 @@ type javaClient struct {
 	joined  int
 }
 
-func newJava(profile string) func(t *testing.T, bootstrap []string) client {
-	return func(t *testing.T, bootstrap []string) client {
+func newJava(profile string) func(t *testing.T, bootstrap []string) testClient {
+	return func(t *testing.T, bootstrap []string) testClient {
 		return startJava(t, profile, bootstrap)
 	}
 }

@@ -16,7 +16,7 @@ type kafkaGo struct {
 	dialer    *kafka.Dialer // of readers; nil: kafka-go's own
 }
 
-func newKafkaGo(t *testing.T, bootstrap []string) client {
+func newKafkaGo(t *testing.T, bootstrap []string) testClient {
 	k := &kafkaGo{bootstrap: bootstrap, transport: &kafka.Transport{MetadataTTL: 100 * time.Millisecond}}
 	t.Cleanup(k.transport.CloseIdleConnections)
 	return k

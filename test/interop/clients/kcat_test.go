@@ -20,7 +20,7 @@ type kcat struct {
 	secure    []string // flags
 }
 
-func newKcat(t *testing.T, bootstrap []string) client {
+func newKcat(t *testing.T, bootstrap []string) testClient {
 	if _, err := exec.LookPath("kcat"); err != nil {
 		t.Fatal(err)
 	}

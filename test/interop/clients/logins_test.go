@@ -152,7 +152,7 @@ func javaLogin(l login) []string {
 // reader is a client that reads a topic of its own in a group.
 type reader struct {
 	name   string
-	c      client
+	c      testClient
 	seen   *seen
 	member member
 }
@@ -200,7 +200,7 @@ func TestLogins(t *testing.T) {
 		}
 	}
 	createTopic(ctx, t, cl.Bootstrap(), "first", nil) // when every node has heard of it, each knows the users too
-	open := func(f family, l login) client {          // closed when the whole test ends
+	open := func(f family, l login) testClient {      // closed when the whole test ends
 		bootstrap := cl.BootstrapOf(l.protocol())
 		if l.keys == shown {
 			bootstrap = cl.BootstrapOf("MUTUAL") // a client that keeps its certificate to itself does not get in there

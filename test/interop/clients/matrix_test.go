@@ -30,8 +30,8 @@ func (o produceOptions) String() string {
 	return fmt.Sprintf("%s/acks=%d/idempotent=%v", o.codec, o.acks, o.idempotent)
 }
 
-// client is one family of Kafka clients.
-type client interface {
+// testClient is one family of Kafka clients.
+type testClient interface {
 	// createTopic makes a topic; a client without an admin API lets the broker create it on first use.
 	createTopic(ctx context.Context, topic string, partitions int) error
 	// produce sends recs in order and returns when all are acknowledged (acks=0: sent).
@@ -56,7 +56,7 @@ type troubled interface {
 // family is a client and what it can do.
 type family struct {
 	name   string
-	new    func(t *testing.T, bootstrap []string) client
+	new    func(t *testing.T, bootstrap []string) testClient
 	codecs []string
 	idem   bool
 }
@@ -91,7 +91,7 @@ func TestClients(t *testing.T) {
 }
 
 // testProduce sends through every codec, acks and idempotence, and reads all back by content.
-func testProduce(t *testing.T, cl *proctest.Cluster, f family, c client) {
+func testProduce(t *testing.T, cl *proctest.Cluster, f family, c testClient) {
 	var options []produceOptions
 	for _, codec := range f.codecs {
 		for _, acks := range []int{0, 1, -1} {
@@ -150,7 +150,7 @@ func awaitLeaders(ctx context.Context, t *testing.T, bootstrap []string, topic s
 // testGroup runs members that join and leave, kills every node in turn with
 // SIGKILL and starts it again, and checks that every record was given at least
 // once and that a committed record is never given to a later member.
-func testGroup(t *testing.T, cl *proctest.Cluster, f family, c client) {
+func testGroup(t *testing.T, cl *proctest.Cluster, f family, c testClient) {
 	ctx := patient(t)
 	topic, group := "group-"+f.name, "g-"+f.name
 	if err := c.createTopic(ctx, topic, 6); err != nil {

@@ -21,7 +21,7 @@ type rdkafkaClient struct {
 	secure    map[string]string
 }
 
-func newRdkafka(_ *testing.T, bootstrap []string) client {
+func newRdkafka(_ *testing.T, bootstrap []string) testClient {
 	return &rdkafkaClient{bootstrap: strings.Join(bootstrap, ",")}
 }
 

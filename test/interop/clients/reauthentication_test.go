@@ -63,7 +63,7 @@ func TestReauthentication(t *testing.T) {
 			continue
 		}
 		l := login{mechanism: mechanism, user: user, password: password, keys: newKeys(t, ca, "")}
-		a := &application{name: f.name, open: func(bool) client {
+		a := &application{name: f.name, open: func(bool) testClient {
 			if strings.HasPrefix(f.name, "java") {
 				return startJava(t, kafka.Server, cl.BootstrapOf("SASL_SSL"), javaLogin(l)...)
 			}

@@ -14,7 +14,7 @@ type saramaClient struct {
 	secure    func(*sarama.Config)
 }
 
-func newSarama(_ *testing.T, bootstrap []string) client {
+func newSarama(_ *testing.T, bootstrap []string) testClient {
 	return &saramaClient{bootstrap, func(*sarama.Config) {}}
 }
 

@@ -48,7 +48,7 @@ func steps(t *testing.T, name, section string) (settings []string, commands []st
 // application has a producer and a member of a group, which work all the time. They are restarted once, to log in from then on: then they use another topic.
 type application struct {
 	name  string
-	open  func(secure bool) client
+	open  func(secure bool) testClient
 	acked [2]atomic.Int64
 	seen  [2]seen
 	stop  func() error
@@ -132,7 +132,7 @@ func TestAnOpenClusterIsSecured(t *testing.T) {
 			continue
 		}
 		a := &application{name: f.name}
-		a.open = func(secure bool) client {
+		a.open = func(secure bool) testClient {
 			switch {
 			case !secure:
 				return f.new(t, cl.Bootstrap())

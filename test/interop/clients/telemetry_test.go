@@ -92,7 +92,7 @@ func (c *collector) subscribe() {
 // collector hangs.
 func TestTelemetry(t *testing.T) {
 	t.Parallel()
-	for software, newClient := range map[string]func(*testing.T, []string) client{"apache-kafka-java": newJava(kafka.Server), "confluent-kafka-go": newRdkafka} {
+	for software, newClient := range map[string]func(*testing.T, []string) testClient{"apache-kafka-java": newJava(kafka.Server), "confluent-kafka-go": newRdkafka} {
 		t.Run(software, func(t *testing.T) {
 			c := newCollector(t)
 			c.subscribe()
