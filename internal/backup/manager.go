@@ -80,10 +80,12 @@ type Manager struct {
 	damage     damage
 
 	budget      memory.Budget // of the catalog
-	erasedUntil atomic.Int64  // see catalog.erasedUntil; 0 without a catalog
+	erasedUntil atomic.Int64  // see catalog.erasedUntil; 0 without a catalog or a complete point
 
 	// independent is set once no point refers to the source of the cluster's restore. No later point does.
 	independent atomic.Bool
+	// independentUntil is an ID up to which no point refers to that source.
+	independentUntil atomic.Int64
 }
 
 // New returns a Manager. It sends no request before Run.

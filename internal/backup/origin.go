@@ -41,11 +41,27 @@ func (m *Manager) describeOrigin(ctx context.Context, img *metadata.Image, compl
 	if r.SourceNeeded = mayBorrow(ctx, a, complete); r.GetSourceNeeded() {
 		return r
 	}
-	// The points that refer to the source precede all others.
 	points, err := a.Points(ctx)
-	r.OlderPointsNeedSource = err != nil || len(points) == 0 || mayBorrow(ctx, a, points[0])
+	r.OlderPointsNeedSource = err != nil || len(points) == 0 || m.anyMayBorrow(ctx, a, points)
 	m.independent.Store(!r.GetOlderPointsNeedSource())
 	return r
+}
+
+// anyMayBorrow checks all points, because a topic can be excluded or stale in the oldest ones. Each call continues
+// after the points that earlier calls have cleared, so it usually reads one batch of roots.
+func (m *Manager) anyMayBorrow(ctx context.Context, a *archive.Archive, points []metadata.BackupPoint) bool {
+	const batchSize = 16
+	cleared := m.independentUntil.Load()
+	points = slices.DeleteFunc(points, func(p metadata.BackupPoint) bool { return p.ID <= cleared })
+	for batch := range slices.Chunk(points, batchSize) {
+		for _, summary := range a.Summaries(ctx, batch) {
+			if summary.Err != nil || summary.Borrows {
+				return true
+			}
+			m.independentUntil.Store(summary.ID)
+		}
+	}
+	return false
 }
 
 func mayBorrow(ctx context.Context, a *archive.Archive, p metadata.BackupPoint) bool {

@@ -57,8 +57,8 @@ var clusterRestoreMutants = []mutant{
 		Tests: tests{"test/fake/objectstore": "TestDeletingTheSourceOfARestore"},
 		Edits: []edit{{
 			File: "internal/backup/purge/obstacles.go",
-			Old:  `err != nil || !root.Borrows`,
-			New:  `err != nil || !root.Borrows || MUTATED`,
+			Old:  `!summary.Borrows &&`,
+			New:  `MUTATED || !summary.Borrows &&`,
 		}},
 	},
 	{

@@ -11,14 +11,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
-	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
-
-// readerPatience is how long a cluster counts as a reader of other clusters' objects after it has last said so.
-const readerPatience = 24 * time.Hour
 
 func (p *Plan) obstruct(format string, args ...any) {
 	p.Obstacles = append(p.Obstacles, fmt.Sprintf(format, args...))
@@ -61,20 +56,21 @@ func (p *Plan) checkInactive(ctx context.Context) error {
 }
 
 // checkReader finds a restore or a fork that is still copying. Its owner object does not say from which cluster.
+// The age of that object does not matter, because a stopped cluster may start again.
 func (p *Plan) checkReader(ctx context.Context, other string) error {
 	if other == p.o.Caller {
 		return nil
 	}
 	activity, err := tier.LastActivity(ctx, p.o.Store, other)
-	if activity.Borrows && p.since(activity.Time) < readerPatience {
+	if activity.Borrows {
 		p.obstruct("cluster %s was copying another cluster's records %v ago; wait until it has finished and has run a sweep, "+
 			"or delete it first", other, p.since(activity.Time))
 	}
 	return err
 }
 
-// checkPoints finds points of another cluster that refer to the tiered objects. A cluster borrows only from its first
-// point on, so the oldest point that is readable decides.
+// checkPoints finds points of another cluster that refer to the tiered objects. Any point may be the first to do so,
+// because a topic can be excluded or stale in the earlier ones.
 func (p *Plan) checkPoints(ctx context.Context, other string) error {
 	if p.Tiered.Objects == 0 {
 		return nil
@@ -84,27 +80,27 @@ func (p *Plan) checkPoints(ctx context.Context, other string) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range points {
-		needs, err := p.neededBy(ctx, a, name)
-		if archive.IsFault(err) {
-			continue
+	for _, summary := range a.Summaries(ctx, points) {
+		needs, err := p.neededBy(ctx, a, summary)
+		if err != nil && !archive.IsFault(err) {
+			return err
 		}
 		if needs {
 			p.obstruct("point %d of cluster %s (%s) needs its tiered objects; wait until 'chronik-server backup list --from %s' "+
-				"shows no such point, or delete those points", name.ID, other, point.FormatTime(name), other)
+				"shows no such point, or delete those points", summary.ID, other, point.FormatTime(summary.BackupPoint), other)
+			return nil
 		}
-		return err
 	}
 	return nil
 }
 
 // neededBy reports whether a point refers to a tiered object of the cluster.
-func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, name metadata.BackupPoint) (bool, error) {
-	root, err := a.Root(ctx, name)
-	if err != nil || !root.Borrows {
-		return false, err
+func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, summary archive.Summary) (bool, error) {
+	// A point with a corrupt root can still be restored.
+	if !summary.Borrows && !errors.Is(summary.Err, point.ErrCorrupt) {
+		return false, summary.Err
 	}
-	index, err := a.Load(ctx, name)
+	index, err := a.Load(ctx, summary.BackupPoint)
 	if err != nil {
 		return false, err
 	}
@@ -114,7 +110,7 @@ func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, name metadata.B
 			continue
 		}
 		history, err := a.TieredKeys(ctx, l, nil)
-		if errors.Is(err, objectstore.ErrNotFound) { // the lender is in another store
+		if archive.IsFault(err) { // the lender is in another store, or this log is lost already
 			continue
 		}
 		if err != nil {

@@ -71,7 +71,7 @@ func TestObstacles(t *testing.T) {
 		"a kept point":            {point.KeepKey(deadPoint, 1), "", Options{}, "--delete-kept"},
 		"a kept point on request": {point.KeepKey(deadPoint, 1), "", Options{DeleteKept: true}, ""},
 		"a reader without points": {ownerKey("reader", 1), borrows(hour), Options{}, "cluster reader was copying"},
-		"a dead reader":           {ownerKey("reader", 1), borrows(25 * hour), day, ""},
+		"a stopped reader":        {ownerKey("reader", 1), borrows(900 * hour), day, "cluster reader was copying"},
 		"the caller's old state":  {ownerKey("caller", 1), borrows(hour), day, ""},
 	} {
 		got := plan(t, storeWith(t, map[string]string{test.key: test.content}), test.options).Obstacles

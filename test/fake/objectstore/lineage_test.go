@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
@@ -78,6 +80,13 @@ func TestARestoredClusterContinuesStaticallyEnabledBackups(t *testing.T) {
 	})
 }
 
+func (c *cluster) exclude(topic, value string) {
+	c.T.Helper()
+	_, err := c.Admin.AlterTopicConfigs(c.Ctx, []kadm.AlterConfig{{Name: "backup.exclude", Value: &value}}, topic)
+	c.Must(err)
+	c.AwaitImage("the setting", func(img *metadata.Image) bool { return img.TopicByName(topic).Configs["backup.exclude"] == value })
+}
+
 // The source stays needed, and cannot be deleted, until no partition and no point of the restored cluster refers to it.
 func TestDeletingTheSourceOfARestore(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
@@ -91,6 +100,9 @@ func TestDeletingTheSourceOfARestore(t *testing.T) {
 		copies := shared.Inject(storetest.Rule{Ops: storetest.Put, Key: tiered, Mode: storetest.Fail})
 		c := start(t, withProperties(setup{store: shared, from: shared}, "cluster.id", "restored"))
 		c.awaitRestored()
+		c.exclude("history", "true") // so that the oldest point does not borrow
+		c.backUp()
+		c.exclude("history", "false")
 		borrowing := c.backUp()
 		if !borrowing.GetBorrows() {
 			t.Errorf("the new point is %v", borrowing)
