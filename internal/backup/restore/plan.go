@@ -108,6 +108,11 @@ func (m *Manager) search(ctx context.Context, cluster string, req *adminv1.Resto
 	}
 	withPartial, _ := selector.Candidates(all, true) // they include points
 	if s != nil {
+		if !req.GetAllowPartial() {
+			if err := checkSkipped(ctx, s, withPartial, req.GetTopic()); err != nil {
+				return nil, nil, err
+			}
+		}
 		warnings := partialWarnings(ctx, s, withPartial, req.GetTopic())
 		if selector.ID == 0 {
 			warnings = append(warnings, namesakeWarnings(ctx, s, points, req.GetTopic())...)
@@ -123,6 +128,21 @@ func (m *Manager) search(ctx context.Context, cluster string, req *adminv1.Resto
 		advice = "; --allow-partial also searches the partial points"
 	}
 	return nil, nil, metadata.Errorf(metadata.CodeInvalidRequest, "topic %q is not in %s of cluster %s%s", metadata.Clip(req.GetTopic()), where, cluster, advice)
+}
+
+// checkSkipped leaves the choice between s and a later point that lacks only tiered records to the operator.
+func checkSkipped(ctx context.Context, s *source, points []metadata.BackupPoint, topic string) error {
+	current, err := s.archive.CurrentAfter(ctx, s.name, points)
+	if err != nil {
+		return fmt.Errorf("cannot check the partial points after point %d: %w", s.name.ID, err)
+	}
+	later, err := firstWith(ctx, s.archive, current, topic)
+	if later == nil {
+		return err
+	}
+	return metadata.Errorf(metadata.CodeInvalidRequest, "point %d (%s) has a later state of the topic, and is partial only because "+
+		"tiered records are lost; add --allow-partial to keep the newer records, or --point %d to return to %s",
+		later.name.ID, point.FormatTime(later.name), s.name.ID, point.FormatTime(s.name))
 }
 
 // firstWith returns the first of points that contains a topic, or nil. It does not skip an unreadable point, because

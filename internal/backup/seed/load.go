@@ -66,6 +66,12 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 	if err := checkDescendants(ctx, o, candidates[0]); err != nil {
 		return nil, err
 	}
+	if !o.AllowPartial {
+		withPartial, _ := selector.Candidates(points, true) // they include candidates
+		if err := checkSkipped(ctx, a, candidates[0], withPartial); err != nil {
+			return nil, err
+		}
+	}
 	p := &Point{name: candidates[0], store: o.Source.Location(), log: o.Logger}
 	// An unreadable point is not skipped: only the operator can accept the loss that an earlier one means.
 	if err := p.read(ctx, a); errors.Is(err, point.ErrNewer) {
@@ -80,6 +86,20 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 			"advice", "to use them, restore again on empty nodes with restore.allow.partial=true")
 	}
 	return p, nil
+}
+
+// checkSkipped leaves the choice between a complete point and a later one that lacks only tiered records to the operator.
+func checkSkipped(ctx context.Context, a *archive.Archive, complete metadata.BackupPoint, points []metadata.BackupPoint) error {
+	current, err := a.CurrentAfter(ctx, complete, points)
+	if err != nil {
+		return fmt.Errorf("check the partial points after point %d: %w", complete.ID, err)
+	}
+	if len(current) == 0 {
+		return nil
+	}
+	return fmt.Errorf("point %d (%s) is newer than the last complete point, and is partial only because tiered records are lost; "+
+		"set restore.allow.partial=true to keep the newer records, or restore.point=%d to return to %s",
+		current[0].ID, point.FormatTime(current[0]), complete.ID, point.FormatTime(complete))
 }
 
 func selectCluster(ctx context.Context, o Options) (string, error) {
