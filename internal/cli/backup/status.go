@@ -39,7 +39,8 @@ func (c *connection) status() *cobra.Command {
 		Short: "Show the newest restore point, and the progress of restores",
 		Long: "Shows the newest restore point, the bytes that are not uploaded yet, and the restores that are in progress or\n" +
 			"whose retention is still paused. After a cluster restore, it also reports whether the source is still needed.\n\n" +
-			"The exit code is 3 if a restore is failing, or if backups are enabled and the newest complete point is missing\n" +
+			"The exit code is 3 if a restore is failing, or if backups are degraded or overdue. They are degraded while the\n" +
+			"cluster reports an error about them, and overdue if they are enabled and the newest complete point is missing\n" +
 			"or older than three intervals and 30 seconds.",
 		Example: "  chronik-server backup status --watch",
 		Args:    command.NoArgs,
@@ -60,7 +61,7 @@ func (c *connection) status() *cobra.Command {
 			if s.Point != nil {
 				r.Names = []string{fmt.Sprint(*s.Point)}
 			}
-			return r, !s.Overdue && !slices.ContainsFunc(s.Restores, func(r topicRestore) bool { return len(r.Errors) > 0 }), nil
+			return r, s.succeeds(), nil
 		})
 	}
 	return cmd
@@ -91,6 +92,11 @@ func (s *status) behind() bool {
 }
 
 func (s *status) healthy() bool { return !s.Overdue && !s.Degraded }
+
+// succeeds reports whether the command exits with 0.
+func (s *status) succeeds() bool {
+	return s.healthy() && !slices.ContainsFunc(s.Restores, func(r topicRestore) bool { return len(r.Errors) > 0 })
+}
 
 func (s *status) table(t *command.Table) {
 	switch {

@@ -38,3 +38,13 @@ func TestStatusClaimsOnlyWhatHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusFailsWhileDegraded(t *testing.T) {
+	for failure, want := range map[string]bool{"": true, "objects are missing": false} {
+		p := &adminv1.RestorePoint{Id: 1, Time: 1000}
+		r := &adminv1.BackupStatusResponse{Enabled: true, IntervalMs: 60_000, Now: 1000, Newest: p, NewestComplete: p, Error: failure}
+		if got := newStatus(r, nil).succeeds(); got != want {
+			t.Errorf("with the error %q, success is %t", failure, got)
+		}
+	}
+}
