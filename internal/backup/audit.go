@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,7 +29,13 @@ const (
 	// listingPause is the time per listed object until the next listing. A small store is listed before every point.
 	listingPause   = 10 * time.Millisecond
 	parallelProbes = 16
+
+	// corruptSuffix turns the key of an object into the key of a marker which records that the object is corrupt. Replicas
+	// mark tiered objects, and the operator marks backup objects.
+	corruptSuffix = ".corrupt"
 )
+
+var errMarkedCorrupt = errors.New("it is marked as corrupt")
 
 // auditor is what the coordinator knows about the content of the store.
 type auditor struct {
@@ -37,6 +44,7 @@ type auditor struct {
 
 	histories map[manifest.Partition]*history
 	missing   map[string]bool               // the tiered objects that the last listing lacked
+	marked    map[string]bool               // the objects that had a marker in the last listing
 	faults    map[manifest.Partition]error  // of the tiered objects
 	losses    map[manifest.Partition]string // that the leaders cannot repair
 }
@@ -66,20 +74,28 @@ func (c *coordinator) audit(ctx context.Context, logs iter.Seq[*point.Log]) erro
 		}
 	}
 	var listed time.Duration
+	marked, found := map[string]bool{}, map[string]bool{}
 	for info, err := range c.store.List(ctx, manifest.ClusterPrefix(state.Cluster)) {
 		if err != nil {
 			return err
 		}
-		if info.Size >= needed[info.Key].size {
-			delete(needed, info.Key)
+		if key, isMarker := strings.CutSuffix(info.Key, corruptSuffix); isMarker {
+			marked[key] = true
+		}
+		if o, isNeeded := needed[info.Key]; isNeeded && info.Size >= o.size {
+			found[info.Key] = true
 		}
 		delete(missing, info.Key)
 		listed++
 	}
-	c.auditor.nextListing, c.auditor.confirmed, c.auditor.missing = time.Now().Add(listed*listingPause), state.Sequence, missing
+	c.auditor.nextListing, c.auditor.confirmed = time.Now().Add(listed*listingPause), state.Sequence
+	c.auditor.missing = maps.Collect(maps.All(missing)) // a map keeps the memory of its deleted keys
+	c.auditor.marked = marked
 	lost := map[point.Name]bool{}
-	for _, o := range needed {
-		lost[o.name] = true
+	for key, o := range needed {
+		if !found[key] || marked[key] {
+			lost[o.name] = true
+		}
 	}
 	c.replace(lost)
 	return c.findTieredFaults(ctx)
@@ -186,7 +202,7 @@ func (c *coordinator) confirm(ctx context.Context, cut *cut) error {
 	for p := range partitions(cut.img) {
 		switch err := c.auditor.fault(p.id); {
 		case err == nil || cut.held[p.id] == nil || c.excluded(p.topic):
-		case c.auditor.losses[p.id] != "":
+		case c.auditor.losses[p.id] != "" || errors.Is(err, errMarkedCorrupt):
 			cut.loss = cmp.Or(cut.loss, fmt.Errorf("partition %s-%d: %w", p.topic.Name, p.Index, err))
 		default:
 			cut.add(p, err)
@@ -236,7 +252,7 @@ func (c *coordinator) loadHistories(ctx context.Context, logs iter.Seq[*point.Lo
 	return err
 }
 
-// findTieredFaults updates auditor.faults. A replica may have uploaded a missing object again since the listing.
+// findTieredFaults updates auditor.faults. A replica may have uploaded an object again since the listing.
 func (c *coordinator) findTieredFaults(ctx context.Context) error {
 	a, faults := &c.auditor, map[manifest.Partition]error{}
 	for id, h := range a.histories {
@@ -245,21 +261,38 @@ func (c *coordinator) findTieredFaults(ctx context.Context) error {
 			continue
 		}
 		for key := range h.ownKeys(c.catalog.state.Cluster) {
-			if !a.missing[key] {
-				continue
-			}
-			err := c.probe(ctx, key, 1)
-			if archive.IsFault(err) {
+			err := c.recheck(ctx, key)
+			if archive.IsFault(err) || errors.Is(err, errMarkedCorrupt) {
 				faults[id] = &archive.ObjectError{Key: key, Err: err}
 				break
 			}
 			if err != nil {
 				return err
 			}
-			delete(a.missing, key)
 		}
 	}
 	a.faults = faults
+	return nil
+}
+
+// recheck returns nil unless the last listing showed a fault of a tiered object, and the fault persists.
+func (c *coordinator) recheck(ctx context.Context, key string) error {
+	a := &c.auditor
+	if a.missing[key] {
+		if err := c.probe(ctx, key, 1); err != nil {
+			return err
+		}
+		delete(a.missing, key)
+	}
+	if !a.marked[key] {
+		return nil
+	}
+	// A probe succeeds on a corrupt object. The replica that finds the object intact again deletes the marker.
+	_, err := objectstore.ReadAll(ctx, c.store, key+corruptSuffix, manifest.MaxSize)
+	if !errors.Is(err, objectstore.ErrNotFound) {
+		return cmp.Or(err, errMarkedCorrupt)
+	}
+	delete(a.marked, key)
 	return nil
 }
 

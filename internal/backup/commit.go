@@ -87,7 +87,7 @@ func (c *coordinator) commitPoint(ctx context.Context, cut *cut) (p metadata.Bac
 		switch excluded := c.excluded(p.topic); {
 		case cut.held[p.id] != nil:
 			e.advance(cut.log(p, excluded))
-			e.recordRemovals(cut.time)
+			e.recordRemovals(cmp.Or(cat.state.Complete.Time, cut.time))
 		case excluded: // only its end offset is out of date, so the point can be complete
 			end := max(e.End, p.Tier().End)
 			e.advance(&point.Log{Topic: e.Topic, Index: e.Index, Start: end, End: end, LastEpoch: p.LeaderEpoch, Stale: true, Excluded: true})

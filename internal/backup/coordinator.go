@@ -248,7 +248,7 @@ func (c *coordinator) currentImage(ctx context.Context) (*metadata.Image, error)
 func (c *coordinator) maintain(ctx context.Context) error {
 	if c.catalog != nil {
 		policy := rewritePolicy{
-			now: c.o.Clock.NowMillis(), erasureDelay: erasureDelay(c.o.Settings()), mergeAt: c.catalog.mergeAt(c.budget.Limit),
+			now: c.o.Clock.NowMillis(), erasureDelay: erasureDelay(c.o.Settings()), mergeAt: c.catalog.mergeAt(c.catalogLimit()),
 		}
 		if !c.catalog.startRewrites(policy) && c.backlog == 0 {
 			c.upkeep = false

@@ -42,17 +42,28 @@ func newMetrics(m *Manager) *metrics {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "chronik_backup_catalog_bytes", Help: "Estimated memory of the backup catalog. 0 except on the backup coordinator.",
 		}, func() float64 { return float64(m.budget.Used()) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "chronik_backup_erasure_lag_seconds",
-			Help: "How long ago the oldest removed record that new restore points may still refer to was removed. It should not " +
-				"exceed backup.erasure.delay.ms by much. 0 except on the backup coordinator.",
-		}, func() float64 {
-			until := m.erasedUntil.Load()
-			if until == 0 {
-				return 0
-			}
-			return float64(max(m.o.Clock.NowMillis()-until, 0)) / 1000
-		}),
+		erasureLag{m, prometheus.NewDesc("chronik_backup_erasure_lag_seconds",
+			"New restore points refer to no record that was removed longer ago than this. It should not exceed "+
+				"backup.erasure.delay.ms by much. Only the backup coordinator reports it, once it has a complete point.", nil, nil)},
 	)
 	return s
+}
+
+// erasureLag has no value while the lag is unknown, because 0 would report that all removed records are erased.
+type erasureLag struct {
+	manager *Manager
+	desc    *prometheus.Desc
+}
+
+// Describe implements prometheus.Collector.
+func (l erasureLag) Describe(out chan<- *prometheus.Desc) { out <- l.desc }
+
+// Collect implements prometheus.Collector.
+func (l erasureLag) Collect(out chan<- prometheus.Metric) {
+	until := l.manager.erasedUntil.Load()
+	if until == 0 {
+		return
+	}
+	millis := max(l.manager.o.Clock.NowMillis()-until, 0)
+	out <- prometheus.MustNewConstMetric(l.desc, prometheus.GaugeValue, float64(millis)/1000)
 }

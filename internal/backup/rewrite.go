@@ -183,24 +183,26 @@ func (c *catalog) replaceHead(e *entry, r *backupv1.Result) {
 	e.Next.Start = reached.Start
 }
 
-// recordRemovals starts the erasure delay if the chain has records that the log no longer has.
-func (e *entry) recordRemovals(now int64) {
+// recordRemovals starts the erasure delay if the chain has records that the log no longer has. since is the
+// earliest time at which they can have been removed.
+func (e *entry) recordRemovals(since int64) {
 	chain := &e.Chain
 	if len(chain.Extents) == 0 {
 		chain.CompactedAt, chain.TrimmedAt = 0, 0
 		return
 	}
 	if chain.CompactedAt == 0 && e.cleanPoint > chain.Cleaned {
-		chain.CompactedAt = now
+		chain.CompactedAt = since
 	}
 	if chain.TrimmedAt == 0 && chain.Extents[0].Start < e.Floor() {
-		chain.TrimmedAt = now
+		chain.TrimmedAt = since
 	}
 }
 
-// erasedUntil returns a time such that the chains refer to no record that was found to be removed before it.
-func (c *catalog) erasedUntil(now int64) int64 {
-	until := now
+// erasedUntil returns a time such that the chains refer to no record that was removed before it. Only a point detects
+// removals, so checked is the time of the newest complete one.
+func (c *catalog) erasedUntil(checked int64) int64 {
+	until := checked
 	for _, e := range c.logs {
 		var packedAt int64
 		if i := slices.IndexFunc(e.Chain.Extents, isPacked); i >= 0 {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
@@ -24,6 +26,8 @@ type references struct {
 	tiered  map[string]span
 	// histories has the keys of each partition's last tier pointer, which the next point often has too.
 	histories map[manifest.Partition]*history
+
+	tieredBytes atomic.Int64 // the estimated memory of tiered and histories, which the coordinator reads
 }
 
 type span struct{ first, last int64 }
@@ -40,12 +44,12 @@ func widen[K comparable](spans map[K]span, key K, sequence int64) {
 func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string) (garbage []string, err error) {
 	cluster, state, r := img.ClusterID(), img.Backup(), &m.references
 	var points []metadata.BackupPoint
-	stored := map[point.Name]string{}
+	stored := map[string]point.Name{}
 	for _, key := range keys {
 		if p, ok := point.ParseRootKey(cluster, key); ok {
 			points = append(points, p)
-		} else if name, _, ok := point.ParseKey(cluster, key); ok {
-			stored[name] = key
+		} else if name, _, ok := point.ParseKey(cluster, strings.TrimSuffix(key, corruptSuffix)); ok {
+			stored[key] = name
 		}
 	}
 	slices.SortFunc(points, point.Compare)
@@ -71,10 +75,11 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	}
 	m.scrub(ctx, state.Latest)
 	err = r.update(ctx, archive.New(m.store, cluster), cluster, indexes)
+	r.tieredBytes.Store(historyBytes(r.histories) + tieredEntryBytes*int64(len(r.tiered)))
 	if err != nil {
 		return garbage, err // the unreadable index may refer to any object
 	}
-	for name, key := range stored {
+	for key, name := range stored {
 		if _, used := r.objects[name]; !used && name.Sequence <= state.Sequence {
 			garbage = append(garbage, key)
 		}

@@ -73,8 +73,8 @@ type Position struct {
 type Chain struct {
 	Position
 	Extents []Extent
-	// CompactedAt is the time of the first point at which the log's clean point was above Cleaned, and TrimmedAt that of
-	// the first at which the first extent had records below the floor. Each is 0 until then.
+	// CompactedAt is the time of the last complete point before the log's clean point was found above Cleaned. TrimmedAt is
+	// the same for records below the floor in the first extent. Each is 0 until then.
 	CompactedAt, TrimmedAt int64
 }
 

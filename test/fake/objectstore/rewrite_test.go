@@ -128,6 +128,38 @@ func TestTruncatedRecordsLeaveTheStoreWithoutAnUploadOfTheWholeLog(t *testing.T)
 	})
 }
 
+// It follows the manual's procedure for an urgent request.
+func TestTheErasureLagCoversARemovalUntilItIsErased(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const metric = "chronik_backup_erasure_lag_seconds"
+		w := startWriter(t, 1, "backup.erasure.delay.ms=0")
+		w.CreateTopic("orders", 1, 1)
+		w.write("orders", "erased", []byte(secret))
+		w.write("orders", "kept", nil)
+		w.awaitSecret("orders")
+		var offsets kadm.Offsets
+		offsets.AddOffset("orders", 0, 1, -1)
+		_, err := w.Admin.DeleteRecords(w.Ctx, offsets)
+		w.Must(err)
+		removed := time.Now()
+		w.Await("a lower lag", func() bool { return w.Counter(metric) < time.Since(removed).Seconds()-0.01 })
+
+		newest := w.Image().Backup().Complete
+		holders := w.secretHolders()
+		for _, r := range w.archive.Ranges(w.log(newest, "orders", 0), 0) {
+			if slices.Contains(holders, r.Key) {
+				t.Fatalf("point %d refers to the secret in %s", newest.ID, r.Key)
+			}
+		}
+		for _, p := range w.points() {
+			if p.ID < newest.ID {
+				w.Must(w.deletePoint(p.ID))
+			}
+		}
+		w.awaitErasure()
+	})
+}
+
 func TestADeletedTopicLeavesSharedObjects(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		w := startWriter(t, 1, "backup.retention.ms=1", "backup.enable=false")
