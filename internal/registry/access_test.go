@@ -83,6 +83,7 @@ func TestPermissions(t *testing.T) {
 		"DELETE /mode/t-value":                                             {alter},
 		"GET /config":                                                      {describeCluster},
 		"GET /mode":                                                        {describeCluster},
+		"POST /chronik/retired-ids " + body(`"int"`):                       {describeCluster},
 		"GET /chronik/retired-ids":                                         {describeCluster},
 		`PUT /config {"compatibility":"FULL"}`:                             {alterCluster},
 		`PUT /config/:.: {"compatibility":"FULL"}`:                         {alterCluster},

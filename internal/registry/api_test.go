@@ -148,6 +148,24 @@ func TestIrregularSchemasWaitForTheUpgrade(t *testing.T) {
 	}
 }
 
+func TestANewVersionDoesNotFillAMissingReference(t *testing.T) {
+	script(t,
+		`PUT /mode/h {"mode":"IMPORT"}`, `{}`,
+		register("h", holder, holderRef, `"id":1`, `"copied":true`), `{"unparsed":true}`,
+		register("r", record("a")), `{"version":2}`,
+	)
+}
+
+func TestIDsOfNamedContextsAreNotFound(t *testing.T) {
+	script(t,
+		register("a", record("a")), `{"id":1}`,
+		"GET /schemas/ids/1?subject=:.:a", `{"id":1}`,
+		"GET /schemas/ids/1?subject=:.eu:a", 40403,
+		"GET /schemas/ids/1/schema?subject=:.eu:", 40403,
+		"GET /schemas/ids/1/versions?subject=:.eu", 40403,
+	)
+}
+
 func TestASyntaxErrorInTheBodyHasItsPlace(t *testing.T) {
 	if got := newRig(t).send("POST /subjects/a/versions \n{\n  \"schema\" 1}").Body.String(); !strings.Contains(got, "line 3, column 12") {
 		t.Errorf("got %s", got)

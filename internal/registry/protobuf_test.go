@@ -113,6 +113,10 @@ func TestProtobufTextsSuitRelease040UntilTheUpgradeEnds(t *testing.T) {
 	r.want(register("order.proto", orderOfJava, typeProtobuf), `{"id":1}`)
 	r.want(register("a", orderOfJava, typeProtobuf), `{"id":1}`)
 	r.want(register("b", irregular, typeProtobuf), 42205)
+	r.want(`PUT /mode/c {"mode":"IMPORT"}`, `{}`)
+	r.want(register("c", orderOfJava, typeProtobuf, `"id":7`), 42205)
+	r.want(register("c", orderSource, typeProtobuf, `"id":7`), 42205)
+	r.want(register("c", orderOfJava, typeProtobuf, `"id":1`), `{"id":1}`)
 	r.mixed = false
 	r.want(register("b", irregular, typeProtobuf), `{"id":3}`)
 	r.want(lookUpProtobuf("b", irregular), `{"id":3}`)

@@ -92,6 +92,8 @@ func (c *call) tryRegister(sub *state.Submission) (*entity, error) {
 	}
 	if r.Irregular {
 		err = c.o.RequireLevel("schemas that violate their format's specification")
+	} else if r.Rewritten {
+		err = c.o.RequireLevel("imports of Protobuf schemas with a nested message after a map")
 	}
 	if err == nil && sub.ID == 0 {
 		c.giveTurn()

@@ -60,6 +60,7 @@ var routes = []route{
 	{"GET", "/v1/metadata/version", (*call).getServerVersion},
 	{"GET", "/chronik/configured-subjects", (*call).listConfiguredSubjects},
 	{"GET", "/chronik/retired-ids", (*call).listRetiredIDs},
+	{"POST", "/chronik/retired-ids", (*call).checkRetiredID},
 }
 
 const defaultContext = "."

@@ -57,12 +57,19 @@ func (c *call) formatted(v *state.Version, stored *state.Schema) (*entity, error
 	return e, nil
 }
 
+// namesContext reports whether the parameter "subject" selects a named context, in which an ID has another meaning.
+func (c *call) namesContext() bool {
+	qualified, hasContext := strings.CutPrefix(c.query.Get("subject"), ":.")
+	name, _, _ := strings.Cut(qualified, ":")
+	return hasContext && name != ""
+}
+
 // uses returns the readable versions of the schema whose ID or GUID is in the path. There is at least one.
 func (c *call) uses() (visible []*state.Version, _ error) {
 	var found []*state.Schema
 	if guid, valid := state.ParseGUID(c.vars["guid"]); valid {
 		found = c.state.ByGUID(guid)
-	} else if id, err := strconv.ParseInt(c.vars["id"], 10, 32); err == nil && c.state.Schema(int32(id)) != nil {
+	} else if id, err := strconv.ParseInt(c.vars["id"], 10, 32); err == nil && c.state.Schema(int32(id)) != nil && !c.namesContext() {
 		found = append(found, c.state.Schema(int32(id)))
 	}
 	var hidden *state.Version
@@ -207,6 +214,21 @@ func (c *call) listRetiredIDs() (any, error) {
 			}
 		}
 	}, unlimited)
+}
+
+// checkRetiredID reports whether the ID in the body had that schema, and was deleted permanently.
+func (c *call) checkRetiredID() (any, error) {
+	if err := c.requireSettings(state.Global); err != nil {
+		return nil, err
+	}
+	sub, err := c.submissionTo(state.Global)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.takeTurn(); err != nil {
+		return nil, err
+	}
+	return map[string]bool{"retired": c.state.IsRetired(sub)}, nil
 }
 
 func where[T any](values iter.Seq[T], keep func(T) bool) iter.Seq[T] {

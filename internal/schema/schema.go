@@ -59,6 +59,7 @@ type Schema struct {
 type parsed interface {
 	Text() string
 	Normalized() string
+	Irregular() bool
 }
 
 // Parse compiles a schema. Protobuf may be text or a base64 descriptor. The dependencies are those that Resolve returns.
@@ -104,10 +105,7 @@ func (s *Schema) Normalized() string { return s.parsed.Normalized() }
 
 // Irregular reports whether the schema or a dependency violates its specification in a way that Confluent accepts. Nodes
 // that lack level 2 of the registry's feature cannot parse such a schema.
-func (s *Schema) Irregular() bool {
-	p, ok := s.parsed.(interface{ Irregular() bool })
-	return ok && p.Irregular()
-}
+func (s *Schema) Irregular() bool { return s.parsed.Irregular() }
 
 // AvroIdentity returns avro.Schema.Identity, or "" for the other formats, which Confluent compares by their text.
 func (s *Schema) AvroIdentity(inline bool) string {

@@ -37,7 +37,8 @@ func (c connection) copy() *cobra.Command {
 		Long: "Copies schemas with their IDs, GUIDs and version numbers, soft-deleted versions, and settings. It only reads\n" +
 			"the source. If the destination has a conflicting schema, it lists all conflicts and writes nothing. Repeat the\n" +
 			"command to resume a copy, or to transfer later changes.\n\n" +
-			"--from-topic reads the topic of Confluent Schema Registry or Karapace, which need not be running.\n\n" +
+			"--from-topic reads the topic of Confluent Schema Registry or Karapace, which need not be running. It keeps\n" +
+			"the deletions and settings of the destination, and skips only the subjects that have conflicts.\n\n" +
 			"--command-config and -X apply to the destination, and without --from-config also to the topic's cluster.",
 		Example: "  chronik-server schema copy --from-topic _schemas\n" +
 			"  chronik-server schema copy --from http://old:8081 --to http://localhost:8081 --dry-run\n" +
@@ -116,18 +117,21 @@ func (c connection) runCopy(ctx context.Context, plan *schemacopy.Plan, destinat
 	for _, warning := range plan.Warnings {
 		c.Warn(text.Printable(warning))
 	}
-	if rejected, ok := errors.AsType[*schemacopy.RejectedError](err); ok {
-		for _, rejection := range rejected.Rejections {
-			c.Warn("not copying " + text.Printable(rejection.Error()))
-		}
+	for _, omitted := range plan.Omitted {
+		c.Warn("not copying " + text.Printable(omitted.Error()))
+	}
+	if _, ok := errors.AsType[*schemacopy.RejectedError](err); ok {
 		return command.WithCode(command.ExitFailed, fmt.Errorf("%w; resolve the causes above, and repeat the copy", err))
 	}
 	if err != nil {
 		return command.WithCode(command.ExitFailed,
 			fmt.Errorf("%w; the copy is incomplete, and subjects may remain in the mode IMPORT until you repeat it", c.ExplainRegistry(err)))
 	}
-	if err := c.Print(copyResult(plan, dryRun)); err != nil || len(plan.Conflicts) == 0 {
+	if err := c.Print(copyResult(plan, dryRun)); err != nil || len(plan.Conflicts)+len(plan.Omitted) == 0 {
 		return err
+	}
+	if len(plan.Conflicts) == 0 {
+		return errors.New("the copy would be incomplete; resolve the causes above")
 	}
 	return fmt.Errorf("found %s, and wrote nothing; resolve them, or copy to an empty registry", client.Plural(len(plan.Conflicts), "conflict"))
 }

@@ -25,42 +25,50 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
 	}
 	if p.Empty() {
-		return nil
+		return p.rejections()
+	}
+	// These come first, because a copy from a topic keeps the global level once the destination has some of its versions.
+	if err := p.writeSettings(ctx, destination, subjects.Global); err != nil {
+		return fmt.Errorf("cannot configure %s: %w", describe(subjects.Global), err)
 	}
 	changed := p.changedSubjects()
-	var rejected []error
 	for _, name := range changed {
 		if err := destination.SetMode(ctx, name, subjects.Import, true); err != nil {
 			if !isRejection(err) {
 				return fmt.Errorf("cannot set the mode IMPORT for %s: %w", describe(name), err)
 			}
-			rejected = append(rejected, fmt.Errorf("%s: %w", describe(name), err))
+			p.Omitted = append(p.Omitted, fmt.Errorf("%s: %w", describe(name), err))
 			p.omit(name)
 		}
 	}
-	rejectedVersions, err := p.writeVersions(ctx, destination)
-	if err != nil {
+	if err := p.writeVersions(ctx, destination); err != nil {
 		return err
 	}
-	rejected = append(rejected, rejectedVersions...)
-	for _, name := range append(changed, subjects.Global) {
+	for _, name := range changed {
 		if err := p.writeSettings(ctx, destination, name); err != nil {
 			return fmt.Errorf("cannot configure %s: %w", describe(name), err)
 		}
 	}
 	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return len(s.Config) == 0 && s.Mode == "" })
-	if len(rejected) > 0 {
-		return &RejectedError{rejected}
+	if err := p.rejections(); err != nil {
+		return err
 	}
 	return p.verify(ctx, destination)
 }
 
-// RejectedError lists the subjects and versions that the destination does not accept. Everything else was copied.
-type RejectedError struct{ Rejections []error }
+func (p *Plan) rejections() error {
+	if len(p.Omitted) == 0 {
+		return nil
+	}
+	return &RejectedError{len(p.Omitted)}
+}
+
+// RejectedError means that the destination does not accept the subjects and versions in Plan.Omitted. Everything else was copied.
+type RejectedError struct{ count int }
 
 // Error implements error.
 func (e *RejectedError) Error() string {
-	return fmt.Sprintf("the destination has rejected %d of the subjects and versions, and has all others", len(e.Rejections))
+	return fmt.Sprintf("the destination has rejected %d of the subjects and versions, and has all others", e.count)
 }
 
 // isRejection reports whether an error concerns only the content of one request, so that the copy can continue.
@@ -70,10 +78,33 @@ func isRejection(err error) bool {
 
 // omit removes a subject from the plan.
 func (p *Plan) omit(name string) {
+	for _, v := range p.Imports {
+		if v.Subject == name {
+			p.absent[keyOf(v)] = true
+		}
+	}
 	isOmitted := func(v subjects.Entry) bool { return v.Subject == name }
 	p.Imports, p.Deletions = slices.DeleteFunc(p.Imports, isOmitted), slices.DeleteFunc(p.Deletions, isOmitted)
 	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return s.Subject == name })
 	delete(p.from.subjects, name)
+}
+
+// omitDependent omits a version if it references one that is not copied, and reports whether it did. The destination would
+// resolve that reference to another schema.
+func (p *Plan) omitDependent(v subjects.Entry) bool {
+	for _, r := range v.References {
+		if used, ok := p.from.referenced(r.Subject, r.Version); ok && p.absent[keyOf(used)] {
+			p.omitVersion(v, fmt.Errorf("it references %v, which is not copied", keyOf(used)))
+			return true
+		}
+	}
+	return false
+}
+
+func (p *Plan) omitVersion(v subjects.Entry, cause error) {
+	p.absent[keyOf(v)] = true
+	p.Omitted = append(p.Omitted, fmt.Errorf("%v (ID %d): %w", keyOf(v), v.ID, cause))
+	p.Deletions = slices.DeleteFunc(p.Deletions, func(other subjects.Entry) bool { return keyOf(other) == keyOf(v) })
 }
 
 func (p *Plan) changedSubjects() []string {
@@ -88,29 +119,32 @@ func (p *Plan) changedSubjects() []string {
 	return slices.Sorted(maps.Keys(changed))
 }
 
-func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) (rejected []error, _ error) {
+func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) error {
 	for _, s := range p.Settings { // a reference may name an alias
 		if alias, ok := s.Config["alias"]; ok && len(p.from.subjects[s.Subject].versions) == 0 {
 			if err := p.configure(ctx, destination, s.Subject, subjects.Config{"alias": alias}); err != nil {
-				return nil, fmt.Errorf("cannot configure %s: %w", describe(s.Subject), err)
+				return fmt.Errorf("cannot configure %s: %w", describe(s.Subject), err)
 			}
 		}
 	}
 	for _, v := range p.Imports {
+		if p.omitDependent(v) {
+			continue
+		}
 		if err := destination.Import(ctx, v); isRejection(err) {
-			rejected = append(rejected, fmt.Errorf("%v (ID %d): %w", keyOf(v), v.ID, err))
+			p.omitVersion(v, err)
 		} else if err != nil {
-			return nil, fmt.Errorf("cannot import %v: %w", keyOf(v), err)
+			return fmt.Errorf("cannot import %v: %w", keyOf(v), err)
 		}
 	}
 	for _, v := range p.Deletions { // Chronik has imported some as deleted, and no longer finds them
 		if _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); isRejection(err) {
-			rejected = append(rejected, fmt.Errorf("the deletion of %v: %w", keyOf(v), err))
+			p.Omitted = append(p.Omitted, fmt.Errorf("the deletion of %v: %w", keyOf(v), err))
 		} else if err != nil && !subjects.IsNotFound(err) {
-			return nil, fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
+			return fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
 		}
 	}
-	return rejected, nil
+	return nil
 }
 
 // configure writes settings. It drops those that the destination rejects from the plan, with a warning, because a source
@@ -196,6 +230,8 @@ func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
 	switch rest := newPlan(p.from, to); {
 	case len(rest.Conflicts) > 0:
 		err = errors.New(rest.Conflicts[0])
+	case len(rest.Omitted) > 0:
+		err = rest.Omitted[0]
 	case len(rest.Imports) > 0:
 		err = fmt.Errorf("%v is missing", keyOf(rest.Imports[0]))
 	case len(rest.Deletions) > 0:

@@ -25,12 +25,16 @@ type Plan struct {
 	Unchanged int
 	// Conflicts explain why the plan cannot be applied.
 	Conflicts []string
+	// Omitted explains the subjects and versions that are not copied. Apply adds those that the destination has rejected.
+	Omitted []error
 	// Skipped lists the source's subjects in named contexts.
 	Skipped []string
 	// Warnings describe what arrives incompletely. Apply adds the settings that the destination has rejected.
 	Warnings []string
 
-	from, to *snapshot
+	from, to    *snapshot
+	conflicting map[string]bool // the subjects that have conflicts
+	absent      map[key]bool    // the versions of the source that the destination will not have
 }
 
 // Setting is a change of the settings of a subject.
@@ -60,11 +64,20 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	if err != nil {
 		return nil, err
 	}
+	if from.fromTopic {
+		if err := from.keepChanges(ctx, destination, to); err != nil {
+			return nil, err
+		}
+	}
 	return newPlan(from, to), nil
 }
 
 func newPlan(from, to *snapshot) *Plan {
 	p := &Plan{from: from, to: to, Skipped: from.skipped, Warnings: slices.Clone(from.warnings)}
+	p.conflicting, p.absent = map[string]bool{}, map[key]bool{}
+	for _, k := range from.purged {
+		p.absent[k] = true
+	}
 	byID, byGUID := map[int]subjects.Entry{}, map[string]subjects.Entry{}
 	for _, v := range to.ordered() {
 		byID[v.ID], byGUID[v.GUID] = v, v
@@ -85,8 +98,12 @@ func newPlan(from, to *snapshot) *Plan {
 	for _, name := range append([]string{subjects.Global}, from.names...) {
 		p.compareSettings(name)
 	}
+	for name := range p.conflicting {
+		p.omit(name)
+	}
+	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
 	if mode := to.subjects[subjects.Global].mode; strings.HasPrefix(mode, subjects.ReadOnly) && !p.Empty() {
-		p.conflictf("the destination is in the mode %s", mode)
+		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
 	}
 	return p
 }
@@ -96,23 +113,32 @@ func (p *Plan) Empty() bool {
 	return len(p.Imports)+len(p.Deletions)+len(p.Settings)+p.ReservedID == 0
 }
 
-func (p *Plan) conflictf(format string, args ...any) {
-	p.Conflicts = append(p.Conflicts, fmt.Sprintf(format, args...))
+// conflictf records a conflict. It stops the whole copy of a running registry, but only one subject of a topic.
+func (p *Plan) conflictf(subject, format string, args ...any) {
+	conflict := fmt.Sprintf(format, args...)
+	if !p.from.fromTopic {
+		p.Conflicts = append(p.Conflicts, conflict)
+		return
+	}
+	p.conflicting[subject] = true
+	p.Omitted = append(p.Omitted, fmt.Errorf("%s: %s", describe(subject), conflict))
 }
 
 // compare plans for a version that both registries have.
 func (p *Plan) compare(v, existing subjects.Entry) {
+	same := v.ID == existing.ID && sameContent(p.from, v, p.to, existing)
+	p.absent[keyOf(v)] = !same
 	switch {
 	case v.ID != existing.ID:
-		p.conflictf("%v has ID %d in the source, and ID %d in the destination", keyOf(v), v.ID, existing.ID)
-	case !sameContent(p.from, v, p.to, existing):
-		p.conflictf("%v (ID %d) is a different schema in the destination", keyOf(v), v.ID)
+		p.conflictf(v.Subject, "%v has ID %d in the source, and ID %d in the destination", keyOf(v), v.ID, existing.ID)
+	case !same:
+		p.conflictf(v.Subject, "%v (ID %d) is a different schema in the destination", keyOf(v), v.ID)
 	case differentGUIDs(v, existing):
-		p.conflictf("%v has GUID %s in the source, and GUID %s in the destination", keyOf(v), v.GUID, existing.GUID)
+		p.conflictf(v.Subject, "%v has GUID %s in the source, and GUID %s in the destination", keyOf(v), v.GUID, existing.GUID)
 	case existing.Deleted && !v.Deleted:
-		p.conflictf("%v is soft-deleted in the destination, but not in the source", keyOf(v))
+		p.conflictf(v.Subject, "%v is soft-deleted in the destination, but not in the source", keyOf(v))
 	case v.Deleted && !existing.Deleted && p.to.subjects[v.Subject].isAlias():
-		p.conflictf("%v cannot be soft-deleted, because its subject is an alias in the destination", keyOf(v))
+		p.conflictf(v.Subject, "%v cannot be soft-deleted, because its subject is an alias in the destination", keyOf(v))
 	case v.Deleted && !existing.Deleted:
 		p.Deletions = append(p.Deletions, v)
 	default:
@@ -130,16 +156,17 @@ func (p *Plan) add(v subjects.Entry, byID map[int]subjects.Entry, byGUID map[str
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
 	}
 	if other, taken := byID[v.ID]; taken && (!sameContent(p.from, v, p.to, other) || differentGUIDs(v, other)) {
-		p.conflictf("ID %d is %v in the source, but a different schema in the destination: %v", v.ID, keyOf(v), keyOf(other))
+		p.conflictf(v.Subject, "ID %d is %v in the source, but a different schema in the destination: %v", v.ID, keyOf(v), keyOf(other))
 	}
-	if guid, retired := p.to.retired[v.ID]; retired && v.GUID != "" && !strings.EqualFold(guid, v.GUID) {
-		p.conflictf("ID %d is %v in the source, but a permanently deleted schema in the destination", v.ID, keyOf(v))
+	// keepChanges has removed the versions of a topic that match a retired ID.
+	if guid, retired := p.to.retired[v.ID]; retired && (p.from.fromTopic || v.GUID != "" && !strings.EqualFold(guid, v.GUID)) {
+		p.conflictf(v.Subject, "ID %d is %v in the source, but a permanently deleted schema in the destination", v.ID, keyOf(v))
 	}
 	if other, taken := byGUID[v.GUID]; taken && v.GUID != "" && other.ID != v.ID && !sameContent(p.from, v, p.to, other) {
-		p.conflictf("GUID %s is %v in the source, but a different schema in the destination: %v", v.GUID, keyOf(v), keyOf(other))
+		p.conflictf(v.Subject, "GUID %s is %v in the source, but a different schema in the destination: %v", v.GUID, keyOf(v), keyOf(other))
 	}
 	if p.to.subjects[v.Subject].isAlias() {
-		p.conflictf("%v cannot be imported, because its subject is an alias in the destination", keyOf(v))
+		p.conflictf(v.Subject, "%v cannot be imported, because its subject is an alias in the destination", keyOf(v))
 	}
 	if p.Imports = append(p.Imports, v); v.Deleted {
 		p.Deletions = append(p.Deletions, v)
@@ -154,7 +181,7 @@ func (p *Plan) compareSettings(name string) {
 		return ok && sameValue(value, existing)
 	})
 	if source.isAlias() && len(destination.versions) > len(source.versions) {
-		p.conflictf("%s is an alias in the source, but has versions in the destination", describe(name))
+		p.conflictf(name, "%s is an alias in the source, but has versions in the destination", describe(name))
 	}
 	// The global mode is left alone, because it is how an operator freezes the source.
 	if mode := p.finalMode(name); name != subjects.Global && mode != destination.mode {

@@ -14,6 +14,9 @@ func (s *snapshot) pinReferences() {
 			if r.Version != subjects.Latest {
 				continue
 			}
+			if len(s.subjects[r.Subject].versions) == 0 && !s.subjects[r.Subject].isAlias() {
+				v.References[i].Version = 1 // otherwise, any version that the subject gets would fill the reference
+			}
 			for _, used := range s.subjects[r.Subject].versions {
 				if !used.Deleted {
 					v.References[i].Version = used.Number

@@ -44,6 +44,9 @@ type snapshot struct {
 	maxID    int
 	skipped  []string // subjects of named contexts, which have separate IDs
 	warnings []string
+	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.
+	fromTopic bool
+	purged    []key // the versions that the destination has deleted permanently
 }
 
 func newSnapshot() *snapshot {

@@ -44,9 +44,11 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 	return log, nil
 }
 
-// PrepareFromLog is Prepare for the topic of a registry.
+// PrepareFromLog is Prepare for the topic of a registry. The destination may be in use, so the plan keeps its changes, and omits
+// only the subjects that have conflicts.
 func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjects.Client) (*Plan, error) {
 	from := newSnapshot()
+	from.fromTopic = true
 	from.maxID, from.skipped, from.warnings = int(log.MaxID), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
 	versions, sorted := map[string][]subjects.Entry{}, map[int]bool{}
 	for _, v := range log.Versions() {

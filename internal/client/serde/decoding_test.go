@@ -91,8 +91,8 @@ func TestDecoding(t *testing.T) {
 			t.Errorf("%s:\ngot  %s, error %v, warning %v\nwant %s", c.schema, p.Shown(), p.Err, p.Warning, c.want)
 		}
 	}
-	if p := compile(t, afterMap).apply(nil, []byte("\x04\x00\x02"), true); p.Warning == nil {
-		t.Errorf("an ambiguous index yields %s without a warning", p.Data)
+	if p := compile(t, afterMap).apply(nil, []byte("\x04\x00\x02"), true); !strings.Contains(fmt.Sprint(p.Err), "M.A or M.B") {
+		t.Errorf("an ambiguous index yields %q, %v", p.Data, p.Err)
 	}
 }
 

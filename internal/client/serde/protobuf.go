@@ -28,7 +28,7 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 	if chosen == nil {
 		return fmt.Errorf("the schema has no message %s", cmp.Or(message, "type"))
 	}
-	d := protoDecoder{protoReader{file, linker.ResolverFromFile(file.Result)}, chosen}
+	d := protoDecoder{protoReader{file, linker.ResolverFromFile(file.Result)}, file.RecordTypes()}
 	s.Format = Protobuf
 	s.decode = func(payload []byte, framed bool) (Payload, error) {
 		if !framed {
@@ -61,7 +61,7 @@ func findMessage(file *protobuf.File, name string) protoreflect.MessageDescripto
 // protoDecoder decodes the messages of one schema.
 type protoDecoder struct {
 	protoReader
-	usual protoreflect.MessageDescriptor // the type that the encoder assumes
+	recordTypes []protoreflect.MessageDescriptor
 }
 
 // decodeIndexed decodes the message that indexes select. If they have two readings, the data decides.
@@ -71,18 +71,51 @@ func (d protoDecoder) decodeIndexed(payload []byte, index protobuf.Indexes) (Pay
 		return Payload{}, err
 	}
 	if second == nil {
-		return d.decode(payload, usual)
+		return d.decodeNamed(payload, usual)
 	}
-	p, err := d.decode(payload, usual)
-	other, otherErr := d.decode(payload, second)
+	p, err := d.decodeNamed(payload, usual)
+	other, otherErr := d.decodeNamed(payload, second)
 	otherFits := otherErr == nil && other.Warning == nil
 	switch {
 	case err != nil, otherFits && p.Warning != nil:
 		return other, otherErr
 	case otherFits:
-		p.Warning = fmt.Errorf("message index %v was read as %s, but can also mean %s", index, usual.FullName(), second.FullName())
+		return Payload{}, fmt.Errorf("message index %v can mean %s or %s; name the message with --value-schema or --key-schema, "+
+			"as in FILE.proto#MESSAGE", index, usual.FullName(), second.FullName())
 	}
 	return p, nil
+}
+
+// decodeNamed adds typeMember if the output could also be encoded as another message of the file.
+func (d protoDecoder) decodeNamed(payload []byte, descriptor protoreflect.MessageDescriptor) (Payload, error) {
+	p, err := d.decode(payload, descriptor)
+	if err != nil || p.Data[0] != '{' {
+		return p, err
+	}
+	for _, other := range d.recordTypes {
+		if other == descriptor || !mayFit(descriptor, other) {
+			continue
+		}
+		if _, err := d.read(p.Data, other); err == nil {
+			w := jsonWriter{out: p.Data}
+			w.insertType(0, string(descriptor.FullName()))
+			p.Data = w.out
+			break
+		}
+	}
+	return p, nil
+}
+
+// mayFit is false if another message lacks a field that every output of a message has. It is far cheaper than reading the output.
+func mayFit(m, other protoreflect.MessageDescriptor) bool {
+	for i := range m.Fields().Len() {
+		field := m.Fields().Get(i)
+		name := field.TextName()
+		if !field.HasPresence() && other.Fields().ByTextName(name) == nil && other.Fields().ByJSONName(name) == nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDescriptor) (Payload, error) {
@@ -96,11 +129,6 @@ func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDesc
 	}
 	w := protoWriter{protoDecoder: d}
 	w.message(m)
-	if descriptor != d.usual && w.out[0] == '{' {
-		if _, err := d.read(w.out, d.usual); err == nil { // encoding the output would change its type
-			w.insertType(0, string(descriptor.FullName()))
-		}
-	}
 	return Payload{Data: w.out, Warning: w.warning}, nil
 }
 

@@ -31,6 +31,10 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 		if message != "" && m.Descriptor() != descriptor {
 			return nil, fmt.Errorf("its %s is %s, but %s is selected", typeMember, m.Descriptor().FullName(), descriptor.FullName())
 		}
+		if protobuf.AmbiguousIndexes(m.Descriptor()) {
+			return nil, fmt.Errorf("%s follows a map in this version, so some clients would read it as another message; "+
+				`follow "Replace an ambiguous version" in docs/applications/protobuf.md`, m.Descriptor().FullName())
+		}
 		// Equal keys must have equal bytes, or they would go to different partitions.
 		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(file.AppendIndexes(to, m.Descriptor()), m)
 	}, nil

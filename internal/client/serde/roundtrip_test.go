@@ -204,7 +204,9 @@ func TestOnlyAmbiguousValuesNameTheirType(t *testing.T) {
 		{`["int","long"]`, "\x02\x02", `{"long":1}`},
 		{`["null",{"type":"map","values":"null"}]`, "\x02\x02\x08null\x00", `{"map":{"null":null}}`},
 
-		{twinMessages, "\x00\x08\x07", `{"id":7}`},
+		{twinMessages, "\x00\x08\x07", `{"@type":"p.Created","id":7}`},
+		{`message Header { string h = 1; } message A { int32 id = 1; } message B { int32 id = 1; }`, "\x02\x04\x08\x07", `{"@type":"B","id":7}`},
+		{`message A { int32 id = 1; } message B { string id = 1; } message C { int32 c = 1; }`, "\x00\x08\x07", `{"id":7}`},
 		{twinMessages, "\x02\x02\x08\x07", `{"@type":"p.Cancelled","id":7}`},
 		{`message M { int32 id = 1; message Empty {} }`, "\x04\x00\x00", `{"@type":"M.Empty"}`},
 		{
@@ -235,6 +237,18 @@ func TestANamedMessageMustMatchTheSelection(t *testing.T) {
 	for document, want := range map[string]string{`{"@type":"B"}`: "but A is selected", `{"@type":"C"}`: "no message", `{"@type":1}`: "unknown field"} {
 		if _, err := encode(nil, []byte(document)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", document, err, want)
+		}
+	}
+}
+
+func TestAMessageWithAmbiguousIndexesIsNotEncoded(t *testing.T) {
+	encode, err := protobufEncoding(`syntax = "proto3"; message M { message A {} map<string, string> tags = 1; message B { message C {} } }`, nil, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, ambiguous := range map[string]bool{"M": false, "M.A": false, "M.B": true, "M.B.C": true} {
+		if _, err := encode(nil, fmt.Appendf(nil, `{"@type":%q}`, name)); (err != nil) != ambiguous {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

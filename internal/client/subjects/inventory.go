@@ -82,6 +82,22 @@ func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
 	return guids, err
 }
 
+// IsRetired reports whether the registry has permanently deleted the ID of a version, while it had that schema.
+func (c *Client) IsRetired(ctx context.Context, v Version) (bool, error) {
+	body := struct {
+		Version
+		Copied bool `json:"copied"`
+	}{v, true}
+	var result struct {
+		Retired bool `json:"retired"`
+	}
+	err := c.do(ctx, http.MethodPost, "/chronik/retired-ids", body, &result)
+	if isUnsupported(err) {
+		return false, nil
+	}
+	return result.Retired, err
+}
+
 // IsKarapace reports whether the registry is Karapace, which names itself in its health check.
 func (c *Client) IsKarapace(ctx context.Context) (bool, error) {
 	var health struct {

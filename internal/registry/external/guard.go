@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -65,18 +64,6 @@ type match struct {
 	guid   string
 }
 
-// findings compare one state of the registry with one state of the topic.
-type findings struct {
-	topic metadata.ID
-	state *state.State
-	// outdated is set once further records have been replayed.
-	outdated bool
-
-	maxID              int32
-	missing, conflicts []int32         // in order
-	incomplete         map[string]bool // the subjects with missing IDs
-}
-
 // New returns a Guard. It starts nothing.
 func New(o Options) *Guard {
 	g := &Guard{o: o, wake: make(chan struct{}, 1), turn: semaphore.NewWeighted(1)}
@@ -94,7 +81,7 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 	if err != nil {
 		return 0, fmt.Errorf("cannot read the schema IDs in topic %s (registry.external.topic): %w", t.Name, err)
 	}
-	if f.incomplete[subject] && len(f.conflicts) == 0 { // a copy fails after a conflict, so waiting for it would not help
+	if f.incomplete[subject] {
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
 			subject, t.Name, g.remedy())
 	}
@@ -140,53 +127,14 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	return g.findings, nil
 }
 
-func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
-	f := &findings{topic: topic, state: current, maxID: g.replay.log.MaxID, incomplete: map[string]bool{}}
-	for _, v := range g.replay.log.Versions() {
-		if _, err := state.ParseSubject(v.Subject); err != nil {
-			continue // no copy can add it
-		}
-		if !current.Assigned(v.ID) {
-			f.missing = append(f.missing, v.ID)
-			f.incomplete[v.Subject] = true
-		} else if ours := current.Schema(v.ID); ours != nil && !g.same(current, ours, v.Schema) {
-			f.conflicts = append(f.conflicts, v.ID)
-		}
-	}
-	slices.Sort(f.missing)
-	slices.Sort(f.conflicts)
-	f.missing, f.conflicts = slices.Compact(f.missing), slices.Compact(f.conflicts)
-	return f
-}
-
 func (g *Guard) same(state *state.State, ours *state.Schema, theirs *schemalog.Schema) bool {
 	pair := match{theirs, ours.GUID}
 	same, known := g.matches[pair]
 	if !known {
-		same = state.Matches(ours, theirs.Type, theirs.Text)
+		same = state.Matches(ours, theirs)
 		g.matches[pair] = same
 	}
 	return same
-}
-
-// describe returns the problem in some findings, or "".
-func (g *Guard) describe(f *findings) string {
-	switch {
-	case len(f.conflicts) > 0:
-		return fmt.Sprintf("the schema registry and topic %s have different schemas for %s, so records may decode with the wrong one; "+
-			`follow "Resolve conflicting IDs" in docs/migration/schemas.md`, g.o.Topic, describeIDs(f.conflicts))
-	case len(f.missing) > 0:
-		return fmt.Sprintf("the schema registry lacks %s of topic %s, whose subjects accept no new versions; %s",
-			describeIDs(f.missing), g.o.Topic, g.remedy())
-	}
-	return ""
-}
-
-func describeIDs(ids []int32) string {
-	if len(ids) == 1 {
-		return fmt.Sprintf("ID %d", ids[0])
-	}
-	return fmt.Sprintf("%d IDs from %d to %d", len(ids), ids[0], ids[len(ids)-1])
 }
 
 // report publishes a problem, or none for "". It is a warning, because it must not block a rolling restart.

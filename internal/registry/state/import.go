@@ -10,6 +10,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 	}
 	r := &Registration{
 		Irregular: c.parsed == nil || c.parsed.Irregular(),
+		Rewritten: c.rewritten,
 		base:      s,
 		schema:    Schema{ID: sub.ID, Content: c.Content, Unparsed: c.parsed == nil, GUID: c.guid(), digest: c.digest()},
 		version:   Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},

@@ -46,6 +46,8 @@ type candidate struct {
 	loose bool
 	// identity makes an Avro candidate match the schemas that Confluent considers equal. It is empty for an exact search.
 	identity string
+	// rewritten means that Text differs from the canonical text, to keep the message indexes of Protobuf.
+	rewritten bool
 	// search is set for Protobuf, except in an import. step selects its criterion.
 	search *protobufSearch
 	step   searchStep

@@ -57,7 +57,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		if err != nil {
 			return err
 		}
-		c.Text = c.parsed.Text()
+		c.Text, c.rewritten = c.parsed.Text(), true
 	}
 	return nil
 }

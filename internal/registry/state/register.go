@@ -16,6 +16,9 @@ type Registration struct {
 	Existing *Version
 	// Irregular means that the schema requires metadata.LevelUnparsedSchemas, because earlier releases cannot parse it.
 	Irregular bool
+	// Rewritten means that an import has changed a Protobuf text to keep its message indexes. That requires the same level,
+	// because the lookups of earlier releases do not find such a text.
+	Rewritten bool
 	// IDFloor is an ID that the caller wants the ID of a new schema to exceed.
 	IDFloor int32
 
@@ -98,15 +101,23 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	return v, err
 }
 
+// nextVersion skips the numbers that unparsed schemas reference, because a new version would change their meaning.
 func (s *State) nextVersion(subject string) (int32, error) {
-	v := last(s.Versions(subject, All))
-	switch {
-	case v == nil:
-		return 1, nil
-	case v.Number == math.MaxInt32:
-		return 0, Errorf(CodeNotPermitted, "Subject '%s' has reached the highest version number; use another subject.", subject)
+	var n int32
+	if v := last(s.Versions(subject, All)); v != nil {
+		n = v.Number
 	}
-	return v.Number + 1, nil
+	for n < math.MaxInt32 {
+		n++
+		if !s.isReferenced(subject, n) {
+			return n, nil
+		}
+	}
+	return 0, Errorf(CodeNotPermitted, "Subject '%s' has reached the highest version number; use another subject.", subject)
+}
+
+func (s *State) isReferenced(subject string, n int32) bool {
+	return first(s.referrers.under(versionKey(subject, n))) != nil
 }
 
 // Number returns the number of the version that Commit adds.
@@ -117,6 +128,9 @@ func (r *Registration) Number() int32 { return r.version.Number }
 func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []coordinator.Record, error) {
 	v := r.version
 	if !r.holdsIn(s) {
+		return nil, nil, nil, ErrChanged
+	}
+	if s.isReferenced(v.Subject, v.Number) && !r.base.isReferenced(v.Subject, v.Number) {
 		return nil, nil, nil, ErrChanged
 	}
 	if counts := s.subjects.get(v.Subject); counts != nil && counts.versions >= maxVersions && s.versions.get(v.key()) == nil {

@@ -82,21 +82,3 @@ func (s *State) findUnparsed(sub *Submission, f Filter, rejection error) (delete
 	}
 	return deleted, nil
 }
-
-// Matches reports whether another registry's text is the stored schema, although each registry may format it in its own way.
-func (s *State) Matches(stored *Schema, t schema.Type, text string) bool {
-	other := &Schema{ID: stored.ID, Content: stored.Content}
-	other.Text = text
-	if t != stored.Type {
-		return false
-	}
-	if other.guid() == stored.GUID || schema.SameText(text, stored.Text) {
-		return true
-	}
-	ours, errOurs := s.Parse(stored, nil)
-	theirs, errTheirs := s.Parse(other, nil)
-	return errOurs == nil && errTheirs == nil && (ours.Normalized() == theirs.Normalized() || ours.Reprints(theirs, text))
-}
-
-// Assigned reports whether an ID has a schema, or had one that was deleted permanently.
-func (s *State) Assigned(id int32) bool { return s.schemas.get(number(id)) != nil }

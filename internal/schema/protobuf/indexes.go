@@ -83,6 +83,30 @@ func (f *File) AppendIndexes(to []byte, m protoreflect.MessageDescriptor) []byte
 	return to
 }
 
+// AmbiguousIndexes reports whether clients disagree on the indexes of a message.
+func AmbiguousIndexes(m protoreflect.MessageDescriptor) bool {
+	for d := protoreflect.Descriptor(m); d.Parent() != nil; d = d.Parent() {
+		if position(d, true) != position(d, false) {
+			return true
+		}
+	}
+	return false
+}
+
+// RecordTypes returns the messages that indexes can select.
+func (f *File) RecordTypes() []protoreflect.MessageDescriptor {
+	return appendRecordTypes(nil, f.Messages())
+}
+
+func appendRecordTypes(to []protoreflect.MessageDescriptor, messages protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
+	for i := range messages.Len() {
+		if m := messages.Get(i); isRecordType(m) {
+			to = appendRecordTypes(append(to, m), m.Messages())
+		}
+	}
+	return to
+}
+
 // position returns the index of a message among its siblings.
 func position(m protoreflect.Descriptor, countMapEntries bool) int {
 	index := m.Index()

@@ -1,0 +1,75 @@
+package schemacopy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+)
+
+// keepChanges adopts the deletions and the settings of the destination, so that a repeated copy does not undo them.
+func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client, to *snapshot) error {
+	var repeated bool
+	for _, v := range s.ordered() {
+		if _, retired := to.retired[v.ID]; retired {
+			same, err := destination.IsRetired(ctx, v.Version)
+			if err != nil {
+				return fmt.Errorf("cannot compare %v with the permanently deleted ID %d: %w", keyOf(v), v.ID, err)
+			}
+			if same {
+				repeated = true
+				s.purge(v)
+			}
+		} else if existing := to.versions[keyOf(v)]; existing.ID == v.ID {
+			repeated = true
+			if existing.Deleted && !v.Deleted {
+				s.warnf("%v stays soft-deleted in the destination", keyOf(v))
+				v.Deleted = true
+				s.replace(v)
+			}
+		}
+	}
+	for _, name := range append([]string{subjects.Global}, s.names...) {
+		existing := to.subjects[name]
+		if name == subjects.Global && !repeated { // a registry reports a global level even if none was set
+			existing.config = maps.Clone(existing.config)
+			delete(existing.config, "compatibility")
+		}
+		s.keepSettings(name, existing)
+	}
+	return nil
+}
+
+// purge removes a version from its subject. Like a permanent deletion, it removes the settings with the last one.
+func (s *snapshot) purge(v subjects.Entry) {
+	s.warnf("not copying %v (ID %d), which was deleted permanently in the destination", keyOf(v), v.ID)
+	s.purged = append(s.purged, keyOf(v))
+	one := s.subjects[v.Subject]
+	one.versions = slices.DeleteFunc(one.versions, func(other subjects.Entry) bool { return other.Number == v.Number })
+	if len(one.versions) == 0 {
+		one.config, one.mode = nil, ""
+	}
+	s.subjects[v.Subject] = one
+}
+
+func (s *snapshot) keepSettings(name string, existing subject) {
+	one := s.subjects[name]
+	for _, setting := range slices.Sorted(maps.Keys(one.config)) {
+		if value, isSet := existing.config[setting]; isSet && !sameValue(value, one.config[setting]) {
+			s.warnf("keeping %s=%v of %s; the topic has %v", setting, value, describe(name), one.config[setting])
+			one.config[setting] = value
+		}
+	}
+	hasMode := existing.mode != "" && existing.mode != subjects.Import // which an interrupted copy leaves behind
+	if name != subjects.Global && hasMode && one.mode != "" && one.mode != existing.mode {
+		s.warnf("keeping the mode %s of %s; the topic has %s", existing.mode, describe(name), one.mode)
+		one.mode = ""
+	}
+	s.subjects[name] = one
+}
+
+func (s *snapshot) warnf(format string, args ...any) {
+	s.warnings = append(s.warnings, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,119 @@
+package external
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+// findings compare one state of the registry with one state of the topic.
+type findings struct {
+	topic metadata.ID
+	state *state.State
+	// outdated is set once further records have been replayed.
+	outdated bool
+
+	maxID      int32
+	conflicts  []int32         // the IDs with two meanings
+	contested  []versionKey    // the versions with two IDs
+	missing    []int32         // the IDs that a copy would add
+	stranded   []int32         // the IDs that a copy would skip
+	incomplete map[string]bool // the subjects with missing IDs
+}
+
+type versionKey struct {
+	subject string
+	number  int32
+}
+
+func keyOf(v *schemalog.Version) versionKey { return versionKey{v.Subject, v.Number} }
+
+// find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
+func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
+	f := &findings{topic: topic, state: current, maxID: g.replay.log.MaxID, incomplete: map[string]bool{}}
+	var absent []*schemalog.Version
+	skipped, conflicting := map[versionKey]bool{}, map[string]bool{}
+	for _, v := range g.replay.log.Versions() {
+		_, invalid := state.ParseSubject(v.Subject)
+		ours := current.Assigned(v.ID)
+		existing, _ := current.Version(v.Subject, v.Number, state.All) // nil if there is none
+		switch {
+		case invalid != nil:
+			skipped[keyOf(v)] = true
+		case ours != nil && !g.same(current, ours, v.Schema):
+			f.conflicts = append(f.conflicts, v.ID)
+			skipped[keyOf(v)], conflicting[v.Subject] = true, true
+		case ours != nil && ours.Retired != "":
+			skipped[keyOf(v)] = true
+		case existing == nil:
+			absent = append(absent, v)
+		case existing.ID != v.ID:
+			f.contested = append(f.contested, keyOf(v))
+			skipped[keyOf(v)], conflicting[v.Subject] = true, true
+		}
+	}
+	skipDependents(absent, skipped, conflicting)
+	for _, v := range absent {
+		switch {
+		case current.Assigned(v.ID) != nil:
+		case skipped[keyOf(v)]:
+			f.stranded = append(f.stranded, v.ID)
+		default:
+			f.missing = append(f.missing, v.ID)
+			f.incomplete[v.Subject] = true
+		}
+	}
+	return f
+}
+
+// skipDependents adds the versions of conflicting subjects to skipped, and all versions that depend on a skipped one.
+func skipDependents(absent []*schemalog.Version, skipped map[versionKey]bool, conflicting map[string]bool) {
+	isSkipped := func(r schema.Reference) bool { return skipped[versionKey{r.Subject, int32(r.Version)}] }
+	for grown := true; grown; {
+		grown = false
+		for _, v := range absent {
+			if !skipped[keyOf(v)] && (conflicting[v.Subject] || slices.ContainsFunc(v.References, isSkipped)) {
+				skipped[keyOf(v)], grown = true, true
+			}
+		}
+	}
+}
+
+// describe returns the problems in some findings, or "".
+func (g *Guard) describe(f *findings) string {
+	var problems []string
+	if len(f.conflicts) > 0 {
+		problems = append(problems, fmt.Sprintf("the schema registry and topic %s have different schemas for %s, so records may decode "+
+			`with the wrong one; follow "Resolve conflicting IDs" in docs/migration/schemas.md`, g.o.Topic, describeIDs(f.conflicts)))
+	}
+	if len(f.contested) > 0 {
+		versions := fmt.Sprintf("version %d of subject %q", f.contested[0].number, f.contested[0].subject)
+		if len(f.contested) > 1 {
+			versions += fmt.Sprintf(" and %d more", len(f.contested)-1)
+		}
+		problems = append(problems, fmt.Sprintf("the schema registry and topic %s have different IDs for %s; "+
+			`follow "Resolve conflicting versions" in docs/migration/schemas.md`, g.o.Topic, versions))
+	}
+	if len(f.stranded) > 0 {
+		problems = append(problems, fmt.Sprintf("the schema registry cannot import %s of topic %s; "+
+			"'chronik-server schema copy --from-topic %[2]s --dry-run' lists the causes", describeIDs(f.stranded), g.o.Topic))
+	}
+	if len(f.missing) > 0 {
+		problems = append(problems, fmt.Sprintf("the schema registry lacks %s of topic %s, whose subjects accept no new versions; %s",
+			describeIDs(f.missing), g.o.Topic, g.remedy()))
+	}
+	return strings.Join(problems, "; ")
+}
+
+func describeIDs(ids []int32) string {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	if len(ids) == 1 {
+		return fmt.Sprintf("ID %d", ids[0])
+	}
+	return fmt.Sprintf("%d IDs from %d to %d", len(ids), ids[0], ids[len(ids)-1])
+}

@@ -1,0 +1,53 @@
+package state
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+// Assigned returns the schema with an ID, also if it was deleted permanently. It returns nil if the ID is unused.
+func (s *State) Assigned(id int32) *Schema { return s.schemas.get(number(id)) }
+
+// Matches reports whether another registry's schema is the assigned one, although each registry may format it in its own way.
+func (s *State) Matches(stored *Schema, theirs *schemalog.Schema) bool {
+	content := Content{Type: theirs.Type, Text: theirs.Text}
+	for _, r := range theirs.References {
+		content.References = append(content.References, Reference{Name: r.Name, Subject: r.Subject, Version: int32(r.Version)})
+	}
+	if stored.Retired != "" {
+		// Both are optional. An invalid one stays incomplete, and then matches nothing.
+		_ = json.Unmarshal(theirs.Metadata, &content.Metadata)
+		_ = json.Unmarshal(theirs.RuleSet, &content.RuleSet)
+		return s.IsRetired(&Submission{Content: content, ID: stored.ID, GUID: theirs.GUID, Normalize: theirs.Sorted, Copied: true})
+	}
+	sameReferences := slices.EqualFunc(sortedByName(stored.References), sortedByName(content.References), func(a, b Reference) bool {
+		return a.Name == b.Name && a.Subject == b.Subject && (a.Version == b.Version || b.Version == Latest) // a copy pins Latest
+	})
+	if content.Type != stored.Type || !sameReferences {
+		return false
+	}
+	other := &Schema{ID: stored.ID, Content: stored.Content}
+	other.Text = content.Text
+	if other.guid() == stored.GUID || schema.SameText(other.Text, stored.Text) {
+		return true
+	}
+	a, errA := s.Parse(stored, nil)
+	b, errB := s.Parse(other, nil)
+	return errA == nil && errB == nil && (a.Normalized() == b.Normalized() || a.Reprints(b, other.Text))
+}
+
+// IsRetired reports whether an import is of a permanently deleted schema. Only the GUID and the digest remain to be compared.
+func (s *State) IsRetired(sub *Submission) bool {
+	stored := s.Assigned(sub.ID)
+	if stored == nil || stored.Retired == "" {
+		return false
+	}
+	if guid, _ := ParseGUID(sub.GUID); guid == stored.GUID || sub.guid() == stored.GUID {
+		return true
+	}
+	c, err := s.compileImport(sub)
+	return err == nil && c.digest() == stored.digest
+}
