@@ -10,7 +10,7 @@ const (
 	errAddressInUse        = syscall.EADDRINUSE
 	errAddressNotAvailable = syscall.EADDRNOTAVAIL
 	errAccess              = syscall.EACCES
-	errRejected            = syscall.ECONNREFUSED
+	errRefused             = syscall.ECONNREFUSED
 )
 
 // control sets TCP_USER_TIMEOUT. It ignores a failure, because the connection works without the option.

@@ -181,7 +181,7 @@ func (p *Peers) rejects(address net.Addr) bool {
 			return false
 		}
 		pause := rejectionPause
-		if errors.Is(err, errRejected) {
+		if errors.Is(err, errRefused) {
 			rejected++
 		} else {
 			rejected, pause, backoff = 0, backoff, min(2*backoff, acceptedPause)

@@ -92,7 +92,7 @@ func (p *Peers) vacant(ctx context.Context, address string, cause error) error {
 	switch {
 	case err == nil:
 		_ = c.Close()
-	case errors.Is(err, errRejected), errors.As(err, &name) && name.IsNotFound:
+	case errors.Is(err, errRefused), errors.As(err, &name) && name.IsNotFound:
 		return fmt.Errorf("%w: %w", ErrVacant, err)
 	}
 	return cause
