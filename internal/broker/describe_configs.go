@@ -31,9 +31,9 @@ type Configs interface {
 
 var _ Configs = (*config.Live)(nil)
 
-// maxDescribed is the approximate size limit of one response. A 1 MiB request can name a hundred thousand
-// resources, and a broker's description is a hundred times longer than its name.
 const (
+	// maxDescribed is the approximate size limit of one response. A 1 MiB request can name 100,000 resources, and
+	// each description may take 100 KB.
 	maxDescribed = 64 << 20
 	// skippedPropertyBytes is the size that is charged against maxDescribed for each property that the request
 	// filters out. Examining a property costs as much CPU time as encoding this many bytes.

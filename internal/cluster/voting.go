@@ -49,7 +49,7 @@ func (c *Cluster) watchVoters(ctx context.Context) {
 		}
 		resigned, err := c.changeVoter(ctx, stable)
 		if resigned {
-			clear(healthySince) // if no voter took over, do not interrupt the controller again immediately
+			clear(healthySince) // restart the probation, so that a failed leadership transfer is not retried immediately
 		}
 		if err != nil {
 			c.log.Debug("cannot change voters", "error", err)

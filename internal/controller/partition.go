@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 // election derives the new state of a partition from the state of the brokers.
@@ -236,7 +235,8 @@ func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 
 // electLongest returns the available replica with the highest log end. If log ends are not collected, or none is
 // usable, it returns the first available one of candidates. It returns no leader while the log ends are pending.
-// With e.unclean, replicas that are down are not waited for.
+// With e.unclean, replicas that are down are not waited for. Replicas that are being added are a special case: their
+// logs may be partial, so the longest usable log does not always win.
 func (e election) electLongest(p *metadata.Partition, candidates []int32) (leader int32, found bool) {
 	if e.logEnds != nil && len(p.Replicas) > 1 {
 		asked := without(p.Replicas, func(b int32) bool { return e.lost(p, b) || e.unclean && !e.mayLead(p, b) })

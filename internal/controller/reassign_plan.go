@@ -76,8 +76,8 @@ func (p *FactorPlan) Change(topic string, replicas, isr []int32, factor int) []i
 	return list
 }
 
-// emptiest returns the node with the fewest replicas. Before it compares replica counts, it prefers nodes that
-// are not closed, and then nodes that are not down.
+// emptiest returns the best node for a new replica. In order of priority, it prefers a node that accepts new replicas,
+// is up, and has the fewest replicas.
 func (p *FactorPlan) emptiest() int32 {
 	number := map[bool]int{true: 1}
 	return slices.MinFunc(p.nodes, func(a, b node) int {

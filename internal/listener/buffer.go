@@ -59,7 +59,7 @@ func (c *Client) frameSpace() []byte {
 		return c.freeSpace()
 	}
 	if !c.pooled {
-		least := sizeClass(c.writePos - c.readPos) // may exceed maxKeptRest if the connection was muted
+		least := sizeClass(c.writePos - c.readPos) // the buffered bytes may exceed maxKeptRest if the connection was muted
 		if k := max(c.sizeClass, least); !c.usePooled(k) && k > least {
 			c.usePooled(least)
 		}

@@ -72,8 +72,8 @@ func (i *Instance) sendBeats(to map[int32]raftv1.RaftClient, in leaderTerm, req 
 
 // hearResponses opens a heartbeat stream to a follower, and records its responses until the stream breaks.
 func (i *Instance) hearResponses(node int32, c raftv1.RaftClient, in leaderTerm) {
-	// As in Confirm, get the context before checking Raft's state. If this node did not lead, nothing would
-	// close the stream.
+	// Get the context before checking Raft's state, as Confirm does. If this node leads at the check, the end of that
+	// leadership cancels the context and closes the stream.
 	ctx, cancel := context.WithCancel(i.leadershipCtx())
 	defer cancel()
 	if !i.leads(in.term) {

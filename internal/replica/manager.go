@@ -106,7 +106,7 @@ type Manager struct {
 	failedWake chan struct{}              // wakes reportFailed
 	trimWake   chan struct{}              // wakes followStarts
 	alignWake  chan struct{}              // wakes alignLogs
-	done       chan struct{}              // closed and set to nil when Run has worked off dirty and gone
+	done       chan struct{}              // closed and set to nil when Run has processed all partitions in m.dirty and m.gone
 
 	starts broadcast // signals DeleteRecords that a follower's log start or the image may have changed
 

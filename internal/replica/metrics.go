@@ -54,8 +54,8 @@ func newMetrics(r prometheus.Registerer, m *Manager) *metrics {
 		lost:       counter("chronik_replica_logs_lost_total", "Partitions whose log should be on this broker but is missing."),
 		renewed:    counter("chronik_replica_logs_renewed_total", "Failed logs that were recovered, or recreated to be copied from the partition leader."),
 		recopied:   counter("chronik_replica_logs_recopied_total", "Logs discarded and copied again because the replica may have missed a tombstone or transaction marker."),
-		isrShrinks: counter("chronik_replica_isr_shrinks_total", "Replicas that this broker, as leader, removed from an ISR."),
-		isrExpands: counter("chronik_replica_isr_expands_total", "Replicas that this broker, as leader, added to an ISR."),
+		isrShrinks: counter("chronik_replica_isr_shrinks_total", "ISR changes in which this broker, as leader, removed replicas."),
+		isrExpands: counter("chronik_replica_isr_expands_total", "ISR changes in which this broker, as leader, added replicas."),
 	}
 	r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "chronik_replica_appended_bytes_total", Help: "Bytes of batches appended as leader."},
 		func() float64 { return float64(v.appendedBytes.Load()) }))

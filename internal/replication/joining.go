@@ -61,7 +61,8 @@ func (j *joining) took(bytes int, d time.Duration, written uint64, now time.Time
 	return min(max(rest, j.spendLocked(seconds/faster, now)), longestRest)
 }
 
-// atRate is took for a fixed rate in bytes per second, which applies whatever the disk and the clients do.
+// atRate records a copy of bytes, and returns how long to wait before the next fetch. Unlike joining.took, it applies
+// a fixed rate in bytes per second, regardless of the disk's speed and of client writes.
 func (j *joining) atRate(bytes int, rate int64, now time.Time) time.Duration {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 // process is therefore detected within milliseconds, without waiting for a timeout.
 //
 // A port can also refuse connections while its process is alive, because a proxy is restarting or a firewall
-// rejects them. The process then calls again, and refused connections to that node are ignored for a while.
+// rejects them. If a process that was considered exited calls this node again, refused connections to that node are
+// ignored for distrustTime.
 
 const (
 	// rejectionsInARow is the number of consecutive refused dials that prove an exit.

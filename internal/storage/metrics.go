@@ -127,7 +127,7 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 			}
 			return 0
 		})),
-		gauge("uncleanable_partitions", "Logs on which compaction failed. They are not compacted again until the next restart.", sum(func(l *Log) int64 {
+		gauge("uncleanable_partitions", "Logs on which compaction failed. They are not compacted again until the next restart or repair.", sum(func(l *Log) int64 {
 			if l.cleaning.failed.Load() {
 				return 1
 			}

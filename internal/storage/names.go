@@ -19,7 +19,7 @@ const (
 	txnIndexSuffix  = ".txnindex"
 	snapshotSuffix  = ".snapshot"
 	deletedSuffix   = ".deleted" // a file of a segment that was deleted, to be unlinked
-	cleanedSuffix   = ".cleaned" // a segment file that compaction is writing
+	cleanedSuffix   = ".cleaned" // a replacement segment that compaction or a repair is writing
 	swapSuffix      = ".swap"    // a complete replacement segment that is about to be renamed into place
 	tmpSuffix       = ".tmp"     // a file that is not finished
 

@@ -84,7 +84,7 @@ type LogOptions struct {
 	Internal bool
 
 	LogAppendTime bool // message.timestamp.type=LogAppendTime
-	Preallocate   bool // preallocate: reserve a segment's space in full steps from the start
+	Preallocate   bool // preallocate: reserve up to preallocateStep bytes at a time, even while the segment is small
 }
 
 // DirectoryOptions are the options of a Directory.
