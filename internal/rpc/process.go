@@ -16,10 +16,10 @@ import (
 // ignored for distrustTime.
 
 const (
-	// rejectionsInARow is the number of consecutive refused dials that prove an exit.
-	rejectionsInARow = 2
-	// rejectionPause is the pause between refused dials.
-	rejectionPause = 2 * time.Millisecond
+	// refusalsInARow is the number of consecutive refused dials that prove an exit.
+	refusalsInARow = 2
+	// refusalPause is the pause between refused dials.
+	refusalPause = 2 * time.Millisecond
 	// acceptedPause caps the pause after a dial that was not refused. That pause doubles each time.
 	acceptedPause = 250 * time.Millisecond
 	// endingTime is how long an exiting process may take to close its port after it has closed its first
@@ -106,12 +106,12 @@ func (p *processes) examine(id int32, now time.Time) (incarnation [16]byte, ok b
 }
 
 // examinedAs completes the check that examine started, and reports whether the process has exited.
-func (p *processes) examinedAs(id int32, incarnation [16]byte, rejected bool, now time.Time) bool {
+func (p *processes) examinedAs(id int32, incarnation [16]byte, refused bool, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x := p.of(id)
 	x.examined = false
-	if !rejected || x.incarnation != incarnation {
+	if !refused || x.incarnation != incarnation {
 		return false
 	}
 	x.gone, x.goneAt = incarnation, now
@@ -159,8 +159,8 @@ func (p *Peers) connectionEnded(id int32, address net.Addr) {
 		return
 	}
 	s.examines.Go(func() {
-		rejected := p.rejects(address)
-		if !s.examinedAs(id, incarnation, rejected, time.Now()) {
+		refused := p.refuses(address)
+		if !s.examinedAs(id, incarnation, refused, time.Now()) {
 			return
 		}
 		p.opts.Logger.Info("peer process exited", "peer", id, "address", address.String())
@@ -170,24 +170,24 @@ func (p *Peers) connectionEnded(id int32, address net.Addr) {
 	})
 }
 
-// rejects reports whether a port refuses connections, or starts to within endingTime.
-func (p *Peers) rejects(address net.Addr) bool {
+// refuses reports whether a port refuses connections, or starts to within endingTime.
+func (p *Peers) refuses(address net.Addr) bool {
 	ctx, cancel := context.WithTimeout(p.processes.ctx, endingTime)
 	defer cancel()
-	for rejected, backoff := 0, rejectionPause; ctx.Err() == nil; {
+	for refused, backoff := 0, refusalPause; ctx.Err() == nil; {
 		c, err := p.opts.Network.DialContext(ctx, address.Network(), address.String())
 		// The kernel still accepts connections while it tears down the process, and resets them when the port
 		// is closed.
 		if err == nil && responses(ctx, c) {
 			return false
 		}
-		pause := rejectionPause
+		pause := refusalPause
 		if errors.Is(err, errRefused) {
-			rejected++
+			refused++
 		} else {
-			rejected, pause, backoff = 0, backoff, min(2*backoff, acceptedPause)
+			refused, pause, backoff = 0, backoff, min(2*backoff, acceptedPause)
 		}
-		if rejected == rejectionsInARow {
+		if refused == refusalsInARow {
 			return true
 		}
 		select {
