@@ -52,19 +52,47 @@ func TestDecodingAgreesWithConfluentSerializers(t *testing.T) {
 				p := (&serde.Decoder{Registry: registry}).Value(t.Context(), &kgo.Record{Value: r.Value, Headers: r.Headers})
 				if err := cmp.Or(p.Err, p.Warning); err != nil {
 					t.Errorf("record %d: %v", i, err)
-				} else if !reflect.DeepEqual(exactJSON(t, p.Data), exactJSON(t, r.Plain)) || !reflect.DeepEqual(exactJSON(t, p.Shown()), exactJSON(t, r.Shown)) {
+				} else if !decodedAs(t, p.Data, r.Plain) || !decodedAs(t, p.Shown(), r.Shown) {
 					t.Errorf("record %d:\ngot   %s\nwant  %s\nshown %s\nwant  %s", i, p.Data, r.Plain, p.Shown(), r.Shown)
 				}
 				if format == "avro" {
-					checkEncoding(t, registry, fmt.Sprintf("t%d-value", i), r.Shown)
+					checkEncoding(t, registry, fmt.Sprintf("t%d-value", i), r.Shown, r.Shown)
+					checkEncoding(t, registry, fmt.Sprintf("t%d-value", i), p.Data, r.Shown) // it names each ambiguous branch
 				}
 			}
 		})
 	}
 }
 
-// checkEncoding checks that a document survives encoding and decoding.
-func checkEncoding(t *testing.T, registry *serde.Registry, subject string, document []byte) {
+func decodedAs(t *testing.T, got, want []byte) bool {
+	t.Helper()
+	decoded, expected := exactJSON(t, got), exactJSON(t, want)
+	resolveOptionalTypes(decoded, expected)
+	return reflect.DeepEqual(decoded, expected)
+}
+
+// resolveOptionalTypes turns each "@type?" in want into "@type" if got has that member, and removes it otherwise.
+func resolveOptionalTypes(got, want any) {
+	switch want := want.(type) {
+	case []any:
+		elements, _ := got.([]any)
+		for i := range min(len(elements), len(want)) {
+			resolveOptionalTypes(elements[i], want[i])
+		}
+	case map[string]any:
+		members, _ := got.(map[string]any)
+		if name, optional := want["@type?"]; optional && members["@type"] != nil {
+			want["@type"] = name
+		}
+		delete(want, "@type?")
+		for key, value := range want {
+			resolveOptionalTypes(members[key], value)
+		}
+	}
+}
+
+// checkEncoding checks how the console shows a document after encoding and decoding.
+func checkEncoding(t *testing.T, registry *serde.Registry, subject string, document, shown []byte) {
 	t.Helper()
 	r := &kgo.Record{Value: document}
 	encoder, err := serde.NewEncoder(t.Context(), registry.Client(), serde.Selection{}, serde.Selection{Subject: subject, Version: 1})
@@ -72,7 +100,7 @@ func checkEncoding(t *testing.T, registry *serde.Registry, subject string, docum
 		err = encoder.Encode(r)
 	}
 	p := (&serde.Decoder{Registry: registry}).Value(t.Context(), r)
-	if err := cmp.Or(err, p.Err); err != nil || !reflect.DeepEqual(exactJSON(t, p.Shown()), exactJSON(t, document)) {
+	if err := cmp.Or(err, p.Err); err != nil || !reflect.DeepEqual(exactJSON(t, p.Shown()), exactJSON(t, shown)) {
 		t.Errorf("%s: %s became %s, %v", subject, document, p.Shown(), err)
 	}
 }

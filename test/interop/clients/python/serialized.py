@@ -2,7 +2,8 @@
 
 Usage: serialized.py avro|protobuf COUNT
 
-Prints the responses of the registry, and each record with the JSON that it should decode to.
+Prints the responses of the registry, and each record with the JSON that it should decode to. The member "@type?"
+is the value that "@type" must have, if the decoder adds it to an ambiguous object.
 """
 
 import base64

@@ -109,7 +109,9 @@ class Generator:
             value, plain, shown = source()
             if branch in others:
                 return value, plain, shown
-            return (schema["name"], value), plain, shown | ({"@type": schema["name"]} if len(records) > 1 else {})
+            if len(records) > 1:
+                plain, shown = plain | {"@type?": schema["name"]}, shown | {"@type": schema["name"]}
+            return (schema["name"], value), plain, shown
 
         return [schema for schema, _ in others + records], make
 

@@ -112,4 +112,5 @@ def cases(rng: random.Random, registry: Any, count: int) -> Iterator[tuple[Any, 
         root = message_factory.GetMessageClass(pool.FindMessageTypeByName(f"p{n}.{rng.choice(['A', 'A.Inner', 'B'])}"))
         message = fill(rng, root(), root, 3)
         want = json_format.MessageToDict(message, always_print_fields_with_no_presence=True, preserving_proto_field_name=True, descriptor_pool=pool)
+        want["@type?"] = root.DESCRIPTOR.full_name
         yield functools.partial(ProtobufSerializer, root, registry), message, want, want
