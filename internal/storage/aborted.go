@@ -28,12 +28,12 @@ const rebuildAgain = time.Minute
 type abortedFiles struct {
 	offset    int64     // the file covers only the abort markers below this offset
 	outdated  bool      // the file may not match the segments
-	due       int64     // the value of checkpoint.grown from which new entries cause a rewrite
+	due       int64     // new entries cause a rewrite of the file once Log.mu.checkpoint.grown reaches this value
 	rebuildAt time.Time // after a failed rebuild, the earliest time for the next attempt
 }
 
-// ReadCommitted is ReadRecords for a read_committed consumer, for which below is the last stable offset. It also
-// returns the aborted transactions that overlap the slice, ordered by first offset.
+// ReadCommitted is ReadRecords for a read_committed consumer. The argument below must be the last stable offset.
+// ReadCommitted also returns the aborted transactions that overlap the slice, ordered by first offset.
 func (l *Log) ReadCommitted(from, below int64, maxBytes int, minOne bool) (Slice, []record.AbortedTxn, error) {
 	for {
 		segments := l.segments.Load()
@@ -42,8 +42,8 @@ func (l *Log) ReadCommitted(from, below int64, maxBytes int, minOne bool) (Slice
 			return s, nil, err
 		}
 		aborted, err := l.collectAborted(*segments, s.from, s.Next)
-		// The list must match the segments of the slice. A client that gets a transaction without its marker
-		// drops the producer's later records too.
+		// The aborted transactions must come from the same segments as the slice. If a client is told of a
+		// transaction whose marker compaction has purged, it drops the producer's later records too.
 		changed := l.segments.Load() != segments || s.Stale()
 		if err == nil && !changed {
 			return s, aborted, nil
@@ -86,8 +86,9 @@ func (s *logSegment) abortedIndex() *txnindex.Index {
 
 func (s *logSegment) addAborted(a producers.Aborted) { s.abortedIndex().Add(txnindex.Entry(a)) }
 
-// saveAborted writes the entries below a flushed offset. It rewrites txnindex-checkpoint if that is due, or if
-// force is set. The caller holds maint.
+// saveAborted writes the transaction index entries below a flushed offset. It also rewrites txnindex-checkpoint
+// if that file is outdated, if the log has grown by snapshotEvery bytes since the last rewrite, or if force is
+// set. It does nothing if the file already covers all entries. The caller holds maint.
 func (l *Log) saveAborted(flushed int64, force bool) error {
 	end, files := l.offsets.abortEnd.Load(), &l.maint.aborted
 	if end <= files.offset && !files.outdated {
@@ -158,8 +159,9 @@ func (l *Log) describeAborted(offset int64) error {
 	return nil
 }
 
-// cutAborted drops the entries at and above the new end of the log. The caller holds maint, and syncs the log's
-// directory before the next append: otherwise a crash could apply the old description to new records.
+// cutAborted drops the transaction index entries at and above the new end of the log. The caller holds maint,
+// and syncs the log's directory before the next append. Otherwise a crash could restore the old
+// txnindex-checkpoint, which recovery would apply to the new records.
 func (l *Log) cutAborted(end int64) error {
 	if x := l.active().aborted.Load(); x != nil {
 		x.Truncate(end)
@@ -175,7 +177,8 @@ func (l *Log) cutAborted(end int64) error {
 	return nil
 }
 
-// rebuildAborted rebuilds the invalid transaction indexes. The caller holds maint.
+// rebuildAborted rebuilds the invalid transaction indexes, unless a rebuild has failed within rebuildAgain. The
+// caller holds maint.
 func (l *Log) rebuildAborted() {
 	if time.Now().Before(l.maint.aborted.rebuildAt) {
 		return

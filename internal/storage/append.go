@@ -25,7 +25,7 @@ type Append struct {
 	Rules producers.Rules
 
 	BaseOffset    int64 // assigned to the batch; for a duplicate, the offset of the original
-	LogStart      int64 // the log's start offset at the append
+	LogStart      int64 // the log's local start at the time of the append
 	LogAppendTime int64 // record.NoTimestamp unless the topic has LogAppendTime
 	Duplicate     bool  // the batch was already in the log, so nothing was appended
 	Err           error // why this batch was rejected
@@ -135,8 +135,9 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 	return nil
 }
 
-// failLocked sets the results after a failed write. Batches that this call wrote before a roll stay appended.
-// The others fail, and so do their duplicates.
+// failLocked sets the results after a failed write. Batches that the append wrote before a segment roll stay
+// appended, and the unwritten batches fail with err, as do their duplicates. failLocked returns nil if any batch
+// was appended, and otherwise err.
 func (l *Log) failLocked(seen, unseen []Append, begin int64, err error) error {
 	l.abandonLocked()
 	end := l.offsets.end.Load()
@@ -204,15 +205,15 @@ func (l *Log) stageLocked(b record.Batch, rules producers.Rules, o *LogOptions, 
 	}
 	s := l.active()
 	if s.size+w.bytes == 0 {
-		// Record the segment's start times here, because begunLocked cannot read an unwritten batch from the
-		// file.
+		// This is the segment's first batch. Record the start time and the first timestamp now, because
+		// begunLocked would look for the batch in the file, where it is not yet written.
 		l.mu.active.begun, l.mu.active.firstTime = now, timeOf(b)
 		s.headerTimes.Store(timesLookedAt | timesIndexed)
 	}
 	if b.Count() > 0 && !b.Dated() {
 		s.headerTimes.Or(timesMissing)
 	}
-	if misdated(b) { // a leader with an earlier release stored the batch without correcting its timestamp
+	if misdated(b) { // the batch comes from a leader whose older release did not correct header timestamps
 		s.headerTimes.Or(timesLookedAt | timesDoubted)
 		s.headerTimes.And(^(timesIndexed | timesUnread))
 	}
@@ -241,16 +242,18 @@ func (l *Log) mustRollLocked(b record.Batch, o *LogOptions, now int64) bool {
 		l.tooOldLocked(s, b, o, now)
 }
 
-// tooOldLocked reports whether segment.ms has passed since the active segment started. It checks the wall
-// clock, so that retention can delete the segment. It also checks the timestamps, so that old records that are
-// backfilled today do not stay until the newest one expires.
+// tooOldLocked reports whether segment.ms has passed since the active segment started. It compares the wall
+// clock with the start time, so that the segment is eventually sealed and retention can delete it. It also
+// compares b's timestamp with the first batch's, so that backfilled old records do not share a segment, and thus
+// an expiry time, with much newer records.
 func (l *Log) tooOldLocked(s *logSegment, b record.Batch, o *LogOptions, now int64) bool {
 	most := o.SegmentMillis - int64(l.mu.active.jitter*float64(min(o.SegmentJitter, o.SegmentMillis)))
 	return now-l.begunLocked(s, now) >= most || l.mu.active.firstTime > 0 && timeOf(b)-l.mu.active.firstTime > most
 }
 
-// begunLocked returns when the active segment started. After a restart that is unknown, so it uses the
-// timestamp of the first batch, capped at now, or without a timestamp the time of the last write.
+// begunLocked returns when the active segment started. After a restart or a truncation, that time is unknown, so
+// begunLocked uses the timestamp of the first batch, or the file's modification time if the batch has none,
+// capped at now.
 func (l *Log) begunLocked(s *logSegment, now int64) int64 {
 	if l.mu.active.begun > 0 {
 		return l.mu.active.begun
@@ -271,8 +274,8 @@ func (l *Log) begunLocked(s *logSegment, now int64) int64 {
 }
 
 // writeLocked writes the staged batches and adds them to the log. If the write fails, the file is truncated to
-// its old length. A full disk leaves the log unchanged. Any other write error, or a failed truncation, fences
-// the log.
+// its old length. Running out of space does not fence the log. Any other write error, or a failed truncation,
+// fences the log.
 func (l *Log) writeLocked(o *LogOptions) error {
 	if len(l.mu.write.bufs) == 0 {
 		return nil
@@ -427,8 +430,8 @@ func (l *Log) rollLocked(base, now int64) error {
 	return nil
 }
 
-// retryTooManyFiles repeats a step while it fails because too many files are open, until ctx ends. It is for
-// the steps of an operation that can no longer be rolled back.
+// retryTooManyFiles repeats a step while it fails because too many files are open, until ctx ends. It is for the
+// steps of an operation that is too far along to be rolled back.
 func retryTooManyFiles(ctx context.Context, step func() error) error {
 	for {
 		err := step()

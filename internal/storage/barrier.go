@@ -3,18 +3,19 @@ package storage
 import "github.com/chronik-stream/chronik/internal/storage/producers"
 
 // ProducerBarrier marks the end of the batches that were copied from another topic. This cluster may have
-// assigned their producer ids to other producers. Without the barrier, the log would reject the batches of
-// those producers, or drop them as duplicates.
+// assigned the producer ids in those batches to new producers. Without the barrier, the log would reject the new
+// producers' batches, or drop them as duplicates.
 //
-// Recovery and replication need not know of the barrier. They derive the state from all batches, which the index of
-// aborted transactions requires anyway, and the barrier is applied before the state is used.
+// Recovery and replication ignore the barrier. They derive the producer state from all batches, which the index
+// of aborted transactions requires anyway. The barrier is applied before a producer's batch is checked.
 type ProducerBarrier struct {
 	Offset int64
 	// LeaderEpoch is above the epochs of the copied batches. It locates the barrier in a log that was truncated below Offset.
 	LeaderEpoch int32
 }
 
-// SetProducerBarrier must be called after each start, before the log accepts a producer's batch. It does no I/O.
+// SetProducerBarrier sets the log's barrier, without I/O. The barrier is not stored, so the caller must set it
+// after each restart, before the log accepts a producer's batch.
 func (l *Log) SetProducerBarrier(b ProducerBarrier) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

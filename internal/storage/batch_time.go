@@ -7,10 +7,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// BatchTimestamp returns the greatest timestamp of the first data batch with records that ends at or after from and lies
-// below the given offset. It skips aborted batches, and reads only headers. found is false if there is no such batch, and
-// the timestamp is negative if the batch has none. After maxSkippedBatches the timestamp is negative too, and the next
-// call continues from there.
+// BatchTimestamp returns the greatest timestamp of the first data batch with records that ends at or above from,
+// and before the offset given as below. It skips aborted batches, and decodes only headers. found is false if
+// there is no such batch. The timestamp is negative if the batch has none. If the call skips maxSkippedBatches
+// batches, it returns -1 with found set, and the next call for the same offset continues after those batches.
 //
 // Unlike ReadRecords, it is not tracked as a consumer's read (see readers), so repeated calls at one offset
 // trigger no check for corruption.

@@ -20,8 +20,8 @@ const checkpointName = "recovery-point"
 const (
 	checkpointTitle = "chronik recovery-point 1\n"
 	checkpointHead  = "# topic partition topic-id start recovery-point segment position index-entries time-entries producers max-timestamp max-timestamp-offset state\n"
-	// epochsState is the state "ok" with the checksum of the leader epochs. Earlier releases read any unknown
-	// state as "ok".
+	// epochsState is the format of the state column for a healthy log: "ok", followed by the checksum of the
+	// leader epochs. Earlier releases read any unknown state as "ok".
 	epochsState   = "ok/epochs=%08x"
 	cleanedFlag   = "/cleaned"
 	abortEndField = " aborted@%d"

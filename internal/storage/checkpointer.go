@@ -18,16 +18,17 @@ import (
 // sealed segments. It then raises the recovery point to the end of the synced data. No acknowledgment waits for
 // this.
 //
-// The file and its directory entry are synced each time, so that the recovery point is never far behind the
-// flushed offset. An unreadable batch below the recovery point is corrupt; one above it may be a torn write.
+// Each pass syncs the recovery-point file and its directory entry, so that the recovery point is never far
+// behind the flushed offset. An unreadable batch below the recovery point is corrupt; one above it may be a torn
+// write.
 type checkpointer struct {
 	dir      *Directory
 	interval time.Duration
 	wake     chan struct{} // capacity 1: changed is not empty
 
-	volumeSync volumeSync // used by passes
+	volumeSync volumeSync // lets saveEpochs sync the epoch files of many logs together
 
-	writing ioMutex // held while the file is written
+	writing ioMutex // held while the recovery-point file is written
 
 	mu        sync.Mutex
 	changed   []*Log
@@ -75,7 +76,7 @@ func (c *checkpointer) run(ctx context.Context) {
 	}
 }
 
-// pass visits the logs that have changed, then writes the file.
+// pass checkpoints the logs that have changed, and then writes the recovery-point file.
 func (c *checkpointer) pass(ctx context.Context) {
 	c.mu.Lock()
 	logs := c.changed
@@ -109,8 +110,9 @@ func (c *checkpointer) checkpointLogs(ctx context.Context, logs []*Log) {
 	})
 }
 
-// save writes the file with the recovery points and start offsets of all logs. When it returns, the file is at
-// least as new as the call. If durable is set, it also survives a crash. Concurrent calls share a write.
+// save writes the file with the recovery points and start offsets of all logs. When it returns nil, the file
+// reflects every change made before the call. If durable is set, the file also survives a crash. Concurrent
+// calls share a write.
 func (c *checkpointer) save(durable bool) error {
 	// Take the list of deleted logs before requesting the write. A log that is deleted after this point may
 	// still appear in the written file, so its deletion must not be forgotten below.
@@ -247,8 +249,8 @@ func (l *Log) checkpoint() error {
 }
 
 // checkName returns an error if another process has removed the active segment's file or the log's directory.
-// Writes and flushes would still succeed, but a restart would lose them. A log without other replicas is not
-// checked and stays in service, because the open file is the only copy of its records.
+// Writes and flushes would still succeed, but a restart would lose the records. A log without other replicas is
+// not checked and stays in service, because the open file is the only copy of its records.
 func (l *Log) checkName() error {
 	if !l.replicated.Load() {
 		return nil
@@ -288,7 +290,8 @@ func (l *Log) namesSynced() {
 	}
 }
 
-// ignoreIfDeleted drops the error of a log that was deleted meanwhile.
+// ignoreIfDeleted returns nil if err reports a missing file and the log has since been closed or deleted.
+// Otherwise it returns err.
 func (l *Log) ignoreIfDeleted(err error) error {
 	if l.health.closed.Load() && errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -322,7 +325,7 @@ func (l *Log) saveSealed() error {
 	return nil
 }
 
-// saveIndex syncs the index entries of the active segment that are in its files.
+// saveIndex syncs the active segment's index files. It does not write the entries that are still in memory.
 func (l *Log) saveIndex() error {
 	synced, err := l.active().syncIndex()
 	l.maint.renamed = l.maint.renamed || synced

@@ -61,7 +61,8 @@ func newCleaner(d *Directory, o CleanerOptions) cleaner {
 	return cleaner{dir: d, opts: o, points: points}
 }
 
-// SetCleaner changes the options of the cleaner from the next pass on. Disabled cannot be changed.
+// SetCleaner changes the options of the cleaner from the next pass on. It ignores o.Disabled, which is fixed at
+// startup.
 func (d *Directory) SetCleaner(o CleanerOptions) {
 	o = o.withDefaults()
 	d.cleanerOptions.Store(&o)
@@ -96,8 +97,8 @@ func (c *cleaner) run(ctx context.Context) {
 // cleanAll runs passes until no log needs one. A log whose pass has failed, for example on a full disk or after
 // a truncation, is skipped until the next call.
 //
-// No pass starts after a clock jump, because tombstones expire by the clock. None starts on a full disk either,
-// because a pass writes before it frees space.
+// No pass starts while the clock is distrusted after a jump (see clockWatch), because tombstones expire by the
+// clock. None starts on a full disk either, because a pass writes before it frees space.
 func (c *cleaner) cleanAll(ctx context.Context) {
 	c.seal(ctx)
 	skip := map[*Log]bool{}
@@ -152,9 +153,9 @@ func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPl
 	return best
 }
 
-// failed logs why a pass has ended early. A full disk, too many open files, a concurrent change of the log and
-// a repairable corruption are temporary. Any other error would recur, so compaction of the log stops until a
-// repair or restart.
+// failed logs why a pass has ended early. A full disk, too many open files, a shutdown, a concurrent change of
+// the log and a corrupt range that awaits repair are temporary causes. Any other error would recur, so
+// compaction of the log stops until a repair or restart.
 func (c *cleaner) failed(l *Log, err error) {
 	switch {
 	case errors.Is(err, errLogChanged), errors.Is(err, ErrClosed), errors.Is(err, context.Canceled):

@@ -15,7 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
-// errLogChanged means that the log was truncated, or lost segments to retention, while it was being cleaned.
+// errLogChanged means that the log was truncated, failed, was closed, or lost segments during a compaction pass
+// or a repair.
 var errLogChanged = errors.New("storage: the log changed during compaction")
 
 // cleaning is one pass over a log: it reads the segments and writes the records that compaction.Pass retains.
@@ -39,9 +40,9 @@ func (r *cleaning) prepare() error {
 	if err != nil {
 		return r.failed(err)
 	}
-	// A follower learns where leader epochs start only from the batches. Without that knowledge, a replica with
-	// a deposed leader's records at those offsets would keep them. The first batch of each epoch therefore
-	// stays, except for the epoch at the start of the log.
+	// A follower learns where leader epochs start only from the batches. If compaction removed the first batch
+	// of an epoch, a replica that has a deposed leader's records at those offsets would not truncate them. The
+	// first batch of each epoch therefore stays, except for the epoch at the local start.
 	epoch := r.log.EpochAt(r.log.LocalStart())
 	r.pass = compaction.New(compaction.Options{
 		From: r.plan.from, To: r.plan.to, Now: r.plan.now, DeleteRetention: r.plan.options.DeleteRetentionMillis,
@@ -105,8 +106,8 @@ func (r *cleaning) producersAtEnd() (*producers.State, error) {
 	return state, nil
 }
 
-// scanHeaders feeds the pass the headers of the dirty part, and later headers until all its transactions have
-// ended.
+// scanHeaders gives the pass the batch headers of the dirty part. It continues into later segments until every
+// transaction that is open in the dirty part has ended, or the log ends.
 func (r *cleaning) scanHeaders() error {
 	for _, s := range *r.log.segments.Load() {
 		if s.base >= r.plan.to && !r.pass.Open() {
@@ -145,7 +146,7 @@ func (r *cleaning) failed(err error) error {
 	return err
 }
 
-// changed reports whether the log has been truncated, or has failed, since the plan was made.
+// changed reports whether the log has been truncated, has failed or has been closed since the plan was made.
 func (r *cleaning) changed() bool {
 	return r.log.Err() != nil || r.log.tail.truncations.Load() != r.plan.truncations
 }
@@ -335,8 +336,9 @@ func (r *cleaning) take(s, old *logSegment, b record.Batch, last bool) error {
 	return nil
 }
 
-// keepAborted copies the index entry of a marker that stays, if it has one. The entry of a purged marker must not
-// be copied: consumers would never see the end of the transaction, and drop the producer's later records.
+// keepAborted copies the transaction index entry of a retained marker from old to s. Only abort markers have an
+// entry. The entry of a purged marker must not be copied: consumers would never see the end of the transaction,
+// and drop the producer's later records.
 func keepAborted(s, old *logSegment, marker int64) error {
 	x := old.aborted.Load()
 	if x == nil {

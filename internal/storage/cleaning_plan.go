@@ -16,7 +16,7 @@ type cleaningPlan struct {
 	from, to int64         // the dirty part
 	clean    int64         // bytes below the dirty part
 	dirty    int64         // bytes in the dirty part
-	late     bool          // the dirty part has records older than max.compaction.lag.ms
+	late     bool          // the first dirty segment started more than max.compaction.lag.ms ago
 }
 
 // ratio is the dirty share of the bytes that a pass would read.
@@ -25,9 +25,9 @@ func (p *cleaningPlan) ratio() float64 { return float64(p.dirty) / float64(max(1
 // due reports whether the log is to be cleaned now.
 func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCleanableDirtyRatio }
 
-// planCleaning returns the part of the log that may be cleaned, or nil if nothing is dirty. It excludes the
-// active segment, everything above the recovery point or the last stable offset, and segments with a record
-// younger than min.compaction.lag.ms.
+// planCleaning returns the part of the log that may be cleaned, or nil if nothing is dirty or the log is failed,
+// closed or Uncleanable. The part excludes the active segment, everything above the recovery point or the last
+// stable offset, and segments with a record younger than min.compaction.lag.ms.
 func (l *Log) planCleaning(now int64) *cleaningPlan {
 	if l.Err() != nil || l.Uncleanable() {
 		return nil
@@ -71,10 +71,9 @@ func (l *Log) cleanable(now int64) *cleaningPlan {
 	return p
 }
 
-// sealForCleaning rolls the active segment if its records are due for cleaning, because they are old or, with
-// CompactActiveFrom, make the log dirty enough. The second reason does not apply while a sealed segment is not
-// cleanable yet, for example during an open transaction. The log would otherwise split into many small
-// segments.
+// sealForCleaning rolls the active segment if it is old (see rollIfOld), or if it has reached CompactActiveFrom
+// bytes and would make the log due for cleaning. The second reason does not apply while a sealed segment is not
+// cleanable yet, for example during an open transaction. The log would otherwise split into many small segments.
 func (l *Log) sealForCleaning(now int64) (sealed bool) {
 	if l.Err() != nil || l.Uncleanable() {
 		return false

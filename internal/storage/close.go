@@ -61,7 +61,8 @@ func (d *Directory) Close(ctx context.Context) error {
 	return nil
 }
 
-// closeClean writes the indexes and the producer state, and moves the recovery point to the end.
+// closeClean writes the indexes and the producer state, and moves the recovery point to the log end. It does
+// nothing for a failed or closed log.
 func (l *Log) closeClean() error {
 	if l.Err() != nil {
 		return nil

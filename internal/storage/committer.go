@@ -34,7 +34,8 @@ const flushAgain = 100 * time.Millisecond
 //
 // Two simpler designs measured slower: a sync in each append (a half to a fifth of the throughput), and workers
 // without rounds (more and smaller syncs). Small appends share one sync of the write-ahead log (wal_commit.go).
-// The committer never delays a round; a leader does that with AppendQueued.
+// The committer never delays a round to gather more appends. A caller can gather them with AppendQueued and
+// StartRound.
 //
 // A log with write caching waits in deferred until it has enough unflushed bytes, or its time is up.
 type committer struct {
@@ -50,7 +51,7 @@ type committer struct {
 	jobs  []*flushJob // reused by each round
 	moved []*Log
 	entry []byte // the data of one WAL entry
-	quick bool   // the last flush used only the WAL, and took at most quickRound
+	quick bool   // the last round with work used only the WAL, and its commit took at most quickRound
 	timed bool   // run has set its timer for the next sync of segments with WAL entries
 
 	mu       sync.Mutex
@@ -224,7 +225,8 @@ func (c *committer) takeDue() (moved bool) {
 	return moved
 }
 
-// nextDue returns how long it takes until a deferred log is due.
+// nextDue returns the time until the first deferred log is due, and records that deadline in nextWake. It
+// reports false if no log is deferred.
 func (c *committer) nextDue() (time.Duration, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -311,9 +313,9 @@ func (c *committer) syncSegments(jobs []*flushJob) {
 }
 
 // syncVolume makes all jobs durable with one sync of the file system. It reports false if that is not
-// worthwhile, or if the sync fails. Syncing the individual files then shows which log has lost data. The files
-// are kept open during the sync, because the kernel reliably reports a failed write only to descriptors that
-// were open at the time.
+// worthwhile, or if the sync fails. The caller then syncs the individual files, which after a failure shows
+// which log has lost data. The files are kept open during the sync, because the kernel reliably reports a failed
+// write only to descriptors that were open at the time.
 func (c *committer) syncVolume(jobs []*flushJob) bool {
 	began := time.Now()
 	if !c.volumeSync.worthwhile(len(jobs), began) {

@@ -23,7 +23,8 @@ type Corruption struct {
 }
 
 // err returns the error for a read in the range. It is an ErrStorage, which clients retry, if the cause is an
-// I/O error or a repair can still be expected. For corrupt or missing data, it wraps a CorruptionError.
+// I/O error, or if repairs are enabled and the range is not Lost. For corrupt or missing data, the error is or
+// wraps a CorruptionError.
 func (c *Corruption) err() error {
 	if !segment.IsCorrupt(c.Err) && !errors.Is(c.Err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s: %w", ErrStorage, c.segment.path(logSuffix), &c.RangeError)
@@ -35,8 +36,8 @@ func (c *Corruption) err() error {
 	return fmt.Errorf("%w: %w", ErrStorage, err)
 }
 
-// corruptions is the list of a log's known corrupt ranges. It is not stored: reads and the scrub find them again
-// after a restart.
+// corruptions is the list of a log's known corrupt ranges. The list is not stored: reads and the scrub find the
+// ranges again after a restart.
 type corruptions struct {
 	mu   sync.Mutex                   // serializes updates
 	list atomic.Pointer[[]Corruption] // ascending; nil if empty
@@ -66,7 +67,8 @@ func (c *corruptions) replace(from, to int64, with ...Corruption) (removed bool)
 	return removed
 }
 
-// before returns the last range of a segment that starts at or below an offset, or nil.
+// before returns the last known range that starts at or below an offset. It returns nil if there is none, or if
+// that range is not in segment s.
 func (c *corruptions) before(s *logSegment, offset int64) *Corruption {
 	list := c.all()
 	i, _ := slices.BinarySearchFunc(list, offset+1, func(x Corruption, at int64) int { return cmp.Compare(x.From, at) })

@@ -42,7 +42,7 @@ type Directory struct {
 	bootID     string
 	defaults   LogOptions
 	loaded     *checkpoint // the recovery points of the previous process; nil if missing or corrupt
-	pointsLost bool        // there is data, but no readable checkpoint
+	pointsLost bool        // the recovery-point file is corrupt, or is missing although logs exist
 
 	// recovered is set once Recover has finished. Until then, Close must not write the recovery points, because
 	// those of the logs that are not open yet exist only in the file.
@@ -52,7 +52,7 @@ type Directory struct {
 	flushThreads    int
 	retentionEvery  time.Duration
 	expiration      atomic.Int64 // milliseconds after which idle producers are forgotten
-	maxProducers    int64        // limit for all logs together
+	maxProducers    int64        // how many producers all logs together may track
 	producers       atomic.Int64 // approximate number of producers that all logs track
 	cleanerOptions  atomic.Pointer[CleanerOptions]
 	strayDelay      time.Duration
@@ -70,9 +70,9 @@ type Directory struct {
 	lack        atomic.Pointer[lackOfSpace] // nil while there is enough space
 	flushed     *flushedOffsets
 	retainNow   chan struct{} // capacity 1: starts retention before its next interval
-	reclaims    chan int64    // see Reclaim
-	dropCache   func()        // see SetCache
-	onEviction  func()        // see OnEviction
+	reclaims    chan int64    // capacity 1: the free bytes that Reclaim has requested
+	dropCache   func()        // deletes the cached remote records; see SetCache
+	onEviction  func()        // called when a log requests an eviction; see OnEviction
 	trails      trails
 	searches    searches
 	reads       readChecks
@@ -303,7 +303,8 @@ func (d *Directory) unregister(l *Log) bool {
 	return true
 }
 
-// deletedLogs returns the deletions of logs that may still be in the recovery-point file.
+// deletedLogs returns the deleted logs that the recovery-point file may still list, each with the sequence
+// number of its deletion.
 func (d *Directory) deletedLogs() map[string]uint64 {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -402,8 +403,9 @@ func (d *Directory) SyncCreated() error {
 	return nil
 }
 
-// Flush makes all earlier appends to all logs durable. It does not return the failure of a log, which is
-// reported as after any flush (Log.Err, OnFail).
+// Flush runs a flush round for all logs, which makes their earlier appends durable. It returns an error only if
+// ctx ends before the round starts. The failure of a log is reported through Log.Err and OnFail. A log that is
+// being truncated, or whose flush runs out of file descriptors, may remain unflushed.
 func (d *Directory) Flush(ctx context.Context) error {
 	select {
 	case d.committer.round <- struct{}{}:

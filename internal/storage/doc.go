@@ -7,13 +7,14 @@
 // A Directory is a data directory with its logs. Each Log is a subdirectory in Kafka's layout. It holds segment
 // files of record batches as the producers sent them, an offset index and a time index per segment, the leader
 // epochs, the topic id, and producer state snapshots. docs/development/formats describes every file. Indexes,
-// epochs and snapshots are derived from the data. They may be missing or wrong, so every read that uses them
-// checks them against the data.
+// epochs and snapshots are derived from the data. They may be missing or wrong, so the log validates them and
+// rebuilds them if necessary.
 //
-// An append is one write under the log's lock: it patches the base offset and leader epoch into the batches,
-// checks the producer sequences, and writes the bytes to the page cache with one pwritev. Readers do not wait
-// for appends. The segment list, the epochs and the offsets are immutable values behind atomics, and a Slice
-// keeps its file open even if the log is truncated or deleted. A Snapshot does the same for a range of segments.
+// An append runs under the log's lock: it sets the base offset and leader epoch of the batches, checks the
+// producer sequences, and writes the bytes to the page cache with one system call per segment. Readers do not
+// wait for appends. The segment list, the epochs and the offsets are immutable values behind atomics, and a
+// Slice keeps its file open even if the log is truncated or deleted. A Snapshot does the same for a range of
+// segments.
 //
 // A tiered log has a local start above its log start, and the records between them are in an object store
 // (tiered.go). A new replica of such a log starts from a Prefix.
@@ -40,19 +41,21 @@
 // It is not truncated, and it stays offline until it is repaired or the operator accepts the loss. After a clean
 // shutdown the recovery point equals the end offset, so no data is read.
 //
-// When the disk is full, appends are rejected. Other writes, which free space, use the data directory's reserve
-// (package datadir).
+// When the disk is full, appends are rejected, except for transaction markers and appends to internal topics.
+// Those appends, and the writes that are needed to free space, use the data directory's reserve (package
+// datadir).
 //
 // A failed sync is permanent: the kernel marks the lost pages as clean, so a second sync would succeed. The log
-// is fenced in the same critical section, and other logs continue. An append that runs out of space leaves the
-// log unchanged.
+// is fenced in the same critical section, and other logs continue. A write that runs out of space is undone, and
+// does not fence the log.
 //
 // # Corruption
 //
-// Reads verify all but recent batches (verified_read.go), and the scrub reads the rest. Both record corrupt ranges
-// (corruption.go). Log.Repair replaces a range with a patch from other replicas (repair_source.go, package patch),
-// in an open log (repair_range.go) or in the files of an offline one (repair_files.go). If no replica has the
-// range, the operator can accept its loss on a stopped node (repair.go).
+// Reads verify every batch that was not written or verified recently (verified_read.go), and the scrub slowly
+// rereads all flushed records (scrub.go). Both record corrupt ranges (corruption.go). Log.Repair replaces a
+// range with a patch from other replicas (repair_source.go, package patch), in an open log (repair_range.go) or
+// in the files of an offline one (repair_files.go). If no replica has the range, the operator can accept its
+// loss on a stopped node (repair.go).
 //
 // # Goroutines
 //

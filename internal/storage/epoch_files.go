@@ -10,8 +10,8 @@ type epochFile struct {
 	ready   bool  // the latest step (write or rename) has succeeded
 }
 
-// epochsToSave returns the leader epochs of the durable records, and the newest of them. needed reports whether
-// the file differs from them.
+// epochsToSave returns the leader epochs of the records that are synced in the segments, the newest of those
+// epochs, and the log's epochsVersion. needed reports whether leader-epoch-checkpoint must be rewritten.
 func (l *Log) epochsToSave() (all []Epoch, newest int32, version int64, needed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,8 +47,8 @@ func (l *Log) saveEpochs() error {
 }
 
 // saveEpochs writes the leader epochs of many logs with two syncs of the volume, instead of two syncs per log.
-// After an election, thousands of logs start a new epoch together. The logs that it skips are saved by their
-// own checkpoints.
+// That helps after an election, when thousands of logs start a new epoch together. saveEpochs does nothing
+// without syncfs, or if too few logs need a write. Log.checkpoint then saves each log's epochs.
 func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 	var files []*epochFile
 	for _, l := range logs {
@@ -78,7 +78,8 @@ func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 	}
 }
 
-// writeEpochs writes the file under a temporary name.
+// writeEpochs writes a log's leader-epoch-checkpoint under a temporary name. It reports whether it wrote the
+// file and a sync of the volume will cover it.
 func (c *checkpointer) writeEpochs(f *epochFile) bool {
 	l := f.log
 	all, newest, version, needed := l.epochsToSave()
@@ -95,7 +96,8 @@ func (c *checkpointer) writeEpochs(f *epochFile) bool {
 	return file.Close() == nil && err == nil && held
 }
 
-// name renames the file into place, unless the epochs have changed or the file was replaced in the meantime.
+// name renames the temporary file into place, and reports whether it did. If the write has failed, or the log's
+// epochsVersion has changed since the write, it removes the temporary file instead.
 func (f *epochFile) name() bool {
 	l := f.log
 	l.mu.Lock()

@@ -19,9 +19,9 @@ type Epoch struct {
 }
 
 // A log's leader epochs and their start offsets are strictly increasing. The last epoch may start at the log
-// end, if its leader has not written yet. The checkpoint file holds only the epochs with records; EpochEnd
-// returns the same end offset without the others. The file need not be newer than the recovery point, because
-// the batches above it carry their epochs.
+// end, if its leader has not written yet. leader-epoch-checkpoint holds only the epochs with records, because an
+// epoch without records does not change where an earlier one ends. The file may lack the epochs above the
+// recovery point, because recovery reads them from the batches.
 
 // Epochs returns the leader epochs, oldest first.
 func (l *Log) Epochs() []Epoch { return slices.Clone(*l.epochs.Load()) }
@@ -38,9 +38,9 @@ func (l *Log) LatestEpoch() int32 {
 }
 
 // EpochEnd returns the log's greatest epoch at or below epoch, and its end offset: the start of the next epoch,
-// or the log end. If all the log's epochs are greater, the requested epoch's records were deleted, and EpochEnd
-// returns that epoch with the start of the first one. It returns -1, -1 if the log has no epochs, or epoch is
-// negative.
+// or the log end. If all the log's epochs are greater, the log has no records of the requested epoch, and
+// EpochEnd returns that epoch with the start offset of the log's first epoch. It returns -1, -1 if the log has
+// no epochs, or epoch is negative.
 func (l *Log) EpochEnd(epoch int32) (int32, int64) {
 	end := l.offsets.end.Load() // read first, so that an epoch that starts concurrently is not missed
 	all := *l.epochs.Load()
@@ -145,8 +145,8 @@ func addEpoch(all []Epoch, epoch int32, start int64) []Epoch {
 }
 
 // epochRebuild derives the leader epochs of a log from its batch headers. The CRC does not cover a batch's
-// epoch, and one epoch that is too high would make all later batches look corrupt. An epoch that only one batch
-// has is therefore dropped if two later batches have a lower one.
+// epoch, and one epoch that is too high would make all later batches look corrupt. An epoch that appears in only
+// one batch is therefore dropped if two later batches have a lower epoch.
 type epochRebuild struct {
 	epochs    []Epoch
 	confirmed bool    // a second batch has the last epoch
@@ -154,8 +154,9 @@ type epochRebuild struct {
 	leading   corruptEpochs
 }
 
-// corruptEpochs are batches with impossible epochs at the start of a log. They are presumed to belong to the first
-// valid epoch, because a repair needs the epoch of the offsets that it replaces.
+// corruptEpochs tracks the batches at the start of a log whose leader epochs are impossible (below -1). Those
+// batches are presumed to belong to the first valid epoch, because a repair needs the epoch of the offsets that
+// it replaces.
 type corruptEpochs struct {
 	found bool
 	start int64

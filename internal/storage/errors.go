@@ -10,13 +10,13 @@ import (
 
 // Callers test the errors of this package against these values with errors.Is.
 var (
-	// ErrOutOfRange means that an offset is below the log's start or above its end. See OutOfRangeError.
+	// ErrOutOfRange means that an offset is below the log's local start or above its end. See OutOfRangeError.
 	ErrOutOfRange = errors.New("storage: offset out of range")
 	// ErrStorage means that a disk operation failed. The cause is wrapped. If the error is a FailedError, the
 	// log is fenced and rejects appends until it is recovered.
 	ErrStorage = errors.New("storage: disk failure")
-	// ErrCorrupt means that stored bytes are corrupt. If that has fenced the log, the error is also an
-	// ErrStorage.
+	// ErrCorrupt means that stored bytes are corrupt. The error is also an ErrStorage if the corruption has
+	// fenced the log, or if a repair can still be expected.
 	ErrCorrupt = errors.New("storage: corrupt log")
 	// ErrClosed means that the log was closed, deleted or set aside.
 	ErrClosed = errors.New("storage: log is closed")
@@ -43,7 +43,8 @@ var (
 	ErrFencedEpoch = errors.New("storage: fenced leader epoch")
 	// ErrRecordTooLarge means that a batch is larger than segment.bytes.
 	ErrRecordTooLarge = errors.New("storage: batch is larger than a segment")
-	// ErrNotContiguous means that a replicated batch does not continue the log.
+	// ErrNotContiguous means that a replicated batch does not continue the log, or that a truncation offset lies
+	// inside a batch.
 	ErrNotContiguous = errors.New("storage: batch is not contiguous with the log")
 
 	// ErrNotRecovered means that the directory was closed before its logs were recovered. Nothing was written.

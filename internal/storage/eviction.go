@@ -17,13 +17,13 @@ type eviction struct {
 
 // evictions are the open requests of a log.
 type evictions struct {
-	expired atomic.Pointer[eviction] // each run of retention replaces it
+	expired atomic.Pointer[eviction] // requested by local retention; each run of retention replaces it
 	urgent  atomic.Pointer[eviction] // for space or because of corruption
-	blocked atomic.Bool              // the last attempt has failed or was skipped
+	blocked atomic.Bool              // the last attempt to evict has failed or was skipped
 }
 
-// OnEviction registers a function that is called when a log requests an eviction. It must precede Run, and f must
-// not block.
+// OnEviction registers a function that is called when a log requests an eviction. Call OnEviction before Run. f
+// must not block.
 func (d *Directory) OnEviction(f func()) { d.onEviction = f }
 
 func (l *Log) requestEviction(slot *atomic.Pointer[eviction], e eviction) {
@@ -40,7 +40,7 @@ func (l *Log) requestUrgentEviction(e eviction) {
 	l.requestEviction(&l.evictions.urgent, e)
 }
 
-// requestedEviction returns the request that reaches furthest.
+// requestedEviction returns the request with the highest start offset, or the zero eviction.
 func (l *Log) requestedEviction() (furthest eviction) {
 	for _, e := range []*eviction{l.evictions.expired.Load(), l.evictions.urgent.Load()} {
 		if e != nil && e.start > furthest.start {
@@ -54,17 +54,17 @@ func (l *Log) requestedEviction() (furthest eviction) {
 // evict unless it exceeds the local start.
 func (l *Log) EvictionEnd() int64 { return min(l.requestedEviction().start, l.TieredEnd()) }
 
-// SetEvictionBlocked records whether the last attempt at the requested eviction has failed or was skipped. While such a
-// request is open, a full disk takes its space from other logs.
+// SetEvictionBlocked records whether the last attempt at the requested eviction has failed or was skipped. While
+// the eviction is blocked and still pending, Reclaim skips this log and frees space in other logs.
 func (l *Log) SetEvictionBlocked(blocked bool) { l.evictions.blocked.Store(blocked) }
 
 func (l *Log) evictionBlocked() bool {
 	return l.evictions.blocked.Load() && l.EvictionEnd() > l.LocalStart()
 }
 
-// Evict performs the requested eviction, but only below the offset verified, up to which the caller has just
-// read the records back from the object store. A partial eviction ends at a segment boundary, because deleting
-// part of a segment frees no space.
+// Evict performs the requested eviction, but only below the offset given as verified. The caller must have just
+// read the records below that offset back from the object store. A partial eviction ends at a segment boundary,
+// because deleting part of a segment frees no space.
 func (l *Log) Evict(verified int64) error {
 	e := l.requestedEviction()
 	l.maint.Lock()
@@ -87,7 +87,8 @@ func (l *Log) Evict(verified int64) error {
 	return nil
 }
 
-// localRetentionStart is retentionStart, but turns the deletion of uploaded records into a request.
+// localRetentionStart is retentionStart for a log that is not tiered. For a tiered log, it requests an eviction
+// up to that offset instead, and returns a reason only if segments below the local start remain to be deleted.
 func (l *Log) localRetentionStart(now int64) (int64, string) {
 	tiered := l.Options().Tiered
 	start, reason := l.retentionStart(now)

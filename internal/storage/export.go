@@ -19,7 +19,8 @@ import (
 type ClosedLog struct {
 	ID                                    LogID
 	Start, End, HighWatermark, CleanPoint int64
-	// Active is the base offset of the last segment. Newest is the entry that would complete its time index.
+	// Active is the base offset of the last segment. Newest is the time index entry for that segment's greatest
+	// timestamp.
 	Active int64
 	Newest segment.TimeEntry
 	// Err is why the log cannot be served, or nil.
@@ -102,7 +103,8 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 	return errors.Join(err, removeFiles(fsys, logDir, obsolete...))
 }
 
-// completeTimeIndex appends the active segment's largest timestamp, which Kafka takes from the last entry.
+// completeTimeIndex adds the active segment's greatest timestamp to its time index, if the index lacks it. Kafka
+// takes a segment's greatest timestamp from the last entry.
 func (l ClosedLog) completeTimeIndex(fsys vfs.FS, name string) error {
 	p, err := vfs.ReadFile(fsys, name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -18,10 +18,10 @@ type flushJob struct {
 	bytes       int64
 	records     int64
 	truncations uint64
-	filesMade   uint64 // how many created files the sync of the directory covers
+	filesMade   uint64 // the log's filesMade count when the round started
 	newFiles    bool
 	newLog      bool
-	cached      tailcache.Ref // the segment's bytes in the tail cache, up to the point in the field to
+	cached      tailcache.Ref // the active segment's latest bytes in the tail cache, for a WAL entry
 	writeBack   bool          // the segments must be synced; a WAL entry is not enough
 	inWAL       bool          // the WAL has the bytes, and the segment is not synced
 
@@ -43,7 +43,8 @@ func (j *flushJob) fail(op string, err error) {
 	}
 }
 
-// beginFlush fills the job with the unflushed data of the log. It reports false if there is none.
+// beginFlush fills the job with the unflushed data of the log. It reports false if there is nothing to flush, or
+// if the log has failed, is closed or is being truncated.
 func (l *Log) beginFlush(job *flushJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +78,7 @@ func (j *flushJob) addUnsyncedLocked() {
 	}
 }
 
-// open opens the job's files, unless they are open.
+// open opens those of the job's files that are not open yet. After an error, it fails the job and reports false.
 func (j *flushJob) open() bool {
 	for i := range j.files {
 		f := &j.files[i]
@@ -154,9 +155,9 @@ func (l *Log) syncFile(name string) error {
 }
 
 // endFlush publishes the result of a flush, and reports whether the flushed offset has moved. A failed flush is
-// permanent: the disk's contents are unknown, and a second sync would succeed, because the kernel marks the
-// lost pages as clean. The log is therefore fenced before the next append. A flush that ran out of file
-// descriptors has written nothing, and is retried.
+// permanent: the disk's contents are unknown, and a second sync would succeed, because the kernel marks the lost
+// pages as clean. The log is therefore fenced before the next append. A flush that ran out of file descriptors
+// has lost nothing, and is retried.
 func (l *Log) endFlush(j *flushJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -31,8 +31,9 @@ func (w *flushWait) over() bool {
 	return len(w.logs) == 0
 }
 
-// enqueueAppends adds the logs of many appends to the next round, without starting it. It reports whether any
-// of them awaits a flush. If so, done is called once those logs are flushed.
+// enqueueAppends passes on the flush requests of many appends, immediate or deferred, without starting a round.
+// It reports whether any of the logs has unflushed records that an acknowledgment must wait for (see
+// awaitsFlush). If so, done is called once each such log is flushed, truncated, fenced or closed.
 func (c *committer) enqueueAppends(appends []Replicated, done func()) (waiting bool) {
 	w := &flushWait{logs: make([]awaited, 0, len(appends)), done: done}
 	for i := range appends {

@@ -13,8 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
-// flushedName is the file with the flushed offsets; docs/development/formats/recovery-point.md. Its name ends in .tmp, because versions
-// that do not keep it up to date remove all such files when they start.
+// flushedName is the file with the flushed offsets; docs/development/formats/recovery-point.md. Its name ends in
+// .tmp, because older releases, which would not keep it up to date, remove all .tmp files when they start.
 const flushedName = "flushed-offsets" + tmpSuffix
 
 // flushedEntrySize is the size of an entry: topic id, partition, flushed offset, and their CRC-32C.
@@ -27,9 +27,9 @@ const flushedPage = 32 << 10
 const maxForgotten = 10_000
 
 // flushedOffsets keeps every log's flushed offset in a file, so that recovery can distinguish a torn tail from
-// corruption. An entry is written after the flush, and is not synced. After a process crash, the offsets are
-// exact. After a power failure they may be older, but are still valid lower bounds. A decrease is synced before
-// the log is truncated.
+// corruption. An entry is written after each flush, but the flush does not wait for the file to be synced. After
+// a process crash, the offsets are exact. After a power failure they may be older, but are still valid lower
+// bounds. A decrease is synced before the log is truncated.
 type flushedOffsets struct {
 	mu       sync.Mutex // held across writes to the page cache
 	file     vfs.File   // nil if the file is unusable; recovery then relies on the recovery points alone
@@ -188,8 +188,8 @@ func (o *flushedOffsets) set(l *Log, offset int64, truncations uint64) {
 	o.changeLocked(l, offset)
 }
 
-// lower durably records the new ends of logs that are about to be truncated. Their truncation counts must
-// already be incremented.
+// lower durably stores lower flushed offsets for logs. For a truncation, the log's truncation count must already
+// be incremented, so that a flush in progress cannot raise the offset again (see set).
 func (o *flushedOffsets) lower(logs ...flushedUpTo) error {
 	there, err := o.writeLower(logs)
 	if there && err == nil {
@@ -228,7 +228,7 @@ func (o *flushedOffsets) passOn(from, to *Log) {
 // forget frees the slot of a deleted log, and syncs the file after many removals.
 func (o *flushedOffsets) forget(l *Log) {
 	if o.remove(l) > maxForgotten {
-		_ = o.sync() // after a failure, begin syncs before a log with the same id is created
+		_ = o.sync() // if this sync fails, begin repeats it before a log with the same id is created
 	}
 }
 

@@ -10,14 +10,15 @@ import (
 
 // A leader corrects the maximum timestamp in a batch header before it appends the batch
 // (record.Batch.CheckTimes). Segments written by earlier versions still have the client's value, which may be
-// missing or belong to any record. Before time-based retention or a timestamp lookup, a sample of headers is
-// therefore read from each segment that this process did not create. If one is wrong, or a follower has since
-// copied such a batch, the segment's time index is rebuilt once from the records.
+// missing or belong to any record. Before a timestamp lookup, a sample of headers is therefore read from each
+// segment that this process did not create. If a sampled header is wrong, or a follower has since copied a batch
+// with a wrong header, the segment's time index is rebuilt once from the records. Retention rebuilds it without
+// sampling; see logSegment.newest.
 
 // Flags of logSegment.headerTimes.
 const (
 	timesLookedAt = 1 << iota // the headers were sampled for wrong timestamps
-	timesDoubted              // a header had a wrong timestamp
+	timesDoubted              // a header has or may have a wrong timestamp, so indexing reads the records
 	timesIndexed              // the time index is known to be correct
 	timesMissing              // there are records without a timestamp
 	timesUnread               // the records could not be read for the time index
@@ -30,7 +31,8 @@ const (
 )
 
 // headersLookedAt is how many evenly spaced headers are sampled per segment. More would slow down a lookup
-// across many large segments, and a client that the sample misses has written little to the segment.
+// across many large segments. A client with wrong headers that the sample misses has probably written little to
+// the segment.
 const headersLookedAt = 256
 
 // doubtsTimes reports whether a sampled header of the segment has a wrong maximum timestamp (see misdated). The
@@ -60,7 +62,8 @@ func (s *logSegment) doubtsTimes() bool {
 	return found&timesDoubted != 0
 }
 
-// misdated reports whether a header's maximum timestamp is impossible although the records may have timestamps.
+// misdated reports whether a batch has records that may have timestamps, but the maximum timestamp in its header
+// is missing or cannot be trusted (see record.Batch.Dated).
 func misdated(h record.Batch) bool { return h.Count() > 0 && !h.Dated() && !undated(h) }
 
 // undated reports whether a header says that no record has a timestamp.
@@ -79,8 +82,8 @@ func (s *logSegment) indexTimesFor(ts int64) error {
 	return nil
 }
 
-// indexTimes rebuilds the time index from the records, unless that has been done. Reading them can take many
-// seconds, during which the log may be trimmed, truncated or deleted.
+// indexTimes rebuilds the time index from the records, unless the index is known to be correct. Reading the
+// records can take many seconds, during which the log may be trimmed, truncated or deleted.
 func (s *logSegment) indexTimes() error {
 	l := s.log
 	l.indexing.Lock()

@@ -35,7 +35,8 @@ type ImportedLog struct {
 	CleanPoint int64 // -1 if the log was never cleaned
 }
 
-// Files returns the remaining files of the log's directory by name, including an empty active segment.
+// Files returns, by name, the files that the log's directory needs besides its sealed segments and its producer
+// snapshot: partition.metadata, leader-epoch-checkpoint, and an empty active segment.
 func (l *ImportedLog) Files() map[string][]byte {
 	return map[string][]byte{
 		partitionName:                encodePartitionMetadata(l.ID.TopicID),

@@ -23,7 +23,7 @@ import (
 type imports struct {
 	ends      *offsetFile
 	linked    bool  // Kafka's original files existed at startup
-	heldUntil int64 // when HoldImported ends
+	heldUntil int64 // when LogOptions.HoldImported stops delaying compaction, in Unix milliseconds
 }
 
 func newImports(d *Directory) imports {
@@ -58,7 +58,8 @@ func (m *imports) load() (err error) {
 // has no imported records.
 func (l *Log) ImportedEnd() int64 { return l.importedEnd }
 
-// ImportedTransaction is producers.State.UnmarkedBelow for the records that Kafka wrote.
+// ImportedTransaction returns a producer's open transaction if it starts among the records that Kafka wrote, and
+// otherwise nil. It also returns the offset of the producer's last marker, or -1.
 func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, marker int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,7 +86,7 @@ func (s *logSegment) unshare() error {
 		return nil
 	}
 	err := vfs.Unshare(s.log.dir.fs, s.path(logSuffix))
-	s.mu.Lock() // also after an error, which may have followed the rename
+	s.mu.Lock() // drop the old handle even after an error, because the copy may already be in place
 	s.generation++
 	s.mu.Unlock()
 	s.closeFile()
@@ -113,10 +114,11 @@ func (s *logSegment) unshareIndexes() (err error) {
 	return err
 }
 
-// refine advances from an entry of an imported index to the last batch for which ok holds. When a follower or the
-// cleaner of Kafka 3 appends many batches, it writes one entry, with the position of the first and the offset of the last.
+// refine scans the batch headers from an entry of an imported index, and returns an exact entry for the last
+// batch for which ok holds. Imported entries may be inexact: when a follower or the cleaner of Kafka 3 appends
+// many batches, it writes one entry, with the position of the first batch and the offset of the last.
 func (s *logSegment) refine(e segment.Hint, ok func(segment.OffsetEntry) bool) segment.Hint {
-	const maxAppend = 16 << 20 // a longer distance means that the index is incomplete
+	const maxAppend = 16 << 20 // bounds the scan; entries that are further apart indicate an incomplete index
 	h, err := s.acquire()
 	if err != nil {
 		return e

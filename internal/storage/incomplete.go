@@ -14,8 +14,8 @@ import (
 // holds the reason.
 const incompleteName = "incomplete"
 
-// ErrIncomplete means that a log may lack acknowledged records. It stays offline across restarts, until Reopen lets
-// it follow a leader or the operator accepts the loss.
+// ErrIncomplete means that a log may lack acknowledged records. The log stays offline across restarts, until
+// Reopen truncates it so that it can follow a leader, or until the operator accepts the loss.
 var ErrIncomplete = errors.New("log is incomplete")
 
 func markIncomplete(fsys vfs.FS, logDir, reason string) error {

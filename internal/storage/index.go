@@ -11,11 +11,13 @@ import (
 // indexBatch is how many entries are gathered in memory before they are written in one call.
 const indexBatch = 512
 
-// index is the offset index and the time index of a segment. New entries stay in memory and are written to the files many at a
-// time; the files are not kept open. They can be rebuilt from the data, so a failed write costs only memory until the next one.
+// index is the offset index and the time index of a segment. New entries stay in memory and are written to the
+// files many at a time; the files are not kept open. If a write fails during an append, the entries stay in
+// memory, and a later append writes them. The files can always be rebuilt from the segment's data.
 //
-// The segment's lock guards it. Only a truncation changes entries in the files, and the pending slices only
-// grow, so a reader can take an indexView and do its I/O without the lock.
+// The segment's lock guards the index. Entries in the offsets and times slices are never modified in place, and
+// only a truncation or a rebuild changes existing entries in the files. A reader can therefore take an indexView
+// and do its I/O without the lock.
 type index struct {
 	offsets []segment.OffsetEntry // entries that are not yet written to the file
 	times   []segment.TimeEntry
@@ -43,8 +45,8 @@ func newIndex() index {
 	return index{maxTime: segment.TimeEntry{Timestamp: -1}, lastTime: -1, known: true, maxKnown: true}
 }
 
-// add accounts for a batch of size bytes at pos whose last relative offset is rel. It adds entries every
-// interval bytes.
+// add accounts for a batch of size bytes at pos whose last relative offset is rel. It adds index entries for the
+// batch if more than interval bytes were appended since the last offset entry.
 func (x *index) add(interval int64, rel, pos int32, size int, maxTimestamp int64) {
 	if maxTimestamp > x.maxTime.Timestamp {
 		x.maxTime = segment.TimeEntry{Timestamp: maxTimestamp, Rel: rel}
@@ -65,7 +67,8 @@ func (x *index) addTime() {
 	}
 }
 
-// full reports whether another entry would make one of the indexes exceed limit bytes.
+// full reports whether an index has reached limit bytes, so that the segment must roll. The time index keeps
+// room for the final entry that sealing adds.
 func (x *index) full(limit int32) bool {
 	return (x.nOffset+len(x.offsets)+1)*segment.OffsetEntrySize > int(limit) || (x.nTime+len(x.times)+2)*segment.TimeEntrySize > max(int(limit), 3*segment.TimeEntrySize)
 }
@@ -121,7 +124,7 @@ func (s *logSegment) readBlock(n int, ok func(segment.OffsetEntry) bool) (*segme
 		return nil, err
 	}
 	s.mu.Lock()
-	if s.open != nil && s.index.nOffset >= n { // otherwise closeFile would never drop it, or the log was truncated
+	if s.open != nil && s.index.nOffset >= n { // do not cache the block after closeFile, which frees it, or after a truncation
 		s.index.block = b
 	}
 	s.mu.Unlock()
@@ -129,7 +132,8 @@ func (s *logSegment) readBlock(n int, ok func(segment.OffsetEntry) bool) (*segme
 }
 
 // writeIndex writes the pending entries of both indexes to their files. To exclude other writers, the caller
-// holds the log's mu for the active segment, and maint for a sealed one.
+// holds the log's mu for a segment that accepts appends, and otherwise holds maint. If sync is set, the files
+// are synced, and a failure schedules a rebuild of the index.
 func (s *logSegment) writeIndex(sync bool) error {
 	s.mu.Lock()
 	x := &s.index
@@ -187,7 +191,8 @@ func (s *logSegment) countDurable() {
 	x.nOffsetDurable, x.nTimeDurable = x.nOffsetSynced, x.nTimeSynced
 }
 
-// syncIndex syncs the entries of the active segment that are in its files, so that recovery can begin there.
+// syncIndex syncs the active segment's index files, so that recovery need not rebuild the entries in them. It
+// reports whether there were unsynced entries.
 func (s *logSegment) syncIndex() (synced bool, err error) {
 	s.mu.Lock()
 	nOffset, nTime := s.index.nOffset, s.index.nTime
@@ -211,8 +216,8 @@ func (s *logSegment) syncIndex() (synced bool, err error) {
 	return true, nil
 }
 
-// writeEntries writes encoded entries to an index file from entry n on, truncates the file after them, and
-// syncs it if sync is set.
+// writeEntries writes encoded entries to an index file from entry n on, truncates the file after them, and syncs
+// it if sync is set. If the index has no entries at all, it removes the file.
 func writeEntries(fsys vfs.FS, name string, p []byte, n int, size int, sync bool) error {
 	if len(p) == 0 && n == 0 {
 		if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -14,9 +14,9 @@ func (d *Directory) RunRound() {
 	}
 }
 
-// tryInline runs a round on the calling goroutine and reports true, unless a round is in progress or the last
-// one was slow. It never runs one after any log has used write caching, because a stalled flush would delay the
-// caller's appends that must not wait for a flush.
+// tryInline runs a round on the calling goroutine and reports true, if no round is in progress and the last one
+// was a quick WAL commit (see committer.quick). It never runs one after any log has used write caching, because
+// a stalled flush would delay the caller's appends that must not wait for a flush.
 func (c *committer) tryInline() bool {
 	if c.caching.Load() {
 		return false

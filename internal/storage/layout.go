@@ -24,10 +24,11 @@ type Layout struct {
 	epochs []Epoch
 
 	importedEnd int64
-	kafka       bool // in Kafka's directory, where the cleaner leaves gaps between segments
+	kafka       bool // the log is in a Kafka data directory, whose cleaner leaves gaps between segments
 }
 
-// ReadLayout reads the layout of the log in a directory. Missing or corrupt side files make it less strict.
+// ReadLayout reads the layout of the log in a directory. If the checkpoint files or the leader epochs are
+// missing or corrupt, the layout checks less.
 func ReadLayout(fsys vfs.FS, logDir string) (*Layout, error) {
 	absolute, err := filepath.Abs(logDir) // logDir may be ".", but the log's name is needed
 	if err != nil {
@@ -73,8 +74,9 @@ func (y *Layout) epochAt(offset int64) int32 {
 	return epochAt(y.epochs, offset)
 }
 
-// Verify calls intact with the header of each intact batch of a segment, and corrupt with each range between them.
-// A range at the end of the log extends to the recovery point. A range without offsets consists of surplus bytes.
+// Verify calls intact with the header of each intact batch of a segment, and corrupt with each corrupt or
+// missing range. A range at the end of the log extends to the recovery point. Surplus bytes after the last batch
+// are reported as a range whose From equals To.
 func (y *Layout) Verify(r segment.Reader, intact func(record.Batch), corrupt func(*segment.RangeError)) error {
 	end := int64(segment.NoEnd)
 	if i, _ := slices.BinarySearchFunc(y.files, r.Base+1, segmentFiles.compareBase); i < len(y.files) && !y.kafka {

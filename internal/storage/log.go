@@ -21,14 +21,14 @@ type Log struct {
 
 	// recovered is the outcome of recovery. It does not change afterwards.
 	recovered struct {
-		intact   bool             // see Intact
-		flushed  int64            // the flushed offset that recovery expected
+		intact   bool             // the result of Log.Intact
+		flushed  int64            // recovery expected all records below this offset to exist
 		unopened *checkpointEntry // the recovery point entry of a log that could not be opened; otherwise nil
 	}
 
 	// The fields from here to tail are read without a lock.
 
-	path       atomic.Pointer[string] // changes when the log is deleted
+	path       atomic.Pointer[string] // the log's directory; changes when the log is deleted, set aside or reopened
 	options    atomic.Pointer[LogOptions]
 	segments   atomic.Pointer[[]*logSegment] // never empty; ascending; the last is active
 	epochs     atomic.Pointer[[]Epoch]
@@ -39,7 +39,7 @@ type Log struct {
 	evictions  evictions
 
 	offsets struct {
-		tieredStart  atomic.Int64 // see SetTiered
+		tieredStart  atomic.Int64 // the first offset in the object store, or notTiered; see SetTiered
 		tieredEnd    atomic.Int64
 		start        atomic.Int64 // the local start
 		durableStart atomic.Int64 // the local start in the recovery point file; written under maint
@@ -53,8 +53,8 @@ type Log struct {
 		point  atomic.Int64 // compaction has seen all records below it; -1 if it has never seen the log
 		holes  atomic.Bool  // the clean point is durable, so recovery expects offset gaps between batches
 		empty  atomic.Bool  // a read has found a batch without records
-		failed atomic.Bool  // see Uncleanable
-		reach  atomic.Int64 // see CompactionReach
+		failed atomic.Bool  // a pass has failed with an error that would recur; see Uncleanable
+		reach  atomic.Int64 // the highest end of a dirty part that a pass has worked on; see CompactionReach
 
 		// See purges.go.
 		purged    atomic.Int64 // this log's cleaner has purged nothing at or above it
@@ -66,15 +66,15 @@ type Log struct {
 
 	health struct {
 		failure      atomic.Pointer[FailedError]
-		announced    atomic.Bool                // OnFail has been called
+		announced    atomic.Bool                // the failure was reported, or came from recovery; OnFail is not called again
 		closed       atomic.Bool                // closed, deleted or set aside
 		unreadable   atomic.Pointer[unreadable] // records that a consumer could not read; nil if none
 		suspectAfter atomic.Int64               // Suspect starts no check before this time (nanoseconds since Directory.opened)
 		corrupt      corruptions
 		trust        trust
 		files        atomic.Pointer[Log] // for an offline log, the verified view of its files; see survey
-		restored     atomic.Bool         // see Restored
-		readers      readers             // has its own lock
+		restored     atomic.Bool         // Repair has changed the files of the offline log; see Restored
+		readers      readers             // the positions of recent reads, to detect a stuck consumer; has its own lock
 	}
 
 	flush flushState
@@ -87,7 +87,7 @@ type Log struct {
 	// tail is held while a truncation changes the end of the log.
 	tail struct {
 		sync.RWMutex
-		truncations atomic.Uint64 // read without the lock: a reader that sees it change retries
+		truncations atomic.Uint64 // rises with each truncation; readers compare it, without the lock, to detect one
 		reopening   atomic.Bool   // a truncation has removed committed markers, and txns does not show that yet
 	}
 
@@ -100,12 +100,12 @@ type Log struct {
 	// rewriting is held while compaction or a repair writes replacement segments.
 	rewriting ioMutex
 
-	// maint serializes the work that waits for the disk: truncation, retention, checkpoints and close. It
-	// covers all files except the end of the active segment.
+	// maint serializes the work that waits for the disk: truncation, retention, checkpoints and close. It guards
+	// all of the log's files except the end of the active segment.
 	maint struct {
 		ioMutex
-		renamed   bool    // side files were created or renamed since the last sync of the directory
-		snapshots []int64 // the producer snapshots among those files
+		renamed   bool    // an index, snapshot or checkpoint file was written since the last directory sync
+		snapshots []int64 // offsets of the producer snapshots written since that sync
 		aborted   abortedFiles
 	}
 
@@ -119,13 +119,13 @@ type Log struct {
 		leaderEpoch int32       // the newest epoch in which this replica leads or follows; see Follow
 		producers   *producers.State
 		barrier     ProducerBarrier
-		ownEpoch    int32 // see SetOwnEpoch
-		counted     int   // how many producers are in the directory's count
+		ownEpoch    int32 // batches of earlier leader epochs were mirrored from another cluster; see SetOwnEpoch
+		counted     int   // this log's share of Directory.producers
 		write       writeBuffers
 
 		// active describes the active segment.
 		active struct {
-			begun     int64   // wall-clock time of its start; 0 if unknown
+			begun     int64   // when the segment started, in Unix milliseconds; 0 if unknown
 			firstTime int64   // greatest timestamp of its first batch; known together with begun
 			jitter    float64 // the random fraction of segment.jitter.ms that applies to it
 		}
@@ -133,12 +133,12 @@ type Log struct {
 		// flush is the work of the next flush.
 		flush struct {
 			unsynced    []*logSegment // segments with bytes that no sync has covered, oldest first
-			unflushed   int64         // bytes since the last flush
-			records     int64         // records since the last flush
+			unflushed   int64         // appended bytes that are not flushed yet
+			records     int64         // appended records that are not flushed yet
 			bytes       int64         // bytes since the log was last in a round of the committer
-			timed       bool          // a deferred flush has been requested since that round
+			timed       bool          // a deferred flush was requested since the log was last in a round
 			filesMade   uint64        // files ever created in the log's directory
-			filesSynced uint64        // how many of them have a durable directory entry
+			filesSynced uint64        // the value of filesMade that the last sync of the log's directory covered
 			newLog      bool          // the log's directory and partition.metadata are not durable
 			durable     point         // the segments are synced up to here; the WAL has the rest below the flushed offset
 			inWAL       bool          // the WAL holds entries of the log
@@ -150,8 +150,8 @@ type Log struct {
 			recovery      point    // below it the data and all that recovery needs are durable
 			sealed        []sealed // segments whose indexes and producer state are not written, oldest first
 			savedEpoch    int32    // the newest epoch in leader-epoch-checkpoint
-			epochsCut     bool     // that file has epochs that the log has lost
-			epochsVersion int64    // grows when that file is replaced or epochsCut is set
+			epochsCut     bool     // leader-epoch-checkpoint must be rewritten, for example after a truncation
+			epochsVersion int64    // grows with each replaceEpochs, and when the log drops or corrects an epoch
 			snapshots     []int64  // offsets of the durable producer snapshots
 			noProducers   int64    // an offset at which there was no producer state
 			grown         int64    // bytes appended by this process
@@ -231,7 +231,7 @@ func (l *Log) End() int64 { return l.offsets.end.Load() }
 func (l *Log) Flushed() int64 { return l.offsets.flushed.Load() }
 
 // Tail returns a consistent view of the flushed offset, the log end offset, and the leader epoch of the last
-// record, which is -1 if there is none.
+// record. The epoch is -1 if the log is empty or the epoch is unknown.
 func (l *Log) Tail() (flushed, end int64, epoch int32) {
 	l.tail.RLock()
 	defer l.tail.RUnlock()
@@ -248,7 +248,7 @@ func (l *Log) Size() int64 { return l.size.Load() }
 // Segments returns the number of segments.
 func (l *Log) Segments() int { return len(*l.segments.Load()) }
 
-// Err returns why the log accepts no appends: a FailedError, ErrClosed, or nil.
+// Err returns a FailedError if the log is fenced, ErrClosed if it is closed, and nil otherwise.
 func (l *Log) Err() error {
 	if f := l.health.failure.Load(); f != nil {
 		return f

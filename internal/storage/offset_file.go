@@ -36,8 +36,8 @@ func newOffsetFile(d *Directory, name string, of func(*Log) int64) *offsetFile {
 	return &offsetFile{dir: d, name: name, offsetOf: of, writing: newIOMutex(), written: map[string]int64{}}
 }
 
-// load reads the file. It treats a corrupt file as missing, and logs a warning. The argument is the part of
-// that warning that describes the consequence.
+// load reads the file. It treats a corrupt file as missing, and logs a warning. The argument without is the end
+// of that warning, and describes the consequence.
 func (f *offsetFile) load(without string) error {
 	p, err := vfs.ReadFile(f.dir.fs, filepath.Join(f.dir.path, f.name))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -47,20 +47,22 @@ type LogOptions struct {
 	SegmentIndexBytes  int32 // segment.index.bytes; default 10 MiB
 	IndexIntervalBytes int32 // index.interval.bytes; default 4096
 
-	RetentionMillis int64         // retention.ms; -1 or 0 for no limit, so the caller must set Kafka's default
-	RetentionBytes  int64         // retention.bytes; -1 or 0 for no limit
+	RetentionMillis int64         // retention.ms; -1 or 0 for no limit (not Kafka's default); see RetainNothing
+	RetentionBytes  int64         // retention.bytes; -1 or 0 for no limit; see RetainNothing
 	FileDeleteDelay time.Duration // file.delete.delay.ms; 0 deletes files as soon as possible
 
 	// RetainUntil is the time, in Unix milliseconds, before which retention deletes no record. It does not
 	// apply to a tiered log.
 	RetainUntil int64
 
-	// Tiered restricts retention to the segments below Log.TieredEnd. Its limits are then local.retention.*.
+	// Tiered restricts retention to the segments below Log.TieredEnd. RetentionMillis and RetentionBytes then
+	// hold local.retention.ms and local.retention.bytes.
 	Tiered bool
 
 	// WriteCaching defers the flush until 256 KiB (4 MiB on a follower) have been appended or 100 ms have
-	// passed. FlushMessages and FlushMillis can trigger it sooner. Without it, every append requests a flush
-	// immediately. The settings are write.caching, flush.messages and flush.ms.
+	// passed. FlushMessages, FlushMillis or a transaction marker can trigger the flush sooner. Without
+	// WriteCaching, every append requests a flush immediately. The settings are write.caching, flush.messages
+	// and flush.ms.
 	WriteCaching  bool
 	FlushMessages int64
 	FlushMillis   int64
@@ -70,13 +72,13 @@ type LogOptions struct {
 	MinCompactionLagMillis int64   // min.compaction.lag.ms
 	MaxCompactionLagMillis int64   // max.compaction.lag.ms; default no limit
 	MinCleanableDirtyRatio float64 // min.cleanable.dirty.ratio
-	// CompactActiveFrom is the size at which the cleaner rolls an active segment that makes the log dirty
-	// enough to clean. With 0, records stay until segment.bytes or segment.ms rolls their segment, which
-	// readers may rely on.
+	// CompactActiveFrom is the size from which the cleaner rolls the active segment, if its bytes would make the
+	// log due for cleaning. With 0, the cleaner rolls the segment only because of its age, so readers see every
+	// record until the segment rolls normally.
 	CompactActiveFrom int64
 	Deltas            compaction.Deltas
-	// HoldImported delays the compaction of segments imported from Kafka for an hour after each start, as long
-	// as Kafka's original files exist.
+	// HoldImported delays the compaction of segments imported from Kafka for an hour after each startup at which
+	// Kafka's original files still exist.
 	HoldImported bool
 
 	// Internal marks an internal topic. It may use a part of the reserve on a full disk, and a batch larger
@@ -100,12 +102,13 @@ type DirectoryOptions struct {
 	// goroutine at a time. The slice is valid only during the call. OnFlush must not call Flush or Close, which
 	// wait for the round.
 	OnFlush func(moved []*Log)
-	// OnFail is called once for a log that a disk failure has fenced, by any goroutine. The caller may be changing the log's files, so OnFail
-	// must not truncate, trim, delete or close the log itself. It is not called for logs that Recover could not recover: their Err is set.
+	// OnFail is called once for each log that a disk failure has fenced. It runs on any goroutine, which may
+	// hold the log's maint lock, so it must not truncate, trim, delete or close the log. It is not called for
+	// logs that Recover could not recover: their Err is set.
 	OnFail func(l *Log, err error)
 
-	// OnCorruption is called when a log needs a repair (Log.NeedsRepair). It must not block. Without it, nothing
-	// waits for repairs.
+	// OnCorruption is called when a log needs a repair (Log.NeedsRepair). It must not block. If it is nil,
+	// repairs are not expected, and a read of corrupt data returns a CorruptionError that is not an ErrStorage.
 	OnCorruption func()
 
 	// Needed reports whether the files of a log that was set aside are still needed after StrayDelay. If so,
@@ -133,12 +136,12 @@ type DirectoryOptions struct {
 	WALBytes int64
 
 	RecoveryThreads    int           // logs recovered at the same time; default 8
-	FlushThreads       int           // concurrent fdatasyncs; default 8
-	VolumeSyncLogs     int           // number of logs from which a flush syncs the whole file system; default 16
-	MaxOpenFiles       int           // idle segment files kept open; default 4096, capped at an eighth of the open file limit
-	RetentionInterval  time.Duration // default 5 min
-	CheckpointInterval time.Duration // between recovery point checkpoints while logs grow; default 1 s
-	WatermarkInterval  time.Duration // between high watermark checkpoints while they rise; default 5 s
+	FlushThreads       int           // logs that a flush round or a checkpoint syncs at the same time; default 8
+	VolumeSyncLogs     int           // a round with at least this many logs may sync the whole file system; default 16
+	MaxOpenFiles       int           // idle segment files kept open; default is the lower of 4096 and 1/8 of the open file limit
+	RetentionInterval  time.Duration // time between retention checks; default 5 min
+	CheckpointInterval time.Duration // minimum time between writes of the recovery points as logs grow; default 1 s
+	WatermarkInterval  time.Duration // delay from a change of a high watermark to its checkpoint; default 5 s
 	ProducerExpiration time.Duration // producer ids silent for longer are forgotten; default 24 h
 	StrayDelay         time.Duration // minimum time for which a stray log's files are kept; default 10 min
 }

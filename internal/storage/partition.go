@@ -40,8 +40,8 @@ func decodePartitionMetadata(p []byte) (topicID [16]byte, err error) {
 }
 
 // corruptCopy reports whether a topic ID from partition.metadata, which has no checksum, is a corrupt copy of
-// the ID in the recovery points. IDs are random, so two IDs that differ but share half of their bytes do not
-// belong to different topics.
+// the ID in the recovery points. IDs are random, so if two IDs differ but agree in at least half of their bytes,
+// one is almost certainly a corrupt copy of the other.
 func corruptCopy(id, recorded [16]byte) bool {
 	same := 0
 	for i, b := range id {

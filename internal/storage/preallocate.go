@@ -17,8 +17,9 @@ const (
 	// minPreallocation is the smallest size that is worth a system call.
 	minPreallocation = 256 << 10
 
-	// All segments share 1% of the disk, up to maxPreallocated, and only while ten times as much is free. That
-	// is twice the free space at which a node reports a nearly full disk.
+	// All segments together may preallocate 1% of the disk, up to maxPreallocated, and only while ten times that
+	// budget is free. Unless the cap applies, that is twice the free space at which a node reports a nearly full
+	// disk.
 	preallocateDiskShare = 100
 	maxPreallocated      = 1 << 30
 	preallocateHeadroom  = 10
@@ -100,7 +101,7 @@ func (p *preallocator) unused() (bytes int64) {
 	return bytes
 }
 
-// run releases the space of idle segments, and all space under pressure, until ctx ends.
+// run releases the space of idle segments, and of all active segments when free space is short, until ctx ends.
 func (p *preallocator) run(ctx context.Context) {
 	ticker := time.NewTicker(preallocateIdle)
 	defer ticker.Stop()
@@ -141,10 +142,11 @@ func (s *logSegment) preallocate(h *handle, size int64, o *LogOptions) {
 		return
 	}
 	s.reserved, s.unreleased = size+bytes, true
-	_ = h.Preallocate(size, bytes) // a failed call may still have allocated a part
+	_ = h.Preallocate(size, bytes) // keep the grant even after an error, because a part may have been allocated
 }
 
-// reclaim is like release, but for a segment that may be in use.
+// reclaim is like release, but takes the log's locks to exclude appends. It does nothing unless s is the active
+// segment of a writable log.
 func (s *logSegment) reclaim() error {
 	l := s.log
 	l.maint.Lock()
@@ -152,7 +154,7 @@ func (s *logSegment) reclaim() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.writableLocked() != nil || s != l.active() {
-		return nil // a recovery, truncation or checkpoint releases the space
+		return nil // a later checkpoint, truncation, shutdown or recovery releases the space
 	}
 	return s.release()
 }

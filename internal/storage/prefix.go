@@ -46,8 +46,8 @@ func (cut *truncation) inherit(p *Prefix) (err error) {
 	return nil
 }
 
-// savePrefix makes the inherited state durable, after the old segments are gone. The epochs come last, because
-// an empty log without epochs is given a prefix again.
+// savePrefix makes the inherited state durable, after the old segments are gone. The epochs are written last: if
+// a crash comes first, the log is empty and has no epochs, so the replica installs a prefix again.
 func (cut *truncation) savePrefix() error {
 	l := cut.log
 	l.mu.Lock()

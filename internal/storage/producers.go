@@ -12,8 +12,8 @@ import (
 
 // A producer id costs a client nothing, but costs the log about 300 bytes until it expires. A log therefore
 // tracks at most maxProducers. When all logs together exceed maxAllProducers, each log that gains producers is
-// cut back to an equal share. A live producer that is evicted continues as an unknown one, so a retry of its
-// last batches would be appended again.
+// gradually reduced to an equal share of that limit. A live producer that is evicted continues as an unknown
+// one, so a retry of its last batches would be appended again.
 const (
 	maxProducers    = 100_000
 	maxAllProducers = 1_000_000
@@ -81,8 +81,8 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 			state, from = found, at
 			break
 		}
-		// The error is temporary. Do not fall back to a scan, because compaction may have removed batches whose
-		// state only the snapshot has.
+		// Running out of file descriptors is temporary. Do not fall back to a scan then, because compaction may
+		// have removed batches whose state only the snapshot has.
 		if tooManyFiles(err) {
 			return state, err
 		}
@@ -154,7 +154,8 @@ func (l *Log) readSnapshot(at int64) (*producers.State, error) {
 	return state, nil
 }
 
-// saveSnapshot writes the producer state if snapshotEvery bytes were appended since the last snapshot.
+// saveSnapshot writes the producer state if it is not empty and snapshotEvery bytes were appended since
+// saveSnapshot last wrote it.
 func (l *Log) saveSnapshot() error {
 	l.mu.Lock()
 	var state []byte
@@ -195,8 +196,9 @@ func (l *Log) knownProducersLocked(offset int64) (at int64, snapshot bool) {
 	return at, snapshot
 }
 
-// staleSnapshotsLocked removes the obsolete snapshots from the list and returns them. It keeps those at segment
-// starts, for truncations, and all from the newest one at or below the recovery point on.
+// staleSnapshotsLocked removes the obsolete snapshots from the list and returns them. It keeps the snapshots at
+// segment starts, which truncations need, the newest snapshot at or below the recovery point, and all later
+// ones.
 func (l *Log) staleSnapshotsLocked() []int64 {
 	newest := int64(-1)
 	for _, at := range l.mu.checkpoint.snapshots {

@@ -48,8 +48,9 @@ func (l *Log) purgeLimit() int64 {
 func (d *Directory) restorePurges(l *Log) {
 	purged := l.cleaning.point.Load()
 	if purged == 0 {
-		// The log has gaps and was never cleaned here. Version 0.2.0 may have copied it without recording the
-		// inherited offset, or the clean point was lost.
+		// A clean point of 0 means that the log may have offset gaps, but no pass is known to have completed
+		// here. Version 0.2.0 may have copied the log without recording the inherited offset, or the clean point
+		// was lost. Assume purges up to the high watermark.
 		purged = l.RetentionBound()
 	}
 	l.cleaning.purged.Store(purged)
@@ -59,8 +60,9 @@ func (d *Directory) restorePurges(l *Log) {
 	}
 }
 
-// lowerPurges forgets the purges at and above end, where the log has lost its records. The file may keep the
-// higher offset: the only cost is that a follower may copy the log again needlessly.
+// lowerPurges lowers the log's own and inherited purge offsets to end, the new end of a log that has lost its
+// later records. The file may keep the higher offset: the only cost is that a follower may copy the log again
+// needlessly.
 func (l *Log) lowerPurges(end int64) {
 	for _, offset := range []*atomic.Int64{&l.cleaning.purged, &l.cleaning.inherited} {
 		if offset.Load() > end {
@@ -69,8 +71,8 @@ func (l *Log) lowerPurges(end int64) {
 	}
 }
 
-// inheritPurges durably records the leaders' purge offsets for the logs that are about to append below them.
-// One write serves all logs. It sets Err of each append, to nil unless that write fails.
+// inheritPurges durably records the leader's purge offset for each log that ends below that offset. One write
+// serves all logs. It sets Err of each append, to nil unless that write fails.
 func (d *Directory) inheritPurges(appends []Replicated) {
 	type change struct {
 		to     *Replicated

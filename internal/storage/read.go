@@ -18,8 +18,9 @@ import (
 // Slice is a range of whole batches in a segment file. It keeps the file open until Release. A roll, retention
 // and the deletion of the log do not change its bytes. The zero Slice is empty.
 //
-// A truncation below its end does change them. Consumers never see that, because a replica does not truncate
-// below its high watermark. A follower that receives changed bytes drops them because of their leader epoch.
+// A truncation below the end of the slice does change its bytes. Consumers never see the change, because a
+// replica does not truncate below its high watermark. A follower that receives changed bytes drops them because
+// of their leader epoch.
 type Slice struct {
 	File vfs.File // nil if the slice is empty
 	Off  int64
@@ -43,7 +44,8 @@ func (s Slice) Release() {
 	}
 }
 
-// Sent is Release for a slice that was sent. err is the error from reading its bytes, if any.
+// Sent releases a slice after it was sent. err is the error from reading its bytes, if any. Sent reports that
+// error to the owner of the file, unless the slice is Stale.
 func (s Slice) Sent(err error) {
 	if err != nil && !s.Stale() {
 		_ = s.unreadable(err)
@@ -117,10 +119,11 @@ func (l *Log) readFailed(name string, err error) error {
 	return fmt.Errorf("%w: %s: read %s: %w", ErrStorage, l.id, name, err)
 }
 
-// Read returns whole batches, starting with the first one that ends at or above the offset from. It stops at
-// the offset below, at maxBytes, or at the end of the segment. If minOne is set, the first batch is returned
-// even if it exceeds maxBytes. The slice is empty if from is at or above below, or at the log end. The error is
-// an OutOfRangeError for an offset outside the log, and a CorruptionError for corrupt data.
+// Read returns whole batches, starting with the first one that ends at or above the offset from. The argument
+// below is an exclusive upper bound on their offsets. The result also ends at maxBytes, or at the end of the
+// segment. If minOne is set, the first batch is returned even if it exceeds maxBytes. The slice is empty if from
+// is not less than below, or is the log end. The error is an OutOfRangeError for an offset outside the log, and
+// a CorruptionError for corrupt data.
 func (l *Log) Read(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
 	l.countSlice(&s, below)
@@ -171,7 +174,7 @@ func (l *Log) ReadVerified(from, below int64, maxBytes int, minOne bool) (Slice,
 
 // ReadRecords is Read for consumers. Compaction leaves empty batches, for example at the ends of segments. Some
 // clients reset their position or stall when a response starts with one, so ReadRecords skips them. It returns
-// them only if nothing follows, because a consumer must still be able to reach the end.
+// them only if no later batch can be read, because a consumer must still be able to reach the end.
 func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
 	if err == nil && (l.compacted() || l.cleaning.empty.Load()) {
@@ -291,7 +294,8 @@ func (s *logSegment) remembered(at int64, end mark, below int64, maxBytes int) m
 	return mark{}
 }
 
-// slice returns the range from first to last, or an empty slice if that range is empty or extends past below.
+// slice returns the bytes from position first to the boundary last. The slice is empty if that range is empty,
+// or if last.offset exceeds the bound given as below.
 func (s *logSegment) slice(first int64, last mark, below int64) (Slice, bool, error) {
 	if last.pos <= first || last.offset > below {
 		return Slice{}, true, nil
@@ -374,7 +378,8 @@ func (s *logSegment) jump(w *segment.Scanner, v indexView, after, limit, below i
 }
 
 // ending scans batches from w's position, and returns the last batch boundary that exceeds neither the position
-// limit nor the offset given as below. It returns last if w is already at the end of the segment.
+// limit nor the offset given as below. It returns last if w is already at the end of the segment. An unreadable
+// batch ends the scan, and is an error only if no boundary is known yet.
 func (s *logSegment) ending(w *segment.Scanner, last mark, limit, below int64) (mark, error) {
 	for {
 		b, err := w.Next()
@@ -428,7 +433,7 @@ func (s *logSegment) misplaced(e segment.OffsetEntry) error {
 // rejectIndex stops using the segment's index, and schedules its rebuild by the checkpointer.
 func (s *logSegment) rejectIndex(why error) {
 	s.mu.Lock()
-	before := s.index.broken || s.gone // the files may belong to another segment by this time
+	before := s.index.broken || s.gone // do not report a retired segment: its file names may have been reused
 	s.index.broken = true
 	s.mu.Unlock()
 	if before || s.log.health.closed.Load() {

@@ -21,7 +21,8 @@ func (l *Log) ReadCached(from, below int64, maxBytes int, minOne, committed bool
 	if s.Len == 0 {
 		return Slice{}, ok
 	}
-	// Eviction removes the oldest bytes first. Batches without records are left to ReadRecords, which skips them.
+	// The tail cache evicts the oldest bytes first, so if it has the first header, it has the whole slice. A
+	// leading batch without records is left to ReadRecords, which skips it.
 	var first [record.HeaderSize]byte
 	if !l.dir.tails.Read(s.cached, first[:], s.Off) || record.Batch(first[:]).Count() == 0 {
 		s.Release()

@@ -33,8 +33,8 @@ type reader struct {
 	last       time.Duration // time of the last read
 }
 
-// note records a read, and reports whether its records should be verified. behind means that there was more to
-// read.
+// note records a read, and reports whether its records should be verified. behind is set if the read ended
+// before its upper bound, so that the reader has more to fetch.
 func (r *readers) note(from, next int64, behind bool, now time.Duration) (stuck bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,8 +55,9 @@ func (r *readers) note(from, next int64, behind bool, now time.Duration) (stuck 
 	return stuck
 }
 
-// find returns the slot of the reader that repeats or continues a read at from. Otherwise it returns the shared
-// slot for a reader at the log end, or the least recently used one.
+// find returns the slot of the reader whose last read also started at from. If there is none, a reader that is
+// not behind gets the shared first slot. A reader that is behind gets the slot of the read that it continues, or
+// else the least recently used one.
 func (r *readers) find(from int64, behind bool) *reader {
 	for i := range r.all {
 		if p := &r.all[i]; p.from == from && p.next > 0 {

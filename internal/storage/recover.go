@@ -24,7 +24,7 @@ type recoveryProgress struct {
 	total   int
 	began   time.Time
 	logs    atomic.Int64
-	scanned atomic.Int64 // logs whose data was read
+	scanned atomic.Int64 // logs that were scanned or are offline, instead of opened as after a clean shutdown
 	bytes   atomic.Int64
 }
 
@@ -104,8 +104,9 @@ func (d *Directory) Recover(ctx context.Context) error {
 	return nil
 }
 
-// keepRecoveryPoints continues with the old recovery-point file, which is still valid. The node must be able to
-// start on a full disk, because topics can be deleted only while it runs.
+// keepRecoveryPoints lets startup continue when a full disk prevents the write of the recovery points. The old
+// file is still valid, and the checkpointer retries the write. The node must be able to start on a full disk,
+// because topics can be deleted only while it runs.
 func (d *Directory) keepRecoveryPoints(err error) {
 	d.logger.Warn("cannot write recovery points: disk full; a restart repeats this recovery until space is freed", "error", err)
 	d.checkpoints.enqueueAll(d.Logs())
@@ -122,9 +123,9 @@ func (d *Directory) keepRecoveryPoints(err error) {
 	}
 }
 
-// sweep lists the directory's logs and removes this package's leftover files. It leaves other files alone,
-// because other components may be writing them. It also returns the former names of the logs that were deleted
-// or set aside.
+// sweep lists the directory's logs, removes unfinished checkpoint files, and schedules the removal of deleted
+// and stray log directories. It leaves other files alone, because other components may be writing them. It also
+// returns the former names of the logs that were deleted or set aside.
 func (d *Directory) sweep() (names []string, removed map[string]bool, err error) {
 	infos, err := d.fs.ReadDir(d.path)
 	if err != nil {
@@ -210,8 +211,8 @@ func (d *Directory) recoverLog(name string, replayed map[wal.Key]*replayedLog, p
 	d.register(l)
 }
 
-// open recovers a log, and reports whether the directory holds one. If it does, a returned error is also
-// recorded as the log's failure.
+// open recovers a log, and reports whether the log's directory really holds one. If it does, a returned error is
+// also recorded as the log's failure.
 func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 	l := r.log
 	l.importedEnd = d.imports.ends.stored(l.id.String())

@@ -13,7 +13,7 @@ import (
 type recoveredAborts struct {
 	described  bool    // txnindex-checkpoint exists
 	files      []int64 // the base offsets of the .txnindex files
-	first, end int64   // the abort markers above the recovery point lie in this range; end is 0 without any
+	first, end int64   // the abort markers above the recovery point lie in [first, end); end is 0 if there are none
 }
 
 func (a *recoveredAborts) found(t producers.Aborted) {
@@ -72,7 +72,7 @@ func (r *recovery) abortedCheckpoint() txnindex.Checkpoint {
 	if !r.aborts.described {
 		return txnindex.Checkpoint{}
 	}
-	l.maint.aborted.offset = math.MaxInt64 // the file must be replaced
+	l.maint.aborted.offset = math.MaxInt64 // unless the file proves usable below, this makes openAborted replace it
 	if !r.known {
 		return txnindex.Checkpoint{} // the segments may come from a backup, and have all been scanned
 	}

@@ -37,7 +37,7 @@ type recovery struct {
 
 	files     []segmentFiles // oldest first
 	deleted   []string       // files of deleted segments
-	others    string         // the name of a foreign entry in the directory, or empty
+	others    string         // the name of a directory entry that is not one of the log's own files, or empty
 	snapshots []int64
 	above     []int64 // the snapshots above the recovery point
 	hasEpochs bool
@@ -61,7 +61,7 @@ type segmentFiles struct {
 // far as it is intact.
 func (r *recovery) run(clean bool) (bool, error) {
 	l := r.log
-	l.id.TopicID = r.entry.id.TopicID // until partition.metadata is read
+	l.id.TopicID = r.entry.id.TopicID // provisional; identify replaces it with the id in partition.metadata
 	l.beginAt(r.entry.start)
 	if there, err := r.open(clean); !there || err != nil {
 		if err != nil {
@@ -73,7 +73,7 @@ func (r *recovery) run(clean bool) (bool, error) {
 		return true, err
 	}
 	if r.how == recoveredScanned {
-		_ = l.active().release() // the next roll or shutdown retries
+		_ = l.active().release() // frees leftover preallocated space; after an error, the next roll or shutdown retries
 		if err := l.checkpoint(); vfs.OutOfSpace(err) {
 			l.dir.checkpoints.enqueue(l) // retried when there is space
 		} else if err != nil {
@@ -122,9 +122,9 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 	return true, r.scan()
 }
 
-// line returns the recovery point entry for a log that could not be opened. It keeps the existing entry,
-// because the files may be only temporarily inaccessible, and the next start must expect the same data. A log
-// without an entry gets one that trusts none of its data.
+// line returns the recovery point entry for a log that could not be opened, marked as failed or corrupt. It
+// keeps the offsets of the existing entry, because the files may be only temporarily inaccessible, and the next
+// start must expect the same data. A log without an entry gets one that trusts none of its data.
 func (r *recovery) line(err error) *checkpointEntry {
 	e := r.entry
 	if !r.known {
@@ -210,7 +210,7 @@ func (r *recovery) list() (there bool, err error) {
 		delete(sizes, offsetName(f.base, indexSuffix))
 		delete(sizes, offsetName(f.base, timeIndexSuffix))
 	}
-	for name := range sizes { // indexes without data
+	for name := range sizes { // remove the index files whose segment file is missing
 		if strings.HasSuffix(name, indexSuffix) || strings.HasSuffix(name, timeIndexSuffix) {
 			r.remove(name)
 		}
@@ -435,7 +435,7 @@ func (r *recovery) noteEpoch(b record.Batch) {
 	}
 }
 
-// walk visits the batches of the segment from the one that holds the offset from up to the offset to.
+// walk visits the segment's batches that overlap the offset range [from, to). It reads only their headers.
 func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Scanner) error) error {
 	s.mu.Lock()
 	size, end, view := s.size, s.end, s.index.view()

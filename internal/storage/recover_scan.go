@@ -12,14 +12,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// errDropping means that segments below the log start are missing or incomplete. Retention was about to delete
-// them, so flushes skipped them.
+// errDropping means that segments below the log start are missing or incomplete. That is not corruption:
+// retention was about to delete them, so flushes skipped them.
 var errDropping = errors.New("retention was about to delete segments")
 
 // scan opens a log after an unclean shutdown. Segments below the log start may still exist, if the crash came
 // before retention deleted them. If none of them is missing, they are scanned like the others, because the
-// producer state may depend on them. If some are missing, a later producer snapshot had already been written,
-// so the rest are deleted first.
+// producer state may depend on them. If some are missing, the remaining ones are deleted (see dropBelow), and
+// the scan is repeated.
 func (r *recovery) scan() error {
 	l := r.log
 	if !r.known && len(r.files) > 0 {
@@ -84,7 +84,8 @@ func (r *recovery) dropBelow(start int64) {
 	r.files = r.files[keep:]
 }
 
-// mayDrop reports whether retention may have been about to remove a segment.
+// mayDrop reports whether the first segment lies entirely below start, so that retention may have been about to
+// remove it. It reports false once dropBelow has run.
 func (r *recovery) mayDrop(start int64) bool {
 	return !r.dropped && len(r.files) > 1 && r.files[1].base <= start
 }
@@ -245,8 +246,8 @@ func (r *recovery) scanFrom(first int, from point, start int64) (int64, error) {
 }
 
 // saveSealed writes the indexes and the producer state of a scanned, durable segment. Keeping them for all
-// segments of a large log could exhaust the memory. On a full disk, or while the segment may still be dropped,
-// the checkpoint after the scan writes them instead.
+// segments of a large log could exhaust the memory. On a full disk, or while segments below the log start may
+// still be dropped, the checkpoint after the scan writes them instead.
 func (r *recovery) saveSealed(start int64) error {
 	l := r.log
 	if r.mayDrop(start) {
@@ -322,10 +323,11 @@ func (s *logSegment) mayLackOffsets(end, base int64) bool {
 	return base > end && base-s.base <= math.MaxInt32 && (s.log.cleaning.point.Load() >= 0 || s.imported())
 }
 
-// makeDurable syncs the previous process's changes to a segment from pos on. If one of its flushes failed, the
-// page cache holds data that the disk lacks, and another flush would succeed without writing it. The intact
-// part is therefore written again, and the cache is dropped so that the scan reads from the device. It returns
-// the position up to which the cached file was intact.
+// makeDurable syncs the previous process's changes to a segment from pos on. If one of that process's flushes
+// failed, the page cache holds data that the disk lacks, and another flush would succeed without writing it.
+// Unless the machine has rebooted, the intact part is therefore written again. The cache is then dropped, so
+// that the scan reads from the device. It returns the end position of the rewritten part, or 0 if it skipped the
+// rewrite.
 func (r *recovery) makeDurable(s *logSegment, h *handle, f segmentFiles, pos int64) (intact int64, err error) {
 	if r.sameBoot && !s.shared() {
 		intact = scanIntact(h, pos, f.size)

@@ -80,8 +80,8 @@ func (s *logSegment) reindex(f io.ReaderAt) error {
 }
 
 // walkIndex adds the batches between two positions to x. from is the position of the segment's first batch, or
-// of the last entry's batch. left is the budget of decompressed bytes (greatestIn). A corrupt batch is an
-// error, unless past is set, which skips it.
+// of the last entry's batch. left is the budget of decompressed bytes (greatestIn). If past is set, corrupt
+// batches are skipped where possible; otherwise they are an error.
 func (s *logSegment) walkIndex(f io.ReaderAt, x *index, from, to int64, left *int64, past bool) error {
 	interval := int64(s.log.options.Load().IndexIntervalBytes)
 	w := segment.NewScanner(f, from, to, segment.Headers)

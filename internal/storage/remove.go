@@ -54,8 +54,8 @@ func (r *remover) plan(due ...removal) {
 	chans.Signal(r.wake)
 }
 
-// take returns the removals that are due, and the time until the next one. On a full disk, all deleted files
-// are due immediately, but not stray logs.
+// take returns the removals that are due, and the time until the next one. On a full disk, removals are due
+// immediately, except for stray logs and retries of failed removals.
 func (r *remover) take() (now []removal, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -179,10 +179,12 @@ func (d *Directory) Delete(l *Log) error {
 }
 
 // Stray sets aside a log that belongs to no topic or has failed. Its files stay in a directory with the suffix
-// -stray for StrayDelay, or as long as they are needed, so that an operator can inspect or rescue them.
+// -stray, so that an operator can inspect or rescue them. They are removed after StrayDelay, or later if
+// DirectoryOptions.Needed reports that they are still needed.
 func (d *Directory) Stray(l *Log) error { return d.removeLog(l, strayDirSuffix, d.strayDelay) }
 
-// isNeeded reports whether the directory of a stray log must be kept. When space is short, it never is.
+// isNeeded reports whether the directory of a stray log must be kept. It reports false whenever disk space is
+// short.
 func (d *Directory) isNeeded(path string) bool {
 	name := filepath.Base(path)
 	if d.needed == nil || removedSuffix(name) != strayDirSuffix || d.reserve.Full() || d.lack.Load() != nil {
@@ -197,8 +199,8 @@ func (d *Directory) isNeeded(path string) bool {
 	return ok && err == nil && d.needed(LogID{Topic: topic, Partition: partition, TopicID: id})
 }
 
-// removeLog closes the log and renames its directory. The rename is not synced: if a crash undoes it, the log
-// still belongs to no topic, and is removed again.
+// removeLog closes the log and renames its directory. The rename is not synced: if a crash undoes it, the next
+// start finds the log, and the caller removes it again.
 func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 	l.maint.Lock() // otherwise a checkpoint could write its files into a new log with the same name
 	defer l.maint.Unlock()

@@ -6,8 +6,8 @@ import "path/filepath"
 // the page cache is written again and read back from the disk. An incomplete log is truncated at its first
 // missing record, so another replica must lead.
 //
-// Reopen returns the directory's current Log, whose Err is set if it is still unusable, or nil if there is
-// none.
+// Reopen returns the new Log, or old if recovery could not start. The Err of the result is set if the log is
+// still unusable. Reopen returns nil if old is no longer in the directory, or if its files no longer form a log.
 func (d *Directory) Reopen(old *Log) *Log {
 	old.maint.Lock()
 	defer old.maint.Unlock()

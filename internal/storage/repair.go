@@ -45,8 +45,9 @@ type edit struct {
 	with []byte
 }
 
-// FindCorruptLogs inspects a data directory that no process uses, and changes nothing. It verifies the named logs and
-// those that the last run could not open, or all logs if the recovery points are lost.
+// FindCorruptLogs inspects a data directory that no process uses, and changes nothing. It verifies the named
+// logs and the logs that are marked as corrupt or incomplete, or all logs if the recovery points are lost. It
+// returns the logs that have a defect.
 func FindCorruptLogs(fsys vfs.FS, dir string, names ...string) ([]*CorruptLog, error) {
 	points, err := loadCheckpoint(fsys, dir)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
@@ -85,7 +86,8 @@ func FindCorruptLogs(fsys vfs.FS, dir string, names ...string) ([]*CorruptLog, e
 	return found, nil
 }
 
-// allLogs adds the logs of a directory that has no recovery points.
+// allLogs adds an entry to entries for each partition log in a data directory. Only the topic and the partition
+// of the entries are set.
 func allLogs(fsys vfs.FS, dir string, entries map[string]checkpointEntry) error {
 	infos, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -176,7 +178,8 @@ func (d *CorruptLog) placeholders(from, to int64) (p []byte) {
 }
 
 // Repair accepts the loss of the ranges, and keeps every intact record at its offset. Empty batches replace the
-// ranges inside the log, and those at its ends are cut off. The corrupt bytes move to files beside the log.
+// ranges inside the log, and a range at the start or the end of the log is cut off. The corrupt bytes, if
+// readable, are saved in .cut files in the log's directory.
 //
 // After a failure, FindCorruptLogs and Repair can be repeated. ReplayWAL must precede both.
 func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
@@ -201,7 +204,8 @@ func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
 	return d.changeEntry(fsys, dir, func(e *checkpointEntry) { e.corrupt, e.failed = false, true })
 }
 
-// changeEntry updates the log's recovery point.
+// changeEntry durably changes the log's entry in the recovery-point file. It does nothing if that file is
+// missing or corrupt.
 func (d *CorruptLog) changeEntry(fsys vfs.FS, dir string, change func(*checkpointEntry)) error {
 	points, err := loadCheckpoint(fsys, dir)
 	if err == nil && points == nil || errors.Is(err, ErrCorrupt) {

@@ -152,7 +152,8 @@ func (l *Log) restore(ctx context.Context, sources []patch.Source) error {
 	}
 	changed, err := l.restoreEmptyEnd(files.active())
 	for _, c := range files.Corruptions() {
-		// Above the recovery point, only an intact batch of the same epoch after the range proves the range's epoch.
+		// Above the recovery point, the leader epoch of a range is certain only if an intact batch of the same
+		// epoch follows it. Without one, the patch is restricted to committed records.
 		followed := c.EndPos < c.segment.size && files.EpochAt(c.To) == files.EpochAt(c.From)
 		r := &rangeRepair{Corruption: &c, log: files, committed: c.To > l.recovered.unopened.point.offset && !followed}
 		if failed := r.run(ctx, sources, func(context.Context) error { return l.restoreRange(r) }); failed != nil {

@@ -34,7 +34,7 @@ func (l *Log) Repair(ctx context.Context, sources []patch.Source) error {
 	}
 	var failed error
 	for from := int64(0); ctx.Err() == nil; {
-		list := l.Corruptions() // each repair can move the ranges after it
+		list := l.Corruptions() // read the list again, because a repair can change the positions of later ranges
 		i := slices.IndexFunc(list, func(c Corruption) bool { return c.From >= from })
 		if i < 0 {
 			break
@@ -60,7 +60,7 @@ type rangeRepair struct {
 	*Corruption
 	log         *Log
 	truncations uint64
-	committed   bool          // see patch.Target
+	committed   bool          // the patch may use only committed records; see patch.Target.Committed
 	prefix      []*logSegment // set by widen: the leading segments to replace; Corruption.segment is the last
 
 	patch patch.Patch
@@ -180,7 +180,8 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 	if err == nil && !r.patch.Partial {
 		return nil
 	}
-	// Without a copy, a defect outside the CRC can still be corrected from the neighboring batches.
+	// Without a complete copy, a corrupt header field that the CRC does not cover can still be corrected from
+	// the neighboring batches.
 	b := local.Reframe(&r.RangeError, l.EpochAt(r.To-1))
 	if b == nil || r.committed && len(sources) > 0 {
 		return err
@@ -387,7 +388,7 @@ func (r *rangeRepair) writeSegment(base int64) (*logSegment, error) {
 	if err == nil {
 		err = s.walkIndex(f, &s.index, 0, s.size, new(int64), true)
 	}
-	if err != nil && !errors.Is(err, ErrCorrupt) { // other ranges are repaired separately
+	if err != nil && !errors.Is(err, ErrCorrupt) { // other corrupt ranges in the segment are no obstacle; they are repaired separately
 		return nil, errors.Join(err, f.Close(), l.dir.fs.Remove(name))
 	}
 	s.index.addTime()

@@ -11,7 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// copyBytes is the size of one ReadCopy, unless its first batch is larger.
+// copyBytes is the maximum size of the batches that one ReadCopy returns, unless the first batch alone is
+// larger.
 const copyBytes = 1 << 20
 
 // ReadCopy returns verified batches from the start of a range, for the repair of a replica. It also searches
@@ -87,7 +88,8 @@ func (l *Log) readCopy(from, to int64) (patch.Copy, error) {
 	if start := l.LocalStart(); from < start {
 		return patch.Copy{Missing: true, Next: min(start, to)}, nil
 	}
-	// The clean point rises after compaction removes records. The purge offset rises before that.
+	// Read the clean point before the records, because it rises after compaction removes records. The purge
+	// offset rises before the removal, so it is read again after the records.
 	c := patch.Copy{HighWatermark: l.RetentionBound(), Compaction: l.compaction()}
 	truncations := l.tail.truncations.Load()
 	s, err := l.readVerified(*l.segments.Load(), from, l.End(), copyBytes, true)

@@ -72,8 +72,8 @@ func (r *cleaning) replace(group []*logSegment, s *logSegment) error {
 	return nil
 }
 
-// writeCleanedIndex writes the index of a cleaned segment. If that fails, perhaps for lack of space, its files are removed, and
-// the checkpointer rebuilds the index when it is found missing.
+// writeCleanedIndex writes the indexes of a cleaned segment. If that fails, perhaps for lack of space, it
+// removes the index files, and the checkpointer rebuilds them later.
 func (s *logSegment) writeCleanedIndex() {
 	err := s.writeIndex(true)
 	if err == nil {
@@ -190,7 +190,8 @@ func (r *recovery) readSwap(base int64) (*logSegment, error) {
 	}
 }
 
-// mark durably sets a log's clean point, unless the log was truncated after the plan was made.
+// mark durably sets a log's clean point. It returns errLogChanged instead if the log was truncated, has failed
+// or was closed after the plan was made.
 func (c *cleaner) mark(p *cleaningPlan, offset int64) error {
 	l := p.log
 	l.maint.Lock()

@@ -38,16 +38,16 @@ type Replicated struct {
 // is new to a log starts with its first batch.
 //
 // There may be an offset gap before any batch, because the leader's log may be compacted. The first batch of an
-// empty log may span the log start, because the leader's log may start inside a batch. The first time that
-// either happens, the append waits for the disk. It also waits when the log inherits a purge offset, but never
-// otherwise.
+// empty log may span the log start, because the leader's log may start inside a batch. The append waits for the
+// disk only in three cases: at the log's first offset gap, when it needs a new segment for a batch that spans
+// the log start, and when the log inherits a purge offset.
 //
 // AppendReplicated queues the logs for one round, which the caller starts with StartRound or RunRound, and
 // reports whether a flush is pending. If so, flushed is called once the appends are durable. A log with write
 // caching is waited for only if it has an unflushed transaction marker. Logs that fail, are truncated or are
 // closed are not waited for, so the caller must check Log.Flushed.
 //
-// The committer calls flushed after OnFlush. Neither may wait for the disk.
+// The committer calls flushed after OnFlush. Neither callback may wait for the disk.
 func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (waiting bool) {
 	d.inheritPurges(appends)
 	var holes []*Log
@@ -127,7 +127,8 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 		return fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err)
 	}
 	if len(batches) > 0 && batches[0].LeaderEpoch() < l.LatestEpoch() {
-		// This replica led the latest epoch without writing, so the current leader does not know that epoch.
+		// This replica led the latest epoch without writing a record, and the batches belong to an earlier
+		// epoch. Drop the empty epoch, which the current leader's log does not have.
 		l.setCutEpochsLocked(l.offsets.end.Load())
 	}
 	for _, b := range batches {

@@ -117,9 +117,10 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 	}
 }
 
-// retentionStart returns the local start that retention allows, and the reason, which is empty if nothing may
-// be deleted. The offset is never inside the active segment or above the high watermark. Segments below the
-// current start are always deleted, because an earlier run may have raised the start and failed to remove them.
+// retentionStart returns the local start that retention allows, and the reason, which is empty if nothing may be
+// deleted. It only advances the start to a segment boundary at or below the high watermark. Segments that are
+// already below the start also yield a reason, because an earlier run may have raised the start and failed to
+// remove them. It may roll the active segment first; see rollIfOld.
 func (l *Log) retentionStart(now int64) (int64, string) {
 	o := l.Options()
 	o.RetentionMillis, o.RetentionBytes = retained(o.RetentionMillis), retained(o.RetentionBytes)
@@ -160,7 +161,8 @@ func (l *Log) retentionStart(now int64) (int64, string) {
 	return start, reason
 }
 
-// retained converts a retention option to the amount that it keeps. A negative value keeps everything.
+// retained converts LogOptions.RetentionMillis or RetentionBytes to the amount to keep. It maps RetainNothing to
+// 0, and returns any other value unchanged. A negative result means no limit.
 func retained(setting int64) int64 {
 	if setting == RetainNothing {
 		return 0
@@ -182,9 +184,10 @@ func (s *logSegment) expired(o *LogOptions, now int64) bool {
 }
 
 // newest returns the time of the segment's newest record: its greatest timestamp, or the time of the last write
-// if that timestamp is missing or implausibly far in the future. The caller deletes segments older than the
-// cutoff time old. So if the headers date the segment before the cutoff, but it was written later, newest
-// checks the records' own timestamps, and dates records without one by the last write.
+// if that timestamp is missing or implausibly far in the future. The argument old is the cutoff time before
+// which the caller treats a segment as expired. If the headers do not date the segment at or after the cutoff,
+// but its file was written since then, the headers may be wrong. newest then uses the records' own timestamps,
+// or the last write if any record has none.
 func (s *logSegment) newest(now, old int64) int64 {
 	greatest, err := s.greatestTimestamp()
 	trusted := err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= now+clockTolerance.Milliseconds()
@@ -205,8 +208,8 @@ func (s *logSegment) newest(now, old int64) int64 {
 }
 
 // rollIfOld rolls the active segment if it is older than segment.ms, if all its records are older than
-// retention.ms, or if retention.bytes is 0. Retention can then delete its records, including trimmed ones, even
-// if nothing more is appended.
+// o.RetentionMillis, or if o.RetentionBytes is 0. Retention can then delete the segment's records, including
+// trimmed ones, even if nothing more is appended. An empty segment is never rolled.
 func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 	s := l.active()
 	size, _ := s.extent()

@@ -14,10 +14,10 @@ import (
 // Most records are read soon after they are written, and never again. The scrub rereads them slowly, to find
 // corruption while other replicas are still intact.
 const (
-	probeAfter = 10 * time.Second   // from startup to the check for missing and truncated segments
-	scrubAfter = time.Hour          // from that check to the first round
-	scrubEvery = 7 * 24 * time.Hour // between the starts of two rounds, unless a round takes longer
-	scrubBytes = 256 << 10          // per read
+	probeAfter = 10 * time.Second   // the delay from startup to the check for missing and truncated segments
+	scrubAfter = time.Hour          // the delay from that check to the first round of the scrub
+	scrubEvery = 7 * 24 * time.Hour // the time between the starts of two rounds, unless a round takes longer
+	scrubBytes = 256 << 10          // the size of each read
 	scrubPause = time.Second / 4    // the minimum pause after each read
 	scrubShare = 20                 // a pause is at least this many times as long as its read, to spare a busy disk
 )
@@ -40,8 +40,9 @@ func (d *Directory) runScrub(ctx context.Context) {
 	}
 }
 
-// probe reads the last batch before each segment boundary. Recovery does not, so it cannot notice that a sealed
-// segment is truncated or missing.
+// probe verifies the last batch before each segment boundary, except among recently written records. Recovery
+// does not read the sealed segments below the recovery point, so it cannot notice that one is truncated or
+// missing.
 func (l *Log) probe(ctx context.Context) {
 	for _, s := range (*l.segments.Load())[1:] {
 		if s.base > l.health.trust.written.Load() || l.Err() != nil {

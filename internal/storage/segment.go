@@ -22,21 +22,21 @@ type logSegment struct {
 	log  *Log
 	base int64 // the offset in the file name; no record has a lower one
 
-	hot   atomic.Bool // used since the file cache last checked it
-	dirty atomic.Bool // holds bytes that no flush has covered
+	hot   atomic.Bool // the file was used since the file cache last checked it
+	dirty atomic.Bool // the file has changes that are not synced, even if the WAL has them
 	// pinned is set while the file is not under its final name, and so must stay open.
 	pinned      atomic.Bool
 	headerTimes atomic.Int32  // flags; see header_times.go
 	elem        *list.Element // its entry in the file cache, whose lock guards it
 
-	aborted atomic.Pointer[txnindex.Index] // nil if the segment has never had an abort marker
+	aborted atomic.Pointer[txnindex.Index] // the transaction index; nil until the segment needs one
 
 	// Guarded by the log's lock:
-	synced     int64 // the length that is durable
+	synced     int64 // the length up to which the file is synced
 	reserved   int64 // appends up to this length need no preallocation
 	unreleased bool  // the file may have preallocated space, perhaps from an earlier process
 	cuts       int   // how often the file was truncated after a failed write
-	noFile     bool  // the file does not exist yet, because the log has had no append
+	noFile     bool  // the file does not exist yet; the first append or a truncation creates it
 
 	mu   sync.Mutex // guards what follows; never held across I/O
 	open *handle    // nil while closed
@@ -201,7 +201,8 @@ type ends struct {
 	cleared uint32 // number of clear calls; a read that spans a clear must not add a mark
 }
 
-// at returns the position of the batch that holds offset, or the first above it; 0 if no read has ended there.
+// at returns the position at which a read of offset starts, if a recent read ended there. Otherwise it returns
+// 0.
 func (e *ends) at(offset int64) int64 {
 	for _, m := range e.marks {
 		if m.offset == offset {
@@ -249,8 +250,8 @@ func (t *tail) holding(offset int64) int {
 	return sort.Search(t.len(), func(i int) bool { return t.at(i).offset > offset }) - 1
 }
 
-// cut returns the last boundary, including the segment's end, at which a read from mark i may end: not above
-// the offset below, and not past the position limit.
+// cut returns the last batch boundary, including the segment's end, at which a read from mark i may end. The
+// boundary's offset does not exceed the argument below, and its position does not exceed limit.
 func (t *tail) cut(i int, end mark, below, limit int64) mark {
 	if end.offset <= below && end.pos <= limit {
 		return end

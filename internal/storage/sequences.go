@@ -7,7 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// maxGapSearch bounds the batch headers that an out-of-order batch makes the log read under its lock.
+// maxGapSearch is the maximum number of batch headers that gapless reads. The limit matters because gapless runs
+// under the log's lock to check an out-of-order batch.
 const maxGapSearch = 1000
 
 // checkProducerLocked is producers.State.Check, with an allowance for batches that compaction has removed.
@@ -58,8 +59,8 @@ func (l *Log) LostTail() {
 }
 
 // SetOwnEpoch records that the batches of the leader epochs before epoch were mirrored from another cluster,
-// which may have accepted further batches from the same producers. It must be called after each start, and does
-// no I/O.
+// which may have accepted further batches from the same producers. The value is not stored, so the caller must
+// set it after each restart. SetOwnEpoch does no I/O.
 func (l *Log) SetOwnEpoch(epoch int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

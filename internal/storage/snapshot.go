@@ -23,17 +23,17 @@ type Snapshot struct {
 	Segments []SnapshotSegment
 	// Epochs has the leader epochs of the records from Start to End.
 	Epochs []Epoch
-	// Aborted has the aborted transactions that overlap the segments, in the order of their markers. A marker is
-	// committed, but may be at or above End.
+	// Aborted has the aborted transactions that overlap the segments, in the order of their markers. Each marker
+	// is below the high watermark, but may be at or above End.
 	Aborted []txnindex.Entry
 	// BaseProducers is the producer state before the first segment, and EndProducers the state at End, both in
 	// the format of a .snapshot file.
 	BaseProducers, EndProducers []byte
 	// Gaps reports that compaction may have removed offsets between batches. A copy then needs a clean point.
 	Gaps bool
-	// PurgeOffset is Log.PurgeOffset.
+	// PurgeOffset is the result of Log.PurgeOffset when the snapshot was taken.
 	PurgeOffset int64
-	// Omitted is the size of the segments that the limit of SnapshotRecords has left out.
+	// Omitted is the size in bytes of the segments that SnapshotRecords left out because of maxBytes.
 	Omitted int64
 }
 
@@ -53,8 +53,8 @@ type SnapshotSegment struct {
 // local start and the high watermark, and returns an OutOfRangeError if the limited range starts after its end.
 // The caller releases the snapshot, which holds one file descriptor per segment.
 //
-// If below is less than the high watermark, compaction may have removed records in favor of later ones that the
-// snapshot lacks.
+// If the range ends before the high watermark, compaction may have removed records in favor of later ones that
+// the snapshot lacks.
 func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
 	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below, committed int64) error {
 		if err := snap.captureRecords(l, segments, from, below, math.MaxInt64); err != nil {
@@ -153,7 +153,8 @@ func (snap *Snapshot) captureState(l *Log, segments []*logSegment, committed int
 	return err
 }
 
-// abortedEntries returns the segments' aborted transactions that start below end and have committed markers.
+// abortedEntries returns the segments' aborted transactions that start below end, and whose markers lie below
+// the offset committed.
 func abortedEntries(segments []*logSegment, end, committed int64) ([]txnindex.Entry, error) {
 	var all []txnindex.Entry
 	for _, s := range segments {
@@ -174,7 +175,8 @@ func abortedEntries(segments []*logSegment, end, committed int64) ([]txnindex.En
 	return all, nil
 }
 
-// snapshot opens the segment's batches that end below an offset. The caller holds maint.
+// snapshot opens the segment's file, and returns a view of the batches that end below an offset. The caller
+// holds maint.
 func (s *logSegment) snapshot(below int64) (SnapshotSegment, error) {
 	size, end, view := s.indexed()
 	s.doubtsTimes() // caches the result for Indexes, which may run after the segment is deleted
@@ -245,7 +247,8 @@ func (snap *Snapshot) Release() {
 	}
 }
 
-// snapshotFile reads a segment file for as long as its bytes cannot have changed.
+// snapshotFile reads a segment file for a Snapshot. Its reads fail once the snapshot is released, or once the
+// log is truncated or fails, because a truncation or a recovery may change the file in place.
 type snapshotFile struct {
 	source      *logSegment
 	handle      *handle

@@ -1,8 +1,9 @@
 package storage
 
-// Space selects which appends a nearly full disk still accepts. It applies only to partitions with other
-// replicas: other nodes may have space, and rejecting a record here loses nothing. The remaining space is for
-// internal topics, deletions and the next start. A partition with one replica continues until the disk is full.
+// Space selects which appends a nearly full disk still accepts. It restricts only partitions with other
+// replicas: other nodes may have space, and rejecting a record here loses nothing. Transaction markers and
+// internal topics are exempt. The remaining space is for internal topics, deletions and the next start. A
+// partition with one replica continues until the disk is full.
 type Space int32
 
 // The values of Space, from most to least free space.
@@ -32,9 +33,9 @@ func (d *Directory) SetSpace(s Space, why error) {
 // write.
 func (l *Log) HasRoomToFollow() bool { return l.roomFor(l.options.Load().Internal, false) == nil }
 
-// roomFor returns why the disk has no room for an append, as the leader of the partition or as a follower.
-// Essential appends may use the reserve: those to internal topics, and transaction markers, for which read_committed
-// consumers wait.
+// roomFor returns nil if the disk has room for an append, and otherwise the error for the append. leads is set
+// if this replica leads the partition. Essential appends may use the reserve: those to internal topics, and
+// transaction markers, for which read_committed consumers wait.
 func (l *Log) roomFor(essential, leads bool) error {
 	lack := l.dir.lack.Load()
 	switch {

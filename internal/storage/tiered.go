@@ -38,7 +38,7 @@ func (l *Log) evictable() int64 {
 type SealedSegment struct {
 	Base, End int64
 	Bytes     int64
-	Newest    int64 // the time in milliseconds by which retention judges it
+	Newest    int64 // the time of its newest record as retention sees it, in Unix milliseconds
 }
 
 // SealedSegments returns the sealed segments, oldest first. It may read from the disk.
@@ -56,7 +56,7 @@ func (l *Log) SealedSegments() []SealedSegment {
 }
 
 // BytesFrom returns the size of the local batches that have records at or above an offset. It may read from the
-// disk. If it cannot locate the offset, it omits that segment, so that retention deletes too little.
+// disk. If it cannot locate the offset, it omits that segment, so that retention errs toward keeping records.
 func (l *Log) BytesFrom(offset int64) (bytes int64) {
 	for _, s := range *l.segments.Load() {
 		bytes += s.bytesFrom(offset)
@@ -92,7 +92,8 @@ func (l *Log) SegmentStart(offset int64) int64 {
 	return max(segments[findSegment(segments, offset)].base, l.LocalStart())
 }
 
-// evictCorrupt requests the eviction of a corrupt range, if that was uploaded.
+// evictCorrupt requests an eviction past a corrupt range, if the range is committed and uploaded (see
+// evictable).
 func (l *Log) evictCorrupt(c *Corruption) {
 	_, end := c.segment.extent()
 	if to := min(end, l.evictable()); to >= c.To {
@@ -100,10 +101,11 @@ func (l *Log) evictCorrupt(c *Corruption) {
 	}
 }
 
-// ClockReliable reports whether retention may trust the wall clock. It may not for a while after a jump.
+// ClockReliable reports whether retention may trust the wall clock. It reports false for one retention interval
+// after the clock has jumped.
 func (d *Directory) ClockReliable() bool { return d.clockWatch.reliable() }
 
-// SetCache registers a function that deletes the cached remote records on this disk. It must precede Run.
+// SetCache registers a function that deletes the cached remote records on this disk. Call SetCache before Run.
 func (d *Directory) SetCache(drop func()) { d.dropCache = drop }
 
 // Reclaim starts to delete copies of remote records until the disk has this many free bytes: first the cache, and
@@ -128,7 +130,8 @@ func (d *Directory) reclaim(want int64) {
 	}
 }
 
-// oldestUploaded returns the local starts that free a number of bytes, or as many as possible.
+// oldestUploaded selects uploaded segments, oldest first, until their sizes add up to bytes or none is left. It
+// returns the local start that would delete them, for each affected log.
 func (d *Directory) oldestUploaded(bytes int64) map[*Log]int64 {
 	type uploaded struct {
 		log                 *Log

@@ -20,7 +20,8 @@ type TimestampOffset struct {
 
 var noTimestamp = TimestampOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 
-// OffsetForTime returns the first record whose timestamp is ts or later.
+// OffsetForTime returns the first local record whose timestamp is ts or later. If a batch cannot be decoded, or
+// the lookup has reached maxWasted, the result is the start of a batch and may be an earlier record.
 func (l *Log) OffsetForTime(ts int64) (TimestampOffset, error) {
 	return l.retryMoved(func(segments []*logSegment, start int64) (TimestampOffset, error) {
 		wasted := 0
@@ -43,7 +44,7 @@ func (l *Log) OffsetForTime(ts int64) (TimestampOffset, error) {
 	})
 }
 
-// MaxTimestampOffset returns the first record with the greatest timestamp of the log.
+// MaxTimestampOffset returns the first record with the greatest timestamp among the log's local records.
 func (l *Log) MaxTimestampOffset() (TimestampOffset, error) {
 	return l.retryMoved(func(segments []*logSegment, start int64) (TimestampOffset, error) {
 		var best *logSegment
@@ -72,7 +73,7 @@ func (l *Log) MaxTimestampOffset() (TimestampOffset, error) {
 	})
 }
 
-// retryMoved repeats a search if segments were truncated or dropped meanwhile.
+// retryMoved runs a search, and repeats it if it fails while the log was truncated or its segment list changed.
 func (l *Log) retryMoved(search func(segments []*logSegment, start int64) (TimestampOffset, error)) (TimestampOffset, error) {
 	for {
 		truncations, segments := l.tail.truncations.Load(), l.segments.Load()
@@ -222,7 +223,7 @@ func (s *logSegment) findTime(ts int64) (segment.TimeEntry, bool) {
 	return found, low > 0
 }
 
-// checkTime checks an entry of the time index against the data, and returns the last offset of its batch.
+// checkTime checks an entry of the time index against the data, and returns the entry's absolute offset.
 func (s *logSegment) checkTime(f io.ReaderAt, v indexView, size int64, e segment.TimeEntry) (int64, error) {
 	at := s.base + int64(e.Rel)
 	w, b, err := s.seek(f, v, size, at)
@@ -243,8 +244,9 @@ func (s *logSegment) checkTime(f io.ReaderAt, v indexView, size int64, e segment
 	return at, nil
 }
 
-// greatestOf returns the greatest timestamp in a batch's header, or record.NoTimestamp if it is impossible.
-// That includes a batch that compaction has emptied, whose header still has the producer's last timestamp.
+// greatestOf returns the greatest timestamp in a batch's header, or record.NoTimestamp if that value is missing
+// or cannot be trusted (see record.Batch.Dated). It also returns record.NoTimestamp for a batch that compaction
+// has emptied, whose header still has the producer's last timestamp.
 func greatestOf(h record.Batch) int64 {
 	if h.Count() == 0 || !h.Dated() {
 		return record.NoTimestamp
@@ -283,8 +285,8 @@ func (s *logSegment) firstRecord(w *segment.Scanner, at *segment.Batch, ts, star
 	return found, err
 }
 
-// unopened reports whether a batch cannot be decoded although it is stored as the producer sent it, because it
-// is too large or malformed.
+// unopened reports whether err means that a batch cannot be decoded because its producer sent it too large or
+// malformed, and not because of the disk.
 func unopened(err error) bool {
 	return errors.Is(err, record.ErrLimit) || errors.Is(err, record.ErrInvalidRecord)
 }

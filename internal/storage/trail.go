@@ -10,16 +10,18 @@ const (
 	// trailStep is the minimum distance in bytes between two marks of a trail. With small batches, a fetch of
 	// 64 KiB that ends at a mark is about an eighth shorter at worst.
 	trailStep = 8 << 10
-	// trailPart is how many marks are allocated and dropped together. They cover about 2 MiB or more.
+	// trailPart is how many marks form a part, the unit in which marks are allocated and dropped. A full part
+	// covers about 2 MiB of a segment or more.
 	trailPart = 254
 	// trailParts is the number of parts in all trails together. They take 4 MiB, and cover about the last 4 GiB
 	// or more that were written.
 	trailParts = 2048
 )
 
-// trail is a sparse in-memory index of a segment. It has one batch boundary (a mark) per trailStep bytes that
-// this process has written. If a consumer is behind the most recent batches (see tail), its reads start and end
-// at these marks, so locating them requires neither the index file nor the segment file.
+// trail is a sparse in-memory index of a segment. It has batch boundaries (marks), at least trailStep bytes
+// apart, for the bytes that this process has recently written. If a consumer is behind the most recent batches
+// (see tail), its reads start and end at these marks, so locating them requires neither the index file nor the
+// segment file.
 //
 // The segment's lock guards it.
 type trail struct {

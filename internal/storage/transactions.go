@@ -23,13 +23,14 @@ func (l *Log) LastStable(watermark int64) int64 {
 
 func isData(b record.Batch) bool { return !b.IsControl() }
 
-// MarkerEnd returns the offset after the last transaction marker, or 0 if the log knows none. It rises before End.
+// MarkerEnd returns the offset after the last transaction marker, or 0 if the log knows none. An append raises
+// it before it raises End.
 func (l *Log) MarkerEnd() int64 { return l.txns.Load().MarkerEnd() }
 
 // OpenTransaction is a transaction that has records in a log, but no marker.
 type OpenTransaction struct {
 	First int64         // the offset of its first record
-	Age   time.Duration // since that record was appended, or since the log was opened or truncated
+	Age   time.Duration // time since that record was appended, or since the log was opened or truncated
 }
 
 // OldestTransaction returns the earliest open transaction, if there is one.
@@ -48,7 +49,8 @@ func (l *Log) awaitsFlush() bool {
 	return !l.options.Load().WriteCaching || l.MarkerEnd() > l.Flushed()
 }
 
-// Guard is producers.State.Guard under the log's lock.
+// Guard returns the guard under which a producer's transaction is verified before its batch is appended, or nil
+// if the transaction is already open in this epoch. See producers.State.Guard.
 func (l *Log) Guard(producerID int64, epoch int16, sequence int32) (*producers.Guard, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 type Trim struct {
 	Log    *Log
 	Offset int64
-	Err    error // the start was not raised, or may not be durable
+	Err    error // set if the start was not raised or may not be durable, or if old segments remain
 }
 
 // TrimBefore raises the local starts of logs, and returns when that is durable. All logs share one write of the
@@ -146,7 +146,8 @@ func (l *Log) dropBelowStart(logStart int64, reason string) error {
 	return nil
 }
 
-// forgetBelow removes the segments before the one that begins at first from the list.
+// forgetBelow removes the segments whose base offsets are below first from the log's in-memory state. It does
+// not touch their files.
 func (l *Log) forgetBelow(first int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

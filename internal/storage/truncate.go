@@ -26,9 +26,9 @@ type Truncation struct {
 	Err         error
 }
 
-// TruncateTo removes each log's records at and above its offset, which must not lie inside a batch. The log
-// then ends with its last batch, which is below the offset if there is a gap. Leader epochs that start at the
-// new end are removed too. A log may appear only once.
+// TruncateTo removes each log's records at and above its offset, which must not lie inside a batch. The log then
+// ends after its last remaining batch, so the new end is below the offset if an offset gap precedes it. Leader
+// epochs that start at the new end are removed too. A log may appear only once.
 //
 // TruncateTo returns when the result is durable. Otherwise a crash could restore old records at offsets that
 // new records have taken. All logs share a few syncs, which wait for a flush round, so the caller must hold no
@@ -68,7 +68,7 @@ type truncation struct {
 	// batches below offset, and any other value empties the log.
 	base int64
 	err  error
-	done bool // there is nothing to remove
+	done bool // the offset is at or above the log end, so no record is removed
 
 	prefixEpochs    []Epoch
 	prefixProducers *producers.State // nil without a Prefix
@@ -81,7 +81,7 @@ type truncation struct {
 
 	lowered    bool          // the recovery point was lowered
 	before     point         // the previous recovery point
-	bound      int64         // the retention bound before the truncation
+	bound      int64         // the high watermark before the truncation
 	sync       []*logSegment // remaining segments with unflushed bytes
 	startMoved bool
 	filesMade  uint64 // how many created files the sync of the log's directory covers
@@ -304,13 +304,13 @@ func (s *logSegment) positionOf(offset int64) (pos, after int64, err error) {
 }
 
 // lowerCheckpoints durably lowers the stored high watermarks, flushed offsets and recovery points of the logs.
-// The recovery points come last: once a log's recovery point is lower, a crash may leave it shorter than the
-// other two.
+// The recovery points come last: once a log's recovery point is lower, a crash may leave the log shorter than
+// its old high watermark and flushed offset.
 func (d *Directory) lowerCheckpoints(cuts []*truncation) error {
 	lower, points, watermarks := make([]flushedUpTo, 0, len(cuts)), false, false
 	for _, cut := range cuts {
 		left := min(cut.log.offsets.flushed.Load(), cut.offset)
-		if cut.fresh { // all records are removed, in several steps
+		if cut.fresh { // all records are removed in several steps, so recovery must expect none of them
 			left = 0
 		}
 		lower = append(lower, flushedUpTo{cut.log, left})
@@ -339,7 +339,8 @@ func (cut *truncation) begin() error {
 	l.mu.planned = nil
 	l.tail.Lock()
 	defer l.tail.Unlock()
-	// Incremented last, because a reader compares the count before and after it reads the segments.
+	// Increment the truncation count after all other changes, because a reader compares the count before and
+	// after it reads the segments.
 	defer l.tail.truncations.Add(1)
 	l.tail.reopening.Store(cut.offset < min(cut.bound, l.MarkerEnd()))
 	if cut.fresh {
@@ -488,9 +489,9 @@ func (cut *truncation) finish(ctx context.Context) error {
 	return nil
 }
 
-// saveCuts saves the recovery points if a start has moved or a log has a new segment, because they would
-// otherwise refer to a deleted segment. It also lowers each clean point to the log end. That must be durable
-// before appends resume, or compaction would treat new records as already cleaned after a crash.
+// saveCuts saves the recovery points if a start has moved or a log has a new segment, because the file would
+// otherwise refer to a deleted segment. It also lowers any clean point that lies above the new log end. That
+// must be durable before appends resume, or compaction would treat new records as already cleaned after a crash.
 func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 	var moved, cleaned []*truncation
 	for _, cut := range cuts {

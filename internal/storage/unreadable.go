@@ -39,7 +39,9 @@ func (l *Log) Unreadable() error {
 	return nil
 }
 
-// cannotRead records that a read of bytes at an offset has failed, and logs the first such failure.
+// cannotRead records that a read of bytes at an offset has failed, logs the error, and schedules a recheck. It
+// does nothing if a failure is already recorded, or if the cause is a closed log, an offset out of range, or too
+// many open files.
 func (l *Log) cannotRead(from int64, bytes int, err error) {
 	if tooManyFiles(err) || errors.Is(err, ErrClosed) || errors.Is(err, ErrOutOfRange) {
 		return
@@ -53,8 +55,8 @@ func (l *Log) cannotRead(from int64, bytes int, err error) {
 }
 
 // Suspect schedules a check of the batches from an offset on, because a follower has received a corrupt one, or
-// a coordinator cannot read it. The fault may be the reporter's, which then reports it repeatedly, so at most
-// one check runs per readAgain.
+// a coordinator cannot read it. The fault may lie with the follower or the coordinator, which would then call
+// Suspect repeatedly. Suspect therefore starts at most one check per readAgain.
 func (l *Log) Suspect(from int64) {
 	now := time.Since(l.dir.opened)
 	if now >= time.Duration(l.health.suspectAfter.Load()) && l.suspect(from, copyBytes) {

@@ -18,8 +18,8 @@ import (
 // batches, unless this process has written or verified them recently. That keeps the cost away from consumers that
 // keep up, whose records come from the page cache.
 
-// trustPeriod is the interval at which trust ages. Reads skip the verification of a batch for at most two
-// periods after it was written or verified.
+// trustPeriod is the interval between calls of trust.age, which ends the exemption of older batches from
+// verification. Reads skip the verification of a batch for at most two periods after it was written or verified.
 const trustPeriod = 5 * time.Minute
 
 // trustedRanges is how many verified offset ranges a log keeps, about one per consumer position.
@@ -27,7 +27,7 @@ const trustedRanges = 16
 
 // trust holds the offsets of a log that reads need not verify.
 type trust struct {
-	written  atomic.Int64                  // the records from here on are recent
+	written  atomic.Int64                  // records at or above this offset were written recently, and need no verification
 	aging    atomic.Int64                  // the log end at the start of this period
 	verified atomic.Pointer[[]offsetRange] // disjoint; the most recently extended one is last
 }
@@ -41,7 +41,7 @@ func (t *trust) age(end int64) {
 	t.verified.Store(nil)
 }
 
-// reset distrusts everything below end.
+// reset makes all records below end need verification.
 func (t *trust) reset(end int64) {
 	t.aging.Store(end)
 	t.age(end)
@@ -64,7 +64,7 @@ func (t *trust) add(from, to int64) {
 	t.verified.CompareAndSwap(old, &ranges) // a lost update only repeats a verification
 }
 
-// until returns the first offset at or above from that needs verification.
+// until returns the first offset at or above from that needs verification, or math.MaxInt64 if there is none.
 func (t *trust) until(from int64) int64 {
 	if ranges := t.verified.Load(); ranges != nil {
 		for _, r := range *ranges {
@@ -199,8 +199,9 @@ func (s *logSegment) nextVerified(v *segment.Verifier, truncations uint64) (segm
 	return b, s.log.readFailed(s.path(logSuffix), err)
 }
 
-// seekVerified returns the first batch that ends at or above an offset, or io.EOF if it exceeds maxSize. It rejects
-// an index that is wrong or incomplete, unless corrupt data explains that.
+// seekVerified returns the first batch that ends at or above an offset, or io.EOF if there is none. It may also
+// return io.EOF if that batch exceeds maxSize. It rejects an index that is wrong or incomplete, unless corrupt
+// data explains that.
 func (s *logSegment) seekVerified(v *segment.Verifier, offset, maxSize int64, truncations uint64) (segment.Batch, error) {
 	known := s.log.health.corrupt.before(s, offset)
 	if known != nil {
@@ -274,12 +275,14 @@ func (s *logSegment) verifier() (v *segment.Verifier, done func(), err error) {
 	return v, func() { v.Close(); h.release() }, nil
 }
 
-// Sparse reports whether compaction, here or on another replica, may have left offset gaps between batches.
+// Sparse reports whether the log may have offset gaps between batches, because it is or was compacted here or on
+// another replica, or has segments imported from Kafka.
 func (l *Log) Sparse() bool { return l.compacted() || l.hasImported() }
 
 func (l *Log) compacted() bool { return l.cleaning.point.Load() >= 0 || l.options.Load().Compacted }
 
-// certainEpochAt is EpochAt, except where the list of epochs may be incomplete.
+// certainEpochAt is EpochAt, but returns -1 where the list of epochs may be incomplete: below the local start,
+// and from the recovery point on in a log that recovery could not open.
 func (l *Log) certainEpochAt(offset int64) int32 {
 	if offset < l.LocalStart() || l.recovered.unopened != nil && offset >= l.recovered.unopened.point.offset {
 		return -1

@@ -19,8 +19,9 @@ const (
 // supports it. The journal commits once, and the disk orders the writes itself. For 16 logs, that is no slower
 // than syncing each file. For 1,000 it takes a tenth of the time, and hardly any CPU.
 //
-// The call also waits for the writes of other processes. If it takes much longer than individual syncs would
-// have, rounds avoid it for a while. The pause doubles until the call is fast again.
+// syncfs also waits for the writes of other processes. If it takes much longer than individual syncs would have,
+// rounds avoid it for a while. That pause doubles with each slow call, up to maxPause, and a fast call resets
+// it.
 type volumeSync struct {
 	volume  vfs.Volume // nil if unavailable
 	minLogs int        // rounds with fewer logs sync individual files
@@ -70,8 +71,8 @@ func (v *volumeSync) tookFiles(logs int, took time.Duration) {
 
 // took records the duration of a sync of the volume, and starts a pause if it was slow.
 func (v *volumeSync) took(logs int, took time.Duration, now time.Time) {
-	// The call has a fixed cost. Until a round of individual syncs has been measured, the time per log is a
-	// guess.
+	// Estimate how long individual syncs would have taken, and add 20 ms for the fixed cost of syncfs. The
+	// minimum time per log also covers the case that no individual sync has been measured yet.
 	files := 20*time.Millisecond + time.Duration(logs)*max(v.perLog, time.Millisecond/4)
 	if took <= 2*files {
 		v.pause = minPause

@@ -15,8 +15,9 @@ const (
 	defaultWALBytes = 64 << 20
 	walDiskShare    = 64
 
-	// smallBatch is the largest average batch size of an append that goes to the tail cache, and smallFlush is the
-	// most that one log adds to the WAL in a round. For more, the copies cost as much as the calls that they save.
+	// smallBatch is the largest average batch size of an append that goes to the tail cache, and smallFlush is
+	// the most that one log adds to the WAL in a round. Above these sizes, copying the bytes costs as much as
+	// the system calls that it saves.
 	smallBatch = 8 << 10
 	smallFlush = 64 << 10
 )
@@ -157,8 +158,9 @@ func (l *Log) releaseWALLocked() {
 	}
 }
 
-// revokeCuts syncs the segments of logs that are about to be truncated, and revokes their WAL entries. Otherwise a
-// replay could write removed records over their successors. It abandons the truncations for which that fails.
+// revokeCuts syncs the segments of logs that are about to be truncated, and revokes their WAL entries. Otherwise
+// a replay could write removed records over the records that have replaced them. If a log's sync or the
+// revocation fails, its truncation is abandoned.
 func (d *Directory) revokeCuts(cuts []*truncation) {
 	var keys []wal.Key
 	var held []*truncation

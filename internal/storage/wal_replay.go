@@ -38,7 +38,8 @@ func (d *Directory) newReplay() *replay {
 	return &replay{fs: d.fs, dir: d.path, room: d.reserve.Room, points: d.loaded, logs: map[wal.Key]*replayedLog{}}
 }
 
-// apply is a wal.Visitor.
+// apply is a wal.Visitor that writes an entry into its segment file. It skips the entries of another topic with
+// the same name, and records any error in the log's replayedLog.
 func (r *replay) apply(_ int64, e *wal.Entry) {
 	l := r.logs[e.Key]
 	if l == nil {
@@ -87,8 +88,8 @@ func (r *replay) write(l *replayedLog, e *wal.Entry) error {
 	})
 }
 
-// recreate creates a lost segment file, because the WAL has the only copy of some of its records. Without the index,
-// recovery reads the file from its start and finds that the other records are missing.
+// recreate creates a lost segment file, because the WAL has the only copy of some of its records. It removes the
+// offset index, so that recovery reads the file from its start and finds that the other records are missing.
 func (r *replay) recreate(name string, base int64) (vfs.File, error) {
 	f, err := r.fs.Create(name)
 	if err != nil {
@@ -113,7 +114,7 @@ func (r *replay) sync(threads int) {
 	forEach(context.Background(), threads, logs, (*replayedLog).sync)
 }
 
-// finish is like sync, but for callers that need every log to succeed.
+// finish syncs and closes all files, and returns the errors of all logs.
 func (r *replay) finish() (err error) {
 	r.sync(1)
 	for _, l := range r.logs {

@@ -45,7 +45,8 @@ func (l *SalvagedLog) Loss() string {
 	return strings.Join(parts, " and ")
 }
 
-// PlanWALSalvage returns nil unless the WAL of a data directory is corrupt. It changes nothing.
+// PlanWALSalvage returns the plan to restore the intact entries of a data directory's WAL, or nil if the WAL is
+// not corrupt. It changes nothing.
 func PlanWALSalvage(fsys vfs.FS, dir string) (*WALSalvage, error) {
 	entries := map[LogID][]salvagedEntry{}
 	err := wal.Salvage(fsys, dir, func(frame int64, e *wal.Entry) {
@@ -132,8 +133,9 @@ type salvagedEntry struct {
 	frame int64
 }
 
-// appendSalvaged adds a copy of e to the entries of its log. An entry that lies before the end of the previous one
-// follows a truncation, which synced all earlier entries that it did not remove.
+// appendSalvaged adds a copy of e to the entries of its log. If e starts before the end of the previous entry,
+// the log was truncated in between. The earlier entries are then dropped, because the truncation either removed
+// their records or synced them to the segments.
 func appendSalvaged(all []salvagedEntry, frame int64, e *wal.Entry) []salvagedEntry {
 	if n := len(all); n > 0 {
 		if last := &all[n-1]; e.Segment < last.Segment || e.Segment == last.Segment && e.Position < last.Position+int64(len(last.Data)) {
@@ -151,7 +153,7 @@ type salvageWalk struct {
 	*SalvagedLog
 	fs        vfs.FS
 	dir       string // the log's directory
-	lostBelow int64  // see wal.CorruptError
+	lostBelow int64  // no entry is missing at or above this WAL position; see wal.CorruptError
 	entries   []salvagedEntry
 
 	pos   int64 // the byte position of End in the current segment

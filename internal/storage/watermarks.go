@@ -23,7 +23,7 @@ const watermarksEvery = 5 * time.Second
 type watermarks struct {
 	*offsetFile
 	every time.Duration
-	wake  chan struct{} // capacity 1
+	wake  chan struct{} // capacity 1: wakes run when due is set
 	due   atomic.Bool   // a watermark has moved since run was woken
 }
 
@@ -106,6 +106,6 @@ func (l *Log) SetRetentionBound(offset int64) {
 	l.txns.Load().Release(offset)
 }
 
-// RetentionBound returns the last high watermark that was set. After startup, that is the stored one, or else
-// the local start.
+// RetentionBound returns the log's high watermark. SetRetentionBound sets it, and a truncation may lower it.
+// After startup, it is the stored high watermark (see watermarks.restore), or else the local start.
 func (l *Log) RetentionBound() int64 { return l.offsets.watermark.Load() }
