@@ -48,7 +48,7 @@ func (d *decision) createACL(r *clusterv1.Acl) *metadata.Error {
 }
 
 // maxACLsScanned bounds the total number of ACLs that the filters of one DeleteAcls request may scan, because
-// the scan blocks all other commands.
+// the scan blocks all other commands. A filter that names exactly one resource pattern is not counted.
 const maxACLsScanned = 10_000_000
 
 // deleteACLs deletes the ACLs that match the filters. An ACL that matches several filters appears only in the

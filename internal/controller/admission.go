@@ -10,9 +10,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// admitNode decides whether a node with an empty data directory may join the cluster. If the node id belongs to
-// an existing broker, that broker has lost its data and must rebuild its replicas from other brokers. It is
-// therefore rejected if it had the last complete copy of a partition.
+// admitNode decides whether a node with a new data directory may join the cluster. If the node id belongs to a
+// broker that has run in this cluster, that broker has lost its data and must rebuild its replicas from other
+// brokers. It is therefore rejected if it had the last complete copy of a partition.
 func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metadata.Error) {
 	req := c.GetRequest()
 	dir, err := d.checkNewNode(req)
@@ -95,8 +95,8 @@ func featureRanges(list []*clusterv1.FeatureRange) (ranges []metadata.FeatureRan
 	return ranges
 }
 
-// lastCopies lists the partitions for which no other broker is known to have every committed record. The names
-// have the form topic:index, which the command line accepts.
+// lastCopies lists the partitions with a replica on broker for which no other broker is known to have every
+// committed record. The names have the form topic:index, which the command line accepts.
 func (d *decision) lastCopies(broker int32) (names []string) {
 	for t, p := range d.img.BrokerPartitions(broker, metadata.RoleReplica) {
 		complete := slices.Concat(p.ISR, p.ELR)
@@ -120,8 +120,9 @@ func someOf(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], " "), len(names)-few)
 }
 
-// withoutRecords returns the state of p after broker has lost its replica and may rebuild it, or nil if p
-// already has that state. It starts a new leader epoch, so that the leader forgets the progress of the lost log.
+// withoutRecords returns the state of p after broker has lost its log, or nil if p already has that state. The
+// broker leaves the ISR, ELR and last known ELR, and its directory is cleared so that it can rebuild the
+// replica. A new leader epoch starts, so that the leader forgets the progress of the lost log.
 func withoutRecords(p *metadata.Partition, broker int32) *metadata.Partition {
 	gone := func(b int32) bool { return b == broker }
 	n := *p

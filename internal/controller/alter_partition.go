@@ -59,8 +59,8 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 		return n, metadata.CodeNone
 	}
 	r := d.changeRecord(id, p, *n)
-	// If a new ISR member takes over as leader, changeRecord marks the change as an unclean election. It is not
-	// one, so remove the mark.
+	// If the partition stays in recovery and a new ISR member takes over as leader, changeRecord sets Recovery,
+	// which marks an unclean election. This election is clean, so clear the field.
 	if n.Recovering && p.Recovering {
 		r.GetPartitionChange().Recovery = nil
 	}
@@ -153,7 +153,7 @@ func sameState(a, b *metadata.Partition) bool {
 		a.Pinned == b.Pinned && a.Balancing == b.Balancing
 }
 
-// inOrder returns the members of list in the order of replicas.
+// inOrder returns the brokers that are in both replicas and list, in the order of replicas.
 func inOrder(replicas, list []int32) []int32 {
 	return without(replicas, func(b int32) bool { return !slices.Contains(list, b) })
 }

@@ -31,9 +31,10 @@ func (d *decision) checkBackup(kind config.Kind, name string, before, after map[
 	return nil
 }
 
-// commitBackup replaces the backup state, if no other broker has changed it since the sender read it. The
-// sweeper (the broker that deletes unreferenced objects from the object store) relies on these checks to know
-// which uploaded objects can no longer be committed.
+// commitBackup replaces the backup state. It rejects the commit if another broker has changed the state since
+// the sender read it. If the command sets OwnerSequence, it also rejects the commit if the store owner's
+// sequence number differs. Every sweep (a deletion of unreferenced objects from the object store) first raises
+// that number, so a backup cannot commit objects that a sweep may be deleting.
 func (d *decision) commitBackup(c *clusterv1.CommitBackup) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireFeature("backups", metadata.BackupVersion, 1); err != nil {
 		return nil, err

@@ -76,8 +76,9 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 }
 
 // rolledBackDirectories returns the data directories that were replaced by an older copy of themselves. A
-// directory is an older copy if it lacks the epoch of the broker's last registration, or if the broker started
-// a controlled shutdown and the request does not report a clean shutdown in that epoch.
+// directory is an older copy if the broker epoch recorded in it is below the epoch of the last registration, or
+// if the broker started a controlled shutdown and the request does not report a clean shutdown in that epoch. A
+// directory that has recorded no epoch is never returned.
 //
 // It returns nil in two cases in which an outdated directory proves nothing. The last registered process may
 // have been interrupted before it recorded its epoch or shutdown. Or the cluster is below
@@ -225,7 +226,7 @@ func validTexts(req *clusterv1.RegisterRequest) bool {
 	return !slices.ContainsFunc(texts, func(s string) bool { return !utf8.ValidString(s) })
 }
 
-// directories checks the directories of a registration and sorts them.
+// directories returns the sorted data directory ids of a registration, or the reason why they are invalid.
 func (d *decision) directories(req *clusterv1.RegisterRequest) (dirs []metadata.ID, why string) {
 	for _, raw := range req.GetDirectories() {
 		dir, ok := toID(raw)

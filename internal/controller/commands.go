@@ -11,9 +11,10 @@ import (
 type Class int
 
 const (
-	// ClassUrgent is for fencing and for changes of leaders and ISRs.
+	// ClassUrgent is for fencing, for reports and repairs that change leaders or ISRs, and for the first
+	// commands of a new controller.
 	ClassUrgent Class = iota
-	// ClassBroker is for registrations and the other requests of brokers.
+	// ClassBroker is for registrations and the brokers' other requests that are not urgent.
 	ClassBroker
 	// ClassClient is for administrative requests. A broker that forwards a command of this class to the
 	// controller records it in the audit log.
@@ -42,7 +43,7 @@ type Traits struct {
 
 // commands has a row for every kind of command.
 var commands = map[reflect.Type]Traits{
-	// Requests of clients.
+	// Administrative requests that brokers forward to the controller.
 	kind[clusterv1.Command_CreateTopics](): {
 		Class: ClassClient, Forwarded: true, Once: true,
 		createsPartitions: func(c *clusterv1.Command) bool { return !c.GetCreateTopics().GetValidateOnly() },

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxConfigValue is the longest value of a setting, as in Kafka.
+	// maxConfigValue is the maximum length of a setting's value in bytes, as in Kafka.
 	maxConfigValue = 1<<15 - 1
 	// maxResourceName is the longest name of a client metrics subscription or a group with settings.
 	maxResourceName = 249
@@ -127,8 +127,9 @@ func AlteredConfigs(before map[string]string, r *clusterv1.AlterConfigs_Resource
 	return after, nil
 }
 
-// checkResource returns an error if the named resource is invalid or does not exist, or if storing its settings
-// would exceed Limits.Resources.
+// checkResource returns an error if name is invalid for the kind of resource, or names a topic or broker that
+// does not exist. It also rejects a group or client metrics subscription that has no settings yet if
+// Limits.Resources is reached.
 func (d *decision) checkResource(kind config.Kind, name string) *metadata.Error {
 	invalid := func(format string, args ...any) *metadata.Error {
 		return metadata.Errorf(metadata.CodeInvalidRequest, format, args...)

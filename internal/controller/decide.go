@@ -11,13 +11,14 @@ import (
 
 // Env is what a decision needs besides the image and the command.
 type Env struct {
-	// NewID returns a random id. Decide calls it again if the id is in use or reserved.
+	// NewID returns a random id. For a topic id, Decide calls it again if the id is in use or reserved.
 	NewID func() metadata.ID
 	// Intn returns a random number in [0, n).
 	Intn func(n int) int
 	// Partitions is the default number of partitions of a new topic.
 	Partitions int32
-	// ReplicationFactor is the default for a new topic. 0 means 3, or the number of nodes if that is lower.
+	// ReplicationFactor is the default for a new topic that is not internal. 0 means 3, or the number of nodes
+	// that can have replicas if that is lower. Below metadata.LevelReplication, the default is always 1.
 	ReplicationFactor int32
 	// UncleanElection and MinInsyncReplicas are this node's static unclean.leader.election.enable and
 	// min.insync.replicas (0 if not set). The upgrade to metadata.LevelReplication stores them as cluster-wide
@@ -51,7 +52,8 @@ type Inquiry struct {
 	Partition   int32
 	LeaderEpoch int32
 	Replicas    []int32
-	// Patient means that the inquiry waits, up to a timeout, for replicas that are down.
+	// Patient means that the inquiry keeps waiting, up to a timeout, for members of Replicas that fail to
+	// respond.
 	Patient bool
 	// Members means that Replicas lists the available members of the ISR and ELR (eligible leader replicas). Down
 	// is then the number of unavailable members to wait for.
@@ -82,8 +84,8 @@ func (q *Inquiry) Enough(ends map[int32]LogEnd) bool {
 	return q.Members && responses > 1 && usable > 0
 }
 
-// LogEnd is the end of a replica's log. Epoch is the leader epoch of the last record. Of two logs, the one with
-// the higher Epoch has more of the acknowledged records, whatever their offsets.
+// LogEnd is the end of a replica's log. Epoch is the leader epoch of the last record, and is negative if the
+// log is empty. Of two logs with records, the one with the higher Epoch is more recent, whatever their offsets.
 type LogEnd struct {
 	Epoch  int32
 	Offset int64
@@ -315,8 +317,9 @@ func (d *decision) fits(r *metadatav1.Record) bool {
 // ok returns a successful response without content. Its More field is set if the command must be decided again.
 func (d *decision) ok() *clusterv1.Answer { return &clusterv1.Answer{More: d.more} }
 
-// retryResponse returns the stored response to a command that has already run, or a rejection if it is unknown
-// whether the command has run. It returns nil for a new command.
+// retryResponse returns the stored response to a command with Traits.Once that has already run. It returns a
+// rejection if the request id is malformed, is too old for its response to be stored, or comes from a process
+// that is not the node's registered one. Otherwise it returns nil, and the command must be decided.
 func retryResponse(img *metadata.Image, cmd *clusterv1.Command) *clusterv1.Answer {
 	id := cmd.GetRequestId()
 	if !TraitsOf(cmd).Once || id == nil {

@@ -8,10 +8,11 @@
 //     The records contain the values that were drawn.
 //   - A rejection is a response with a Kafka error code and a human-readable message. A command that is
 //     rejected as a whole produces no records.
-//   - A command that must not run twice (see Traits.Once), such as creating a topic or allocating producer
-//     ids, also records its response. A retry with the same RequestId gets exactly that response.
+//   - If a command that must not run twice (see Traits.Once), such as creating a topic or allocating producer
+//     ids, produces records, its response is recorded too. A retry with the same RequestId gets that response,
+//     or a rejection if the response is no longer stored.
 //   - Only election.next chooses a partition's leader after a broker changes. Fencing, unfencing, registration,
-//     shutdown and a new controller's repair differ only in which partitions they pass to it.
+//     shutdown and a new controller's repair each call it for the partitions that they affect.
 //   - A leader changes the ISR of its partitions with AlterPartition. If the new ISR allows a reassignment
 //     to complete, the same record completes it.
 //   - The records of one decision fit in one metadata log entry. A few commands need more records, such as

@@ -7,9 +7,10 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// failReplicas takes replicas out of service because their broker cannot use the logs. They leave the ISR and
-// ELR, and other replicas take over as leaders. Their directory becomes metadata.LostDirectory, which permits
-// the broker to rebuild the logs.
+// failReplicas takes replicas out of service because their broker cannot use the logs. The replicas leave the
+// ISR and ELR, and lose their leaderships. Their directory becomes metadata.LostDirectory, which permits the
+// broker to rebuild the logs. Each partition has its own result, and a replica that may be the last one with
+// all records is normally kept; see withoutLog.
 func (d *decision) failReplicas(c *clusterv1.FailReplicas) (*clusterv1.Answer, *metadata.Error) {
 	b, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {
@@ -61,9 +62,10 @@ func (d *decision) failReplica(broker int32, f *clusterv1.FailReplicas_Partition
 	return metadata.CodeNone
 }
 
-// canSpare reports whether p keeps all committed records and stays writable without the replica on broker. Only
-// the controller can check that: the ISR may have shrunk since the broker sent its report, or have members that
-// are down but not yet fenced.
+// canSpare reports whether p can do without the replica on broker. p must have a leader, and an ISR member on
+// another broker that may lead. If broker is in the ISR, the other members that may lead must also reach the
+// min ISR. Only the controller can check that: the ISR may have shrunk since the broker sent its report, or
+// have members that are down but not yet fenced.
 func (e election) canSpare(p *metadata.Partition, broker int32) bool {
 	others := without(p.ISR, func(b int32) bool { return b == broker || !e.mayLead(p, b) })
 	if slices.Contains(p.ISR, broker) && len(others) < e.minISR {
@@ -72,9 +74,9 @@ func (e election) canSpare(p *metadata.Partition, broker int32) bool {
 	return p.Leader != metadata.NoLeader && len(others) > 0
 }
 
-// awaitLeader handles a failed log of a leaderless partition. It attempts an election, and always returns an
-// error code. The failed replica cannot be discarded until an election has compared the logs, because only then
-// is it known whether another replica has its records.
+// awaitLeader handles a failed log of a leaderless partition. It attempts an election if another member of the
+// ISR or ELR may lead, and always returns an error code. The failed replica cannot be discarded until an
+// election has compared the logs, because only then is it known whether another replica has its records.
 func (d *decision) awaitLeader(topic metadata.ID, p *metadata.Partition, broker int32, e election) int16 {
 	if !slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), func(b int32) bool { return b != broker && e.mayLead(p, b) }) {
 		return metadata.CodeEligibleLeadersNotAvailable

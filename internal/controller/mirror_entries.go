@@ -27,7 +27,8 @@ func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1
 		}
 		if err := d.changeEntry(e, change); err != nil {
 			message := metadata.Clip(fmt.Sprintf("the %v is not copied: %s", e, err.Message))
-			// Reject the whole command: without this deny ACL, the other ACLs would allow too much.
+			// If a deny ACL cannot be copied, reject the whole command, because the other ACLs would allow too
+			// much without it.
 			if e.ACL.Permission == acl.Deny {
 				return nil, metadata.Errorf(err.Code, "%s", message)
 			}

@@ -10,9 +10,10 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// cutoverLeap is added to a partition's leader epoch at a cutover, to skip the epochs that an unreachable
-// source cluster may have used. Clients of the source remember those epochs, and ignore a leader with a lower
-// one.
+// cutoverLeap is the gap in leader epochs at a cutover (the promotion or failover of a mirrored topic). The new
+// leader epoch is cutoverLeap above the greater of the partition's leader epoch and the source's last known
+// epoch. The gap skips the epochs that an unreachable source cluster may have used. Clients of the source
+// remember those epochs, and ignore a leader with a lower one.
 const cutoverLeap = 1000
 
 const (
@@ -76,7 +77,7 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 }
 
 // changeWholeMirror applies an action that names no topics. It updates the mirror's Paused and Closed flags,
-// and returns the topics whose state the caller must change.
+// and returns the topics whose state the caller must change. A pause only sets the flag, and returns no topics.
 func (d *decision) changeWholeMirror(m *clusterv1.Mirror, change transition) (topics []*metadata.Topic) {
 	for t := range d.img.MirrorTopics(m.GetName()) {
 		if slices.Contains(change.from, t.Mirror.GetState()) {

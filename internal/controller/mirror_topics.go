@@ -171,8 +171,8 @@ func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state 
 	state.TruncatedEpoch = p.Mirror().GetTruncatedEpoch()
 	if state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
 		state.TruncatedEpoch = n.LeaderEpoch
-		// Clear the barrier. The log keeps no producer state below it, and after the truncation it could lie above
-		// the source's open transactions.
+		// Clear the producer barrier, the offset below which the log keeps no producer state. After the
+		// truncation, the barrier could lie above the start of the source's open transactions.
 		n.Barrier = metadata.ProducerBarrier{}
 	}
 	return []*metadata.Record{d.changeRecord(topic, p, n), metadata.MirrorPartitionRecord(topic, p.Index, state)}

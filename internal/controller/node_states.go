@@ -95,8 +95,10 @@ func (d *decision) strandedPartitions(nodes []int32) (names []string) {
 	return slices.Compact(names)
 }
 
-// recordEmptied marks the nodes that an operator's reassignments leave without replicas, so that the balancer does
-// not refill them. It clears the mark of the nodes to which the operator has assigned replicas again.
+// recordEmptied updates node states after an operator's reassignments, which remove replicas from the nodes in
+// losing and add replicas to those in gaining. An active node that will have no replicas left becomes
+// NodeEmptied, so that the balancer does not refill it. An emptied node that gains a replica becomes active
+// again.
 func (d *decision) recordEmptied(losing, gaining map[int32]bool) {
 	for _, b := range d.img.Brokers() {
 		switch state := d.img.NodeState(b.ID); {

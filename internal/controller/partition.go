@@ -20,9 +20,9 @@ type election struct {
 	minISR int
 	// unclean allows the election of a replica that may lack records.
 	unclean bool
-	// requested means that an operator has requested the election.
+	// requested means that an ElectLeaders command asks for the election; see uncleanCandidates.
 	requested bool
-	// preferred elects the first replica if it is in sync, even if the partition has another leader.
+	// preferred moves the leadership from the current leader to the first replica, if that replica is in sync.
 	preferred bool
 	// dropped is the broker that is registering, if it may have lost unflushed writes; otherwise nil. It may lack
 	// acknowledged records, except in partitions with the Durable flag, whose ISR flushes before it acknowledges.
@@ -41,27 +41,29 @@ type election struct {
 // next returns the state that p should have, and false if p already has it. The leader is the first of these
 // replicas that is available:
 //
-//  0. with preferred, the first replica, if it is in the ISR;
+//  0. with preferred, the first replica, if it is in the ISR and the partition has a leader;
 //  1. the current leader, unless its disk is slow or nearly full and another ISR member has a healthy disk;
 //  2. a member of the ISR, in replica order with unhealthy disks last, unless the partition is leaderless;
 //  3. a member of the ISR or ELR, after a comparison of their logs;
-//  4. the last known leader, if the ISR and ELR are empty and only one is known;
-//  5. with unclean, any of uncleanCandidates, in replica order.
+//  4. the last known leader or a replica with a longer log, if the ISR and ELR are empty and the only last
+//     known leader is available;
+//  5. with unclean, a replica that may lack records.
 //
 // A replica is available if its broker is registered, neither fenced nor shutting down, and its directory is
 // online. A broker in Env.Absent is not elected, but keeps a leadership that it has, unless leaderDeposed
-// applies. A leader that is shutting down stays the leader while no other ISR member can take over.
+// applies. A leader that is shutting down stays the leader while no other ISR member can take over. If
+// e.logEnds is nil, no logs are compared, and rules 0 and 2 also apply to a leaderless partition.
 //
-// Elections 4 and 5 are unclean, and so is 3 if the comparison is inconclusive. They choose the replica with the
-// highest log end, if the log ends are known. The ISR then has only the leader, and the partition is marked as
+// Elections by rules 4 and 5 are unclean (see electLongest), and so is one by rule 3 if the comparison is
+// inconclusive. After an unclean election the ISR has only the leader, and the partition is marked as
 // recovering.
 //
 // If there is a leader, followers that are fenced or shutting down leave the ISR. If the ISR falls below the
 // min ISR they join the ELR, because nothing is committed then. Followers whose disks are slow or full also
 // leave, as far as the min ISR allows. If there is no leader, members stay in the ISR and ELR unless they may
 // have lost records (see intact): no record can be committed, so every member remains complete and may lead
-// when it returns. A replica on a lost directory always leaves, even as the last member. The last member to
-// leave becomes the last known leader, in case its disk comes back.
+// when it returns. A replica on a lost directory always leaves, even as the last member. When the ISR and ELR
+// become empty, one former member is recorded as the last known leader, in case its disk comes back.
 //
 // Fenced followers also stay in the ISR while the leader is absent (see Env.Absent). After a power failure of
 // all nodes, the first broker to return would otherwise leave the ISR, and the partition would needlessly
@@ -119,15 +121,16 @@ func (e election) intact(p *metadata.Partition, members []int32) []int32 {
 	})
 }
 
-// lost reports whether b's replica of p is lost: it was assigned to a data directory that is missing from b's
-// current registration.
+// lost reports whether b's replica of p is lost: its data directory is missing from b's current registration,
+// or is metadata.LostDirectory because the log has failed.
 func (e election) lost(p *metadata.Partition, b int32) bool {
 	dir, ok := p.Directory(b)
 	broker := e.broker(b)
 	return ok && broker != nil && !broker.Online(dir)
 }
 
-// lastKnownLeader returns the broker to remember when ISR and ELR become empty.
+// lastKnownLeader returns the LastKnownELR to record when the ISR and ELR of p become empty. The list has one
+// broker: p's leader or, if p is leaderless, the first member of its ISR and ELR.
 func lastKnownLeader(p *metadata.Partition) []int32 {
 	if p.Leader != metadata.NoLeader {
 		return []int32{p.Leader}
@@ -167,10 +170,10 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 	return metadata.NoLeader, false
 }
 
-// uncleanCandidates returns the replicas of which at least one must be usable for an unclean election. It omits
-// the replicas that a reassignment is adding, because they may have only the start of the log, and a
-// reassignment must not cause additional data loss. It returns all replicas if an operator requested the
-// election, or if all original replicas are lost.
+// uncleanCandidates returns the original replicas of p that are not lost, as candidates for an unclean
+// election. It omits the replicas that a reassignment is adding, because they may have only the start of the
+// log, and a reassignment must not cause additional data loss. It returns all replicas if an operator requested
+// the election, or if all original replicas are lost.
 func (e election) uncleanCandidates(p *metadata.Partition) []int32 {
 	original := without(replicasBefore(p), func(b int32) bool { return e.lost(p, b) })
 	if e.requested || len(original) == 0 {
@@ -185,10 +188,13 @@ func (e election) leaderDeposed(p *metadata.Partition) bool {
 	return e.returned != nil && e.absent[p.Leader] && p.Leader != e.returned.ID && slices.Contains(p.ISR, e.returned.ID)
 }
 
-// electComplete elects the member of the ISR or ELR that has all records. available lists the members that can
-// lead, and down counts the others. The partition has no leader until the log ends identify a complete replica.
-// After a timeout the best available member is elected uncleanly. With e.unclean, members that are down are not
-// waited for.
+// electComplete elects a member of the ISR or ELR that has all records. available lists the members that may
+// lead, and down counts the others. If there is only one member, or e.logEnds is nil, it elects available[0].
+//
+// Otherwise it returns no leader while the log ends are pending; with e.unclean, it does not wait for members
+// that are down. It then elects the best available member (see better), uncleanly unless Inquiry.Enough holds.
+// If that member has reported a failed log, it elects no leader, unless e.unclean allows it to fall back to
+// electLongest.
 func (e election) electComplete(p *metadata.Partition, available []int32, down int) (leader int32, unclean bool) {
 	if e.logEnds == nil || len(available)+down == 1 {
 		return available[0], false
@@ -216,8 +222,9 @@ func (e election) electComplete(p *metadata.Partition, available []int32, down i
 	return leader, !q.Enough(ends)
 }
 
-// better reports whether broker a is a better leader than broker b, judging by their log ends. If both logs
-// have LogEnd.Kept set, or end at the same point, the health of the disks decides.
+// better reports whether broker a is a better leader than broker b. In order of priority, it prefers a broker
+// that has reported a usable log, has LogEnd.Kept set, has the higher log end, and has a healthy disk. Log ends
+// are not compared if both have Kept set, because both logs then have every committed record.
 func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 	x, responded := ends[a]
 	y, other := ends[b]
@@ -233,10 +240,17 @@ func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 	return e.broker(a).Sound() && !e.broker(b).Sound()
 }
 
-// electLongest returns the available replica with the highest log end. If log ends are not collected, or none is
-// usable, it returns the first available one of candidates. It returns no leader while the log ends are pending.
-// With e.unclean, replicas that are down are not waited for. Replicas that are being added are a special case: their
-// logs may be partial, so the longest usable log does not always win.
+// electLongest runs an unclean election. It compares the logs of all replicas that may lead, not only those in
+// candidates, and returns the replica with the highest usable log end. It returns no leader while the log ends
+// are pending. With e.unclean, it does not wait for replicas that are down. If e.logEnds is nil, p has one
+// replica, or no log is usable, it returns the first of candidates that may lead, if any.
+//
+// A replica that a reassignment is adding may have only the start of the log, so it does not win the comparison
+// in two cases:
+//
+//   - e.unclean is false, and an original replica has reported a failed log. No leader is elected.
+//   - None of uncleanCandidates has a usable log. The leader is then the first of candidates that may lead and
+//     has not reported a failed log, if any.
 func (e election) electLongest(p *metadata.Partition, candidates []int32) (leader int32, found bool) {
 	if e.logEnds != nil && len(p.Replicas) > 1 {
 		asked := without(p.Replicas, func(b int32) bool { return e.lost(p, b) || e.unclean && !e.mayLead(p, b) })
@@ -278,7 +292,7 @@ func (e election) electLongest(p *metadata.Partition, candidates []int32) (leade
 	return metadata.NoLeader, false
 }
 
-// inSync reports whether b is available and in the ISR, so that it has every committed record.
+// inSync reports whether b is in the ISR of p and may lead (see mayLead).
 func (e election) inSync(p *metadata.Partition, b int32) bool {
 	return slices.Contains(p.ISR, b) && e.mayLead(p, b)
 }
@@ -358,7 +372,8 @@ func (d *decision) change(t *metadata.Topic, p, n *metadata.Partition) bool {
 	return true
 }
 
-// changeRecord returns the record with the fields in which n differs from p.
+// changeRecord returns the record with the fields in which n differs from p. For an unclean election in the
+// schema registry's topic, it also raises the leader epoch to metadata.NextRegistryEpoch.
 func (d *decision) changeRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadatav1.Record {
 	unclean := n.Recovering && (!p.Recovering || n.Leader != metadata.NoLeader && !slices.Contains(p.ISR, n.Leader) && !slices.Contains(p.ELR, n.Leader))
 	if unclean && d.img.HasRegistry() && d.img.TopicByID(topic).Name == metadata.SchemaRegistryTopic {

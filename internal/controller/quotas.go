@@ -9,7 +9,7 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// maxQuotaName is the longest name of a user, client id or address with a quota.
+// maxQuotaName is the maximum length in bytes of a user name, client id or IP address with a quota.
 const maxQuotaName = 1 << 10
 
 // alterClientQuotas changes the quotas of entities, each with its own result. Setting a value twice is harmless,

@@ -94,8 +94,9 @@ func (d *decision) reassign(topic string, a *clusterv1.AlterPartitionReassignmen
 			t.Name, p.Index, p.ISR, p.Replicas)
 	}
 	if d.img.HasMembership() && !slices.Equal(target, p.Target()) {
-		// Any change by an operator pins the partition, which excludes it from rebalancing. That includes canceling
-		// a reassignment that the balancer started, because the balancer would otherwise start it again.
+		// An operator who changes the target replicas pins the partition, which excludes it from rebalancing.
+		// Canceling a reassignment that the balancer started pins it too, because the balancer would otherwise
+		// start the reassignment again.
 		byOperator := c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_OPERATOR
 		n.Pinned = p.Pinned || byOperator
 		n.Balancing = c.GetOrigin() == clusterv1.AlterPartitionReassignments_ORIGIN_BALANCER && !a.GetCancel()

@@ -14,9 +14,9 @@ type Node struct {
 	Closed bool
 }
 
-// FactorPlan chooses replicas for partitions whose replication factor changes, by the same rules as for new
-// partitions. The sender of the reassignment request builds the plan, because the request must name the
-// replicas.
+// FactorPlan chooses replicas for partitions whose replication factor changes. It places additional replicas by
+// the same rules as for new partitions (see extend). The sender of the reassignment request builds the plan,
+// because the request must name the replicas.
 type FactorPlan struct {
 	nodes []node
 	leads map[int32]int // by node, the number of partitions of which it is the preferred leader
@@ -52,8 +52,12 @@ func (p *FactorPlan) count(topic string, replicas []int32, by int) {
 }
 
 // Change returns the new replica list of a partition that was passed to Count. The list has factor replicas, or
-// fewer if too few nodes accept replicas. It keeps as many of the current replicas as possible; replicas may be
-// empty. A partition that gains replicas may also get another preferred leader, to even out the leaders.
+// fewer if too few nodes accept replicas. It keeps as many of the current replicas as possible, except those on
+// nodes that are not in the plan. A partition that gains replicas may also get another preferred leader, to
+// even out the leaders.
+//
+// replicas may be empty. A nonempty list is returned unchanged if it already has factor replicas, or if none of
+// its nodes is in the plan.
 func (p *FactorPlan) Change(topic string, replicas, isr []int32, factor int) []int32 {
 	list := without(replicas, func(b int32) bool { return p.find(b) < 0 })
 	switch {
@@ -76,8 +80,8 @@ func (p *FactorPlan) Change(topic string, replicas, isr []int32, factor int) []i
 	return list
 }
 
-// emptiest returns the best node for a new replica. In order of priority, it prefers a node that accepts new replicas,
-// is up, and has the fewest replicas.
+// emptiest returns the best node for the first replica of a partition that has none. In order of priority, it
+// prefers a node that accepts new replicas, is up, and has the fewest replicas.
 func (p *FactorPlan) emptiest() int32 {
 	number := map[bool]int{true: 1}
 	return slices.MinFunc(p.nodes, func(a, b node) int {

@@ -67,8 +67,9 @@ func (d *decision) markRebalancing(on bool) {
 	}
 }
 
-// rebalanceForNewNode requests a rebalance in the entry that registers a new node, so that no controller change can
-// lose the request.
+// rebalanceForNewNode requests a rebalance for the new node b if automatic balancing is enabled, b accepts
+// replicas, and the cluster has partitions. The request is in the entry that registers b, so that a change of
+// controller cannot lose it.
 func (d *decision) rebalanceForNewNode(b *metadata.Broker) {
 	if AutoBalance(d.img, d.env.AutoBalance) && d.img.AcceptsReplicas(b) && d.img.PartitionCount() > 0 {
 		d.markRebalancing(true)

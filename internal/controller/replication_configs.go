@@ -59,10 +59,10 @@ func (d *decision) recordSettings() {
 	d.emitAndApply(slices.DeleteFunc(recs, func(r *metadatav1.Record) bool { return r == nil })...)
 }
 
-// checkShared protects the settings that must be the same on all brokers. It rejects a per-broker value, as
-// Kafka does for the min ISR. It also rejects a non-incremental AlterConfigs that omits an existing
-// cluster-wide min ISR: that API replaces all settings, so a client that changes another setting would remove
-// the min ISR by accident.
+// checkShared protects the settings that must be the same on all brokers: the min ISR, unclean leader election
+// and automatic balancing. It rejects a per-broker value, as Kafka does for the min ISR. It also rejects a
+// non-incremental AlterConfigs that omits an existing cluster-wide min ISR: that API replaces all settings, so
+// a client that changes another setting would remove the min ISR by accident.
 func (d *decision) checkShared(kind config.Kind, r *clusterv1.AlterConfigs_Resource) *metadata.Error {
 	if kind != config.KindBroker || !d.img.Replicates() {
 		return nil
@@ -82,9 +82,9 @@ func (d *decision) checkShared(kind config.Kind, r *clusterv1.AlterConfigs_Resou
 	return nil
 }
 
-// electAfter runs the elections that follow from changed settings. With a lower min ISR, records may be
-// committed without the members of the ELR, so the ELR must be emptied in the same entry. A lower min ISR may
-// also let a reassignment complete.
+// electAfter runs elections for the affected partitions if c changes the min ISR or unclean leader election.
+// Once the ISR reaches a lowered min ISR, records are committed without the members of the ELR, so the ELR must
+// be emptied no later than the setting changes. A lower min ISR may also let a reassignment complete.
 func (d *decision) electAfter(c *metadatav1.Config) {
 	decisive := func(e *metadatav1.Config_Entry) bool { return decidesLeaders(e.GetName()) }
 	if !d.img.Replicates() || !slices.ContainsFunc(c.GetEntries(), decisive) {

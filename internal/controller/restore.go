@@ -8,9 +8,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// restoreLeap is added to the leader epoch of a restored topic, to skip the epochs that the original topic may
-// have used after the restore point. Clients of the original topic remember those epochs, and ignore a leader
-// with a lower one.
+// restoreLeap is added to the leader epoch in a RestoreTopic command to get the leader epoch of the restored
+// partitions. It skips the epochs that the original topic may have used after the restore point. Clients of the
+// original topic remember those epochs, and ignore a leader with a lower one.
 const restoreLeap = 1000
 
 // restoreTopic creates a topic whose partitions are closed to clients until completeRestore opens them.

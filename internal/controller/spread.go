@@ -18,8 +18,9 @@ type node struct {
 }
 
 // nodes returns the nodes that accept replicas, split by whether they can lead now. A node cannot lead if it is
-// fenced or shutting down, if its disk is slow or nearly full while another node's is healthy, or if it is an
-// initial voter that has not registered. The registered nodes are sorted by id.
+// fenced or shutting down, or if it is an initial voter that has not registered. A node with an unhealthy disk
+// can lead only if no active node that accepts replicas has a healthy one. Within each list, the registered
+// nodes are sorted by id.
 func (d *decision) nodes() (up, down []node) {
 	brokers := slices.DeleteFunc(slices.Clone(d.img.Brokers()), func(b *metadata.Broker) bool { return !d.img.AcceptsReplicas(b) })
 	sound := slices.ContainsFunc(brokers, func(b *metadata.Broker) bool { return b.Active() && b.Sound() })
@@ -38,8 +39,9 @@ func (d *decision) nodes() (up, down []node) {
 	return up, down
 }
 
-// place returns a list of factor brokers for each of n new partitions. Leaders are assigned round-robin in the
-// order of the broker ids, starting at a random broker, so that small topics are spread too.
+// place returns a list of factor brokers for each of n new partitions. Leaders are assigned round-robin to the
+// brokers that can lead, in the order of their ids. The first leader is random, so that small topics are spread
+// too.
 func (d *decision) place(n, factor int) ([][]int32, *metadata.Error) {
 	up, down := d.nodes()
 	closed := d.img.ClosedNodes()

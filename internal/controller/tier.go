@@ -9,8 +9,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// adoptionLeap is added to a partition's leader epoch when the partition adopts records that another cluster
-// uploaded. It skips the epochs that the other cluster may have used after its last upload.
+// adoptionLeap is the gap in leader epochs when a partition adopts records that another cluster uploaded. The
+// new leader epoch is adoptionLeap above the greater of the partition's leader epoch and the epoch of the last
+// adopted record. The gap skips the epochs that the other cluster may have used after its last upload.
 const adoptionLeap = 1000
 
 // checkTiering rejects settings that break a rule of tiered storage, or enable it in a cluster that cannot
@@ -61,9 +62,10 @@ func (d *decision) tieredPartition(l *clusterv1.TierLeader) (metadata.ID, *metad
 	return id, p, nil
 }
 
-// commitTier replaces the tier pointer of a partition, which describes its records in the object store. The
-// sweeper (the broker that deletes unreferenced objects) relies on the checks here to know which uploaded
-// objects can no longer be committed.
+// commitTier replaces the tier pointer of a partition, which describes its records in the object store. It
+// rejects the commit if the leader epoch, the pointer's version or the last adoption of the store (see
+// adoptStore) has changed since the sender read them. The sweeper (the broker that deletes unreferenced
+// objects) relies on those rejections to know which uploaded objects can no longer be committed.
 func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *metadata.Error) {
 	topic, p, err := d.tieredPartition(c.GetLeader())
 	if err != nil {
@@ -100,8 +102,9 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 	return d.ok(), nil
 }
 
-// trimTier raises the log start offset of a tiered partition, and lowers its recorded size in the object store.
-// It changes only the metadata, so it works during an outage of the object store.
+// trimTier raises the log start offset of a tiered partition. If the command has a size for the current version
+// of the tier pointer, it also lowers the recorded size of the partition in the object store. It changes only
+// the metadata, so it works during an outage of the object store.
 func (d *decision) trimTier(c *clusterv1.TrimTier) (*clusterv1.Answer, *metadata.Error) {
 	topic, p, err := d.tieredPartition(c.GetLeader())
 	if err != nil {
@@ -140,7 +143,8 @@ func (d *decision) registerStore(c *clusterv1.RegisterStore) (*clusterv1.Answer,
 }
 
 // renewStoreOwner replaces the token with which the cluster claims its prefix in the object store. The sender
-// becomes the sweeper, which deletes unreferenced objects, unless an active broker has that role.
+// becomes the sweeper, which deletes unreferenced objects, if this is the first token or if the current sweeper
+// is no longer an active broker.
 func (d *decision) renewStoreOwner(c *clusterv1.RenewStoreOwner) (*clusterv1.Answer, *metadata.Error) {
 	owner := d.img.StoreOwner()
 	if owner.Sequence == 0 || !d.img.CanSweep(owner.Sweeper) {
