@@ -16,8 +16,7 @@ const (
 	ClassUrgent Class = iota
 	// ClassBroker is for registrations and the brokers' other requests that are not urgent.
 	ClassBroker
-	// ClassClient is for administrative requests. A broker that forwards a command of this class to the
-	// controller records it in the audit log.
+	// ClassClient is for administrative commands, whether a client or the cluster issues them. It has the lowest priority.
 	ClassClient
 	// Classes is the number of classes.
 	Classes

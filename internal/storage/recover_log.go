@@ -134,7 +134,7 @@ func (r *recovery) line(err error) *checkpointEntry {
 		}
 		e = checkpointEntry{id: r.log.id, start: r.log.offsets.start.Load(), point: point{offset: first, base: first}, producers: first, max: -1, maxAt: -1}
 		if !errors.Is(err, ErrCorrupt) {
-			e.id.TopicID = [16]byte{} // the next start must identify the log itself
+			e.id.TopicID = [16]byte{} // the ID is unverified, so the next startup must read it from partition.metadata
 		}
 		if r.older {
 			r.log.cleaning.point.CompareAndSwap(-1, 0) // it may have offset gaps, which the next start would mistake for corruption

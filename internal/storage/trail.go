@@ -70,7 +70,7 @@ func (t *trail) from(rel int64) int64 {
 	return 0
 }
 
-// nearMarks is how many marks after the previous result a search checks first, because a consumer continues
+// nearMarks is how many marks a search checks first, starting at the previous result, because a consumer continues
 // from there.
 const nearMarks = 16
 

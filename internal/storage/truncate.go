@@ -377,7 +377,7 @@ func (cut *truncation) begin() error {
 	return nil
 }
 
-// changeFiles applies the truncation to the log's files, without syncing them.
+// changeFiles applies the truncation to the log's files. syncCuts syncs the segment files and the directory.
 func (cut *truncation) changeFiles(ctx context.Context) error {
 	slices.Reverse(cut.drop)
 	if err := cut.log.dropSegments(cut.drop, deletedByTruncation); err != nil {
