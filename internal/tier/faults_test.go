@@ -156,7 +156,8 @@ func TestPlaceholdersNeedTheirFeatureLevel(t *testing.T) {
 		v.log = log
 		v.mendDue.Store(true)
 		committed, err := v.mend(t.Context())
-		if must(t, err); committed != (level == metadata.LevelKeptPoints) || committed != (v.gaps.Load() == nil) {
+		must(t, err)
+		if committed != (level == metadata.LevelKeptPoints) || committed != (v.gaps.Load() == nil) {
 			t.Errorf("level %d: committed %t, with the gaps %v", level, committed, v.gaps.Load())
 		}
 	}
