@@ -69,7 +69,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: TieredVersion, Max: 1},
 		{Name: BackupVersion, Max: LevelKeptPoints},
 		{Name: RegistryVersion, Max: LevelUnparsedSchemas},
-		{Name: MirrorVersion, Max: 1},
+		{Name: MirrorVersion, Max: LevelStandby},
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},

@@ -14,6 +14,10 @@ import (
 // MirrorVersion is the feature for cluster mirroring. Level 1 adds mirrors, and the state of their topics and partitions.
 const MirrorVersion = "chronik.mirror.version"
 
+// LevelStandby is the level of MirrorVersion that adds the commands, records and fields of mirrors that release 0.4.0
+// cannot read.
+const LevelStandby int32 = 2
+
 // HasMirroring reports whether the cluster has reached level 1 of MirrorVersion.
 func (i *Image) HasMirroring() bool { return i.FeatureLevel(MirrorVersion) >= 1 }
 
