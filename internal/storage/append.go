@@ -63,7 +63,8 @@ func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 		}
 	}
 	l.mu.Lock()
-	err := l.leaderAppendLocked(epoch, batches, l.dir.clock.NowMillis()) // read under the lock, so that LogAppendTime does not decrease
+	// The clock is read under the lock, so that concurrent appends get their LogAppendTime in offset order.
+	err := l.leaderAppendLocked(epoch, batches, l.dir.clock.NowMillis())
 	flush := l.flushRequestLocked(cachingBytes)
 	l.mu.Unlock()
 	if flush == flushNow {
@@ -71,7 +72,7 @@ func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 	} else {
 		l.requestFlush(flush)
 	}
-	l.announce() // even without an error: the log may have failed after some batches were written
+	l.announce() // also if err is nil, because the log may have failed after some batches were written
 	return err
 }
 
@@ -251,9 +252,9 @@ func (l *Log) tooOldLocked(s *logSegment, b record.Batch, o *LogOptions, now int
 	return now-l.begunLocked(s, now) >= most || l.mu.active.firstTime > 0 && timeOf(b)-l.mu.active.firstTime > most
 }
 
-// begunLocked returns when the active segment started. After a restart or a truncation, that time is unknown, so
-// begunLocked uses the timestamp of the first batch, or the file's modification time if the batch has none,
-// capped at now.
+// begunLocked returns when the active segment started. After a restart or a truncation, that time is unknown,
+// so begunLocked uses the timestamp of the first batch, or the file's modification time if the batch has
+// none. It uses now if that value is in the future, or if the batch cannot be read.
 func (l *Log) begunLocked(s *logSegment, now int64) int64 {
 	if l.mu.active.begun > 0 {
 		return l.mu.active.begun
@@ -423,7 +424,7 @@ func (l *Log) rollLocked(base, now int64) error {
 	l.mu.active.begun, l.mu.active.jitter = now, rand.Float64()
 	l.setSegments(append(l.segmentsCopy(), s))
 	l.dir.metrics.rolls.Inc()
-	if l.mu.flush.inWAL { // compaction waits until the sealed segment is synced
+	if l.mu.flush.inWAL { // sync the sealed segment soon, because compaction waits for that sync
 		l.mu.flush.writeBack = true
 		l.dir.committer.enqueue(l)
 	}

@@ -23,7 +23,8 @@ func (l *Log) SetProducerBarrier(b ProducerBarrier) {
 	l.ownProducersLocked()
 }
 
-// ownProducersLocked returns the producer state without the state derived from batches below the barrier.
+// ownProducersLocked drops the producer state that stems from batches below the barrier, and returns the
+// rest.
 func (l *Log) ownProducersLocked() *producers.State {
 	if b := l.mu.barrier; b.Offset > 0 {
 		if _, end := l.EpochEnd(b.LeaderEpoch - 1); end >= 0 {

@@ -13,10 +13,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
-// checkpointer maintains the recovery points. Once per second, it visits the logs that have changed. It writes
-// and syncs what recovery needs besides the data: the leader epochs, and the indexes and producer state of
-// sealed segments. It then raises the recovery point to the end of the synced data. No acknowledgment waits for
-// this.
+// checkpointer maintains the recovery points. At most once per CheckpointInterval, it visits the logs that
+// have changed. It writes and syncs what recovery needs besides the data: the leader epochs, and the indexes
+// and producer state of sealed segments. It then raises the recovery point to the end of the synced data. No
+// acknowledgment waits for this.
 //
 // Each pass syncs the recovery-point file and its directory entry, so that the recovery point is never far
 // behind the flushed offset. An unreadable batch below the recovery point is corrupt; one above it may be a torn
@@ -223,7 +223,9 @@ func (l *Log) checkpoint() error {
 		l.rebuildAborted()
 	}
 	l.mu.Lock()
-	durable := l.mu.flush.durable // read first: a later flush may cover an epoch that saveEpochs has not written
+	// Read the durable point before saveEpochs runs, because a later flush may cover an epoch that is not
+	// saved.
+	durable := l.mu.flush.durable
 	abortEnd := l.offsets.abortEnd.Load()
 	l.mu.Unlock()
 	saveAborted := func() error { return l.saveAborted(durable.offset, false) }
@@ -333,7 +335,8 @@ func (l *Log) saveIndex() error {
 }
 
 // moveRecoveryLocked raises the recovery point to a durable point, but not past the end of a segment whose
-// indexes and producer state are not written yet.
+// indexes and producer state are not written yet. It does nothing if the log is failed, closed or being
+// truncated.
 func (l *Log) moveRecoveryLocked(to point) {
 	if l.Err() != nil || l.mu.truncating {
 		return

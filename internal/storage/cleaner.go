@@ -184,7 +184,7 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	l.rewriting.Lock()
 	defer l.rewriting.Unlock()
 	if !l.hasRun(p.segments) {
-		return errLogChanged // a repair may have lowered the clean point
+		return errLogChanged // a segment was removed or replaced since planning, so the plan is outdated
 	}
 	l.cleaning.reach.Store(max(l.cleaning.reach.Load(), p.to))
 	r := &cleaning{cleaner: c, plan: p, log: l, ctx: ctx, in: make([]byte, c.opts.BufferBytes/2)}

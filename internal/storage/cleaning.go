@@ -200,7 +200,8 @@ func (r *cleaning) rewrite() error {
 	for i := 0; i < len(p.segments) && p.bases[i] < r.pass.End(); {
 		s, n, err := r.writeGroup(i)
 		if err == nil {
-			purged := &r.log.cleaning.purged // raised before readers can miss the records
+			// Raise the purge offset before the replacement removes the purged records.
+			purged := &r.log.cleaning.purged
 			purged.Store(max(purged.Load(), r.pass.Purged()))
 			err = r.replace(p.segments[i:i+n], s)
 		}

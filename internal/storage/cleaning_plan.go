@@ -25,9 +25,9 @@ func (p *cleaningPlan) ratio() float64 { return float64(p.dirty) / float64(max(1
 // due reports whether the log is to be cleaned now.
 func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCleanableDirtyRatio }
 
-// planCleaning returns the part of the log that may be cleaned, or nil if nothing is dirty or the log is failed,
-// closed or Uncleanable. The part excludes the active segment, everything above the recovery point or the last
-// stable offset, and segments with a record younger than min.compaction.lag.ms.
+// planCleaning returns the part of the log that may be cleaned, or nil if nothing is dirty or the log is
+// failed, closed or Uncleanable. The part ends before the first segment that is active, holds the recovery
+// point, extends past the last stable offset, or is protected (see takeDirty).
 func (l *Log) planCleaning(now int64) *cleaningPlan {
 	if l.Err() != nil || l.Uncleanable() {
 		return nil

@@ -112,15 +112,14 @@ func (l *Log) requestFlush(r flushRequest) {
 	}
 }
 
-// enqueue adds the log to the next round and starts that round. The queued flag is set under the same lock as
-// the queue entry. If it were set earlier, Flush could miss a log whose appender is paused between the two
-// steps.
+// enqueue adds the log to the next round, and wakes the committer.
 func (c *committer) enqueue(l *Log) {
 	c.add(l)
 	c.signal()
 }
 
-// add is enqueue without starting a round.
+// add is enqueue without waking the committer. The queued flag is set under the same lock as the queue entry.
+// If it were set earlier, Flush could miss a log whose appender is paused between the two steps.
 func (c *committer) add(l *Log) {
 	if l.flush.queued.Load() {
 		return
@@ -132,8 +131,8 @@ func (c *committer) add(l *Log) {
 	}
 }
 
-// enqueueAt adds the log to the first round after due, which is relative to Directory.opened. It replaces the
-// time of an earlier call.
+// enqueueAt defers the log's flush until due, which is relative to Directory.opened. It replaces the time of
+// an earlier call.
 func (c *committer) enqueueAt(l *Log, due time.Duration) {
 	l.flush.due.Store(int64(due))
 	if l.flush.deferred.Swap(true) {
@@ -167,7 +166,7 @@ func (c *committer) signal() {
 	chans.Signal(c.wake)
 }
 
-// run does rounds until ctx ends.
+// run runs flush rounds until ctx ends.
 func (c *committer) run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -200,7 +199,8 @@ func (c *committer) run(ctx context.Context) {
 	}
 }
 
-// takeDue moves the deferred logs whose time has come into the next round and reports whether there were any.
+// takeDue does nothing until a deferred log is due. It then queues that log, and all others that are due
+// within flushEarly, for the next round. It reports whether it added any log to the queue.
 func (c *committer) takeDue() (moved bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -265,7 +265,7 @@ func (c *committer) flushAll(logs []*Log) {
 	}
 	jobs := c.jobs[:0]
 	for _, l := range logs {
-		l.flush.queued.Store(false) // before beginFlush, so that a later append queues the log again
+		l.flush.queued.Store(false) // cleared before beginFlush, so that a later append queues the log again
 		if l.beginFlush(c.jobs[len(jobs)]) {
 			jobs = c.jobs[:len(jobs)+1]
 		}

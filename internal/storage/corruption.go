@@ -105,7 +105,8 @@ func (s *logSegment) noteCorruption(bad *segment.RangeError, truncations uint64)
 	return c
 }
 
-// findCorruptions verifies the segment from a known boundary up to an offset.
+// findCorruptions verifies the segment from a batch boundary up to an offset, and returns the corrupt ranges
+// that it finds.
 func (s *logSegment) findCorruptions(from mark, to int64) (found []Corruption, err error) {
 	v, done, err := s.verifier()
 	if bad, ok := errors.AsType[*segment.RangeError](err); ok {

@@ -326,14 +326,16 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	}
 	path := filepath.Join(d.path, id.String())
 	d.mu.Lock()
-	if _, missing := d.missing[id.String()]; missing { // abandon the missing log
+	if _, missing := d.missing[id.String()]; missing { // the new log replaces the missing one for good
 		delete(d.missing, id.String())
 		d.deletions++
 		d.deleted[id.String()] = d.deletions
 	}
 	_, again := d.deleted[id.String()]
 	d.mu.Unlock()
-	if again { // otherwise recovery could mistake the new log for the old one, and report missing records
+	// Remove the old log from the recovery points first. Otherwise recovery could mistake the new log for the
+	// old one, and report missing records.
+	if again {
 		if err := d.checkpoints.save(true); err != nil {
 			return nil, fmt.Errorf("%w: recreate log %s: %w", ErrStorage, id, err)
 		}
@@ -356,7 +358,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	if err == nil {
 		err = d.fs.Mkdir(path)
 	}
-	if errors.Is(err, fs.ErrExist) { // left by a removed log whose directory could not be renamed
+	if errors.Is(err, fs.ErrExist) { // a removed log has left its directory, because the rename failed
 		if err = d.setNameFree(id); err == nil {
 			err = d.fs.Mkdir(path)
 		}

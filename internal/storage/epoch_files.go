@@ -109,7 +109,7 @@ func (f *epochFile) name() bool {
 	return current && l.dir.fs.Rename(l.file(epochsName)+tmpSuffix, l.file(epochsName)) == nil
 }
 
-// done records that the file is durable.
+// done marks the log's epochs as saved, unless a step has failed or the log's epochsVersion has changed.
 func (f *epochFile) done() {
 	l := f.log
 	l.mu.Lock()

@@ -42,7 +42,7 @@ func (l *Log) LatestEpoch() int32 {
 // EpochEnd returns that epoch with the start offset of the log's first epoch. It returns -1, -1 if the log has
 // no epochs, or epoch is negative.
 func (l *Log) EpochEnd(epoch int32) (int32, int64) {
-	end := l.offsets.end.Load() // read first, so that an epoch that starts concurrently is not missed
+	end := l.offsets.end.Load() // read before the epochs, so that an epoch that starts concurrently is not missed
 	all := *l.epochs.Load()
 	i := sort.Search(len(all), func(i int) bool { return all[i].Epoch > epoch })
 	switch {

@@ -18,7 +18,7 @@ type eviction struct {
 // evictions are the open requests of a log.
 type evictions struct {
 	expired atomic.Pointer[eviction] // requested by local retention; each run of retention replaces it
-	urgent  atomic.Pointer[eviction] // for space or because of corruption
+	urgent  atomic.Pointer[eviction] // requested to free disk space, or to drop a corrupt range
 	blocked atomic.Bool              // the last attempt to evict has failed or was skipped
 }
 

@@ -35,7 +35,7 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 	}
 	offsets := func(name string) map[string]int64 {
 		p, _ := vfs.ReadFile(fsys, filepath.Join(dir, name))
-		offsets, _ := decodeOffsets(p) // both files hold only lower bounds, so a missing or corrupt one is harmless
+		offsets, _ := decodeOffsets(p) // high watermarks and clean points are lower bounds, so losing them is harmless
 		return offsets
 	}
 	watermarks, cleanPoints := offsets(watermarksName), offsets(cleanPointsName)

@@ -35,7 +35,7 @@ type fileCache struct {
 	max int
 
 	mu   sync.Mutex
-	open list.List // of *logSegment; guards logSegment.elem too
+	open list.List // of *logSegment; mu also guards logSegment.elem
 }
 
 // filesKeptOpen returns fileCache.max for a process's file descriptor limit, where 0 means unlimited. The cache

@@ -13,7 +13,7 @@ import (
 type flushJob struct {
 	log         *Log
 	files       []flushFile
-	one         [1]flushFile // the usual case, without allocation
+	one         [1]flushFile // backs files in the usual case of one file, to avoid an allocation
 	to          point
 	bytes       int64
 	records     int64

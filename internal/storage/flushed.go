@@ -26,10 +26,10 @@ const flushedPage = 32 << 10
 // maxForgotten is how many entries of deleted logs may be removed before the file is synced.
 const maxForgotten = 10_000
 
-// flushedOffsets keeps every log's flushed offset in a file, so that recovery can distinguish a torn tail from
-// corruption. An entry is written after each flush, but the flush does not wait for the file to be synced. After
-// a process crash, the offsets are exact. After a power failure they may be older, but are still valid lower
-// bounds. A decrease is synced before the log is truncated.
+// flushedOffsets keeps every log's flushed offset in a file, so that recovery can distinguish a torn tail
+// from corruption. The entries are written after each flush round, but the round does not wait for the file
+// to be synced. After a process crash, the offsets are at most one round old. After a power failure they may
+// be older, but are still valid lower bounds. A decrease is synced before the log is truncated.
 type flushedOffsets struct {
 	mu       sync.Mutex // held across writes to the page cache
 	file     vfs.File   // nil if the file is unusable; recovery then relies on the recovery points alone
@@ -92,7 +92,7 @@ func decodeFlushed(e []byte) (key flushedKey, offset int64, ok bool) {
 	return key, offset, offset >= 0 && crc32.Checksum(e[:28], castagnoli) == binary.BigEndian.Uint32(e[28:])
 }
 
-// setLocked changes a log's entry in the image.
+// setLocked encodes a log's entry into its slot in the image, and returns the entry's bytes.
 func (o *flushedOffsets) setLocked(slot int64, key flushedKey, offset int64) []byte {
 	if missing := (slot+1)*flushedEntrySize - int64(len(o.image)); missing > 0 {
 		o.image = append(o.image, make([]byte, missing)...)
@@ -105,7 +105,7 @@ func (o *flushedOffsets) setLocked(slot int64, key flushedKey, offset int64) []b
 	return e
 }
 
-// flushedUpTo is a log with an offset.
+// flushedUpTo pairs a log with the flushed offset to store for it.
 type flushedUpTo struct {
 	log    *Log
 	offset int64
@@ -143,8 +143,8 @@ func (o *flushedOffsets) changeLocked(l *Log, offset int64) {
 	o.dirtyPages[(l.flushedSlot-1)*flushedEntrySize/flushedPage] = true
 }
 
-// found returns a lower bound of the offset to which the previous process flushed a log, and assigns the log
-// its old slot.
+// found returns a lower bound of the offset to which the previous process flushed a log. If the file has an
+// entry for the log, the log keeps that slot. Otherwise the result is 0.
 func (o *flushedOffsets) found(l *Log) int64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -232,7 +232,8 @@ func (o *flushedOffsets) forget(l *Log) {
 	}
 }
 
-// remove frees a log's slot, and returns how many removals have not been synced.
+// remove frees a log's slot, and returns how many removals have not been synced. It returns 0 if the log has
+// no slot.
 func (o *flushedOffsets) remove(l *Log) (unsynced int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -109,7 +109,7 @@ func (s *logSegment) indexTimes() error {
 func (s *logSegment) remakeIndex() error {
 	l := s.log
 	for {
-		s.headerTimes.Or(timesLookedAt | timesDoubted) // a truncation clears these flags
+		s.headerTimes.Or(timesLookedAt | timesDoubted) // set in each attempt, because a truncation clears these flags
 		truncations := l.tail.truncations.Load()
 		x, err := s.makeIndex()
 		l.maint.Lock()
@@ -141,7 +141,7 @@ func (s *logSegment) greatestIn(w *segment.Scanner, b *segment.Batch, left *int6
 	if *left <= 0 || s.headerTimes.Load()&timesDoubted == 0 || h.Count() == 0 || h.TimestampType() == record.LogAppendTime || undated(h) {
 		return greatestOf(h), nil
 	}
-	b.Header = slices.Clone(h) // the scanner reuses its buffer
+	b.Header = slices.Clone(h) // copy the header, because the scanner reuses its buffer
 	if err := s.log.dir.searches.begin(); err != nil {
 		return 0, err
 	}

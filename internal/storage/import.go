@@ -125,7 +125,7 @@ func ReadExtents(fsys vfs.FS, dir string) ([]Extent, error) {
 	for _, name := range slices.Sorted(maps.Keys(logs)) {
 		path, id := filepath.Join(dir, name), points.identify(fsys, dir, logs[name].id)
 		from := points.line(id).point
-		p, _ := vfs.ReadFile(fsys, filepath.Join(path, epochsName)) // a new log has none
+		p, _ := vfs.ReadFile(fsys, filepath.Join(path, epochsName)) // a new log has no such file
 		saved, _ := decodeEpochs(p)
 		e := Extent{ID: id, End: from.offset, Epochs: cutEpochs(saved, from.offset)}
 		files, err := listSegments(fsys, path)
@@ -156,7 +156,7 @@ func (e *Extent) extend(fsys vfs.FS, dir string, s segmentFiles, from point) err
 	for w.Remaining() > 0 {
 		b, err := w.Next()
 		if segment.IsCorrupt(err) {
-			break // a torn write
+			break // the log ends at a torn write
 		} else if err != nil {
 			return err
 		}

@@ -38,7 +38,7 @@ type index struct {
 	maxKnown bool
 	broken   bool // the files do not match the data: lookups scan the segment until the checkpointer rebuilds them
 
-	block *segment.IndexBlock // the block that was read last
+	block *segment.IndexBlock // the most recently read block of the offset index file
 }
 
 func newIndex() index {

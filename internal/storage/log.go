@@ -270,8 +270,9 @@ func (l *Log) segmentsCopy() []*logSegment { return slices.Clone(*l.segments.Loa
 
 func (l *Log) setSegments(all []*logSegment) { l.segments.Store(&all) }
 
-// fenceLocked records err as the log's failure, unless it already has one, and returns the failure. A closed
-// log never fails, because its files may have been removed during a flush.
+// fenceLocked records err as the log's failure, unless it already has one, and returns the failure. For a
+// closed log, it records nothing and returns ErrClosed, because the log's files may have been removed during
+// a flush.
 func (l *Log) fenceLocked(op string, err error) error {
 	if l.health.closed.Load() {
 		return ErrClosed
@@ -337,7 +338,7 @@ func (o LogOptions) withDefaults() LogOptions {
 	if o.MaxCompactionLagMillis <= 0 {
 		o.MaxCompactionLagMillis = math.MaxInt64
 	}
-	if o.Compacted { // the cleaner does not work on the active segment
+	if o.Compacted { // roll in time for the maximum lag, because the cleaner skips the active segment
 		o.SegmentMillis = min(o.SegmentMillis, o.MaxCompactionLagMillis)
 	}
 	return o

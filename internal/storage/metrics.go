@@ -36,7 +36,7 @@ type metrics struct {
 	recoverySeconds prometheus.Gauge
 }
 
-// Values of the labels.
+// Values of the labels "reason" and "how".
 const (
 	deletedByTime, deletedBySize, deletedByStart       = "retention_time", "retention_size", "log_start"
 	deletedByTruncation, deletedByCompaction           = "truncation", "compaction"

@@ -54,7 +54,7 @@ func parseOffsetName(name, suffix string) (int64, bool) {
 // distinguishes the two cases. A long topic name is shortened, as in Kafka.
 func removedName(id LogID, suffix string) string {
 	var unique [16]byte
-	_, _ = rand.Read(unique[:]) // it never fails
+	_, _ = rand.Read(unique[:]) // crypto/rand.Read never fails
 	return removedPrefix(id, suffix) + "." + hex.EncodeToString(unique[:]) + suffix
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-// offsetFile is a file in the data directory with one offset for some of the logs. It has the format of Kafka's
+// offsetFile is a file in the data directory with at most one offset per log. It has the format of Kafka's
 // checkpoints: a version, the number of entries, and a line per log. It is replaced as a whole, and is not
 // created until there is something to write.
 type offsetFile struct {

@@ -17,9 +17,8 @@ const (
 	// minPreallocation is the smallest size that is worth a system call.
 	minPreallocation = 256 << 10
 
-	// All segments together may preallocate 1% of the disk, up to maxPreallocated, and only while ten times that
-	// budget is free. Unless the cap applies, that is twice the free space at which a node reports a nearly full
-	// disk.
+	// All segments together may preallocate 1% of the disk, up to maxPreallocated. Preallocation stops when
+	// the free space falls below preallocateHeadroom times that budget, before the disk is nearly full.
 	preallocateDiskShare = 100
 	maxPreallocated      = 1 << 30
 	preallocateHeadroom  = 10

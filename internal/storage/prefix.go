@@ -37,7 +37,7 @@ func (cut *truncation) inherit(p *Prefix) (err error) {
 	if cut.prefixEpochs, err = decodeEpochs(encodeEpochs(cutEpochs(p.Epochs, p.End))); err == nil {
 		cut.prefixProducers, err = producers.Decode(p.Producers)
 	}
-	if err != nil { // not ErrCorrupt, which would blame this log
+	if err != nil { // do not wrap ErrCorrupt: the defect is in the prefix, not in this log
 		return fmt.Errorf("%w: %s: invalid state for offset %d: %s", ErrStorage, cut.log.id, p.End, err.Error())
 	}
 	cut.offset, cut.base = p.End, p.End

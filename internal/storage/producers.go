@@ -102,7 +102,8 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 // batch aborts a transaction and aborted is not nil, replay calls aborted with that transaction.
 func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment.Scanner, from int64, aborted func(producers.Aborted)) error {
 	h, base := b.Header, b.Header.BaseOffset()
-	if !h.HasProducerID() && !h.IsTransactional() || h.LastOffset() < from { // the first batch of a log may begin below its start
+	// Compare the last offset, because the first batch of a log may start below from.
+	if !h.HasProducerID() && !h.IsTransactional() || h.LastOffset() < from {
 		return nil
 	}
 	// A header that continues its producer's previous batch is trusted. Any other needs a checksum check.

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// maxRepeatedReads is how many consecutive reads may start at the same offset before its records are
-	// verified. Recent records go to consumers without a checksum check, and a consumer that finds a corrupt
-	// batch requests it over and over.
+	// maxRepeatedReads is how often consecutive reads must repeat at the same offset before its records are
+	// verified; see also repeatedFor. Recent records go to consumers without a checksum check, and a consumer
+	// that finds a corrupt batch requests it over and over.
 	maxRepeatedReads = 8
 	// repeatedFor is how long the reads of one offset must repeat before its records are verified, because many
 	// consumers may read the same new records at the same time.

@@ -30,9 +30,10 @@ type recoveryProgress struct {
 
 // Recover opens every log of the directory, several at a time. It is called once, before Run.
 //
-// After a clean shutdown, it reads no data. Otherwise it reads the data above the recovery points and truncates
-// torn writes. A log that cannot be recovered is opened with the reason as its Err: it accepts no appends, and
-// can be read as far as it is intact. The returned error concerns the directory as a whole.
+// After a clean shutdown, it reads no records of logs whose files are unchanged. For other logs, it reads the
+// data above the recovery points and truncates torn writes. A log that cannot be recovered is opened with the
+// reason as its Err: it accepts no appends, and can be read as far as it is intact. The returned error
+// concerns the directory as a whole.
 func (d *Directory) Recover(ctx context.Context) error {
 	names, removed, err := d.sweep()
 	if err != nil {
@@ -123,6 +124,9 @@ func (d *Directory) keepRecoveryPoints(err error) {
 	}
 }
 
+// checkpointFiles are the files of a data directory that are replaced through a temporary file.
+var checkpointFiles = []string{checkpointName, cleanPointsName, watermarksName, inheritedPurgesName, importedEndsName, wal.CheckpointName}
+
 // sweep lists the directory's logs, removes unfinished checkpoint files, and schedules the removal of deleted
 // and stray log directories. It leaves other files alone, because other components may be writing them. It also
 // returns the former names of the logs that were deleted or set aside.
@@ -139,7 +143,7 @@ func (d *Directory) sweep() (names []string, removed map[string]bool, err error)
 		}
 		switch {
 		case !info.IsDir:
-			if name, ok := strings.CutSuffix(info.Name, tmpSuffix); ok && slices.Contains([]string{checkpointName, cleanPointsName, watermarksName, wal.CheckpointName}, name) {
+			if name, ok := strings.CutSuffix(info.Name, tmpSuffix); ok && slices.Contains(checkpointFiles, name) {
 				_ = d.fs.Remove(path)
 			}
 		case removedSuffix(info.Name) == deleteDirSuffix:
@@ -225,7 +229,7 @@ func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 		l.health.failure.Store(&FailedError{Log: l.id.String(), Op: "recovery", Err: err})
 		l.health.announced.Store(true) // OnFail is not called: the caller checks Err
 		r.how = recoveredOffline
-	} else if l.cleaning.point.Load() > l.End() { // a truncation was interrupted
+	} else if l.cleaning.point.Load() > l.End() { // an interrupted truncation has left the clean point too high
 		l.cleaning.point.Store(l.End())
 	}
 	l.recovered.flushed = r.flushed
@@ -239,7 +243,8 @@ func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 	return true, err
 }
 
-// findMissing looks for logs that had records and whose directories are gone.
+// findMissing records the logs that had records at the last checkpoint, and whose directories are gone
+// although the logs were not removed. See Missing.
 func (d *Directory) findMissing(removed map[string]bool) {
 	if d.loaded == nil {
 		return

@@ -50,7 +50,7 @@ func (r *recovery) openAborted() error {
 			s.abortedIndex().Add(e)
 		}
 		if len(entries) > 0 {
-			_ = s.abortedIndex().Write(hi) // frees the memory; the checkpoint tries again after an error
+			_ = s.abortedIndex().Write(hi) // writing the entries frees their memory; after an error, the next checkpoint retries
 		}
 	}
 	l.rebuildAborted()
@@ -74,7 +74,7 @@ func (r *recovery) abortedCheckpoint() txnindex.Checkpoint {
 	}
 	l.maint.aborted.offset = math.MaxInt64 // unless the file proves usable below, this makes openAborted replace it
 	if !r.known {
-		return txnindex.Checkpoint{} // the segments may come from a backup, and have all been scanned
+		return txnindex.Checkpoint{} // ignore the file: the segments may come from a backup, and were all scanned
 	}
 	var c txnindex.Checkpoint
 	p, err := vfs.ReadFile(l.dir.fs, l.file(txnCheckpointName))

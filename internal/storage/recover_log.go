@@ -137,7 +137,7 @@ func (r *recovery) line(err error) *checkpointEntry {
 			e.id.TopicID = [16]byte{} // the ID is unverified, so the next startup must read it from partition.metadata
 		}
 		if r.older {
-			r.log.cleaning.point.CompareAndSwap(-1, 0) // it may have offset gaps, which the next start would mistake for corruption
+			r.log.cleaning.point.CompareAndSwap(-1, 0) // the log may have offset gaps, which the next start would mistake for corruption
 		}
 	}
 	e.corrupt = r.strict || errors.Is(err, ErrCorrupt)
@@ -283,7 +283,7 @@ func (r *recovery) identify() (bool, error) {
 		return true, fmt.Errorf("cannot determine the log's topic: %w; write its topic id to %s, or restore that file from a backup", err, l.file(partitionName))
 	case !r.known && r.others != "":
 		return false, r.leave()
-	case !r.known: // it has no flushed records, but keep the files in case an operator has changed them
+	case !r.known: // the log has no flushed records, but keep its files in case an operator has changed them
 		l.dir.logger.Warn("moving aside log without partition.metadata", "log", l.id.String(), "error", err)
 		path := filepath.Join(l.dir.path, removedName(l.id, strayDirSuffix))
 		l.dir.remover.add(l.dir.strayDelay, true, path)
@@ -462,7 +462,7 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 		if base >= to {
 			return nil
 		}
-		first, next = false, b.NextOffset() // before visit, which may use the scanner's buffer
+		first, next = false, b.NextOffset() // read the offset first, because visit may overwrite the scanner's buffer
 		if err := visit(&b, w); err != nil || next >= to {
 			return err
 		}

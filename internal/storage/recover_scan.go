@@ -29,7 +29,8 @@ func (r *recovery) scan() error {
 	}
 	start := r.entry.start
 	l.offsets.start.Store(start)
-	for r.known && len(r.files) > 1 && r.files[1].base <= min(start, r.entry.point.base) { // only segments below both the start and the recovery point
+	// Drop the segments that lie entirely below both the start and the recovery point.
+	for r.known && len(r.files) > 1 && r.files[1].base <= min(start, r.entry.point.base) {
 		r.drop(r.files[0])
 		r.files = r.files[1:]
 	}
@@ -179,7 +180,7 @@ func (r *recovery) prepare(first int, from point) error {
 		all = append(all, s)
 	}
 	l.setSegments(all)
-	for _, at := range r.snapshots { // those above the recovery point may include batches that are lost
+	for _, at := range r.snapshots { // a snapshot above the recovery point may reflect batches that the crash has lost
 		if at > from.offset {
 			r.above = append(r.above, at)
 		} else {
@@ -298,10 +299,11 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 			if !segment.IsCorrupt(err) {
 				return end, nil, s.log.readFailed(s.path(logSuffix), err)
 			}
-			if end < s.log.offsets.start.Load() && r.mayDrop(s.log.offsets.start.Load()) { // flushes skip segments below the log start
+			// A defect below the log start is expected, because flushes skip those segments.
+			if end < s.log.offsets.start.Load() && r.mayDrop(s.log.offsets.start.Load()) {
 				return end, nil, errDropping
 			}
-			if w.Pos < intact { // intact in the page cache but not on the device, so a flush had failed
+			if w.Pos < intact { // the batch was intact in the page cache but is not on the device, so a flush had failed
 				r.strict = false
 			}
 			return end, err, r.cutSegment(s, h, f, w.Pos, end, err)
@@ -468,7 +470,9 @@ func (r *recovery) finish(end int64) error {
 		l.mu.checkpoint.noProducers = start
 	}
 	active := l.active()
-	if err := active.unshare(); err != nil { // an interrupted truncation may have removed the later segments
+	// If an interrupted truncation has removed the later segments, the last one can be a link to Kafka's
+	// file.
+	if err := active.unshare(); err != nil {
 		return err
 	}
 	size, _ := active.extent()
@@ -484,7 +488,7 @@ func (r *recovery) finish(end int64) error {
 	}
 	r.opened(point{offset: end, base: active.base, pos: size})
 	if len(l.mu.checkpoint.sealed) > 0 || l.maint.renamed || l.mu.checkpoint.epochsCut || len(r.epochs) > 0 && r.epochs[len(r.epochs)-1].Epoch > l.mu.checkpoint.savedEpoch {
-		l.mu.checkpoint.recovery = from // until the next checkpoint has written the indexes and epochs
+		l.mu.checkpoint.recovery = from // keep the old point until the next checkpoint has written the indexes and epochs
 	}
 	// The directory entries and partition.metadata may exist only in the page cache. If they are already
 	// durable, these syncs are cheap.

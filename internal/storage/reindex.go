@@ -152,7 +152,9 @@ func (s *logSegment) checkIndex(f io.ReaderAt, offsets *[]segment.OffsetEntry, t
 	for len(o) > 0 && (int64(o[len(o)-1].Pos) >= size || int64(o[len(o)-1].Rel) >= rel) {
 		o = o[:len(o)-1]
 	}
-	last := int32(-1) // a time entry is added together with an offset entry, so none may follow the last one
+	// An append adds a time entry only together with an offset entry, so no time entry may follow the last
+	// offset entry.
+	last := int32(-1)
 	if len(o) > 0 {
 		last = o[len(o)-1].Rel
 	}
@@ -178,7 +180,7 @@ func (s *logSegment) checkIndex(f io.ReaderAt, offsets *[]segment.OffsetEntry, t
 	return nil
 }
 
-// rebuildBroken rebuilds the indexes that look-ups have rejected. The caller holds maint.
+// rebuildBroken rebuilds the indexes that rejectIndex has marked as broken. The caller holds maint.
 func (l *Log) rebuildBroken() {
 	for _, s := range *l.segments.Load() {
 		s.mu.Lock()

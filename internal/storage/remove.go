@@ -159,8 +159,8 @@ func (r *remover) again(failure string, err error, failed ...removal) {
 // runReserve releases the reserve when the disk is full and restores it afterward, until ctx ends.
 func (d *Directory) runReserve(ctx context.Context) { d.reserve.Run(ctx, d.freeSpace) }
 
-// freeSpace is called while the disk is full. It removes deleted files without waiting for
-// file.delete.delay.ms, releases preallocated space, and starts retention.
+// freeSpace is called while the disk is full or nearly full. It releases preallocated space, and starts
+// retention. It also wakes the remover, which ignores file.delete.delay.ms on a full disk.
 func (d *Directory) freeSpace() {
 	d.remover.add(0, false)
 	d.preallocator.signalPressure()
@@ -208,7 +208,7 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 		return nil // another call has removed it
 	}
 	path := filepath.Join(d.path, removedName(l.id, suffix))
-	l.shut() // before the rename: some systems cannot rename a directory with open files
+	l.shut() // close the files first, because some systems cannot rename a directory with open files
 	if suffix == strayDirSuffix {
 		if err := d.replayLog(l); err != nil {
 			d.logger.Warn("log that is moved aside may lack its last records", "log", l.id.String(), "error", err)

@@ -34,7 +34,7 @@ type CorruptLog struct {
 	Reason     error
 
 	layout *Layout
-	edits  map[int64][]edit // by segment
+	edits  map[int64][]edit // by the base offset of their segment
 	epochs []Epoch
 	next   int64 // the end of the log after the repair
 }
@@ -158,7 +158,7 @@ func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error 
 		switch {
 		case e.with != nil:
 			defer intact(e.with)
-		case !last || bad.EndPos < s.size: // otherwise the log ends here
+		case !last || bad.EndPos < s.size: // a range at the very end of the log is cut off instead, and gets no placeholders
 			e.with, d.next = d.placeholders(bad.From, bad.To), bad.To
 			d.lose(*bad)
 		}

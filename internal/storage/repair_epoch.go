@@ -19,7 +19,7 @@ func (l *Log) RepairLastEpoch(current int32) error {
 	defer l.maint.Unlock()
 	all := l.Epochs()
 	if len(all) == 0 || all[len(all)-1].Epoch <= current {
-		return nil // a truncation has removed it
+		return nil // a concurrent truncation has removed the epoch
 	}
 	last := all[len(all)-1]
 	if all = all[:len(all)-1]; len(all) == 0 {

@@ -109,7 +109,7 @@ func (r *recovery) surveySegment(ctx context.Context, s *logSegment) error {
 	defer s.closeFile()
 	note := func(bad *segment.RangeError) {
 		if bad.To == segment.NoEnd {
-			bad.To = r.flushed // anything above is a torn write
+			bad.To = r.flushed // a defect above the flushed offset is a torn write, not corruption
 		}
 		if bad.From < bad.To {
 			s.noteCorruption(bad, 0)

@@ -93,7 +93,9 @@ func (r *rangeRepair) install(ctx context.Context) error {
 			return err
 		}
 	}
-	if r.prefix == nil && r.patch.Fits(r.EndPos-r.Pos) && segment.IsCorrupt(r.Err) { // a bad sector needs a new file
+	// Overwrite in place only if the bytes are corrupt. An I/O error indicates a bad sector, which needs a
+	// new file.
+	if r.prefix == nil && r.patch.Fits(r.EndPos-r.Pos) && segment.IsCorrupt(r.Err) {
 		return r.overwrite()
 	}
 	return r.rewrite(ctx)
@@ -158,7 +160,7 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 		return err
 	}
 	h, err := s.acquire()
-	if err != nil { // the file is missing
+	if err != nil { // the file is missing or cannot be opened, so only other replicas can help
 		r.patch, err = patch.Build(ctx, &t, sources, r.file)
 		return err
 	}

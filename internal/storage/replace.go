@@ -47,7 +47,7 @@ func (r *cleaning) replace(group []*logSegment, s *logSegment) error {
 		s.open.release()
 		return l.fence("swap in compacted segment", err)
 	}
-	s.pinned.Store(true) // its file cannot be opened by its name yet
+	s.pinned.Store(true) // keep the file open, because it does not have its final name yet
 	l.dir.files.opened(s)
 	l.publish(group, s)
 	if slices.ContainsFunc(group, func(old *logSegment) bool { return old.aborted.Load() != nil }) {
@@ -68,7 +68,7 @@ func (r *cleaning) replace(group []*logSegment, s *logSegment) error {
 	if err != nil {
 		return l.fence("swap in compacted segment", err)
 	}
-	l.dir.checkpoints.enqueue(l) // the producer snapshots at the starts of the merged segments are obsolete too
+	l.dir.checkpoints.enqueue(l) // the checkpoint removes the producer snapshots at the starts of the merged segments
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (r *recovery) finishReplacements(infos []vfs.FileInfo) (finished bool, err 
 	return true, nil
 }
 
-// finishReplacement does the rest of replace for one segment.
+// finishReplacement completes steps 2 and 3 of cleaning.replace for one .swap file.
 func (r *recovery) finishReplacement(swap int64, bases map[int64]bool) error {
 	l, fsys := r.log, r.log.dir.fs
 	s, err := r.readSwap(swap)

@@ -155,7 +155,7 @@ func (l *Log) continuedLocked(batches []record.Batch) (wait error) {
 		base, last := b.BaseOffset(), b.LastOffset()
 		spansStart := i == 0 && base < next && last >= next && l.offsets.start.Load() == next
 		switch {
-		case base < next && !spansStart, last-next > math.MaxInt32: // no segment can span a longer gap
+		case base < next && !spansStart, last-next > math.MaxInt32: // an overlap, or a gap too long for any segment
 			return fmt.Errorf("%w: the batch has offsets %d to %d, but the log ends at %d", ErrNotContiguous, base, last, next)
 		case b.LeaderEpoch() < epoch:
 			return fmt.Errorf("%w: the batch at offset %d has epoch %d after epoch %d", ErrNotContiguous, base, b.LeaderEpoch(), epoch)
@@ -177,7 +177,9 @@ func (l *Log) emptyFromLocked(offset int64) bool {
 
 // beginBelowStart gives an empty log a segment for a first batch that begins at offset, below the log's start.
 func (l *Log) beginBelowStart(leaderEpoch int32, offset int64) error {
-	if err := l.dir.cleaner.expectHoles(l); err != nil { // the next batch may start at the log start after all, leaving a gap
+	// If the append that follows has a batch that starts at the log start instead, the new segment starts
+	// with a gap.
+	if err := l.dir.cleaner.expectHoles(l); err != nil {
 		return err
 	}
 	cut := &truncation{log: l, leaderEpoch: leaderEpoch, offset: l.offsets.end.Load(), base: offset}

@@ -224,7 +224,7 @@ func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 // log's lock held. The new segment is flushed although it is empty: once its directory entry is durable, the
 // recovery point can move there, and the cleaner can work on the earlier segments.
 func (l *Log) seal(s *logSegment, now int64, due func() bool) (sealed bool) {
-	l.maint.Lock() // a truncation must find the segments that it was planned for
+	l.maint.Lock() // excludes a truncation, whose plan depends on the segment list
 	l.mu.Lock()
 	if size, _ := s.extent(); size > 0 && l.writableLocked() == nil && s == l.active() && due() {
 		if err := l.rollLocked(l.offsets.end.Load(), now); err != nil {

@@ -32,7 +32,7 @@ func (d *Directory) runScrub(ctx context.Context) {
 	}
 	for pause := scrubAfter; clock.Sleep(ctx, pause) == nil; {
 		began, logs := time.Now(), d.Logs()
-		first := rand.IntN(len(logs) + 1) // random, because the process may exit before it completes any round
+		first := rand.IntN(len(logs) + 1) // start at a random log, because the process may exit before it completes a round
 		for i := range logs {
 			logs[(first+i)%len(logs)].scrub(ctx)
 		}

@@ -27,7 +27,7 @@ type logSegment struct {
 	// pinned is set while the file is not under its final name, and so must stay open.
 	pinned      atomic.Bool
 	headerTimes atomic.Int32  // flags; see header_times.go
-	elem        *list.Element // its entry in the file cache, whose lock guards it
+	elem        *list.Element // the segment's entry in the file cache; guarded by the cache's lock
 
 	aborted atomic.Pointer[txnindex.Index] // the transaction index; nil until the segment needs one
 
@@ -93,7 +93,7 @@ func (s *logSegment) install(h *handle) (*handle, error) { return s.installFrom(
 // retired, h is closed, because it may belong to a new log with the same name.
 func (s *logSegment) installFrom(generation int, h *handle) (*handle, error) {
 	s.mu.Lock()
-	if generation != s.generation { // h may be the file that was replaced
+	if generation != s.generation { // a copy has replaced the file, and h may refer to the old one
 		s.mu.Unlock()
 		_ = h.Close()
 		return s.acquire()

@@ -207,7 +207,7 @@ func (s *logSegment) findTime(ts int64) (segment.TimeEntry, bool) {
 	}
 	defer f.Close()
 	var found segment.TimeEntry
-	low, high := 0, n // all below low are at or below ts, all from high on are above
+	low, high := 0, n // the entries below low are not later than ts, and the entries from high on are later
 	for low < high {
 		mid := (low + high) / 2
 		e, err := segment.ReadTimeEntries(f, mid, 1)

@@ -28,7 +28,7 @@ type trail struct {
 	parts []*trailMarks // in the order of the file
 	last  int64         // position of the last mark
 
-	near   *trailMarks // where the last search ended
+	near   *trailMarks // the part in which the last search ended; nearAt is the mark's index in it
 	nearAt int
 }
 

@@ -8,8 +8,9 @@ import (
 )
 
 // LastStable returns the last stable offset at a high watermark: the first offset of the earliest transaction
-// that is open or whose marker is not below the watermark. The result lies between the local start and the watermark.
-// It is exact unless SetRetentionBound was called with a higher watermark.
+// that is open or whose marker is not below the watermark. The result never exceeds the watermark, and a
+// transaction does not hold it below the local start. It is exact unless SetRetentionBound was called with a
+// higher watermark, or a truncation is removing committed markers.
 func (l *Log) LastStable(watermark int64) int64 {
 	if l.tail.reopening.Load() {
 		return min(watermark, l.LocalStart())

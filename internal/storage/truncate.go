@@ -119,7 +119,7 @@ func (d *Directory) truncate(cuts []*truncation) {
 	d.eachCut(cuts, func(cut *truncation) {
 		cut.err = cut.begin()
 		if cut.err != nil {
-			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // restores the lowered flushed offset
+			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // undoes the lowering of the stored offset
 			return
 		}
 		cut.failed(cut.changeFiles(ctx))
@@ -178,7 +178,7 @@ func (cut *truncation) plan() error {
 				return err
 			}
 			cut.keep.limitDurableIndex(pos)
-		} else { // the log start lies in the same gap, so no record is left
+		} else { // the requested offset and the log start lie in one offset gap, so no record is left
 			cut.offset = start
 		}
 	}
@@ -250,7 +250,7 @@ func (s *logSegment) limitDurableIndex(pos int64) {
 	s.index.nOffsetDurable, s.index.nTimeDurable, s.index.nOffsetSynced, s.index.nTimeSynced = nOffset, nTime, nOffset, nTime
 }
 
-// epochs removes the epochs that begin at the end of the log.
+// epochs completes a truncation that removes no records: it drops a leader epoch that starts at the log end.
 func (cut *truncation) epochs() error {
 	l := cut.log
 	l.mu.Lock()
@@ -350,7 +350,9 @@ func (cut *truncation) begin() error {
 		l.setSegments([]*logSegment{cut.keep})
 		epochs := cut.prefixEpochs
 		l.epochs.Store(&epochs)
-		if len(epochs) > 0 { // the leader may know of remote records before this replica does
+		// Take the log start from the prefix, because this replica's metadata may not list the remote records
+		// yet.
+		if len(epochs) > 0 {
 			l.offsets.tieredStart.CompareAndSwap(notTiered, epochs[0].Start)
 		}
 	} else {
@@ -399,7 +401,7 @@ func (cut *truncation) cutFile() error {
 	} else {
 		l.dropSnapshots(func(at int64) bool { return at > cut.offset })
 	}
-	s.dirty.Store(true) // the file stays open until it is synced
+	s.dirty.Store(true) // the file cache keeps a dirty segment's file open until it is synced
 	h, err := s.acquire()
 	if err != nil {
 		return err

@@ -144,7 +144,7 @@ func (c *readChecks) pass(ctx context.Context) (left bool) {
 			return false
 		}
 		c.mu.Lock()
-		delete(c.logs, l) // before the check: a reader that fails meanwhile puts it back
+		delete(c.logs, l) // remove the log before the check, so that a read that fails meanwhile can add it again
 		c.mu.Unlock()
 		if l.health.closed.Load() || l.recheck() {
 			continue

@@ -137,7 +137,8 @@ func (d *Directory) recoverWAL(removed map[string]bool) (map[wal.Key]*replayedLo
 	}
 	for key, l := range r.logs {
 		if l.err == nil && d.expects(l.id, removed) {
-			_, l.err = d.fs.Stat(filepath.Join(d.path, l.id.String())) // it may be on a disk that is not mounted
+			// Keep the entries of a log whose directory is missing, because its disk may not be mounted.
+			_, l.err = d.fs.Stat(filepath.Join(d.path, l.id.String()))
 		}
 		if l.err != nil {
 			d.logger.Error("cannot replay the write-ahead log; keeping it, and flushing segments directly", "log", key.String(), "error", l.err)

@@ -181,7 +181,8 @@ func (w *salvageWalk) run(from point) error {
 		if !ok || base < from.base {
 			continue
 		}
-		w.openEnd = w.lostBelow > max(lastFrame, 0) // only a log with a segment file can have had entries
+		// openEnd is set inside the loop, because only a log with a segment file can have had WAL entries.
+		w.openEnd = w.lostBelow > max(lastFrame, 0)
 		w.pos, w.End = 0, base
 		if base == from.base {
 			w.pos, w.End = from.pos, from.offset

@@ -62,7 +62,7 @@ func (w *watermarks) run(ctx context.Context) {
 			return
 		case <-time.After(w.every):
 		}
-		w.due.Store(false) // first, so that any later change triggers another write
+		w.due.Store(false) // cleared before the write, so that any later change triggers another write
 		w.saveOrWarn()
 	}
 }
