@@ -545,8 +545,10 @@ type MirrorDescription struct {
 	// The omitted topics, and those of them that do not accept writes.
 	HiddenTopics   int32 `protobuf:"varint,5,opt,name=hidden_topics,json=hiddenTopics,proto3" json:"hidden_topics,omitempty"`
 	HiddenReadOnly int32 `protobuf:"varint,6,opt,name=hidden_read_only,json=hiddenReadOnly,proto3" json:"hidden_read_only,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Absent if the node that copies the schemas has not responded.
+	Schemas       *v11.SchemaStatus `protobuf:"bytes,110,opt,name=schemas,proto3" json:"schemas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorDescription) Reset() {
@@ -619,6 +621,13 @@ func (x *MirrorDescription) GetHiddenReadOnly() int32 {
 		return x.HiddenReadOnly
 	}
 	return 0
+}
+
+func (x *MirrorDescription) GetSchemas() *v11.SchemaStatus {
+	if x != nil {
+		return x.Schemas
+	}
+	return nil
 }
 
 type MirroredTopic struct {
@@ -1724,14 +1733,15 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x16DescribeMirrorsRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\"X\n" +
 	"\x17DescribeMirrorsResponse\x12=\n" +
-	"\amirrors\x18\x01 \x03(\v2#.chronik.admin.v1.MirrorDescriptionR\amirrors\"\xaf\x02\n" +
+	"\amirrors\x18\x01 \x03(\v2#.chronik.admin.v1.MirrorDescriptionR\amirrors\"\xea\x02\n" +
 	"\x11MirrorDescription\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x127\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1f.chronik.admin.v1.MirroredTopicR\x06topics\x121\n" +
 	"\x04sync\x18\x03 \x01(\v2\x1d.chronik.mirror.v1.SyncStatusR\x04sync\x12+\n" +
 	"\x11unreachable_nodes\x18\x04 \x03(\x05R\x10unreachableNodes\x12#\n" +
 	"\rhidden_topics\x18\x05 \x01(\x05R\fhiddenTopics\x12(\n" +
-	"\x10hidden_read_only\x18\x06 \x01(\x05R\x0ehiddenReadOnly\"\xbc\x01\n" +
+	"\x10hidden_read_only\x18\x06 \x01(\x05R\x0ehiddenReadOnly\x129\n" +
+	"\aschemas\x18n \x01(\v2\x1f.chronik.mirror.v1.SchemaStatusR\aschemas\"\xbc\x01\n" +
 	"\rMirroredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x127\n" +
@@ -1866,11 +1876,12 @@ var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*v1.Mirror)(nil),                    // 27: chronik.cluster.v1.Mirror
 	(v1.ChangeMirror_Action)(0),          // 28: chronik.cluster.v1.ChangeMirror.Action
 	(*v11.SyncStatus)(nil),               // 29: chronik.mirror.v1.SyncStatus
-	(*v1.MirrorTopic)(nil),               // 30: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),           // 31: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),          // 32: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorPoint)(nil),               // 33: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),         // 34: chronik.cluster.v1.MirrorSourceTopic
+	(*v11.SchemaStatus)(nil),             // 30: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),               // 31: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),           // 32: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),          // 33: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorPoint)(nil),               // 34: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),         // 35: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
 	27, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
@@ -1880,29 +1891,30 @@ var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
 	27, // 4: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
 	10, // 5: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
 	29, // 6: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	30, // 7: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
-	11, // 8: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	31, // 9: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	32, // 10: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
-	10, // 11: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	27, // 12: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	27, // 13: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	27, // 14: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	21, // 15: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	22, // 16: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	23, // 17: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	25, // 18: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	26, // 19: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	33, // 20: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	34, // 21: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	24, // 22: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 23: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 24: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	24, // [24:25] is the sub-list for method output_type
-	23, // [23:24] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	30, // 7: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	31, // 8: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	11, // 9: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
+	32, // 10: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	33, // 11: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	10, // 12: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
+	27, // 13: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	27, // 14: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	27, // 15: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	21, // 16: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	22, // 17: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	23, // 18: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	25, // 19: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	26, // 20: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	34, // 21: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	35, // 22: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	24, // 23: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 24: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 25: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	25, // [25:26] is the sub-list for method output_type
+	24, // [24:25] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }

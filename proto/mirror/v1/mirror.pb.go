@@ -23,6 +23,67 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type SchemaStatus_State int32
+
+const (
+	SchemaStatus_STATE_UNSPECIFIED SchemaStatus_State = 0
+	SchemaStatus_STATE_COPYING     SchemaStatus_State = 1
+	// The source has no schemas.
+	SchemaStatus_STATE_NONE SchemaStatus_State = 2
+	// The schemas are not copied, and a promotion does not wait for them. The reason says why.
+	SchemaStatus_STATE_OFF    SchemaStatus_State = 3
+	SchemaStatus_STATE_PAUSED SchemaStatus_State = 4
+	// All topics are cut over, so all subjects accept changes.
+	SchemaStatus_STATE_CUT_OVER SchemaStatus_State = 5
+)
+
+// Enum value maps for SchemaStatus_State.
+var (
+	SchemaStatus_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_COPYING",
+		2: "STATE_NONE",
+		3: "STATE_OFF",
+		4: "STATE_PAUSED",
+		5: "STATE_CUT_OVER",
+	}
+	SchemaStatus_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_COPYING":     1,
+		"STATE_NONE":        2,
+		"STATE_OFF":         3,
+		"STATE_PAUSED":      4,
+		"STATE_CUT_OVER":    5,
+	}
+)
+
+func (x SchemaStatus_State) Enum() *SchemaStatus_State {
+	p := new(SchemaStatus_State)
+	*p = x
+	return p
+}
+
+func (x SchemaStatus_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SchemaStatus_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_chronik_mirror_v1_mirror_proto_enumTypes[0].Descriptor()
+}
+
+func (SchemaStatus_State) Type() protoreflect.EnumType {
+	return &file_chronik_mirror_v1_mirror_proto_enumTypes[0]
+}
+
+func (x SchemaStatus_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SchemaStatus_State.Descriptor instead.
+func (SchemaStatus_State) EnumDescriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2, 0}
+}
+
 type SyncStatus_Note_Kind int32
 
 const (
@@ -78,11 +139,11 @@ func (x SyncStatus_Note_Kind) String() string {
 }
 
 func (SyncStatus_Note_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_chronik_mirror_v1_mirror_proto_enumTypes[0].Descriptor()
+	return file_chronik_mirror_v1_mirror_proto_enumTypes[1].Descriptor()
 }
 
 func (SyncStatus_Note_Kind) Type() protoreflect.EnumType {
-	return &file_chronik_mirror_v1_mirror_proto_enumTypes[0]
+	return &file_chronik_mirror_v1_mirror_proto_enumTypes[1]
 }
 
 func (x SyncStatus_Note_Kind) Number() protoreflect.EnumNumber {
@@ -91,7 +152,7 @@ func (x SyncStatus_Note_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SyncStatus_Note_Kind.Descriptor instead.
 func (SyncStatus_Note_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3, 0, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4, 0, 0}
 }
 
 type StatusRequest struct {
@@ -143,7 +204,9 @@ type StatusResponse struct {
 	// The partitions that the node leads, before they are open.
 	Partitions []*PartitionStatus `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// Only from the node that copies the metadata.
-	Sync          *SyncStatus `protobuf:"bytes,2,opt,name=sync,proto3" json:"sync,omitempty"`
+	Sync *SyncStatus `protobuf:"bytes,2,opt,name=sync,proto3" json:"sync,omitempty"`
+	// Only from the node that copies the schemas.
+	Schemas       *SchemaStatus `protobuf:"bytes,110,opt,name=schemas,proto3" json:"schemas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -192,6 +255,121 @@ func (x *StatusResponse) GetSync() *SyncStatus {
 	return nil
 }
 
+func (x *StatusResponse) GetSchemas() *SchemaStatus {
+	if x != nil {
+		return x.Schemas
+	}
+	return nil
+}
+
+// SchemaStatus is the result of copying the schema registry of a mirror's source.
+type SchemaStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	State SchemaStatus_State     `protobuf:"varint,1,opt,name=state,proto3,enum=chronik.mirror.v1.SchemaStatus_State" json:"state,omitempty"`
+	// The source's topic that holds the schemas.
+	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The time since the copy last had everything that the source had, except for the conflicts. -1 if unknown. After
+	// the cutover, it is the last known lag.
+	LagMs int64 `protobuf:"zigzag64,3,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
+	// The subjects that follow the source, and their versions.
+	Subjects int32 `protobuf:"varint,4,opt,name=subjects,proto3" json:"subjects,omitempty"`
+	Versions int32 `protobuf:"varint,5,opt,name=versions,proto3" json:"versions,omitempty"`
+	// Why the state is OFF, or why the copy makes no progress. Bytes, because it can quote the source.
+	Reason []byte `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// What the source has that cannot be copied.
+	Conflicts [][]byte `protobuf:"bytes,7,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	// Differences that do not affect the decoding of records.
+	Notes         [][]byte `protobuf:"bytes,8,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SchemaStatus) Reset() {
+	*x = SchemaStatus{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SchemaStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SchemaStatus) ProtoMessage() {}
+
+func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SchemaStatus.ProtoReflect.Descriptor instead.
+func (*SchemaStatus) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SchemaStatus) GetState() SchemaStatus_State {
+	if x != nil {
+		return x.State
+	}
+	return SchemaStatus_STATE_UNSPECIFIED
+}
+
+func (x *SchemaStatus) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *SchemaStatus) GetLagMs() int64 {
+	if x != nil {
+		return x.LagMs
+	}
+	return 0
+}
+
+func (x *SchemaStatus) GetSubjects() int32 {
+	if x != nil {
+		return x.Subjects
+	}
+	return 0
+}
+
+func (x *SchemaStatus) GetVersions() int32 {
+	if x != nil {
+		return x.Versions
+	}
+	return 0
+}
+
+func (x *SchemaStatus) GetReason() []byte {
+	if x != nil {
+		return x.Reason
+	}
+	return nil
+}
+
+func (x *SchemaStatus) GetConflicts() [][]byte {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
+func (x *SchemaStatus) GetNotes() [][]byte {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 type PartitionStatus struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -218,7 +396,7 @@ type PartitionStatus struct {
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -230,7 +408,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -243,7 +421,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PartitionStatus) GetTopicId() []byte {
@@ -335,7 +513,7 @@ type SyncStatus struct {
 
 func (x *SyncStatus) Reset() {
 	*x = SyncStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +525,7 @@ func (x *SyncStatus) String() string {
 func (*SyncStatus) ProtoMessage() {}
 
 func (x *SyncStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +538,7 @@ func (x *SyncStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus.ProtoReflect.Descriptor instead.
 func (*SyncStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SyncStatus) GetSyncedMs() int64 {
@@ -390,7 +568,7 @@ type SyncStatus_Note struct {
 
 func (x *SyncStatus_Note) Reset() {
 	*x = SyncStatus_Note{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -402,7 +580,7 @@ func (x *SyncStatus_Note) String() string {
 func (*SyncStatus_Note) ProtoMessage() {}
 
 func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -415,7 +593,7 @@ func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus_Note.ProtoReflect.Descriptor instead.
 func (*SyncStatus_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *SyncStatus_Note) GetKind() SyncStatus_Note_Kind {
@@ -452,12 +630,30 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"'\n" +
 	"\rStatusRequest\x12\x16\n" +
-	"\x06mirror\x18\x01 \x01(\tR\x06mirror\"\x87\x01\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\"\xc2\x01\n" +
 	"\x0eStatusResponse\x12B\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\".chronik.mirror.v1.PartitionStatusR\n" +
 	"partitions\x121\n" +
-	"\x04sync\x18\x02 \x01(\v2\x1d.chronik.mirror.v1.SyncStatusR\x04sync\"\xda\x02\n" +
+	"\x04sync\x18\x02 \x01(\v2\x1d.chronik.mirror.v1.SyncStatusR\x04sync\x129\n" +
+	"\aschemas\x18n \x01(\v2\x1f.chronik.mirror.v1.SchemaStatusR\aschemas\"\xf4\x02\n" +
+	"\fSchemaStatus\x12;\n" +
+	"\x05state\x18\x01 \x01(\x0e2%.chronik.mirror.v1.SchemaStatus.StateR\x05state\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x15\n" +
+	"\x06lag_ms\x18\x03 \x01(\x12R\x05lagMs\x12\x1a\n" +
+	"\bsubjects\x18\x04 \x01(\x05R\bsubjects\x12\x1a\n" +
+	"\bversions\x18\x05 \x01(\x05R\bversions\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\fR\x06reason\x12\x1c\n" +
+	"\tconflicts\x18\a \x03(\fR\tconflicts\x12\x14\n" +
+	"\x05notes\x18\b \x03(\fR\x05notes\"v\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rSTATE_COPYING\x10\x01\x12\x0e\n" +
+	"\n" +
+	"STATE_NONE\x10\x02\x12\r\n" +
+	"\tSTATE_OFF\x10\x03\x12\x10\n" +
+	"\fSTATE_PAUSED\x10\x04\x12\x12\n" +
+	"\x0eSTATE_CUT_OVER\x10\x05\"\xda\x02\n" +
 	"\x0fPartitionStatus\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -509,28 +705,32 @@ func file_chronik_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_chronik_mirror_v1_mirror_proto_goTypes = []any{
-	(SyncStatus_Note_Kind)(0), // 0: chronik.mirror.v1.SyncStatus.Note.Kind
-	(*StatusRequest)(nil),     // 1: chronik.mirror.v1.StatusRequest
-	(*StatusResponse)(nil),    // 2: chronik.mirror.v1.StatusResponse
-	(*PartitionStatus)(nil),   // 3: chronik.mirror.v1.PartitionStatus
-	(*SyncStatus)(nil),        // 4: chronik.mirror.v1.SyncStatus
-	(*SyncStatus_Note)(nil),   // 5: chronik.mirror.v1.SyncStatus.Note
+	(SchemaStatus_State)(0),   // 0: chronik.mirror.v1.SchemaStatus.State
+	(SyncStatus_Note_Kind)(0), // 1: chronik.mirror.v1.SyncStatus.Note.Kind
+	(*StatusRequest)(nil),     // 2: chronik.mirror.v1.StatusRequest
+	(*StatusResponse)(nil),    // 3: chronik.mirror.v1.StatusResponse
+	(*SchemaStatus)(nil),      // 4: chronik.mirror.v1.SchemaStatus
+	(*PartitionStatus)(nil),   // 5: chronik.mirror.v1.PartitionStatus
+	(*SyncStatus)(nil),        // 6: chronik.mirror.v1.SyncStatus
+	(*SyncStatus_Note)(nil),   // 7: chronik.mirror.v1.SyncStatus.Note
 }
 var file_chronik_mirror_v1_mirror_proto_depIdxs = []int32{
-	3, // 0: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
-	4, // 1: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
-	5, // 2: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
-	0, // 3: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
-	1, // 4: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
-	2, // 5: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
-	5, // [5:6] is the sub-list for method output_type
-	4, // [4:5] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	5, // 0: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
+	6, // 1: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
+	4, // 2: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	0, // 3: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
+	7, // 4: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
+	1, // 5: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
+	2, // 6: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
+	3, // 7: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
+	7, // [7:8] is the sub-list for method output_type
+	6, // [6:7] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_mirror_proto_init() }
@@ -543,8 +743,8 @@ func file_chronik_mirror_v1_mirror_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_mirror_proto_rawDesc), len(file_chronik_mirror_v1_mirror_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   5,
+			NumEnums:      2,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
