@@ -56,6 +56,7 @@ type Request struct {
 	//	*Request_ResyncMirror
 	//	*Request_InspectSource
 	//	*Request_ReadSource
+	//	*Request_UndoCutover
 	Operation     isRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -314,6 +315,15 @@ func (x *Request) GetReadSource() *ReadSourceRequest {
 	return nil
 }
 
+func (x *Request) GetUndoCutover() *UndoCutoverRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_UndoCutover); ok {
+			return x.UndoCutover
+		}
+	}
+	return nil
+}
+
 type isRequest_Operation interface {
 	isRequest_Operation()
 }
@@ -414,6 +424,10 @@ type Request_ReadSource struct {
 	ReadSource *ReadSourceRequest `protobuf:"bytes,119,opt,name=read_source,json=readSource,proto3,oneof"`
 }
 
+type Request_UndoCutover struct {
+	UndoCutover *UndoCutoverRequest `protobuf:"bytes,40,opt,name=undo_cutover,json=undoCutover,proto3,oneof"`
+}
+
 func (*Request_ListProblems) isRequest_Operation() {}
 
 func (*Request_DescribeTier) isRequest_Operation() {}
@@ -461,6 +475,8 @@ func (*Request_ResyncMirror) isRequest_Operation() {}
 func (*Request_InspectSource) isRequest_Operation() {}
 
 func (*Request_ReadSource) isRequest_Operation() {}
+
+func (*Request_UndoCutover) isRequest_Operation() {}
 
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1285,7 +1301,7 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\x85\x0f\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xd0\x0f\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
@@ -1313,7 +1329,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\rresync_mirror\x18u \x01(\v2%.chronik.admin.v1.ResyncMirrorRequestH\x00R\fresyncMirror\x12O\n" +
 	"\x0einspect_source\x18v \x01(\v2&.chronik.admin.v1.InspectSourceRequestH\x00R\rinspectSource\x12F\n" +
 	"\vread_source\x18w \x01(\v2#.chronik.admin.v1.ReadSourceRequestH\x00R\n" +
-	"readSourceB\v\n" +
+	"readSource\x12I\n" +
+	"\fundo_cutover\x18( \x01(\v2$.chronik.admin.v1.UndoCutoverRequestH\x00R\vundoCutoverB\v\n" +
 	"\toperation\"\xaa\n" +
 	"\n" +
 	"\bResponse\x12\x1d\n" +
@@ -1425,18 +1442,19 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*ResyncMirrorRequest)(nil),          // 28: chronik.admin.v1.ResyncMirrorRequest
 	(*InspectSourceRequest)(nil),         // 29: chronik.admin.v1.InspectSourceRequest
 	(*ReadSourceRequest)(nil),            // 30: chronik.admin.v1.ReadSourceRequest
-	(*RestoreTopicResponse)(nil),         // 31: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),     // 32: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),         // 33: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),         // 34: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),          // 35: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil), // 36: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),         // 37: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),      // 38: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),     // 39: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),        // 40: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),        // 41: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),           // 42: chronik.admin.v1.ReadSourceResponse
+	(*UndoCutoverRequest)(nil),           // 31: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),         // 32: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),     // 33: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),         // 34: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),         // 35: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),          // 36: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil), // 37: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),         // 38: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),      // 39: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),     // 40: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),        // 41: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),        // 42: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),           // 43: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -1463,30 +1481,31 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	28, // 21: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
 	29, // 22: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
 	30, // 23: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	3,  // 24: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 25: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	31, // 26: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	32, // 27: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	10, // 28: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	33, // 29: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	34, // 30: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	35, // 31: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	36, // 32: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	37, // 33: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	38, // 34: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	39, // 35: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	40, // 36: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	41, // 37: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	42, // 38: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	5,  // 39: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 40: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 41: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 42: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	42, // [42:43] is the sub-list for method output_type
-	41, // [41:42] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	31, // 24: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	3,  // 25: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 26: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	32, // 27: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	33, // 28: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	10, // 29: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	34, // 30: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	35, // 31: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	36, // 32: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	37, // 33: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	38, // 34: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	39, // 35: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	40, // 36: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	41, // 37: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	42, // 38: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	43, // 39: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	5,  // 40: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 41: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 42: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 43: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	43, // [43:44] is the sub-list for method output_type
+	42, // [42:43] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1522,6 +1541,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_ResyncMirror)(nil),
 		(*Request_InspectSource)(nil),
 		(*Request_ReadSource)(nil),
+		(*Request_UndoCutover)(nil),
 	}
 	file_chronik_admin_v1_admin_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_ListProblems)(nil),

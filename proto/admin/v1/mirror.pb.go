@@ -966,9 +966,14 @@ type ReverseMirrorResponse struct {
 	// The topics that an earlier request has reversed.
 	Reversed []string `protobuf:"bytes,3,rep,name=reversed,proto3" json:"reversed,omitempty"`
 	// The topics that cannot be reversed and were not named, with the reasons.
-	Skipped       map[string]string `protobuf:"bytes,4,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Skipped map[string]string `protobuf:"bytes,4,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The skipped topics that may have records which the other cluster lacks. Their logs are not truncated.
+	Stranded []*ReverseMirrorResponse_Topic `protobuf:"bytes,40,rep,name=stranded,proto3" json:"stranded,omitempty"`
+	// The selected local topics that the other cluster does not have.
+	LocalOnly       []string `protobuf:"bytes,41,rep,name=local_only,json=localOnly,proto3" json:"local_only,omitempty"`
+	SourceClusterId string   `protobuf:"bytes,42,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReverseMirrorResponse) Reset() {
@@ -1029,6 +1034,99 @@ func (x *ReverseMirrorResponse) GetSkipped() map[string]string {
 	return nil
 }
 
+func (x *ReverseMirrorResponse) GetStranded() []*ReverseMirrorResponse_Topic {
+	if x != nil {
+		return x.Stranded
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetLocalOnly() []string {
+	if x != nil {
+		return x.LocalOnly
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetSourceClusterId() string {
+	if x != nil {
+		return x.SourceClusterId
+	}
+	return ""
+}
+
+// UndoCutoverRequest makes topics copies of their source again. It can be repeated. Its result is a
+// ReverseMirrorResponse, in which the source is the other cluster.
+type UndoCutoverRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	// Empty for all topics that were failed over.
+	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	// Without it, nothing changes.
+	Accept        bool  `protobuf:"varint,3,opt,name=accept,proto3" json:"accept,omitempty"`
+	TimeoutMs     int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndoCutoverRequest) Reset() {
+	*x = UndoCutoverRequest{}
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoCutoverRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoCutoverRequest) ProtoMessage() {}
+
+func (x *UndoCutoverRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoCutoverRequest.ProtoReflect.Descriptor instead.
+func (*UndoCutoverRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *UndoCutoverRequest) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *UndoCutoverRequest) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+func (x *UndoCutoverRequest) GetAccept() bool {
+	if x != nil {
+		return x.Accept
+	}
+	return false
+}
+
+func (x *UndoCutoverRequest) GetTimeoutMs() int32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
 // ResyncMirrorRequest deletes a stopped topic and copies it again. It has no result.
 type ResyncMirrorRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1043,7 +1141,7 @@ type ResyncMirrorRequest struct {
 
 func (x *ResyncMirrorRequest) Reset() {
 	*x = ResyncMirrorRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1153,7 @@ func (x *ResyncMirrorRequest) String() string {
 func (*ResyncMirrorRequest) ProtoMessage() {}
 
 func (x *ResyncMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1166,7 @@ func (x *ResyncMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResyncMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{16}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResyncMirrorRequest) GetMirror() string {
@@ -1115,7 +1213,7 @@ type InspectSourceRequest struct {
 
 func (x *InspectSourceRequest) Reset() {
 	*x = InspectSourceRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1225,7 @@ func (x *InspectSourceRequest) String() string {
 func (*InspectSourceRequest) ProtoMessage() {}
 
 func (x *InspectSourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1238,7 @@ func (x *InspectSourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceRequest.ProtoReflect.Descriptor instead.
 func (*InspectSourceRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *InspectSourceRequest) GetMirror() string {
@@ -1181,7 +1279,7 @@ type InspectSourceResponse struct {
 
 func (x *InspectSourceResponse) Reset() {
 	*x = InspectSourceResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1291,7 @@ func (x *InspectSourceResponse) String() string {
 func (*InspectSourceResponse) ProtoMessage() {}
 
 func (x *InspectSourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1304,7 @@ func (x *InspectSourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *InspectSourceResponse) GetTopics() []*InspectSourceResponse_Topic {
@@ -1233,13 +1331,16 @@ type ReadSourceRequest struct {
 	Offset        int64                  `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	ReadCommitted bool                   `protobuf:"varint,5,opt,name=read_committed,json=readCommitted,proto3" json:"read_committed,omitempty"`
 	TimeoutMs     int32                  `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// With these IDs, neither the mirror nor the copy has to exist yet, and the request needs ALTER on the cluster.
+	SourceClusterId string `protobuf:"bytes,40,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
+	SourceTopicId   []byte `protobuf:"bytes,41,opt,name=source_topic_id,json=sourceTopicId,proto3" json:"source_topic_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReadSourceRequest) Reset() {
 	*x = ReadSourceRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1251,7 +1352,7 @@ func (x *ReadSourceRequest) String() string {
 func (*ReadSourceRequest) ProtoMessage() {}
 
 func (x *ReadSourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1264,7 +1365,7 @@ func (x *ReadSourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceRequest.ProtoReflect.Descriptor instead.
 func (*ReadSourceRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadSourceRequest) GetMirror() string {
@@ -1309,6 +1410,20 @@ func (x *ReadSourceRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
+func (x *ReadSourceRequest) GetSourceClusterId() string {
+	if x != nil {
+		return x.SourceClusterId
+	}
+	return ""
+}
+
+func (x *ReadSourceRequest) GetSourceTopicId() []byte {
+	if x != nil {
+		return x.SourceTopicId
+	}
+	return nil
+}
+
 // ReadSourceResponse has the fields of a partition in a Fetch response.
 type ReadSourceResponse struct {
 	state         protoimpl.MessageState        `protogen:"open.v1"`
@@ -1322,7 +1437,7 @@ type ReadSourceResponse struct {
 
 func (x *ReadSourceResponse) Reset() {
 	*x = ReadSourceResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1449,7 @@ func (x *ReadSourceResponse) String() string {
 func (*ReadSourceResponse) ProtoMessage() {}
 
 func (x *ReadSourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1462,7 @@ func (x *ReadSourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceResponse.ProtoReflect.Descriptor instead.
 func (*ReadSourceResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadSourceResponse) GetBatches() []byte {
@@ -1384,14 +1499,19 @@ type ReverseMirrorResponse_Topic struct {
 	// Where each local partition is truncated. Offset 0 for one that was never mirrored.
 	Points []*v1.MirrorPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
 	// The other cluster's log start offset of each of these partitions.
-	SourceStarts  []int64 `protobuf:"varint,3,rep,packed,name=source_starts,json=sourceStarts,proto3" json:"source_starts,omitempty"`
+	SourceStarts []int64 `protobuf:"varint,3,rep,packed,name=source_starts,json=sourceStarts,proto3" json:"source_starts,omitempty"`
+	// For each of these partitions, an offset at or below the start of every transaction that was open at the point.
+	TransactionStarts []int64 `protobuf:"varint,40,rep,packed,name=transaction_starts,json=transactionStarts,proto3" json:"transaction_starts,omitempty"`
+	// For each of these partitions, the offset below which the other cluster may have committed such a transaction.
+	CommitLimits  []int64 `protobuf:"varint,41,rep,packed,name=commit_limits,json=commitLimits,proto3" json:"commit_limits,omitempty"`
+	SourceTopicId []byte  `protobuf:"bytes,42,opt,name=source_topic_id,json=sourceTopicId,proto3" json:"source_topic_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
 	*x = ReverseMirrorResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1523,7 @@ func (x *ReverseMirrorResponse_Topic) String() string {
 func (*ReverseMirrorResponse_Topic) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,6 +1560,27 @@ func (x *ReverseMirrorResponse_Topic) GetSourceStarts() []int64 {
 	return nil
 }
 
+func (x *ReverseMirrorResponse_Topic) GetTransactionStarts() []int64 {
+	if x != nil {
+		return x.TransactionStarts
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse_Topic) GetCommitLimits() []int64 {
+	if x != nil {
+		return x.CommitLimits
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse_Topic) GetSourceTopicId() []byte {
+	if x != nil {
+		return x.SourceTopicId
+	}
+	return nil
+}
+
 type InspectSourceResponse_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1454,7 +1595,7 @@ type InspectSourceResponse_Topic struct {
 
 func (x *InspectSourceResponse_Topic) Reset() {
 	*x = InspectSourceResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1466,7 +1607,7 @@ func (x *InspectSourceResponse_Topic) String() string {
 func (*InspectSourceResponse_Topic) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1479,7 +1620,7 @@ func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Topic.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *InspectSourceResponse_Topic) GetName() string {
@@ -1522,7 +1663,7 @@ type InspectSourceResponse_Offset struct {
 
 func (x *InspectSourceResponse_Offset) Reset() {
 	*x = InspectSourceResponse_Offset{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1675,7 @@ func (x *InspectSourceResponse_Offset) String() string {
 func (*InspectSourceResponse_Offset) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1688,7 @@ func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Offset.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Offset) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18, 1}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19, 1}
 }
 
 func (x *InspectSourceResponse_Offset) GetTopic() string {
@@ -1591,7 +1732,7 @@ type InspectSourceResponse_Group struct {
 
 func (x *InspectSourceResponse_Group) Reset() {
 	*x = InspectSourceResponse_Group{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1744,7 @@ func (x *InspectSourceResponse_Group) String() string {
 func (*InspectSourceResponse_Group) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1757,7 @@ func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Group.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Group) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18, 2}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19, 2}
 }
 
 func (x *InspectSourceResponse_Group) GetName() []byte {
@@ -1650,7 +1791,7 @@ type ReadSourceResponse_Aborted struct {
 
 func (x *ReadSourceResponse_Aborted) Reset() {
 	*x = ReadSourceResponse_Aborted{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1803,7 @@ func (x *ReadSourceResponse_Aborted) String() string {
 func (*ReadSourceResponse_Aborted) ProtoMessage() {}
 
 func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1816,7 @@ func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceResponse_Aborted.ProtoReflect.Descriptor instead.
 func (*ReadSourceResponse_Aborted) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *ReadSourceResponse_Aborted) GetProducerId() int64 {
@@ -1768,19 +1909,32 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xb5\x03\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xc8\x05\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
 	"\breversed\x18\x03 \x03(\tR\breversed\x12N\n" +
-	"\askipped\x18\x04 \x03(\v24.chronik.admin.v1.ReverseMirrorResponse.SkippedEntryR\askipped\x1ay\n" +
+	"\askipped\x18\x04 \x03(\v24.chronik.admin.v1.ReverseMirrorResponse.SkippedEntryR\askipped\x12I\n" +
+	"\bstranded\x18( \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\bstranded\x12\x1d\n" +
+	"\n" +
+	"local_only\x18) \x03(\tR\tlocalOnly\x12*\n" +
+	"\x11source_cluster_id\x18* \x01(\tR\x0fsourceClusterId\x1a\xf5\x01\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06points\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12#\n" +
-	"\rsource_starts\x18\x03 \x03(\x03R\fsourceStarts\x1a:\n" +
+	"\rsource_starts\x18\x03 \x03(\x03R\fsourceStarts\x12-\n" +
+	"\x12transaction_starts\x18( \x03(\x03R\x11transactionStarts\x12#\n" +
+	"\rcommit_limits\x18) \x03(\x03R\fcommitLimits\x12&\n" +
+	"\x0fsource_topic_id\x18* \x01(\fR\rsourceTopicId\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"z\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
+	"\x12UndoCutoverRequest\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x16\n" +
+	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
+	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"z\n" +
 	"\x13ResyncMirrorRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x16\n" +
@@ -1810,7 +1964,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x16\n" +
 	"\x06active\x18\x02 \x01(\bR\x06active\x12H\n" +
-	"\aoffsets\x18\x03 \x03(\v2..chronik.admin.v1.InspectSourceResponse.OffsetR\aoffsets\"\xbd\x01\n" +
+	"\aoffsets\x18\x03 \x03(\v2..chronik.admin.v1.InspectSourceResponse.OffsetR\aoffsets\"\x91\x02\n" +
 	"\x11ReadSourceRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -1818,7 +1972,9 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12%\n" +
 	"\x0eread_committed\x18\x05 \x01(\bR\rreadCommitted\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x06 \x01(\x05R\ttimeoutMs\"\x8d\x02\n" +
+	"timeout_ms\x18\x06 \x01(\x05R\ttimeoutMs\x12*\n" +
+	"\x11source_cluster_id\x18( \x01(\tR\x0fsourceClusterId\x12&\n" +
+	"\x0fsource_topic_id\x18) \x01(\fR\rsourceTopicId\"\x8d\x02\n" +
 	"\x12ReadSourceResponse\x12\x18\n" +
 	"\abatches\x18\x01 \x01(\fR\abatches\x12%\n" +
 	"\x0ehigh_watermark\x18\x02 \x01(\x03R\rhighWatermark\x12\x1f\n" +
@@ -1844,7 +2000,7 @@ func file_chronik_admin_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*ProbeSourceRequest)(nil),           // 0: chronik.admin.v1.ProbeSourceRequest
 	(*ProbeSourceResponse)(nil),          // 1: chronik.admin.v1.ProbeSourceResponse
@@ -1862,59 +2018,61 @@ var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*DescribeCutoversResponse)(nil),     // 13: chronik.admin.v1.DescribeCutoversResponse
 	(*ReverseMirrorRequest)(nil),         // 14: chronik.admin.v1.ReverseMirrorRequest
 	(*ReverseMirrorResponse)(nil),        // 15: chronik.admin.v1.ReverseMirrorResponse
-	(*ResyncMirrorRequest)(nil),          // 16: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),         // 17: chronik.admin.v1.InspectSourceRequest
-	(*InspectSourceResponse)(nil),        // 18: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceRequest)(nil),            // 19: chronik.admin.v1.ReadSourceRequest
-	(*ReadSourceResponse)(nil),           // 20: chronik.admin.v1.ReadSourceResponse
-	(*ReverseMirrorResponse_Topic)(nil),  // 21: chronik.admin.v1.ReverseMirrorResponse.Topic
-	nil,                                  // 22: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	(*InspectSourceResponse_Topic)(nil),  // 23: chronik.admin.v1.InspectSourceResponse.Topic
-	(*InspectSourceResponse_Offset)(nil), // 24: chronik.admin.v1.InspectSourceResponse.Offset
-	(*InspectSourceResponse_Group)(nil),  // 25: chronik.admin.v1.InspectSourceResponse.Group
-	(*ReadSourceResponse_Aborted)(nil),   // 26: chronik.admin.v1.ReadSourceResponse.Aborted
-	(*v1.Mirror)(nil),                    // 27: chronik.cluster.v1.Mirror
-	(v1.ChangeMirror_Action)(0),          // 28: chronik.cluster.v1.ChangeMirror.Action
-	(*v11.SyncStatus)(nil),               // 29: chronik.mirror.v1.SyncStatus
-	(*v11.SchemaStatus)(nil),             // 30: chronik.mirror.v1.SchemaStatus
-	(*v1.MirrorTopic)(nil),               // 31: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),           // 32: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),          // 33: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorPoint)(nil),               // 34: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),         // 35: chronik.cluster.v1.MirrorSourceTopic
+	(*UndoCutoverRequest)(nil),           // 16: chronik.admin.v1.UndoCutoverRequest
+	(*ResyncMirrorRequest)(nil),          // 17: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),         // 18: chronik.admin.v1.InspectSourceRequest
+	(*InspectSourceResponse)(nil),        // 19: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceRequest)(nil),            // 20: chronik.admin.v1.ReadSourceRequest
+	(*ReadSourceResponse)(nil),           // 21: chronik.admin.v1.ReadSourceResponse
+	(*ReverseMirrorResponse_Topic)(nil),  // 22: chronik.admin.v1.ReverseMirrorResponse.Topic
+	nil,                                  // 23: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	(*InspectSourceResponse_Topic)(nil),  // 24: chronik.admin.v1.InspectSourceResponse.Topic
+	(*InspectSourceResponse_Offset)(nil), // 25: chronik.admin.v1.InspectSourceResponse.Offset
+	(*InspectSourceResponse_Group)(nil),  // 26: chronik.admin.v1.InspectSourceResponse.Group
+	(*ReadSourceResponse_Aborted)(nil),   // 27: chronik.admin.v1.ReadSourceResponse.Aborted
+	(*v1.Mirror)(nil),                    // 28: chronik.cluster.v1.Mirror
+	(v1.ChangeMirror_Action)(0),          // 29: chronik.cluster.v1.ChangeMirror.Action
+	(*v11.SyncStatus)(nil),               // 30: chronik.mirror.v1.SyncStatus
+	(*v11.SchemaStatus)(nil),             // 31: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),               // 32: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),           // 33: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),          // 34: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorPoint)(nil),               // 35: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),         // 36: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
-	27, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	27, // 1: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	28, // 2: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	28, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	28, // 1: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	29, // 2: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
 	9,  // 3: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
-	27, // 4: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
+	28, // 4: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
 	10, // 5: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
-	29, // 6: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	30, // 7: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	31, // 8: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	30, // 6: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
+	31, // 7: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	32, // 8: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
 	11, // 9: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	32, // 10: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	33, // 11: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	33, // 10: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	34, // 11: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
 	10, // 12: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	27, // 13: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	27, // 14: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	27, // 15: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	21, // 16: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	22, // 17: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	23, // 18: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	25, // 19: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	26, // 20: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	34, // 21: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	35, // 22: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	24, // 23: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 24: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 25: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	25, // [25:26] is the sub-list for method output_type
-	24, // [24:25] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	28, // 13: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	28, // 14: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	28, // 15: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	22, // 16: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	23, // 17: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	22, // 18: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	24, // 19: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	26, // 20: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	27, // 21: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	35, // 22: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	36, // 23: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	25, // 24: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 25: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 26: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	26, // [26:27] is the sub-list for method output_type
+	25, // [25:26] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }
@@ -1928,7 +2086,7 @@ func file_chronik_admin_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_mirror_proto_rawDesc), len(file_chronik_admin_v1_mirror_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
