@@ -103,12 +103,12 @@ func (d *decision) rejectRaise(name string, level int32) string {
 
 // setLevel sets the level of a feature, and emits the records that the new level requires.
 func (d *decision) setLevel(name string, level int32) {
-	replicated := d.img.Replicates()
+	replicated, mirrored := d.img.Replicates(), d.img.HasMirroring()
 	d.emitAndApply(metadata.FeatureRecord(name, level))
 	if !replicated && d.img.Replicates() {
 		d.recordSettings()
 	}
-	if name == metadata.MirrorVersion && level == 1 {
+	if !mirrored && d.img.HasMirroring() {
 		d.emitAndApply(d.producerIDJump(d.img.NextProducerID()))
 	}
 }

@@ -37,9 +37,11 @@ const maxJumpTarget = 1 << 53
 // be mistaken for retries and dropped. A jump skips only a fraction of the remaining ids, initially between
 // 2^41 and 2^48, so that copies of copies do not exhaust them.
 func (d *decision) producerIDJump(next int64) *metadatav1.Record {
+	first := next == 0 && d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby
 	if span := (maxJumpTarget - next) / 32; span > 0 {
 		least := span / 128
 		next += least + int64(d.env.Intn(int(span-least)))
 	}
-	return &metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: &metadatav1.ProducerIds{Next: next, Floor: next}}}
+	ids := &metadatav1.ProducerIds{Next: next, Floor: next, NoneBelowFloor: first}
+	return &metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: ids}}
 }

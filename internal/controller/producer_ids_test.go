@@ -2,6 +2,7 @@ package controller
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -46,6 +47,10 @@ func TestClustersIssueDifferentProducerIDs(t *testing.T) {
 		low, high := min(a.NextProducerID(), b.NextProducerID()), max(a.NextProducerID(), b.NextProducerID())
 		if low < test.above+1<<40 || high-low < 1<<32 || a.ProducerIDFloor() != a.NextProducerID() {
 			t.Errorf("%s: two clusters continue at %d and %d, with the floor %d", name, a.NextProducerID(), b.NextProducerID(), a.ProducerIDFloor())
+		}
+		loaded, _ := metadata.Empty().Apply(a.Index(), slices.Collect(a.Records()))
+		if want := test.above == 0; a.NoOldProducerIDs() != want || loaded.NoOldProducerIDs() != want {
+			t.Errorf("%s: NoOldProducerIDs is %t, and %t after a snapshot; want %t", name, a.NoOldProducerIDs(), loaded.NoOldProducerIDs(), want)
 		}
 	}
 

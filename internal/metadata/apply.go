@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -153,7 +152,9 @@ func (d *Draft) apply(r *Record) {
 		d.setOwner(k.MirrorOwner)
 	case *metadatav1.Record_ProducerIds:
 		d.img.nextProducerID = k.ProducerIds.GetNext()
-		d.img.producerFloor = cmp.Or(k.ProducerIds.GetFloor(), d.img.producerFloor)
+		if floor := k.ProducerIds.GetFloor(); floor != 0 {
+			d.img.producerFloor, d.img.noneBelowFloor = floor, k.ProducerIds.GetNoneBelowFloor()
+		}
 		d.delta.ProducerIDs = true
 	case *metadatav1.Record_CommandResult:
 		d.keepResult(k.CommandResult)

@@ -305,7 +305,7 @@ func facts(img *metadata.Image) map[string]string {
 	put("cluster", "%s %v %d %v %x %v %v", img.ClusterID(), img.InitialVoters(), img.Generation(), img.Features(), img.LoginSecret(),
 		img.RemovedNodes(), img.Balancer())
 	put("controller", "%d %d", node, term)
-	put("producer-ids", "%d %d", img.NextProducerID(), img.ProducerIDFloor())
+	put("producer-ids", "%d %d %t", img.NextProducerID(), img.ProducerIDFloor(), img.NoOldProducerIDs())
 	put("counts", "%d %d", img.TopicCount(), img.PartitionCount())
 	for _, b := range img.Brokers() {
 		put(fmt.Sprintf("broker %d", b.ID), "%x %d %x %s %v %s %s %v %t %t %v %t", b.Incarnation, b.Epoch, b.Directories, b.BootID, b.Listeners,

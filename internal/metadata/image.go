@@ -49,6 +49,7 @@ type Image struct {
 	results        map[int32]*ring
 	nextProducerID int64
 	producerFloor  int64
+	noneBelowFloor bool
 
 	topicCount     int
 	partitionCount int
@@ -216,6 +217,10 @@ func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 // ProducerIDFloor is the target of the latest random jump, or 0. Another cluster may have issued the lower ids too,
 // so a new producer must not get one.
 func (i *Image) ProducerIDFloor() int64 { return i.producerFloor }
+
+// NoOldProducerIDs reports whether the cluster is known to have allocated no producer id below ProducerIDFloor, and to
+// have inherited none. A jump below LevelStandby does not record that.
+func (i *Image) NoOldProducerIDs() bool { return i.noneBelowFloor }
 
 // Role is the role of a broker in a partition.
 type Role uint8

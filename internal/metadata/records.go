@@ -228,6 +228,9 @@ func checkShape(r *Record) error {
 		if floor := k.ProducerIds.GetFloor(); floor < 0 || floor > k.ProducerIds.GetNext() {
 			return fmt.Errorf("invalid producer id floor %d", floor)
 		}
+		if k.ProducerIds.GetNoneBelowFloor() && k.ProducerIds.GetFloor() == 0 {
+			return fmt.Errorf("none_below_floor is set without a floor for the next producer id %d", k.ProducerIds.GetNext())
+		}
 	case *metadatav1.Record_CommandResult:
 		return checkResult(k.CommandResult)
 	}

@@ -121,7 +121,7 @@ func (i *Image) otherRecords(yield func(*Record) bool) bool {
 		return false
 	}
 	if i.nextProducerID != 0 {
-		ids := &metadatav1.ProducerIds{Next: i.nextProducerID, Floor: i.producerFloor}
+		ids := &metadatav1.ProducerIds{Next: i.nextProducerID, Floor: i.producerFloor, NoneBelowFloor: i.noneBelowFloor}
 		if !yield(&Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: ids}}) {
 			return false
 		}

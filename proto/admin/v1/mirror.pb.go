@@ -134,7 +134,8 @@ type CreateMirrorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The broker sets source_cluster_id, and ignores paused and closed.
 	Mirror *v1.Mirror `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	// Confirms that no producer of this cluster has been running since before mirroring was enabled. It is required.
+	// Confirms that no running producer has an ID that the source may have issued too. It is required unless the
+	// response has no_old_producers.
 	ProducersRestarted bool  `protobuf:"varint,2,opt,name=producers_restarted,json=producersRestarted,proto3" json:"producers_restarted,omitempty"`
 	ValidateOnly       bool  `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	TimeoutMs          int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
@@ -209,8 +210,12 @@ type CreateMirrorResponse struct {
 	Conflicts []string `protobuf:"bytes,3,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// The nodes that are down, so that their settings were not checked.
 	UncheckedNodes []int32 `protobuf:"varint,4,rep,packed,name=unchecked_nodes,json=uncheckedNodes,proto3" json:"unchecked_nodes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// No producer here can have an ID of the source, so producers_restarted is not required.
+	NoOldProducers bool `protobuf:"varint,58,opt,name=no_old_producers,json=noOldProducers,proto3" json:"no_old_producers,omitempty"`
+	// The mirror copies ACLs, but the source has no authorizer.
+	NoSourceAuthorizer bool `protobuf:"varint,59,opt,name=no_source_authorizer,json=noSourceAuthorizer,proto3" json:"no_source_authorizer,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *CreateMirrorResponse) Reset() {
@@ -269,6 +274,20 @@ func (x *CreateMirrorResponse) GetUncheckedNodes() []int32 {
 		return x.UncheckedNodes
 	}
 	return nil
+}
+
+func (x *CreateMirrorResponse) GetNoOldProducers() bool {
+	if x != nil {
+		return x.NoOldProducers
+	}
+	return false
+}
+
+func (x *CreateMirrorResponse) GetNoSourceAuthorizer() bool {
+	if x != nil {
+		return x.NoSourceAuthorizer
+	}
+	return false
 }
 
 // AlterMirrorRequest replaces the selection and the rate limit. It has no result.
@@ -449,7 +468,9 @@ func (x *ChangeMirrorRequest) GetTimeoutMs() int32 {
 type DescribeMirrorsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty for all mirrors.
-	Mirror        string `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Mirror string `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	// The node responds from its own metadata, without the status of partitions and of the metadata copy.
+	WithoutStatus bool `protobuf:"varint,59,opt,name=without_status,json=withoutStatus,proto3" json:"without_status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -489,6 +510,13 @@ func (x *DescribeMirrorsRequest) GetMirror() string {
 		return x.Mirror
 	}
 	return ""
+}
+
+func (x *DescribeMirrorsRequest) GetWithoutStatus() bool {
+	if x != nil {
+		return x.WithoutStatus
+	}
+	return false
 }
 
 type DescribeMirrorsResponse struct {
@@ -1851,12 +1879,14 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x13producers_restarted\x18\x02 \x01(\bR\x12producersRestarted\x12#\n" +
 	"\rvalidate_only\x18\x03 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xa1\x01\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xfd\x01\n" +
 	"\x14CreateMirrorResponse\x12*\n" +
 	"\x11source_cluster_id\x18\x01 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x1c\n" +
 	"\tconflicts\x18\x03 \x03(\tR\tconflicts\x12'\n" +
-	"\x0funchecked_nodes\x18\x04 \x03(\x05R\x0euncheckedNodes\"g\n" +
+	"\x0funchecked_nodes\x18\x04 \x03(\x05R\x0euncheckedNodes\x12(\n" +
+	"\x10no_old_producers\x18: \x01(\bR\x0enoOldProducers\x120\n" +
+	"\x14no_source_authorizer\x18; \x01(\bR\x12noSourceAuthorizer\"g\n" +
 	"\x12AlterMirrorRequest\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x1d\n" +
 	"\n" +
@@ -1870,9 +1900,10 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06action\x18\x02 \x01(\x0e2'.chronik.cluster.v1.ChangeMirror.ActionR\x06action\x12\x16\n" +
 	"\x06topics\x18\x03 \x03(\tR\x06topics\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"0\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"W\n" +
 	"\x16DescribeMirrorsRequest\x12\x16\n" +
-	"\x06mirror\x18\x01 \x01(\tR\x06mirror\"X\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12%\n" +
+	"\x0ewithout_status\x18; \x01(\bR\rwithoutStatus\"X\n" +
 	"\x17DescribeMirrorsResponse\x12=\n" +
 	"\amirrors\x18\x01 \x03(\v2#.chronik.admin.v1.MirrorDescriptionR\amirrors\"\xea\x02\n" +
 	"\x11MirrorDescription\x122\n" +

@@ -2926,9 +2926,12 @@ type ProducerIds struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Next  int64                  `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`
 	// The target of the latest random jump. 0 keeps the previous floor. Requires chronik.mirror.version 1.
-	Floor         int64 `protobuf:"varint,140,opt,name=floor,proto3" json:"floor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Floor int64 `protobuf:"varint,140,opt,name=floor,proto3" json:"floor,omitempty"`
+	// With a floor: no id below it was ever allocated, here or in a cluster that this one continues. Requires
+	// chronik.mirror.version 2.
+	NoneBelowFloor bool `protobuf:"varint,50,opt,name=none_below_floor,json=noneBelowFloor,proto3" json:"none_below_floor,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ProducerIds) Reset() {
@@ -2973,6 +2976,13 @@ func (x *ProducerIds) GetFloor() int64 {
 		return x.Floor
 	}
 	return 0
+}
+
+func (x *ProducerIds) GetNoneBelowFloor() bool {
+	if x != nil {
+		return x.NoneBelowFloor
+	}
+	return false
 }
 
 // CommandResult keeps an answer for a retry of its command.
@@ -3590,10 +3600,11 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"iterations\x18\x06 \x01(\x05R\n" +
 	"iterations\"%\n" +
 	"\vLoginSecret\x12\x16\n" +
-	"\x06secret\x18\x01 \x01(\fR\x06secret\"8\n" +
+	"\x06secret\x18\x01 \x01(\fR\x06secret\"b\n" +
 	"\vProducerIds\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\x03R\x04next\x12\x15\n" +
-	"\x05floor\x18\x8c\x01 \x01(\x03R\x05floor\"\x97\x01\n" +
+	"\x05floor\x18\x8c\x01 \x01(\x03R\x05floor\x12(\n" +
+	"\x10none_below_floor\x182 \x01(\bR\x0enoneBelowFloor\"\x97\x01\n" +
 	"\rCommandResult\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +

@@ -389,7 +389,9 @@ type PartitionStatus struct {
 	// When the source last returned the partition without an error, after the logs were compared. 0 if it has not in this leadership.
 	FetchedMs int64 `protobuf:"varint,10,opt,name=fetched_ms,json=fetchedMs,proto3" json:"fetched_ms,omitempty"`
 	// Why the partition makes no progress. The leader keeps retrying.
-	Error         string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
+	// The first copy of this compacted partition may lack a tombstone, until it has been compared with the source.
+	Unaudited     bool `protobuf:"varint,59,opt,name=unaudited,proto3" json:"unaudited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +501,13 @@ func (x *PartitionStatus) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *PartitionStatus) GetUnaudited() bool {
+	if x != nil {
+		return x.Unaudited
+	}
+	return false
 }
 
 // SyncStatus is the result of copying a mirror's metadata.
@@ -653,7 +662,7 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"STATE_NONE\x10\x02\x12\r\n" +
 	"\tSTATE_OFF\x10\x03\x12\x10\n" +
 	"\fSTATE_PAUSED\x10\x04\x12\x12\n" +
-	"\x0eSTATE_CUT_OVER\x10\x05\"\xda\x02\n" +
+	"\x0eSTATE_CUT_OVER\x10\x05\"\xf8\x02\n" +
 	"\x0fPartitionStatus\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -670,7 +679,8 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"fetched_ms\x18\n" +
 	" \x01(\x03R\tfetchedMs\x12\x14\n" +
-	"\x05error\x18\v \x01(\tR\x05error\"\xa7\x03\n" +
+	"\x05error\x18\v \x01(\tR\x05error\x12\x1c\n" +
+	"\tunaudited\x18; \x01(\bR\tunaudited\"\xa7\x03\n" +
 	"\n" +
 	"SyncStatus\x12\x1b\n" +
 	"\tsynced_ms\x18\x01 \x01(\x03R\bsyncedMs\x128\n" +
