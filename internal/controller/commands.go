@@ -72,6 +72,7 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_DeleteMirror]():                {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_ChangeMirror]():                {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_ReverseMirrorTopic]():          {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_AdoptMirrorEntries]():          {Class: ClassClient, Forwarded: true},
 	kind[clusterv1.Command_SyncMirrorTopic]():             {Class: ClassClient, Forwarded: true},
 
 	// Requests of brokers.

@@ -236,6 +236,8 @@ func (d *decision) decideMirroring(cmd *clusterv1.Command) (*clusterv1.Answer, *
 		return d.deleteMirror(k.DeleteMirror)
 	case *clusterv1.Command_SyncMirrorEntries:
 		return d.syncMirrorEntries(k.SyncMirrorEntries)
+	case *clusterv1.Command_AdoptMirrorEntries:
+		return d.adoptMirrorEntries(k.AdoptMirrorEntries)
 	case *clusterv1.Command_ChangeMirror:
 		return d.changeMirror(k.ChangeMirror)
 	case *clusterv1.Command_ReverseMirrorTopic:

@@ -3,14 +3,15 @@ package controller
 import (
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// syncMirrorEntries applies changes of the ACLs and quotas that a mirror copies from its source cluster. It
-// skips an existing ACL or quota that this mirror did not create, because an operator may have set it since the
-// sender read the image.
+// syncMirrorEntries applies changes of the ACLs, quotas and group properties that a mirror copies from its source
+// cluster. It does not change an existing entry that this mirror does not own, because an operator may have set it
+// since the sender read the image.
 func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1.Answer, *metadata.Error) {
 	if err := d.img.RequireMirroring(); err != nil {
 		return nil, err
@@ -21,8 +22,13 @@ func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1
 	}
 	for _, change := range c.GetChanges() {
 		e := metadata.MirrorEntryOf(change.GetEntry())
-		enabled := e.IsQuota() && m.GetQuotas() || !e.IsQuota() && m.GetAcls()
-		if _, exists := d.img.Entry(e); !enabled || exists && d.img.EntryOwner(e) != m.GetName() {
+		if !d.img.CopiesEntry(m, e) {
+			continue
+		}
+		if _, exists := d.img.Entry(e); exists && d.img.EntryOwner(e) != m.GetName() {
+			if !change.GetRemove() && d.img.EntryClaimant(e) == "" && d.img.SharesEntries() {
+				d.emitAndApply(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimShared))
+			}
 			continue
 		}
 		if err := d.changeEntry(e, change); err != nil {
@@ -34,8 +40,11 @@ func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1
 			}
 			response.Rejections = append(response.Rejections, message)
 		}
-		if _, exists := d.img.Entry(e); exists && d.img.EntryOwner(e) == "" {
+		switch _, exists := d.img.Entry(e); {
+		case exists && d.img.EntryOwner(e) == "":
 			d.emitAndApply(metadata.MirrorOwnerRecord(m.GetName(), e))
+		case !exists && change.GetRemove() && d.img.EntryClaimant(e) == m.GetName():
+			d.emitAndApply(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimNone))
 		}
 	}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_SyncMirrorEntries{SyncMirrorEntries: response}}, nil
@@ -53,10 +62,64 @@ func (d *decision) changeEntry(e metadata.MirrorEntry, c *clusterv1.SyncMirrorEn
 			d.emitAndApply(rec)
 		}
 		return err
+	case e.Group != "":
+		change := &clusterv1.AlterConfigs_Change{Name: e.Property, Op: clusterv1.ConfigOp_CONFIG_OP_SET, Value: c.GetText()}
+		if c.GetRemove() {
+			change.Op = clusterv1.ConfigOp_CONFIG_OP_DELETE
+		}
+		rec, err := d.alterResource(&clusterv1.AlterConfigs_Resource{
+			Type: int32(config.KindGroup), Name: e.Group, Changes: []*clusterv1.AlterConfigs_Change{change},
+		})
+		if rec != nil {
+			d.emitAndApply(rec)
+		}
+		return err
 	case !c.GetRemove():
 		return d.createACL(c.GetEntry().GetAcl())
 	case d.img.ACLs().Has(e.ACL):
 		d.emitAndApply(metadata.RemovedACLRecord(e.ACL))
 	}
 	return nil
+}
+
+// adoptMirrorEntries makes the mirror of a failback the owner of existing entries, so that they follow what the other
+// cluster has done with its copies. An entry that follows another running mirror keeps its owner.
+func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*clusterv1.Answer, *metadata.Error) {
+	if err := d.img.RequireFeature("failbacks of ACLs, quotas and group configurations", metadata.MirrorVersion, metadata.LevelStandby); err != nil {
+		return nil, err
+	}
+	m, err := d.findMirror(c.GetMirror())
+	if err != nil {
+		return nil, err
+	}
+	for _, message := range c.GetEntries() {
+		e := metadata.MirrorEntryOf(message)
+		_, exists := d.img.Entry(e)
+		owner := d.img.Mirror(d.img.EntryOwner(e))
+		if exists && owner != m && (owner == nil || d.img.MirrorIsComplete(owner)) {
+			d.emitAndApply(metadata.MirrorOwnerRecord(m.GetName(), e))
+		}
+	}
+	return d.ok(), nil
+}
+
+// rememberDeletion keeps the mirror of a topic that is deleted after its cutover from copying the topic again.
+func (d *decision) rememberDeletion(t *metadata.Topic) {
+	m := d.img.Mirror(t.Mirror.GetMirror())
+	if m != nil && mirroredBy(t, m) && !t.Mirroring() && d.img.SharesEntries() {
+		d.emit(metadata.MirrorClaimRecord(m.GetName(), metadata.TopicEntry(t.Name, t.Mirror.GetSourceTopicId()), metadata.ClaimShared))
+	}
+}
+
+// reviveMirrorTopic copies a topic again that was deleted here after its cutover.
+func (d *decision) reviveMirrorTopic(m *clusterv1.Mirror, from *clusterv1.MirrorSourceTopic) *metadata.Error {
+	if d.img.TopicByName(from.GetName()) != nil || !d.img.DeletedAfterCutover(m.GetName(), from.GetName(), from.GetSourceTopicId()) {
+		return metadata.Errorf(metadata.CodeInvalidRequest, "topic %q exists, or is not a deleted topic of mirror %q", from.GetName(), m.GetName())
+	}
+	for _, id := range [][]byte{from.GetSourceTopicId(), nil} {
+		if e := metadata.TopicEntry(from.GetName(), id); d.img.EntryClaimant(e) == m.GetName() {
+			d.emitAndApply(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimNone))
+		}
+	}
+	return d.createMirrorTopic(m, from, &clusterv1.CreateTopics_Topic{ReplicationFactor: -1}, nil)
 }

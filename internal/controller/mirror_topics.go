@@ -35,7 +35,9 @@ func (d *decision) syncMirrorTopic(c *clusterv1.SyncMirrorTopic) (*clusterv1.Ans
 	switch t := d.img.TopicByName(from.GetName()); {
 	case len(c.GetReplaceTopicId()) > 0:
 		err = d.replaceMirrorTopic(m, t, c)
-	case t == nil && m.GetClosed():
+	case c.GetRevive():
+		err = d.reviveMirrorTopic(m, from)
+	case t == nil && (m.GetClosed() || d.img.DeletedAfterCutover(m.GetName(), from.GetName(), from.GetSourceTopicId())):
 	case t == nil:
 		err = d.createMirrorTopic(m, from, &clusterv1.CreateTopics_Topic{ReplicationFactor: -1}, nil)
 	case !mirroredBy(t, m):

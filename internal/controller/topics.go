@@ -226,6 +226,7 @@ func (d *decision) deleteTopics(c *clusterv1.DeleteTopics) (*clusterv1.Answer, *
 			}
 			if err = d.countMutations(len(topic.Partitions)); err == nil {
 				d.emit(&metadatav1.Record{Kind: &metadatav1.Record_TopicRemoved{TopicRemoved: &metadatav1.TopicRemoved{Id: id[:]}}})
+				d.rememberDeletion(topic)
 			}
 		}
 		if err != nil {

@@ -348,6 +348,11 @@ func (d *Draft) changeResource(r *metadatav1.Config) {
 	}
 	changed := &Resource{Type: key.Type, Name: key.Name, Configs: changedConfigs(old.Configs, r)}
 	d.delta.touchResource(key)
+	if key.Type == ResourceGroup {
+		for _, e := range r.GetEntries() {
+			d.disown(MirrorEntry{Group: key.Name, Property: e.GetName()})
+		}
+	}
 	if d.withDigests {
 		d.img.resourcesDigest -= old.hash
 		if changed.Configs != nil {

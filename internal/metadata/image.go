@@ -43,7 +43,7 @@ type Image struct {
 	credentials    []*ScramCredential // sorted by user and mechanism
 	loginSecret    []byte
 	acls           *acl.Set
-	owners         map[MirrorEntry]string // the mirror that has created an ACL or a quota
+	owners         map[MirrorEntry]mirrorClaim
 	topics         [shards]*topicShard
 	names          [shards]map[string]ID
 	results        map[int32]*ring

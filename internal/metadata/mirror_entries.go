@@ -15,36 +15,86 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
-// MirrorEntry is an ACL, or one quota of an entity. A mirror changes only the entries that it has created.
+// MirrorEntry is an ACL, one quota of an entity, one property of a group, or a topic of a mirror's source. A mirror
+// changes only the entries that it owns.
 type MirrorEntry struct {
-	ACL    acl.Binding
+	ACL acl.Binding
+
 	Entity QuotaEntity
 	Quota  string
+
+	Group, Property string
+
+	Topic         string
+	SourceTopicID ID // zero if the source has no topic IDs
+}
+
+// Claim is a mirror's relation to an entry.
+type Claim = metadatav1.MirrorOwner_Claim
+
+// The claims. Only ClaimOwned exists below LevelStandby.
+const (
+	ClaimOwned  = metadatav1.MirrorOwner_CLAIM_OWNED
+	ClaimShared = metadatav1.MirrorOwner_CLAIM_SHARED
+	ClaimNone   = metadatav1.MirrorOwner_CLAIM_NONE
+)
+
+// mirrorClaim is a claim other than ClaimNone.
+type mirrorClaim struct {
+	mirror string
+	claim  Claim
 }
 
 // MirrorEntryOf is the inverse of MirrorEntry.Message.
 func MirrorEntryOf(m *clusterv1.MirrorEntry) MirrorEntry {
-	if m.GetEntity() == nil {
-		return MirrorEntry{ACL: ACLOf(m.GetAcl())}
+	switch {
+	case m.GetEntity() != nil:
+		return MirrorEntry{Entity: NewQuotaEntity(m.GetEntity()), Quota: m.GetQuota()}
+	case m.GetGroup() != "":
+		return MirrorEntry{Group: m.GetGroup(), Property: m.GetProperty()}
+	case m.GetTopic() != "":
+		return TopicEntry(m.GetTopic(), m.GetSourceTopicId())
 	}
-	return MirrorEntry{Entity: NewQuotaEntity(m.GetEntity()), Quota: m.GetQuota()}
+	return MirrorEntry{ACL: ACLOf(m.GetAcl())}
+}
+
+// TopicEntry returns the entry of a source topic. sourceID may be empty.
+func TopicEntry(name string, sourceID []byte) MirrorEntry {
+	e := MirrorEntry{Topic: name}
+	copy(e.SourceTopicID[:], sourceID)
+	return e
 }
 
 // IsQuota reports whether the entry is a quota.
 func (e MirrorEntry) IsQuota() bool { return e.Entity != QuotaEntity{} }
 
+// IsACL reports whether the entry is an ACL.
+func (e MirrorEntry) IsACL() bool { return !e.IsQuota() && e.Group == "" && e.Topic == "" }
+
 // Message returns the entry in the form of commands and records.
 func (e MirrorEntry) Message() *clusterv1.MirrorEntry {
-	if e.IsQuota() {
+	switch {
+	case e.IsQuota():
 		return &clusterv1.MirrorEntry{Entity: e.Entity.Message(), Quota: e.Quota}
+	case e.Group != "":
+		return &clusterv1.MirrorEntry{Group: e.Group, Property: e.Property}
+	case e.SourceTopicID != ID{}:
+		return &clusterv1.MirrorEntry{Topic: e.Topic, SourceTopicId: e.SourceTopicID[:]}
+	case e.Topic != "":
+		return &clusterv1.MirrorEntry{Topic: e.Topic}
 	}
 	return &clusterv1.MirrorEntry{Acl: ACLMessage(e.ACL)}
 }
 
 // String describes the entry on one line.
 func (e MirrorEntry) String() string {
-	if !e.IsQuota() {
+	switch {
+	case e.IsACL():
 		return "ACL " + e.ACL.String()
+	case e.Group != "":
+		return fmt.Sprintf("property %s of group %q", e.Property, e.Group)
+	case e.Topic != "":
+		return "topic " + e.Topic
 	}
 	var parts []string
 	add := func(kind string, n QuotaName) {
@@ -68,32 +118,59 @@ func (e MirrorEntry) Compare(o MirrorEntry) int {
 		cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Host, b.Host),
 		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission),
 		e.Entity.compare(o.Entity), cmp.Compare(e.Quota, o.Quota),
+		cmp.Compare(e.Group, o.Group), cmp.Compare(e.Property, o.Property),
+		cmp.Compare(e.Topic, o.Topic), slices.Compare(e.SourceTopicID[:], o.SourceTopicID[:]),
 	)
 }
 
-// Entry reports whether an entry exists, and returns its value if it is a quota.
+// Entry reports whether an entry exists, and returns its value if it is a quota. A topic of the source never does.
 func (i *Image) Entry(e MirrorEntry) (value float64, exists bool) {
-	if !e.IsQuota() {
-		return 0, i.acls.Has(e.ACL)
-	}
-	if q := i.ClientQuota(e.Entity); q != nil {
-		value, exists = q.Values[e.Quota]
+	switch {
+	case e.IsACL():
+		exists = i.acls.Has(e.ACL)
+	case e.Group != "":
+		_, exists = i.Config(ResourceGroup, e.Group)[e.Property]
+	case e.IsQuota():
+		if q := i.ClientQuota(e.Entity); q != nil {
+			value, exists = q.Values[e.Quota]
+		}
 	}
 	return value, exists
 }
 
-// EntryOwner returns the mirror that has created an entry, or "".
-func (i *Image) EntryOwner(e MirrorEntry) string { return i.owners[e] }
+// EntryOwner returns the mirror that owns an entry, or "".
+func (i *Image) EntryOwner(e MirrorEntry) string {
+	if c := i.owners[e]; c.claim == ClaimOwned {
+		return c.mirror
+	}
+	return ""
+}
 
-// MirrorEntries yields the entries that a mirror has created, in no particular order.
+// EntryClaimant returns the mirror that owns or shares an entry, or "".
+func (i *Image) EntryClaimant(e MirrorEntry) string { return i.owners[e].mirror }
+
+// MirrorEntries yields the entries that a mirror owns or shares, in no particular order.
 func (i *Image) MirrorEntries(mirror string) iter.Seq[MirrorEntry] {
 	return func(yield func(MirrorEntry) bool) {
-		for e, owner := range i.owners {
-			if owner == mirror && !yield(e) {
+		for e, c := range i.owners {
+			if c.mirror == mirror && !yield(e) {
 				return
 			}
 		}
 	}
+}
+
+// SharesEntries reports whether the cluster's feature level has shared claims, and claims on groups and topics.
+func (i *Image) SharesEntries() bool { return i.FeatureLevel(MirrorVersion) >= LevelStandby }
+
+// CopiesEntry reports whether a mirror copies entries of the kind of e.
+func (i *Image) CopiesEntry(m *clusterv1.Mirror, e MirrorEntry) bool {
+	return e.IsACL() && m.GetAcls() || e.IsQuota() && m.GetQuotas() || e.Group != "" && e.Property != "" && i.SharesEntries()
+}
+
+// DeletedAfterCutover reports whether this cluster has deleted its copy of a source topic after the cutover.
+func (i *Image) DeletedAfterCutover(mirror, topic string, sourceID []byte) bool {
+	return i.EntryClaimant(TopicEntry(topic, sourceID)) == mirror || i.EntryClaimant(TopicEntry(topic, nil)) == mirror
 }
 
 // MirrorIsComplete reports whether all topics of a mirror are cut over, and no new ones follow.
@@ -109,58 +186,76 @@ func (i *Image) MirrorIsComplete(m *clusterv1.Mirror) bool {
 	return true
 }
 
-// MirrorOwnerRecord returns the record that marks an entry as created by a mirror.
+// MirrorOwnerRecord returns the record that makes a mirror the owner of an entry.
 func MirrorOwnerRecord(mirror string, e MirrorEntry) *Record {
-	return &Record{Kind: &metadatav1.Record_MirrorOwner{MirrorOwner: &metadatav1.MirrorOwner{Mirror: mirror, Entry: e.Message()}}}
+	return MirrorClaimRecord(mirror, e, ClaimOwned)
+}
+
+// MirrorClaimRecord returns the record that replaces the claim on an entry.
+func MirrorClaimRecord(mirror string, e MirrorEntry, claim Claim) *Record {
+	return &Record{Kind: &metadatav1.Record_MirrorOwner{MirrorOwner: &metadatav1.MirrorOwner{Mirror: mirror, Entry: e.Message(), Claim: claim}}}
 }
 
 func (d *Draft) setOwner(r *metadatav1.MirrorOwner) {
-	e := MirrorEntryOf(r.GetEntry())
-	d.disown(e)
-	d.ownOwners()[e] = r.GetMirror()
+	d.setClaim(MirrorEntryOf(r.GetEntry()), mirrorClaim{r.GetMirror(), r.GetClaim()})
+}
+
+func (d *Draft) setClaim(e MirrorEntry, c mirrorClaim) {
+	owners := d.ownOwners()
+	if old, claimed := owners[e]; claimed && d.withDigests {
+		d.img.ownersDigest -= hashClaim(e, old)
+	}
+	if c.claim == ClaimNone {
+		delete(owners, e)
+		return
+	}
+	owners[e] = c
 	if d.withDigests {
-		d.img.ownersDigest += hashOwner(r.GetMirror(), e)
+		d.img.ownersDigest += hashClaim(e, c)
 	}
 }
 
+// disown ends the ownership of an entry that has changed. The shared claim lets a failback find the change.
 func (d *Draft) disown(e MirrorEntry) {
-	mirror, owned := d.img.owners[e]
-	if !owned {
-		return
-	}
-	delete(d.ownOwners(), e)
-	if d.withDigests {
-		d.img.ownersDigest -= hashOwner(mirror, e)
+	switch owner := d.img.EntryOwner(e); {
+	case owner == "":
+	case d.img.SharesEntries():
+		d.setClaim(e, mirrorClaim{owner, ClaimShared})
+	default:
+		d.setClaim(e, mirrorClaim{claim: ClaimNone})
 	}
 }
 
 // disownAll turns the entries of a deleted mirror into ordinary ones.
 func (d *Draft) disownAll(mirror string) {
 	for _, e := range slices.Collect(d.img.MirrorEntries(mirror)) {
-		d.disown(e)
+		d.setClaim(e, mirrorClaim{claim: ClaimNone})
 	}
 }
 
-func (d *Draft) ownOwners() map[MirrorEntry]string {
+func (d *Draft) ownOwners() map[MirrorEntry]mirrorClaim {
 	if !d.cloned.owners {
-		owners := make(map[MirrorEntry]string, len(d.img.owners))
+		owners := make(map[MirrorEntry]mirrorClaim, len(d.img.owners))
 		maps.Copy(owners, d.img.owners)
 		d.img.owners, d.cloned.owners = owners, true
 	}
 	return d.img.owners
 }
 
-func hashOwner(mirror string, e MirrorEntry) uint64 {
+func hashClaim(e MirrorEntry, claim mirrorClaim) uint64 {
 	c := make(hashInput, 0, 256)
 	c.kind("mirror owner")
-	c.str(1, mirror)
+	c.str(1, claim.mirror)
 	c.str(2, string(marshal(e.Message())))
+	if claim.claim != ClaimOwned {
+		c.num(30, int64(claim.claim))
+	}
 	return c.sum()
 }
 
 func (i *Image) ownerRecords(yield func(*Record) bool) bool {
 	for _, e := range slices.SortedFunc(maps.Keys(i.owners), MirrorEntry.Compare) {
-		if !yield(MirrorOwnerRecord(i.owners[e], e)) {
+		if c := i.owners[e]; !yield(MirrorClaimRecord(c.mirror, e, c.claim)) {
 			return false
 		}
 	}
@@ -168,11 +263,15 @@ func (i *Image) ownerRecords(yield func(*Record) bool) bool {
 }
 
 func checkOwnerRecord(r *metadatav1.MirrorOwner) error {
-	if r.GetMirror() == "" {
+	switch e := r.GetEntry(); {
+	case r.GetMirror() == "":
 		return errors.New("the owner of an ACL or a quota has no name")
-	}
-	if e := r.GetEntry(); e.GetEntity() != nil {
+	case e.GetEntity() != nil:
 		return checkQuotaRecord(&metadatav1.ClientQuota{Entity: e.GetEntity(), Values: []*clusterv1.QuotaValue{{Key: e.GetQuota()}}})
+	case e.GetGroup() != "":
+		return checkText("property name", e.GetProperty())
+	case e.GetTopic() != "":
+		return nil
 	}
 	return checkACLRecord(r.GetEntry().GetAcl())
 }

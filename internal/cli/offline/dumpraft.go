@@ -209,6 +209,9 @@ func metadataRecord(rec *metadata.Record) item {
 	case *metadatav1.Record_MirrorOwner:
 		r := k.MirrorOwner
 		i.kind, i.fields = "mirror-owner", []field{{"mirror", r.GetMirror()}, {"entry", metadata.MirrorEntryOf(r.GetEntry()).String()}}
+		if r.GetClaim() != metadata.ClaimOwned {
+			i.fields = append(i.fields, field{"claim", r.GetClaim().String()})
+		}
 	case *metadatav1.Record_ProducerIds:
 		i.kind, i.fields = "producer-ids", []field{{"next", k.ProducerIds.GetNext()}}
 		if floor := k.ProducerIds.GetFloor(); floor != 0 {

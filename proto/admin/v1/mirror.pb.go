@@ -858,9 +858,12 @@ type DescribeCutoversResponse struct {
 	// Also those before their cutover. The partitions have no status and no lag.
 	Topics []*MirroredTopic `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// The mirrors of that cluster that still exist.
-	Mirrors       []*v1.Mirror `protobuf:"bytes,3,rep,name=mirrors,proto3" json:"mirrors,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Mirrors []*v1.Mirror `protobuf:"bytes,3,rep,name=mirrors,proto3" json:"mirrors,omitempty"`
+	// The entries of that cluster that these mirrors have seen: those that exist here, and those that were deleted here.
+	Entries        []*v1.MirrorEntry `protobuf:"bytes,30,rep,name=entries,proto3" json:"entries,omitempty"`
+	DeletedEntries []*v1.MirrorEntry `protobuf:"bytes,31,rep,name=deleted_entries,json=deletedEntries,proto3" json:"deleted_entries,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DescribeCutoversResponse) Reset() {
@@ -910,6 +913,20 @@ func (x *DescribeCutoversResponse) GetTopics() []*MirroredTopic {
 func (x *DescribeCutoversResponse) GetMirrors() []*v1.Mirror {
 	if x != nil {
 		return x.Mirrors
+	}
+	return nil
+}
+
+func (x *DescribeCutoversResponse) GetEntries() []*v1.MirrorEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *DescribeCutoversResponse) GetDeletedEntries() []*v1.MirrorEntry {
+	if x != nil {
+		return x.DeletedEntries
 	}
 	return nil
 }
@@ -995,6 +1012,8 @@ type ReverseMirrorResponse struct {
 	Reversed []string `protobuf:"bytes,3,rep,name=reversed,proto3" json:"reversed,omitempty"`
 	// The topics that cannot be reversed and were not named, with the reasons.
 	Skipped map[string]string `protobuf:"bytes,4,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// What the other cluster has deleted and this cluster still has, with the effect of the failback.
+	Deletions []string `protobuf:"bytes,30,rep,name=deletions,proto3" json:"deletions,omitempty"`
 	// The skipped topics that may have records which the other cluster lacks. Their logs are not truncated.
 	Stranded []*ReverseMirrorResponse_Topic `protobuf:"bytes,40,rep,name=stranded,proto3" json:"stranded,omitempty"`
 	// The selected local topics that the other cluster does not have.
@@ -1058,6 +1077,13 @@ func (x *ReverseMirrorResponse) GetReversed() []string {
 func (x *ReverseMirrorResponse) GetSkipped() map[string]string {
 	if x != nil {
 		return x.Skipped
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetDeletions() []string {
+	if x != nil {
+		return x.Deletions
 	}
 	return nil
 }
@@ -1865,7 +1891,7 @@ var File_chronik_admin_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1dchronik/admin/v1/mirror.proto\x12\x10chronik.admin.v1\x1a\x1fchronik/cluster/v1/mirror.proto\x1a\x1echronik/mirror/v1/mirror.proto\"K\n" +
+	"\x1dchronik/admin/v1/mirror.proto\x12\x10chronik.admin.v1\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/mirror.proto\x1a\x1echronik/mirror/v1/mirror.proto\"K\n" +
 	"\x12ProbeSourceRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1d\n" +
 	"\n" +
@@ -1929,23 +1955,26 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"lagRecords\x12\x15\n" +
 	"\x06lag_ms\x18\x05 \x01(\x12R\x05lagMs\"E\n" +
 	"\x17DescribeCutoversRequest\x12*\n" +
-	"\x11source_cluster_id\x18\x01 \x01(\tR\x0fsourceClusterId\"\xa8\x01\n" +
+	"\x11source_cluster_id\x18\x01 \x01(\tR\x0fsourceClusterId\"\xad\x02\n" +
 	"\x18DescribeCutoversResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x127\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1f.chronik.admin.v1.MirroredTopicR\x06topics\x124\n" +
-	"\amirrors\x18\x03 \x03(\v2\x1a.chronik.cluster.v1.MirrorR\amirrors\"\x99\x01\n" +
+	"\amirrors\x18\x03 \x03(\v2\x1a.chronik.cluster.v1.MirrorR\amirrors\x129\n" +
+	"\aentries\x18\x1e \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\x12H\n" +
+	"\x0fdeleted_entries\x18\x1f \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x0edeletedEntries\"\x99\x01\n" +
 	"\x14ReverseMirrorRequest\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xc8\x05\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xe6\x05\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
 	"\breversed\x18\x03 \x03(\tR\breversed\x12N\n" +
-	"\askipped\x18\x04 \x03(\v24.chronik.admin.v1.ReverseMirrorResponse.SkippedEntryR\askipped\x12I\n" +
+	"\askipped\x18\x04 \x03(\v24.chronik.admin.v1.ReverseMirrorResponse.SkippedEntryR\askipped\x12\x1c\n" +
+	"\tdeletions\x18\x1e \x03(\tR\tdeletions\x12I\n" +
 	"\bstranded\x18( \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\bstranded\x12\x1d\n" +
 	"\n" +
 	"local_only\x18) \x03(\tR\tlocalOnly\x12*\n" +
@@ -2068,8 +2097,9 @@ var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*v1.MirrorTopic)(nil),               // 32: chronik.cluster.v1.MirrorTopic
 	(*v1.MirrorPartition)(nil),           // 33: chronik.cluster.v1.MirrorPartition
 	(*v11.PartitionStatus)(nil),          // 34: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorPoint)(nil),               // 35: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),         // 36: chronik.cluster.v1.MirrorSourceTopic
+	(*v1.MirrorEntry)(nil),               // 35: chronik.cluster.v1.MirrorEntry
+	(*v1.MirrorPoint)(nil),               // 36: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),         // 37: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
 	28, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
@@ -2086,24 +2116,26 @@ var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
 	34, // 11: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
 	10, // 12: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
 	28, // 13: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	28, // 14: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	28, // 15: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	22, // 16: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	23, // 17: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	22, // 18: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	24, // 19: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	26, // 20: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	27, // 21: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	35, // 22: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	36, // 23: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	25, // 24: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 25: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 26: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	26, // [26:27] is the sub-list for method output_type
-	25, // [25:26] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	35, // 14: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	35, // 15: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	28, // 16: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	28, // 17: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	22, // 18: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	23, // 19: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	22, // 20: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	24, // 21: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	26, // 22: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	27, // 23: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	36, // 24: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	37, // 25: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	25, // 26: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 27: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 28: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	28, // [28:29] is the sub-list for method output_type
+	27, // [27:28] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }

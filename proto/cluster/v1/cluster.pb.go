@@ -465,7 +465,7 @@ func (x AlterPartitionReassignments_Origin) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AlterPartitionReassignments_Origin.Descriptor instead.
 func (AlterPartitionReassignments_Origin) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 0}
 }
 
 type IdentifyRequest struct {
@@ -2614,6 +2614,7 @@ type Command struct {
 	//	*Command_DeleteMirror
 	//	*Command_ChangeMirror
 	//	*Command_ReverseMirrorTopic
+	//	*Command_AdoptMirrorEntries
 	//	*Command_RegisterBroker
 	//	*Command_FenceBroker
 	//	*Command_UnfenceBroker
@@ -2885,6 +2886,15 @@ func (x *Command) GetReverseMirrorTopic() *ReverseMirrorTopic {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_ReverseMirrorTopic); ok {
 			return x.ReverseMirrorTopic
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAdoptMirrorEntries() *AdoptMirrorEntries {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AdoptMirrorEntries); ok {
+			return x.AdoptMirrorEntries
 		}
 	}
 	return nil
@@ -3195,6 +3205,10 @@ type Command_ReverseMirrorTopic struct {
 	ReverseMirrorTopic *ReverseMirrorTopic `protobuf:"bytes,93,opt,name=reverse_mirror_topic,json=reverseMirrorTopic,proto3,oneof"`
 }
 
+type Command_AdoptMirrorEntries struct {
+	AdoptMirrorEntries *AdoptMirrorEntries `protobuf:"bytes,120,opt,name=adopt_mirror_entries,json=adoptMirrorEntries,proto3,oneof"`
+}
+
 type Command_RegisterBroker struct {
 	// What brokers report.
 	RegisterBroker *RegisterBroker `protobuf:"bytes,30,opt,name=register_broker,json=registerBroker,proto3,oneof"`
@@ -3334,6 +3348,8 @@ func (*Command_DeleteMirror) isCommand_Kind() {}
 func (*Command_ChangeMirror) isCommand_Kind() {}
 
 func (*Command_ReverseMirrorTopic) isCommand_Kind() {}
+
+func (*Command_AdoptMirrorEntries) isCommand_Kind() {}
 
 func (*Command_RegisterBroker) isCommand_Kind() {}
 
@@ -4736,12 +4752,18 @@ func (x *Acl) GetPermission() int32 {
 	return 0
 }
 
-// MirrorEntry is an ACL or one quota of an entity.
+// MirrorEntry is an ACL, one quota of an entity, one property of a group, or a topic of the source.
 type MirrorEntry struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Acl           *Acl                   `protobuf:"bytes,1,opt,name=acl,proto3" json:"acl,omitempty"`
-	Entity        *QuotaEntity           `protobuf:"bytes,2,opt,name=entity,proto3" json:"entity,omitempty"`
-	Quota         string                 `protobuf:"bytes,3,opt,name=quota,proto3" json:"quota,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Acl    *Acl                   `protobuf:"bytes,1,opt,name=acl,proto3" json:"acl,omitempty"`
+	Entity *QuotaEntity           `protobuf:"bytes,2,opt,name=entity,proto3" json:"entity,omitempty"`
+	Quota  string                 `protobuf:"bytes,3,opt,name=quota,proto3" json:"quota,omitempty"`
+	// These fields require chronik.mirror.version 2.
+	Group    string `protobuf:"bytes,30,opt,name=group,proto3" json:"group,omitempty"`
+	Property string `protobuf:"bytes,31,opt,name=property,proto3" json:"property,omitempty"`
+	Topic    string `protobuf:"bytes,32,opt,name=topic,proto3" json:"topic,omitempty"`
+	// Empty if the source has no topic ids.
+	SourceTopicId []byte `protobuf:"bytes,33,opt,name=source_topic_id,json=sourceTopicId,proto3" json:"source_topic_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4797,8 +4819,89 @@ func (x *MirrorEntry) GetQuota() string {
 	return ""
 }
 
-// SyncMirrorEntries copies ACLs and quotas, in order. It changes and removes only entries that the mirror has created.
-// It requires chronik.mirror.version 1.
+func (x *MirrorEntry) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *MirrorEntry) GetProperty() string {
+	if x != nil {
+		return x.Property
+	}
+	return ""
+}
+
+func (x *MirrorEntry) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *MirrorEntry) GetSourceTopicId() []byte {
+	if x != nil {
+		return x.SourceTopicId
+	}
+	return nil
+}
+
+// AdoptMirrorEntries makes a mirror the owner of existing entries, in a failback. It requires chronik.mirror.version 2.
+type AdoptMirrorEntries struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Entries       []*MirrorEntry         `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptMirrorEntries) Reset() {
+	*x = AdoptMirrorEntries{}
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptMirrorEntries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptMirrorEntries) ProtoMessage() {}
+
+func (x *AdoptMirrorEntries) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptMirrorEntries.ProtoReflect.Descriptor instead.
+func (*AdoptMirrorEntries) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *AdoptMirrorEntries) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *AdoptMirrorEntries) GetEntries() []*MirrorEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+// SyncMirrorEntries copies ACLs, quotas and properties of groups, in order. It changes and removes only entries that the
+// mirror owns. For the others, it records whether the source has them. It requires chronik.mirror.version 1.
 type SyncMirrorEntries struct {
 	state         protoimpl.MessageState      `protogen:"open.v1"`
 	Mirror        string                      `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
@@ -4809,7 +4912,7 @@ type SyncMirrorEntries struct {
 
 func (x *SyncMirrorEntries) Reset() {
 	*x = SyncMirrorEntries{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4821,7 +4924,7 @@ func (x *SyncMirrorEntries) String() string {
 func (*SyncMirrorEntries) ProtoMessage() {}
 
 func (x *SyncMirrorEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4834,7 +4937,7 @@ func (x *SyncMirrorEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorEntries.ProtoReflect.Descriptor instead.
 func (*SyncMirrorEntries) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SyncMirrorEntries) GetMirror() string {
@@ -4861,7 +4964,7 @@ type SyncMirrorEntriesAnswer struct {
 
 func (x *SyncMirrorEntriesAnswer) Reset() {
 	*x = SyncMirrorEntriesAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +4976,7 @@ func (x *SyncMirrorEntriesAnswer) String() string {
 func (*SyncMirrorEntriesAnswer) ProtoMessage() {}
 
 func (x *SyncMirrorEntriesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +4989,7 @@ func (x *SyncMirrorEntriesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorEntriesAnswer.ProtoReflect.Descriptor instead.
 func (*SyncMirrorEntriesAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SyncMirrorEntriesAnswer) GetRejections() []string {
@@ -4906,7 +5009,7 @@ type CreateAcls struct {
 
 func (x *CreateAcls) Reset() {
 	*x = CreateAcls{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4918,7 +5021,7 @@ func (x *CreateAcls) String() string {
 func (*CreateAcls) ProtoMessage() {}
 
 func (x *CreateAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4931,7 +5034,7 @@ func (x *CreateAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAcls.ProtoReflect.Descriptor instead.
 func (*CreateAcls) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CreateAcls) GetAcls() []*Acl {
@@ -4951,7 +5054,7 @@ type CreateAclsAnswer struct {
 
 func (x *CreateAclsAnswer) Reset() {
 	*x = CreateAclsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4963,7 +5066,7 @@ func (x *CreateAclsAnswer) String() string {
 func (*CreateAclsAnswer) ProtoMessage() {}
 
 func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4976,7 +5079,7 @@ func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CreateAclsAnswer) GetResults() []*CreateAclsAnswer_Result {
@@ -4996,7 +5099,7 @@ type DeleteAcls struct {
 
 func (x *DeleteAcls) Reset() {
 	*x = DeleteAcls{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5008,7 +5111,7 @@ func (x *DeleteAcls) String() string {
 func (*DeleteAcls) ProtoMessage() {}
 
 func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5021,7 +5124,7 @@ func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls.ProtoReflect.Descriptor instead.
 func (*DeleteAcls) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteAcls) GetFilters() []*DeleteAcls_Filter {
@@ -5041,7 +5144,7 @@ type DeleteAclsAnswer struct {
 
 func (x *DeleteAclsAnswer) Reset() {
 	*x = DeleteAclsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5053,7 +5156,7 @@ func (x *DeleteAclsAnswer) String() string {
 func (*DeleteAclsAnswer) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5066,7 +5169,7 @@ func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeleteAclsAnswer) GetResults() []*DeleteAclsAnswer_Result {
@@ -5087,7 +5190,7 @@ type UpdateFeatures struct {
 
 func (x *UpdateFeatures) Reset() {
 	*x = UpdateFeatures{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5099,7 +5202,7 @@ func (x *UpdateFeatures) String() string {
 func (*UpdateFeatures) ProtoMessage() {}
 
 func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5112,7 +5215,7 @@ func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *UpdateFeatures) GetUpdates() []*UpdateFeatures_Update {
@@ -5142,7 +5245,7 @@ type ElectLeaders struct {
 
 func (x *ElectLeaders) Reset() {
 	*x = ElectLeaders{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5154,7 +5257,7 @@ func (x *ElectLeaders) String() string {
 func (*ElectLeaders) ProtoMessage() {}
 
 func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5167,7 +5270,7 @@ func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders.ProtoReflect.Descriptor instead.
 func (*ElectLeaders) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ElectLeaders) GetUnclean() bool {
@@ -5201,7 +5304,7 @@ type ElectLeadersAnswer struct {
 
 func (x *ElectLeadersAnswer) Reset() {
 	*x = ElectLeadersAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5213,7 +5316,7 @@ func (x *ElectLeadersAnswer) String() string {
 func (*ElectLeadersAnswer) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5226,7 +5329,7 @@ func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ElectLeadersAnswer) GetTopics() []*ElectLeadersAnswer_Topic {
@@ -5250,7 +5353,7 @@ type AlterPartitionReassignments struct {
 
 func (x *AlterPartitionReassignments) Reset() {
 	*x = AlterPartitionReassignments{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5262,7 +5365,7 @@ func (x *AlterPartitionReassignments) String() string {
 func (*AlterPartitionReassignments) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5275,7 +5378,7 @@ func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionReassignments.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AlterPartitionReassignments) GetTopics() []*AlterPartitionReassignments_Topic {
@@ -5309,7 +5412,7 @@ type AlterPartitionReassignmentsAnswer struct {
 
 func (x *AlterPartitionReassignmentsAnswer) Reset() {
 	*x = AlterPartitionReassignmentsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5321,7 +5424,7 @@ func (x *AlterPartitionReassignmentsAnswer) String() string {
 func (*AlterPartitionReassignmentsAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5334,7 +5437,7 @@ func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AlterPartitionReassignmentsAnswer) GetTopics() []*AlterPartitionReassignmentsAnswer_Topic {
@@ -5356,7 +5459,7 @@ type RegisterBroker struct {
 
 func (x *RegisterBroker) Reset() {
 	*x = RegisterBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5368,7 +5471,7 @@ func (x *RegisterBroker) String() string {
 func (*RegisterBroker) ProtoMessage() {}
 
 func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5381,7 +5484,7 @@ func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBroker.ProtoReflect.Descriptor instead.
 func (*RegisterBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RegisterBroker) GetRequest() *RegisterRequest {
@@ -5412,7 +5515,7 @@ type RegisterBrokerAnswer struct {
 
 func (x *RegisterBrokerAnswer) Reset() {
 	*x = RegisterBrokerAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5424,7 +5527,7 @@ func (x *RegisterBrokerAnswer) String() string {
 func (*RegisterBrokerAnswer) ProtoMessage() {}
 
 func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5437,7 +5540,7 @@ func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBrokerAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterBrokerAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RegisterBrokerAnswer) GetBrokerEpoch() int64 {
@@ -5472,7 +5575,7 @@ type FenceBroker struct {
 
 func (x *FenceBroker) Reset() {
 	*x = FenceBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5484,7 +5587,7 @@ func (x *FenceBroker) String() string {
 func (*FenceBroker) ProtoMessage() {}
 
 func (x *FenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5497,7 +5600,7 @@ func (x *FenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceBroker.ProtoReflect.Descriptor instead.
 func (*FenceBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FenceBroker) GetBrokerId() int32 {
@@ -5531,7 +5634,7 @@ type UnfenceBroker struct {
 
 func (x *UnfenceBroker) Reset() {
 	*x = UnfenceBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5543,7 +5646,7 @@ func (x *UnfenceBroker) String() string {
 func (*UnfenceBroker) ProtoMessage() {}
 
 func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5556,7 +5659,7 @@ func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceBroker.ProtoReflect.Descriptor instead.
 func (*UnfenceBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *UnfenceBroker) GetBrokerId() int32 {
@@ -5584,7 +5687,7 @@ type ShutdownBroker struct {
 
 func (x *ShutdownBroker) Reset() {
 	*x = ShutdownBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5699,7 @@ func (x *ShutdownBroker) String() string {
 func (*ShutdownBroker) ProtoMessage() {}
 
 func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5712,7 @@ func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownBroker.ProtoReflect.Descriptor instead.
 func (*ShutdownBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ShutdownBroker) GetBrokerId() int32 {
@@ -5638,7 +5741,7 @@ type AssignDirectories struct {
 
 func (x *AssignDirectories) Reset() {
 	*x = AssignDirectories{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +5753,7 @@ func (x *AssignDirectories) String() string {
 func (*AssignDirectories) ProtoMessage() {}
 
 func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +5766,7 @@ func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories.ProtoReflect.Descriptor instead.
 func (*AssignDirectories) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AssignDirectories) GetBrokerId() int32 {
@@ -5697,7 +5800,7 @@ type AssignDirectoriesAnswer struct {
 
 func (x *AssignDirectoriesAnswer) Reset() {
 	*x = AssignDirectoriesAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5709,7 +5812,7 @@ func (x *AssignDirectoriesAnswer) String() string {
 func (*AssignDirectoriesAnswer) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5722,7 +5825,7 @@ func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AssignDirectoriesAnswer) GetRefused() []*AssignDirectoriesAnswer_Refused {
@@ -5745,7 +5848,7 @@ type AlterPartition struct {
 
 func (x *AlterPartition) Reset() {
 	*x = AlterPartition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5757,7 +5860,7 @@ func (x *AlterPartition) String() string {
 func (*AlterPartition) ProtoMessage() {}
 
 func (x *AlterPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5770,7 +5873,7 @@ func (x *AlterPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition.ProtoReflect.Descriptor instead.
 func (*AlterPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AlterPartition) GetBrokerId() int32 {
@@ -5804,7 +5907,7 @@ type AlterPartitionAnswer struct {
 
 func (x *AlterPartitionAnswer) Reset() {
 	*x = AlterPartitionAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5816,7 +5919,7 @@ func (x *AlterPartitionAnswer) String() string {
 func (*AlterPartitionAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5829,7 +5932,7 @@ func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AlterPartitionAnswer) GetPartitions() []*AlterPartitionAnswer_Partition {
@@ -5853,7 +5956,7 @@ type FailReplicas struct {
 
 func (x *FailReplicas) Reset() {
 	*x = FailReplicas{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5865,7 +5968,7 @@ func (x *FailReplicas) String() string {
 func (*FailReplicas) ProtoMessage() {}
 
 func (x *FailReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5878,7 +5981,7 @@ func (x *FailReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas.ProtoReflect.Descriptor instead.
 func (*FailReplicas) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FailReplicas) GetBrokerId() int32 {
@@ -5913,7 +6016,7 @@ type FailReplicasAnswer struct {
 
 func (x *FailReplicasAnswer) Reset() {
 	*x = FailReplicasAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5925,7 +6028,7 @@ func (x *FailReplicasAnswer) String() string {
 func (*FailReplicasAnswer) ProtoMessage() {}
 
 func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5938,7 +6041,7 @@ func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicasAnswer.ProtoReflect.Descriptor instead.
 func (*FailReplicasAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *FailReplicasAnswer) GetCodes() []int32 {
@@ -5962,7 +6065,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5974,7 +6077,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5987,7 +6090,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SetStorage) GetBrokerId() int32 {
@@ -6025,7 +6128,7 @@ type FormCluster struct {
 
 func (x *FormCluster) Reset() {
 	*x = FormCluster{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6037,7 +6140,7 @@ func (x *FormCluster) String() string {
 func (*FormCluster) ProtoMessage() {}
 
 func (x *FormCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6050,7 +6153,7 @@ func (x *FormCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormCluster.ProtoReflect.Descriptor instead.
 func (*FormCluster) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *FormCluster) GetClusterId() string {
@@ -6092,7 +6195,7 @@ type ActivateController struct {
 
 func (x *ActivateController) Reset() {
 	*x = ActivateController{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6104,7 +6207,7 @@ func (x *ActivateController) String() string {
 func (*ActivateController) ProtoMessage() {}
 
 func (x *ActivateController) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6117,7 +6220,7 @@ func (x *ActivateController) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateController.ProtoReflect.Descriptor instead.
 func (*ActivateController) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{75}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ActivateController) GetNode() int32 {
@@ -6146,7 +6249,7 @@ type RepairPartitions struct {
 
 func (x *RepairPartitions) Reset() {
 	*x = RepairPartitions{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6158,7 +6261,7 @@ func (x *RepairPartitions) String() string {
 func (*RepairPartitions) ProtoMessage() {}
 
 func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6171,7 +6274,7 @@ func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairPartitions.ProtoReflect.Descriptor instead.
 func (*RepairPartitions) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{76}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 // UnregisterBroker removes the registration of a dead broker without replicas.
@@ -6187,7 +6290,7 @@ type UnregisterBroker struct {
 
 func (x *UnregisterBroker) Reset() {
 	*x = UnregisterBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6199,7 +6302,7 @@ func (x *UnregisterBroker) String() string {
 func (*UnregisterBroker) ProtoMessage() {}
 
 func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6212,7 +6315,7 @@ func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBroker.ProtoReflect.Descriptor instead.
 func (*UnregisterBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{77}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *UnregisterBroker) GetBrokerId() int32 {
@@ -6248,7 +6351,7 @@ type AdmitNode struct {
 
 func (x *AdmitNode) Reset() {
 	*x = AdmitNode{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6260,7 +6363,7 @@ func (x *AdmitNode) String() string {
 func (*AdmitNode) ProtoMessage() {}
 
 func (x *AdmitNode) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6273,7 +6376,7 @@ func (x *AdmitNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitNode.ProtoReflect.Descriptor instead.
 func (*AdmitNode) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{78}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AdmitNode) GetRequest() *JoinRequest {
@@ -6300,7 +6403,7 @@ type LogEndsRequest_Partition struct {
 
 func (x *LogEndsRequest_Partition) Reset() {
 	*x = LogEndsRequest_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6312,7 +6415,7 @@ func (x *LogEndsRequest_Partition) String() string {
 func (*LogEndsRequest_Partition) ProtoMessage() {}
 
 func (x *LogEndsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6359,7 +6462,7 @@ type LogEndsResponse_LogEnd struct {
 
 func (x *LogEndsResponse_LogEnd) Reset() {
 	*x = LogEndsResponse_LogEnd{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6371,7 +6474,7 @@ func (x *LogEndsResponse_LogEnd) String() string {
 func (*LogEndsResponse_LogEnd) ProtoMessage() {}
 
 func (x *LogEndsResponse_LogEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6535,7 @@ type HighWatermarksRequest_Partition struct {
 
 func (x *HighWatermarksRequest_Partition) Reset() {
 	*x = HighWatermarksRequest_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6444,7 +6547,7 @@ func (x *HighWatermarksRequest_Partition) String() string {
 func (*HighWatermarksRequest_Partition) ProtoMessage() {}
 
 func (x *HighWatermarksRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6486,7 +6589,7 @@ type BacklogsRequest_Position struct {
 
 func (x *BacklogsRequest_Position) Reset() {
 	*x = BacklogsRequest_Position{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6498,7 +6601,7 @@ func (x *BacklogsRequest_Position) String() string {
 func (*BacklogsRequest_Position) ProtoMessage() {}
 
 func (x *BacklogsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6547,7 +6650,7 @@ type BacklogsResponse_Backlog struct {
 
 func (x *BacklogsResponse_Backlog) Reset() {
 	*x = BacklogsResponse_Backlog{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6559,7 +6662,7 @@ func (x *BacklogsResponse_Backlog) String() string {
 func (*BacklogsResponse_Backlog) ProtoMessage() {}
 
 func (x *BacklogsResponse_Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6602,7 +6705,7 @@ type RestoreOffer_Broker struct {
 
 func (x *RestoreOffer_Broker) Reset() {
 	*x = RestoreOffer_Broker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6614,7 +6717,7 @@ func (x *RestoreOffer_Broker) String() string {
 func (*RestoreOffer_Broker) ProtoMessage() {}
 
 func (x *RestoreOffer_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6669,7 +6772,7 @@ type CreateTopics_Topic struct {
 
 func (x *CreateTopics_Topic) Reset() {
 	*x = CreateTopics_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6681,7 +6784,7 @@ func (x *CreateTopics_Topic) String() string {
 func (*CreateTopics_Topic) ProtoMessage() {}
 
 func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6753,7 +6856,7 @@ type CreateTopicsAnswer_Topic struct {
 
 func (x *CreateTopicsAnswer_Topic) Reset() {
 	*x = CreateTopicsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6765,7 +6868,7 @@ func (x *CreateTopicsAnswer_Topic) String() string {
 func (*CreateTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6834,7 +6937,7 @@ type DeleteTopics_Topic struct {
 
 func (x *DeleteTopics_Topic) Reset() {
 	*x = DeleteTopics_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6846,7 +6949,7 @@ func (x *DeleteTopics_Topic) String() string {
 func (*DeleteTopics_Topic) ProtoMessage() {}
 
 func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6888,7 +6991,7 @@ type DeleteTopicsAnswer_Topic struct {
 
 func (x *DeleteTopicsAnswer_Topic) Reset() {
 	*x = DeleteTopicsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6900,7 +7003,7 @@ func (x *DeleteTopicsAnswer_Topic) String() string {
 func (*DeleteTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6958,7 +7061,7 @@ type CreatePartitions_Topic struct {
 
 func (x *CreatePartitions_Topic) Reset() {
 	*x = CreatePartitions_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6970,7 +7073,7 @@ func (x *CreatePartitions_Topic) String() string {
 func (*CreatePartitions_Topic) ProtoMessage() {}
 
 func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7018,7 +7121,7 @@ type CreatePartitionsAnswer_Topic struct {
 
 func (x *CreatePartitionsAnswer_Topic) Reset() {
 	*x = CreatePartitionsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7030,7 +7133,7 @@ func (x *CreatePartitionsAnswer_Topic) String() string {
 func (*CreatePartitionsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +7182,7 @@ type AlterConfigs_Change struct {
 
 func (x *AlterConfigs_Change) Reset() {
 	*x = AlterConfigs_Change{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7091,7 +7194,7 @@ func (x *AlterConfigs_Change) String() string {
 func (*AlterConfigs_Change) ProtoMessage() {}
 
 func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7142,7 +7245,7 @@ type AlterConfigs_Resource struct {
 
 func (x *AlterConfigs_Resource) Reset() {
 	*x = AlterConfigs_Resource{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7154,7 +7257,7 @@ func (x *AlterConfigs_Resource) String() string {
 func (*AlterConfigs_Resource) ProtoMessage() {}
 
 func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7210,7 +7313,7 @@ type AlterConfigsAnswer_Resource struct {
 
 func (x *AlterConfigsAnswer_Resource) Reset() {
 	*x = AlterConfigsAnswer_Resource{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7222,7 +7325,7 @@ func (x *AlterConfigsAnswer_Resource) String() string {
 func (*AlterConfigsAnswer_Resource) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7276,7 +7379,7 @@ type AlterClientQuotas_Entry struct {
 
 func (x *AlterClientQuotas_Entry) Reset() {
 	*x = AlterClientQuotas_Entry{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7288,7 +7391,7 @@ func (x *AlterClientQuotas_Entry) String() string {
 func (*AlterClientQuotas_Entry) ProtoMessage() {}
 
 func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7328,7 +7431,7 @@ type AlterClientQuotasAnswer_Result struct {
 
 func (x *AlterClientQuotasAnswer_Result) Reset() {
 	*x = AlterClientQuotasAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7340,7 +7443,7 @@ func (x *AlterClientQuotasAnswer_Result) String() string {
 func (*AlterClientQuotasAnswer_Result) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7380,7 +7483,7 @@ type AlterScramCredentials_Removal struct {
 
 func (x *AlterScramCredentials_Removal) Reset() {
 	*x = AlterScramCredentials_Removal{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7392,7 +7495,7 @@ func (x *AlterScramCredentials_Removal) String() string {
 func (*AlterScramCredentials_Removal) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7436,7 +7539,7 @@ type AlterScramCredentials_Credential struct {
 
 func (x *AlterScramCredentials_Credential) Reset() {
 	*x = AlterScramCredentials_Credential{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7448,7 +7551,7 @@ func (x *AlterScramCredentials_Credential) String() string {
 func (*AlterScramCredentials_Credential) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7517,7 +7620,7 @@ type AlterScramCredentialsAnswer_Result struct {
 
 func (x *AlterScramCredentialsAnswer_Result) Reset() {
 	*x = AlterScramCredentialsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7529,7 +7632,7 @@ func (x *AlterScramCredentialsAnswer_Result) String() string {
 func (*AlterScramCredentialsAnswer_Result) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7571,14 +7674,16 @@ type SyncMirrorEntries_Change struct {
 	Entry  *MirrorEntry           `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
 	Remove bool                   `protobuf:"varint,2,opt,name=remove,proto3" json:"remove,omitempty"`
 	// The value of a quota.
-	Value         float64 `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
+	Value float64 `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
+	// The value of a group's property.
+	Text          string `protobuf:"bytes,30,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SyncMirrorEntries_Change) Reset() {
 	*x = SyncMirrorEntries_Change{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7590,7 +7695,7 @@ func (x *SyncMirrorEntries_Change) String() string {
 func (*SyncMirrorEntries_Change) ProtoMessage() {}
 
 func (x *SyncMirrorEntries_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7603,7 +7708,7 @@ func (x *SyncMirrorEntries_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorEntries_Change.ProtoReflect.Descriptor instead.
 func (*SyncMirrorEntries_Change) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *SyncMirrorEntries_Change) GetEntry() *MirrorEntry {
@@ -7627,6 +7732,13 @@ func (x *SyncMirrorEntries_Change) GetValue() float64 {
 	return 0
 }
 
+func (x *SyncMirrorEntries_Change) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type CreateAclsAnswer_Result struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          int32                  `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
@@ -7637,7 +7749,7 @@ type CreateAclsAnswer_Result struct {
 
 func (x *CreateAclsAnswer_Result) Reset() {
 	*x = CreateAclsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7649,7 +7761,7 @@ func (x *CreateAclsAnswer_Result) String() string {
 func (*CreateAclsAnswer_Result) ProtoMessage() {}
 
 func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7662,7 +7774,7 @@ func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
 }
 
 func (x *CreateAclsAnswer_Result) GetCode() int32 {
@@ -7695,7 +7807,7 @@ type DeleteAcls_Filter struct {
 
 func (x *DeleteAcls_Filter) Reset() {
 	*x = DeleteAcls_Filter{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7707,7 +7819,7 @@ func (x *DeleteAcls_Filter) String() string {
 func (*DeleteAcls_Filter) ProtoMessage() {}
 
 func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7720,7 +7832,7 @@ func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls_Filter.ProtoReflect.Descriptor instead.
 func (*DeleteAcls_Filter) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
 }
 
 func (x *DeleteAcls_Filter) GetResourceType() int32 {
@@ -7784,7 +7896,7 @@ type DeleteAclsAnswer_Result struct {
 
 func (x *DeleteAclsAnswer_Result) Reset() {
 	*x = DeleteAclsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7796,7 +7908,7 @@ func (x *DeleteAclsAnswer_Result) String() string {
 func (*DeleteAclsAnswer_Result) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7809,7 +7921,7 @@ func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 0}
 }
 
 func (x *DeleteAclsAnswer_Result) GetCode() int32 {
@@ -7844,7 +7956,7 @@ type UpdateFeatures_Update struct {
 
 func (x *UpdateFeatures_Update) Reset() {
 	*x = UpdateFeatures_Update{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7856,7 +7968,7 @@ func (x *UpdateFeatures_Update) String() string {
 func (*UpdateFeatures_Update) ProtoMessage() {}
 
 func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7869,7 +7981,7 @@ func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures_Update.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures_Update) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58, 0}
 }
 
 func (x *UpdateFeatures_Update) GetName() string {
@@ -7903,7 +8015,7 @@ type ElectLeaders_Topic struct {
 
 func (x *ElectLeaders_Topic) Reset() {
 	*x = ElectLeaders_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7915,7 +8027,7 @@ func (x *ElectLeaders_Topic) String() string {
 func (*ElectLeaders_Topic) ProtoMessage() {}
 
 func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7928,7 +8040,7 @@ func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeaders_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59, 0}
 }
 
 func (x *ElectLeaders_Topic) GetName() string {
@@ -7955,7 +8067,7 @@ type ElectLeadersAnswer_Partition struct {
 
 func (x *ElectLeadersAnswer_Partition) Reset() {
 	*x = ElectLeadersAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7967,7 +8079,7 @@ func (x *ElectLeadersAnswer_Partition) String() string {
 func (*ElectLeadersAnswer_Partition) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7980,7 +8092,7 @@ func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 0}
 }
 
 func (x *ElectLeadersAnswer_Partition) GetIndex() int32 {
@@ -8007,7 +8119,7 @@ type ElectLeadersAnswer_Topic struct {
 
 func (x *ElectLeadersAnswer_Topic) Reset() {
 	*x = ElectLeadersAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8019,7 +8131,7 @@ func (x *ElectLeadersAnswer_Topic) String() string {
 func (*ElectLeadersAnswer_Topic) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8032,7 +8144,7 @@ func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 1}
 }
 
 func (x *ElectLeadersAnswer_Topic) GetName() string {
@@ -8064,7 +8176,7 @@ type AlterPartitionReassignments_Partition struct {
 
 func (x *AlterPartitionReassignments_Partition) Reset() {
 	*x = AlterPartitionReassignments_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8076,7 +8188,7 @@ func (x *AlterPartitionReassignments_Partition) String() string {
 func (*AlterPartitionReassignments_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8089,7 +8201,7 @@ func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AlterPartitionReassignments_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 0}
 }
 
 func (x *AlterPartitionReassignments_Partition) GetIndex() int32 {
@@ -8130,7 +8242,7 @@ type AlterPartitionReassignments_Topic struct {
 
 func (x *AlterPartitionReassignments_Topic) Reset() {
 	*x = AlterPartitionReassignments_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8142,7 +8254,7 @@ func (x *AlterPartitionReassignments_Topic) String() string {
 func (*AlterPartitionReassignments_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8155,7 +8267,7 @@ func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignments_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 1}
 }
 
 func (x *AlterPartitionReassignments_Topic) GetName() string {
@@ -8183,7 +8295,7 @@ type AlterPartitionReassignmentsAnswer_Partition struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8195,7 +8307,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) String() string {
 func (*AlterPartitionReassignmentsAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8208,7 +8320,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflec
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 0}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) GetIndex() int32 {
@@ -8242,7 +8354,7 @@ type AlterPartitionReassignmentsAnswer_Topic struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8254,7 +8366,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) String() string {
 func (*AlterPartitionReassignmentsAnswer_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8267,7 +8379,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 1}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) GetName() string {
@@ -8295,7 +8407,7 @@ type AssignDirectories_Assignment struct {
 
 func (x *AssignDirectories_Assignment) Reset() {
 	*x = AssignDirectories_Assignment{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8307,7 +8419,7 @@ func (x *AssignDirectories_Assignment) String() string {
 func (*AssignDirectories_Assignment) ProtoMessage() {}
 
 func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8320,7 +8432,7 @@ func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories_Assignment.ProtoReflect.Descriptor instead.
 func (*AssignDirectories_Assignment) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68, 0}
 }
 
 func (x *AssignDirectories_Assignment) GetTopicId() []byte {
@@ -8356,7 +8468,7 @@ type AssignDirectoriesAnswer_Refused struct {
 
 func (x *AssignDirectoriesAnswer_Refused) Reset() {
 	*x = AssignDirectoriesAnswer_Refused{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8368,7 +8480,7 @@ func (x *AssignDirectoriesAnswer_Refused) String() string {
 func (*AssignDirectoriesAnswer_Refused) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8381,7 +8493,7 @@ func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer_Refused.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer_Refused) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69, 0}
 }
 
 func (x *AssignDirectoriesAnswer_Refused) GetTopicId() []byte {
@@ -8424,7 +8536,7 @@ type AlterPartition_Member struct {
 
 func (x *AlterPartition_Member) Reset() {
 	*x = AlterPartition_Member{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8436,7 +8548,7 @@ func (x *AlterPartition_Member) String() string {
 func (*AlterPartition_Member) ProtoMessage() {}
 
 func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8449,7 +8561,7 @@ func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Member.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Member) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70, 0}
 }
 
 func (x *AlterPartition_Member) GetBrokerId() int32 {
@@ -8486,7 +8598,7 @@ type AlterPartition_Partition struct {
 
 func (x *AlterPartition_Partition) Reset() {
 	*x = AlterPartition_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8498,7 +8610,7 @@ func (x *AlterPartition_Partition) String() string {
 func (*AlterPartition_Partition) ProtoMessage() {}
 
 func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8511,7 +8623,7 @@ func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70, 1}
 }
 
 func (x *AlterPartition_Partition) GetTopicId() []byte {
@@ -8579,7 +8691,7 @@ type AlterPartitionAnswer_Partition struct {
 
 func (x *AlterPartitionAnswer_Partition) Reset() {
 	*x = AlterPartitionAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8591,7 +8703,7 @@ func (x *AlterPartitionAnswer_Partition) String() string {
 func (*AlterPartitionAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8604,7 +8716,7 @@ func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71, 0}
 }
 
 func (x *AlterPartitionAnswer_Partition) GetTopicId() []byte {
@@ -8656,7 +8768,7 @@ type FailReplicas_Partition struct {
 
 func (x *FailReplicas_Partition) Reset() {
 	*x = FailReplicas_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8668,7 +8780,7 @@ func (x *FailReplicas_Partition) String() string {
 func (*FailReplicas_Partition) ProtoMessage() {}
 
 func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8681,7 +8793,7 @@ func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas_Partition.ProtoReflect.Descriptor instead.
 func (*FailReplicas_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72, 0}
 }
 
 func (x *FailReplicas_Partition) GetTopicId() []byte {
@@ -8921,7 +9033,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xf1\x1c\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xcd\x1d\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -8952,7 +9064,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"put_mirror\x18Z \x01(\v2\x1d.chronik.cluster.v1.PutMirrorH\x00R\tputMirror\x12G\n" +
 	"\rdelete_mirror\x18[ \x01(\v2 .chronik.cluster.v1.DeleteMirrorH\x00R\fdeleteMirror\x12G\n" +
 	"\rchange_mirror\x18\\ \x01(\v2 .chronik.cluster.v1.ChangeMirrorH\x00R\fchangeMirror\x12Z\n" +
-	"\x14reverse_mirror_topic\x18] \x01(\v2&.chronik.cluster.v1.ReverseMirrorTopicH\x00R\x12reverseMirrorTopic\x12M\n" +
+	"\x14reverse_mirror_topic\x18] \x01(\v2&.chronik.cluster.v1.ReverseMirrorTopicH\x00R\x12reverseMirrorTopic\x12Z\n" +
+	"\x14adopt_mirror_entries\x18x \x01(\v2&.chronik.cluster.v1.AdoptMirrorEntriesH\x00R\x12adoptMirrorEntries\x12M\n" +
 	"\x0fregister_broker\x18\x1e \x01(\v2\".chronik.cluster.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12D\n" +
 	"\ffence_broker\x18\x1f \x01(\v2\x1f.chronik.cluster.v1.FenceBrokerH\x00R\vfenceBroker\x12J\n" +
 	"\x0eunfence_broker\x18  \x01(\v2!.chronik.cluster.v1.UnfenceBrokerH\x00R\runfenceBroker\x12M\n" +
@@ -9143,18 +9256,26 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\toperation\x18\x06 \x01(\x05R\toperation\x12\x1e\n" +
 	"\n" +
 	"permission\x18\a \x01(\x05R\n" +
-	"permission\"\x87\x01\n" +
+	"permission\"\xf7\x01\n" +
 	"\vMirrorEntry\x12)\n" +
 	"\x03acl\x18\x01 \x01(\v2\x17.chronik.cluster.v1.AclR\x03acl\x127\n" +
 	"\x06entity\x18\x02 \x01(\v2\x1f.chronik.cluster.v1.QuotaEntityR\x06entity\x12\x14\n" +
-	"\x05quota\x18\x03 \x01(\tR\x05quota\"\xe2\x01\n" +
+	"\x05quota\x18\x03 \x01(\tR\x05quota\x12\x14\n" +
+	"\x05group\x18\x1e \x01(\tR\x05group\x12\x1a\n" +
+	"\bproperty\x18\x1f \x01(\tR\bproperty\x12\x14\n" +
+	"\x05topic\x18  \x01(\tR\x05topic\x12&\n" +
+	"\x0fsource_topic_id\x18! \x01(\fR\rsourceTopicId\"g\n" +
+	"\x12AdoptMirrorEntries\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x129\n" +
+	"\aentries\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\"\xf7\x01\n" +
 	"\x11SyncMirrorEntries\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12F\n" +
-	"\achanges\x18\x02 \x03(\v2,.chronik.cluster.v1.SyncMirrorEntries.ChangeR\achanges\x1am\n" +
+	"\achanges\x18\x02 \x03(\v2,.chronik.cluster.v1.SyncMirrorEntries.ChangeR\achanges\x1a\x81\x01\n" +
 	"\x06Change\x125\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\x12\x16\n" +
 	"\x06remove\x18\x02 \x01(\bR\x06remove\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\x01R\x05value\"9\n" +
+	"\x05value\x18\x03 \x01(\x01R\x05value\x12\x12\n" +
+	"\x04text\x18\x1e \x01(\tR\x04text\"9\n" +
 	"\x17SyncMirrorEntriesAnswer\x12\x1e\n" +
 	"\n" +
 	"rejections\x18\x01 \x03(\tR\n" +
@@ -9413,7 +9534,7 @@ func file_chronik_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 117)
+var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
 var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
 	(Roles)(0),                                          // 1: chronik.cluster.v1.Roles
@@ -9474,116 +9595,117 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*AlterScramCredentialsAnswer)(nil),                 // 56: chronik.cluster.v1.AlterScramCredentialsAnswer
 	(*Acl)(nil),                                         // 57: chronik.cluster.v1.Acl
 	(*MirrorEntry)(nil),                                 // 58: chronik.cluster.v1.MirrorEntry
-	(*SyncMirrorEntries)(nil),                           // 59: chronik.cluster.v1.SyncMirrorEntries
-	(*SyncMirrorEntriesAnswer)(nil),                     // 60: chronik.cluster.v1.SyncMirrorEntriesAnswer
-	(*CreateAcls)(nil),                                  // 61: chronik.cluster.v1.CreateAcls
-	(*CreateAclsAnswer)(nil),                            // 62: chronik.cluster.v1.CreateAclsAnswer
-	(*DeleteAcls)(nil),                                  // 63: chronik.cluster.v1.DeleteAcls
-	(*DeleteAclsAnswer)(nil),                            // 64: chronik.cluster.v1.DeleteAclsAnswer
-	(*UpdateFeatures)(nil),                              // 65: chronik.cluster.v1.UpdateFeatures
-	(*ElectLeaders)(nil),                                // 66: chronik.cluster.v1.ElectLeaders
-	(*ElectLeadersAnswer)(nil),                          // 67: chronik.cluster.v1.ElectLeadersAnswer
-	(*AlterPartitionReassignments)(nil),                 // 68: chronik.cluster.v1.AlterPartitionReassignments
-	(*AlterPartitionReassignmentsAnswer)(nil),           // 69: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	(*RegisterBroker)(nil),                              // 70: chronik.cluster.v1.RegisterBroker
-	(*RegisterBrokerAnswer)(nil),                        // 71: chronik.cluster.v1.RegisterBrokerAnswer
-	(*FenceBroker)(nil),                                 // 72: chronik.cluster.v1.FenceBroker
-	(*UnfenceBroker)(nil),                               // 73: chronik.cluster.v1.UnfenceBroker
-	(*ShutdownBroker)(nil),                              // 74: chronik.cluster.v1.ShutdownBroker
-	(*AssignDirectories)(nil),                           // 75: chronik.cluster.v1.AssignDirectories
-	(*AssignDirectoriesAnswer)(nil),                     // 76: chronik.cluster.v1.AssignDirectoriesAnswer
-	(*AlterPartition)(nil),                              // 77: chronik.cluster.v1.AlterPartition
-	(*AlterPartitionAnswer)(nil),                        // 78: chronik.cluster.v1.AlterPartitionAnswer
-	(*FailReplicas)(nil),                                // 79: chronik.cluster.v1.FailReplicas
-	(*FailReplicasAnswer)(nil),                          // 80: chronik.cluster.v1.FailReplicasAnswer
-	(*SetStorage)(nil),                                  // 81: chronik.cluster.v1.SetStorage
-	(*FormCluster)(nil),                                 // 82: chronik.cluster.v1.FormCluster
-	(*ActivateController)(nil),                          // 83: chronik.cluster.v1.ActivateController
-	(*RepairPartitions)(nil),                            // 84: chronik.cluster.v1.RepairPartitions
-	(*UnregisterBroker)(nil),                            // 85: chronik.cluster.v1.UnregisterBroker
-	(*AdmitNode)(nil),                                   // 86: chronik.cluster.v1.AdmitNode
-	(*LogEndsRequest_Partition)(nil),                    // 87: chronik.cluster.v1.LogEndsRequest.Partition
-	(*LogEndsResponse_LogEnd)(nil),                      // 88: chronik.cluster.v1.LogEndsResponse.LogEnd
-	(*HighWatermarksRequest_Partition)(nil),             // 89: chronik.cluster.v1.HighWatermarksRequest.Partition
-	(*BacklogsRequest_Position)(nil),                    // 90: chronik.cluster.v1.BacklogsRequest.Position
-	(*BacklogsResponse_Backlog)(nil),                    // 91: chronik.cluster.v1.BacklogsResponse.Backlog
-	(*RestoreOffer_Broker)(nil),                         // 92: chronik.cluster.v1.RestoreOffer.Broker
-	(*CreateTopics_Topic)(nil),                          // 93: chronik.cluster.v1.CreateTopics.Topic
-	(*CreateTopicsAnswer_Topic)(nil),                    // 94: chronik.cluster.v1.CreateTopicsAnswer.Topic
-	(*DeleteTopics_Topic)(nil),                          // 95: chronik.cluster.v1.DeleteTopics.Topic
-	(*DeleteTopicsAnswer_Topic)(nil),                    // 96: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	(*CreatePartitions_Topic)(nil),                      // 97: chronik.cluster.v1.CreatePartitions.Topic
-	(*CreatePartitionsAnswer_Topic)(nil),                // 98: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	(*AlterConfigs_Change)(nil),                         // 99: chronik.cluster.v1.AlterConfigs.Change
-	(*AlterConfigs_Resource)(nil),                       // 100: chronik.cluster.v1.AlterConfigs.Resource
-	(*AlterConfigsAnswer_Resource)(nil),                 // 101: chronik.cluster.v1.AlterConfigsAnswer.Resource
-	(*AlterClientQuotas_Entry)(nil),                     // 102: chronik.cluster.v1.AlterClientQuotas.Entry
-	(*AlterClientQuotasAnswer_Result)(nil),              // 103: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	(*AlterScramCredentials_Removal)(nil),               // 104: chronik.cluster.v1.AlterScramCredentials.Removal
-	(*AlterScramCredentials_Credential)(nil),            // 105: chronik.cluster.v1.AlterScramCredentials.Credential
-	(*AlterScramCredentialsAnswer_Result)(nil),          // 106: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	(*SyncMirrorEntries_Change)(nil),                    // 107: chronik.cluster.v1.SyncMirrorEntries.Change
-	(*CreateAclsAnswer_Result)(nil),                     // 108: chronik.cluster.v1.CreateAclsAnswer.Result
-	(*DeleteAcls_Filter)(nil),                           // 109: chronik.cluster.v1.DeleteAcls.Filter
-	(*DeleteAclsAnswer_Result)(nil),                     // 110: chronik.cluster.v1.DeleteAclsAnswer.Result
-	(*UpdateFeatures_Update)(nil),                       // 111: chronik.cluster.v1.UpdateFeatures.Update
-	(*ElectLeaders_Topic)(nil),                          // 112: chronik.cluster.v1.ElectLeaders.Topic
-	(*ElectLeadersAnswer_Partition)(nil),                // 113: chronik.cluster.v1.ElectLeadersAnswer.Partition
-	(*ElectLeadersAnswer_Topic)(nil),                    // 114: chronik.cluster.v1.ElectLeadersAnswer.Topic
-	(*AlterPartitionReassignments_Partition)(nil),       // 115: chronik.cluster.v1.AlterPartitionReassignments.Partition
-	(*AlterPartitionReassignments_Topic)(nil),           // 116: chronik.cluster.v1.AlterPartitionReassignments.Topic
-	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 117: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	(*AssignDirectories_Assignment)(nil),                // 119: chronik.cluster.v1.AssignDirectories.Assignment
-	(*AssignDirectoriesAnswer_Refused)(nil),             // 120: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	(*AlterPartition_Member)(nil),                       // 121: chronik.cluster.v1.AlterPartition.Member
-	(*AlterPartition_Partition)(nil),                    // 122: chronik.cluster.v1.AlterPartition.Partition
-	(*AlterPartitionAnswer_Partition)(nil),              // 123: chronik.cluster.v1.AlterPartitionAnswer.Partition
-	(*FailReplicas_Partition)(nil),                      // 124: chronik.cluster.v1.FailReplicas.Partition
-	(*KafkaData)(nil),                                   // 125: chronik.cluster.v1.KafkaData
-	(*SetNodeStates)(nil),                               // 126: chronik.cluster.v1.SetNodeStates
-	(*SetRebalancing)(nil),                              // 127: chronik.cluster.v1.SetRebalancing
-	(*FinishImport)(nil),                                // 128: chronik.cluster.v1.FinishImport
-	(*AdoptStore)(nil),                                  // 129: chronik.cluster.v1.AdoptStore
-	(*RestoreTopic)(nil),                                // 130: chronik.cluster.v1.RestoreTopic
-	(*PutMirror)(nil),                                   // 131: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),                                // 132: chronik.cluster.v1.DeleteMirror
-	(*ChangeMirror)(nil),                                // 133: chronik.cluster.v1.ChangeMirror
-	(*ReverseMirrorTopic)(nil),                          // 134: chronik.cluster.v1.ReverseMirrorTopic
-	(*CompleteRestore)(nil),                             // 135: chronik.cluster.v1.CompleteRestore
-	(*CommitTier)(nil),                                  // 136: chronik.cluster.v1.CommitTier
-	(*TrimTier)(nil),                                    // 137: chronik.cluster.v1.TrimTier
-	(*RegisterStore)(nil),                               // 138: chronik.cluster.v1.RegisterStore
-	(*RenewStoreOwner)(nil),                             // 139: chronik.cluster.v1.RenewStoreOwner
-	(*CommitBackup)(nil),                                // 140: chronik.cluster.v1.CommitBackup
-	(*SyncMirrorTopic)(nil),                             // 141: chronik.cluster.v1.SyncMirrorTopic
-	(*FinishPromotion)(nil),                             // 142: chronik.cluster.v1.FinishPromotion
-	(*ReportMirror)(nil),                                // 143: chronik.cluster.v1.ReportMirror
+	(*AdoptMirrorEntries)(nil),                          // 59: chronik.cluster.v1.AdoptMirrorEntries
+	(*SyncMirrorEntries)(nil),                           // 60: chronik.cluster.v1.SyncMirrorEntries
+	(*SyncMirrorEntriesAnswer)(nil),                     // 61: chronik.cluster.v1.SyncMirrorEntriesAnswer
+	(*CreateAcls)(nil),                                  // 62: chronik.cluster.v1.CreateAcls
+	(*CreateAclsAnswer)(nil),                            // 63: chronik.cluster.v1.CreateAclsAnswer
+	(*DeleteAcls)(nil),                                  // 64: chronik.cluster.v1.DeleteAcls
+	(*DeleteAclsAnswer)(nil),                            // 65: chronik.cluster.v1.DeleteAclsAnswer
+	(*UpdateFeatures)(nil),                              // 66: chronik.cluster.v1.UpdateFeatures
+	(*ElectLeaders)(nil),                                // 67: chronik.cluster.v1.ElectLeaders
+	(*ElectLeadersAnswer)(nil),                          // 68: chronik.cluster.v1.ElectLeadersAnswer
+	(*AlterPartitionReassignments)(nil),                 // 69: chronik.cluster.v1.AlterPartitionReassignments
+	(*AlterPartitionReassignmentsAnswer)(nil),           // 70: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	(*RegisterBroker)(nil),                              // 71: chronik.cluster.v1.RegisterBroker
+	(*RegisterBrokerAnswer)(nil),                        // 72: chronik.cluster.v1.RegisterBrokerAnswer
+	(*FenceBroker)(nil),                                 // 73: chronik.cluster.v1.FenceBroker
+	(*UnfenceBroker)(nil),                               // 74: chronik.cluster.v1.UnfenceBroker
+	(*ShutdownBroker)(nil),                              // 75: chronik.cluster.v1.ShutdownBroker
+	(*AssignDirectories)(nil),                           // 76: chronik.cluster.v1.AssignDirectories
+	(*AssignDirectoriesAnswer)(nil),                     // 77: chronik.cluster.v1.AssignDirectoriesAnswer
+	(*AlterPartition)(nil),                              // 78: chronik.cluster.v1.AlterPartition
+	(*AlterPartitionAnswer)(nil),                        // 79: chronik.cluster.v1.AlterPartitionAnswer
+	(*FailReplicas)(nil),                                // 80: chronik.cluster.v1.FailReplicas
+	(*FailReplicasAnswer)(nil),                          // 81: chronik.cluster.v1.FailReplicasAnswer
+	(*SetStorage)(nil),                                  // 82: chronik.cluster.v1.SetStorage
+	(*FormCluster)(nil),                                 // 83: chronik.cluster.v1.FormCluster
+	(*ActivateController)(nil),                          // 84: chronik.cluster.v1.ActivateController
+	(*RepairPartitions)(nil),                            // 85: chronik.cluster.v1.RepairPartitions
+	(*UnregisterBroker)(nil),                            // 86: chronik.cluster.v1.UnregisterBroker
+	(*AdmitNode)(nil),                                   // 87: chronik.cluster.v1.AdmitNode
+	(*LogEndsRequest_Partition)(nil),                    // 88: chronik.cluster.v1.LogEndsRequest.Partition
+	(*LogEndsResponse_LogEnd)(nil),                      // 89: chronik.cluster.v1.LogEndsResponse.LogEnd
+	(*HighWatermarksRequest_Partition)(nil),             // 90: chronik.cluster.v1.HighWatermarksRequest.Partition
+	(*BacklogsRequest_Position)(nil),                    // 91: chronik.cluster.v1.BacklogsRequest.Position
+	(*BacklogsResponse_Backlog)(nil),                    // 92: chronik.cluster.v1.BacklogsResponse.Backlog
+	(*RestoreOffer_Broker)(nil),                         // 93: chronik.cluster.v1.RestoreOffer.Broker
+	(*CreateTopics_Topic)(nil),                          // 94: chronik.cluster.v1.CreateTopics.Topic
+	(*CreateTopicsAnswer_Topic)(nil),                    // 95: chronik.cluster.v1.CreateTopicsAnswer.Topic
+	(*DeleteTopics_Topic)(nil),                          // 96: chronik.cluster.v1.DeleteTopics.Topic
+	(*DeleteTopicsAnswer_Topic)(nil),                    // 97: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	(*CreatePartitions_Topic)(nil),                      // 98: chronik.cluster.v1.CreatePartitions.Topic
+	(*CreatePartitionsAnswer_Topic)(nil),                // 99: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	(*AlterConfigs_Change)(nil),                         // 100: chronik.cluster.v1.AlterConfigs.Change
+	(*AlterConfigs_Resource)(nil),                       // 101: chronik.cluster.v1.AlterConfigs.Resource
+	(*AlterConfigsAnswer_Resource)(nil),                 // 102: chronik.cluster.v1.AlterConfigsAnswer.Resource
+	(*AlterClientQuotas_Entry)(nil),                     // 103: chronik.cluster.v1.AlterClientQuotas.Entry
+	(*AlterClientQuotasAnswer_Result)(nil),              // 104: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	(*AlterScramCredentials_Removal)(nil),               // 105: chronik.cluster.v1.AlterScramCredentials.Removal
+	(*AlterScramCredentials_Credential)(nil),            // 106: chronik.cluster.v1.AlterScramCredentials.Credential
+	(*AlterScramCredentialsAnswer_Result)(nil),          // 107: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	(*SyncMirrorEntries_Change)(nil),                    // 108: chronik.cluster.v1.SyncMirrorEntries.Change
+	(*CreateAclsAnswer_Result)(nil),                     // 109: chronik.cluster.v1.CreateAclsAnswer.Result
+	(*DeleteAcls_Filter)(nil),                           // 110: chronik.cluster.v1.DeleteAcls.Filter
+	(*DeleteAclsAnswer_Result)(nil),                     // 111: chronik.cluster.v1.DeleteAclsAnswer.Result
+	(*UpdateFeatures_Update)(nil),                       // 112: chronik.cluster.v1.UpdateFeatures.Update
+	(*ElectLeaders_Topic)(nil),                          // 113: chronik.cluster.v1.ElectLeaders.Topic
+	(*ElectLeadersAnswer_Partition)(nil),                // 114: chronik.cluster.v1.ElectLeadersAnswer.Partition
+	(*ElectLeadersAnswer_Topic)(nil),                    // 115: chronik.cluster.v1.ElectLeadersAnswer.Topic
+	(*AlterPartitionReassignments_Partition)(nil),       // 116: chronik.cluster.v1.AlterPartitionReassignments.Partition
+	(*AlterPartitionReassignments_Topic)(nil),           // 117: chronik.cluster.v1.AlterPartitionReassignments.Topic
+	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	(*AssignDirectories_Assignment)(nil),                // 120: chronik.cluster.v1.AssignDirectories.Assignment
+	(*AssignDirectoriesAnswer_Refused)(nil),             // 121: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	(*AlterPartition_Member)(nil),                       // 122: chronik.cluster.v1.AlterPartition.Member
+	(*AlterPartition_Partition)(nil),                    // 123: chronik.cluster.v1.AlterPartition.Partition
+	(*AlterPartitionAnswer_Partition)(nil),              // 124: chronik.cluster.v1.AlterPartitionAnswer.Partition
+	(*FailReplicas_Partition)(nil),                      // 125: chronik.cluster.v1.FailReplicas.Partition
+	(*KafkaData)(nil),                                   // 126: chronik.cluster.v1.KafkaData
+	(*SetNodeStates)(nil),                               // 127: chronik.cluster.v1.SetNodeStates
+	(*SetRebalancing)(nil),                              // 128: chronik.cluster.v1.SetRebalancing
+	(*FinishImport)(nil),                                // 129: chronik.cluster.v1.FinishImport
+	(*AdoptStore)(nil),                                  // 130: chronik.cluster.v1.AdoptStore
+	(*RestoreTopic)(nil),                                // 131: chronik.cluster.v1.RestoreTopic
+	(*PutMirror)(nil),                                   // 132: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),                                // 133: chronik.cluster.v1.DeleteMirror
+	(*ChangeMirror)(nil),                                // 134: chronik.cluster.v1.ChangeMirror
+	(*ReverseMirrorTopic)(nil),                          // 135: chronik.cluster.v1.ReverseMirrorTopic
+	(*CompleteRestore)(nil),                             // 136: chronik.cluster.v1.CompleteRestore
+	(*CommitTier)(nil),                                  // 137: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 138: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 139: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 140: chronik.cluster.v1.RenewStoreOwner
+	(*CommitBackup)(nil),                                // 141: chronik.cluster.v1.CommitBackup
+	(*SyncMirrorTopic)(nil),                             // 142: chronik.cluster.v1.SyncMirrorTopic
+	(*FinishPromotion)(nil),                             // 143: chronik.cluster.v1.FinishPromotion
+	(*ReportMirror)(nil),                                // 144: chronik.cluster.v1.ReportMirror
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
-	87,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
-	88,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
-	89,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
-	90,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
-	91,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
+	88,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
+	89,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
+	90,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
+	91,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
+	92,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
 	0,   // 5: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
 	18,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
 	34,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
 	1,   // 8: chronik.cluster.v1.Hello.roles:type_name -> chronik.cluster.v1.Roles
-	125, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
+	126, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
 	20,  // 10: chronik.cluster.v1.Hello.restore:type_name -> chronik.cluster.v1.RestoreOffer
-	92,  // 11: chronik.cluster.v1.RestoreOffer.brokers:type_name -> chronik.cluster.v1.RestoreOffer.Broker
+	93,  // 11: chronik.cluster.v1.RestoreOffer.brokers:type_name -> chronik.cluster.v1.RestoreOffer.Broker
 	19,  // 12: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
 	28,  // 13: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
 	1,   // 14: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
-	125, // 15: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	126, // 15: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
 	18,  // 16: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
 	34,  // 17: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
 	27,  // 18: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
 	28,  // 19: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	105, // 20: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	106, // 20: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
 	1,   // 21: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
-	125, // 22: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	126, // 22: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
 	2,   // 23: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
 	3,   // 24: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
 	34,  // 25: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
@@ -9595,142 +9717,144 @@ var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	47,  // 31: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
 	49,  // 32: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
 	53,  // 33: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
-	65,  // 34: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
-	66,  // 35: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
-	68,  // 36: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
+	66,  // 34: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
+	67,  // 35: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
+	69,  // 36: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
 	55,  // 37: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
-	61,  // 38: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
-	63,  // 39: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	126, // 40: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
-	127, // 41: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
-	128, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
-	129, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
-	130, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
-	131, // 45: chronik.cluster.v1.Command.put_mirror:type_name -> chronik.cluster.v1.PutMirror
-	132, // 46: chronik.cluster.v1.Command.delete_mirror:type_name -> chronik.cluster.v1.DeleteMirror
-	133, // 47: chronik.cluster.v1.Command.change_mirror:type_name -> chronik.cluster.v1.ChangeMirror
-	134, // 48: chronik.cluster.v1.Command.reverse_mirror_topic:type_name -> chronik.cluster.v1.ReverseMirrorTopic
-	70,  // 49: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	72,  // 50: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	73,  // 51: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	74,  // 52: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	75,  // 53: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	77,  // 54: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	79,  // 55: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	81,  // 56: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	135, // 57: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
-	136, // 58: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
-	137, // 59: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
-	138, // 60: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
-	139, // 61: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
-	140, // 62: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
-	30,  // 63: chronik.cluster.v1.Command.announce_registry:type_name -> chronik.cluster.v1.AnnounceRegistry
-	141, // 64: chronik.cluster.v1.Command.sync_mirror_topic:type_name -> chronik.cluster.v1.SyncMirrorTopic
-	142, // 65: chronik.cluster.v1.Command.finish_promotion:type_name -> chronik.cluster.v1.FinishPromotion
-	143, // 66: chronik.cluster.v1.Command.report_mirror:type_name -> chronik.cluster.v1.ReportMirror
-	82,  // 67: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	83,  // 68: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	84,  // 69: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	86,  // 70: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	85,  // 71: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	59,  // 72: chronik.cluster.v1.Command.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntries
-	42,  // 73: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	44,  // 74: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	46,  // 75: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	48,  // 76: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	50,  // 77: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	54,  // 78: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	67,  // 79: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	69,  // 80: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	60,  // 81: chronik.cluster.v1.Answer.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntriesAnswer
-	56,  // 82: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	62,  // 83: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	64,  // 84: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	71,  // 85: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	76,  // 86: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	78,  // 87: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	80,  // 88: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	93,  // 89: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	94,  // 90: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	95,  // 91: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	96,  // 92: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	97,  // 93: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	98,  // 94: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	100, // 95: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	101, // 96: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	102, // 97: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	103, // 98: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	104, // 99: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	105, // 100: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	106, // 101: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	57,  // 102: chronik.cluster.v1.MirrorEntry.acl:type_name -> chronik.cluster.v1.Acl
-	51,  // 103: chronik.cluster.v1.MirrorEntry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	107, // 104: chronik.cluster.v1.SyncMirrorEntries.changes:type_name -> chronik.cluster.v1.SyncMirrorEntries.Change
-	57,  // 105: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	108, // 106: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	109, // 107: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	110, // 108: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	111, // 109: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	112, // 110: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	114, // 111: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	116, // 112: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 113: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	118, // 114: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	29,  // 115: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 116: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	119, // 117: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	120, // 118: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	122, // 119: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	123, // 120: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	124, // 121: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 122: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 123: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	22,  // 124: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	40,  // 125: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	39,  // 126: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	40,  // 127: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 128: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	99,  // 129: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	51,  // 130: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	52,  // 131: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	58,  // 132: chronik.cluster.v1.SyncMirrorEntries.Change.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	57,  // 133: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 134: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	113, // 135: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	115, // 136: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	117, // 137: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	121, // 138: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 139: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 140: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	21,  // 141: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	25,  // 142: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	29,  // 143: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	32,  // 144: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	37,  // 145: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 146: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 147: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 148: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 149: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	22,  // 150: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	24,  // 151: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 152: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 153: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	21,  // 154: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	26,  // 155: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	31,  // 156: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	33,  // 157: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	38,  // 158: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 159: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 160: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 161: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 162: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	23,  // 163: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	38,  // 164: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	152, // [152:165] is the sub-list for method output_type
-	139, // [139:152] is the sub-list for method input_type
-	139, // [139:139] is the sub-list for extension type_name
-	139, // [139:139] is the sub-list for extension extendee
-	0,   // [0:139] is the sub-list for field type_name
+	62,  // 38: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
+	64,  // 39: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
+	127, // 40: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
+	128, // 41: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
+	129, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
+	130, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
+	131, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
+	132, // 45: chronik.cluster.v1.Command.put_mirror:type_name -> chronik.cluster.v1.PutMirror
+	133, // 46: chronik.cluster.v1.Command.delete_mirror:type_name -> chronik.cluster.v1.DeleteMirror
+	134, // 47: chronik.cluster.v1.Command.change_mirror:type_name -> chronik.cluster.v1.ChangeMirror
+	135, // 48: chronik.cluster.v1.Command.reverse_mirror_topic:type_name -> chronik.cluster.v1.ReverseMirrorTopic
+	59,  // 49: chronik.cluster.v1.Command.adopt_mirror_entries:type_name -> chronik.cluster.v1.AdoptMirrorEntries
+	71,  // 50: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	73,  // 51: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	74,  // 52: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	75,  // 53: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	76,  // 54: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	78,  // 55: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	80,  // 56: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	82,  // 57: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	136, // 58: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
+	137, // 59: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
+	138, // 60: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
+	139, // 61: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
+	140, // 62: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
+	141, // 63: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
+	30,  // 64: chronik.cluster.v1.Command.announce_registry:type_name -> chronik.cluster.v1.AnnounceRegistry
+	142, // 65: chronik.cluster.v1.Command.sync_mirror_topic:type_name -> chronik.cluster.v1.SyncMirrorTopic
+	143, // 66: chronik.cluster.v1.Command.finish_promotion:type_name -> chronik.cluster.v1.FinishPromotion
+	144, // 67: chronik.cluster.v1.Command.report_mirror:type_name -> chronik.cluster.v1.ReportMirror
+	83,  // 68: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	84,  // 69: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	85,  // 70: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	87,  // 71: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	86,  // 72: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	60,  // 73: chronik.cluster.v1.Command.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntries
+	42,  // 74: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	44,  // 75: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	46,  // 76: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	48,  // 77: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	50,  // 78: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	54,  // 79: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	68,  // 80: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	70,  // 81: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	61,  // 82: chronik.cluster.v1.Answer.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntriesAnswer
+	56,  // 83: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	63,  // 84: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	65,  // 85: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	72,  // 86: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	77,  // 87: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	79,  // 88: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	81,  // 89: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	94,  // 90: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	95,  // 91: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	96,  // 92: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	97,  // 93: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	98,  // 94: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	99,  // 95: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	101, // 96: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	102, // 97: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	103, // 98: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	104, // 99: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	105, // 100: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	106, // 101: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	107, // 102: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	57,  // 103: chronik.cluster.v1.MirrorEntry.acl:type_name -> chronik.cluster.v1.Acl
+	51,  // 104: chronik.cluster.v1.MirrorEntry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	58,  // 105: chronik.cluster.v1.AdoptMirrorEntries.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	108, // 106: chronik.cluster.v1.SyncMirrorEntries.changes:type_name -> chronik.cluster.v1.SyncMirrorEntries.Change
+	57,  // 107: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	109, // 108: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	110, // 109: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	111, // 110: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	112, // 111: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	113, // 112: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	115, // 113: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	117, // 114: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 115: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	119, // 116: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	29,  // 117: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 118: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	120, // 119: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	121, // 120: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	123, // 121: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	124, // 122: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	125, // 123: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 124: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 125: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	22,  // 126: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	40,  // 127: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	39,  // 128: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	40,  // 129: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 130: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	100, // 131: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	51,  // 132: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	52,  // 133: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	58,  // 134: chronik.cluster.v1.SyncMirrorEntries.Change.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	57,  // 135: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 136: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	114, // 137: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	116, // 138: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	118, // 139: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	122, // 140: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 141: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 142: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	21,  // 143: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	25,  // 144: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	29,  // 145: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	32,  // 146: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	37,  // 147: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 148: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 149: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 150: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 151: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	22,  // 152: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	24,  // 153: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 154: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 155: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	21,  // 156: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	26,  // 157: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	31,  // 158: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	33,  // 159: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	38,  // 160: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 161: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 162: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 163: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 164: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	23,  // 165: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	38,  // 166: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	154, // [154:167] is the sub-list for method output_type
+	141, // [141:154] is the sub-list for method input_type
+	141, // [141:141] is the sub-list for extension type_name
+	141, // [141:141] is the sub-list for extension extendee
+	0,   // [0:141] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -9767,6 +9891,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_DeleteMirror)(nil),
 		(*Command_ChangeMirror)(nil),
 		(*Command_ReverseMirrorTopic)(nil),
+		(*Command_AdoptMirrorEntries)(nil),
 		(*Command_RegisterBroker)(nil),
 		(*Command_FenceBroker)(nil),
 		(*Command_UnfenceBroker)(nil),
@@ -9812,15 +9937,15 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 	}
 	file_chronik_cluster_v1_cluster_proto_msgTypes[43].OneofWrappers = []any{}
 	file_chronik_cluster_v1_cluster_proto_msgTypes[44].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[101].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[107].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[102].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[108].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_cluster_proto_rawDesc), len(file_chronik_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   117,
+			NumMessages:   118,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -905,8 +905,10 @@ type SyncMirrorTopic struct {
 	Topic  *MirrorSourceTopic     `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
 	// The id of a stopped topic, which is deleted and created again.
 	ReplaceTopicId []byte `protobuf:"bytes,3,opt,name=replace_topic_id,json=replaceTopicId,proto3" json:"replace_topic_id,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Creates the topic although it was deleted here after its cutover. Requires chronik.mirror.version 2.
+	Revive        bool `protobuf:"varint,30,opt,name=revive,proto3" json:"revive,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SyncMirrorTopic) Reset() {
@@ -958,6 +960,13 @@ func (x *SyncMirrorTopic) GetReplaceTopicId() []byte {
 		return x.ReplaceTopicId
 	}
 	return nil
+}
+
+func (x *SyncMirrorTopic) GetRevive() bool {
+	if x != nil {
+		return x.Revive
+	}
+	return false
 }
 
 // ChangeMirror changes the state of topics. Without topics, it applies to the mirror and to every topic in a
@@ -1575,11 +1584,12 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x06Config\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\tH\x00R\x05value\x88\x01\x01B\b\n" +
-	"\x06_value\"\x90\x01\n" +
+	"\x06_value\"\xa8\x01\n" +
 	"\x0fSyncMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12;\n" +
 	"\x05topic\x18\x02 \x01(\v2%.chronik.cluster.v1.MirrorSourceTopicR\x05topic\x12(\n" +
-	"\x10replace_topic_id\x18\x03 \x01(\fR\x0ereplaceTopicId\"\x86\x02\n" +
+	"\x10replace_topic_id\x18\x03 \x01(\fR\x0ereplaceTopicId\x12\x16\n" +
+	"\x06revive\x18\x1e \x01(\bR\x06revive\"\x86\x02\n" +
 	"\fChangeMirror\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12?\n" +
 	"\x06action\x18\x02 \x01(\x0e2'.chronik.cluster.v1.ChangeMirror.ActionR\x06action\x12\x16\n" +

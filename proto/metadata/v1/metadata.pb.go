@@ -188,6 +188,57 @@ func (ScramMechanism) EnumDescriptor() ([]byte, []int) {
 	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{2}
 }
 
+type MirrorOwner_Claim int32
+
+const (
+	// The entry exists, and follows the source.
+	MirrorOwner_CLAIM_OWNED MirrorOwner_Claim = 0
+	// The source has or had the entry, but it was created, changed or deleted in this cluster.
+	MirrorOwner_CLAIM_SHARED MirrorOwner_Claim = 1
+	MirrorOwner_CLAIM_NONE   MirrorOwner_Claim = 2
+)
+
+// Enum value maps for MirrorOwner_Claim.
+var (
+	MirrorOwner_Claim_name = map[int32]string{
+		0: "CLAIM_OWNED",
+		1: "CLAIM_SHARED",
+		2: "CLAIM_NONE",
+	}
+	MirrorOwner_Claim_value = map[string]int32{
+		"CLAIM_OWNED":  0,
+		"CLAIM_SHARED": 1,
+		"CLAIM_NONE":   2,
+	}
+)
+
+func (x MirrorOwner_Claim) Enum() *MirrorOwner_Claim {
+	p := new(MirrorOwner_Claim)
+	*p = x
+	return p
+}
+
+func (x MirrorOwner_Claim) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MirrorOwner_Claim) Descriptor() protoreflect.EnumDescriptor {
+	return file_chronik_metadata_v1_metadata_proto_enumTypes[3].Descriptor()
+}
+
+func (MirrorOwner_Claim) Type() protoreflect.EnumType {
+	return &file_chronik_metadata_v1_metadata_proto_enumTypes[3]
+}
+
+func (x MirrorOwner_Claim) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MirrorOwner_Claim.Descriptor instead.
+func (MirrorOwner_Claim) EnumDescriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27, 0}
+}
+
 // Envelope is the data of one entry.
 type Envelope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2736,12 +2787,14 @@ func (x *ClientQuota) GetValues() []*v1.QuotaValue {
 	return nil
 }
 
-// MirrorOwner marks an existing ACL or quota as created by a mirror. The mark ends with the next record for that ACL
-// or quota, and with the mirror.
+// MirrorOwner sets a mirror's claim on an entry. The next record for that entry ends an OWNED claim, or turns it into a
+// SHARED one from chronik.mirror.version 2 on. All claims end with the mirror.
 type MirrorOwner struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	Entry         *v1.MirrorEntry        `protobuf:"bytes,2,opt,name=entry,proto3" json:"entry,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Entry  *v1.MirrorEntry        `protobuf:"bytes,2,opt,name=entry,proto3" json:"entry,omitempty"`
+	// Requires chronik.mirror.version 2.
+	Claim         MirrorOwner_Claim `protobuf:"varint,30,opt,name=claim,proto3,enum=chronik.metadata.v1.MirrorOwner_Claim" json:"claim,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2788,6 +2841,13 @@ func (x *MirrorOwner) GetEntry() *v1.MirrorEntry {
 		return x.Entry
 	}
 	return nil
+}
+
+func (x *MirrorOwner) GetClaim() MirrorOwner_Claim {
+	if x != nil {
+		return x.Claim
+	}
+	return MirrorOwner_CLAIM_OWNED
 }
 
 // ScramCredential sets what a user's password is checked with in one mechanism (RFC 5802). With a user and a mechanism alone, it takes that away.
@@ -3584,10 +3644,16 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06_value\"~\n" +
 	"\vClientQuota\x127\n" +
 	"\x06entity\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.QuotaEntityR\x06entity\x126\n" +
-	"\x06values\x18\x02 \x03(\v2\x1e.chronik.cluster.v1.QuotaValueR\x06values\"\\\n" +
+	"\x06values\x18\x02 \x03(\v2\x1e.chronik.cluster.v1.QuotaValueR\x06values\"\xd6\x01\n" +
 	"\vMirrorOwner\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x125\n" +
-	"\x05entry\x18\x02 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\"\xda\x01\n" +
+	"\x05entry\x18\x02 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\x12<\n" +
+	"\x05claim\x18\x1e \x01(\x0e2&.chronik.metadata.v1.MirrorOwner.ClaimR\x05claim\":\n" +
+	"\x05Claim\x12\x0f\n" +
+	"\vCLAIM_OWNED\x10\x00\x12\x10\n" +
+	"\fCLAIM_SHARED\x10\x01\x12\x0e\n" +
+	"\n" +
+	"CLAIM_NONE\x10\x02\"\xda\x01\n" +
 	"\x0fScramCredential\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12A\n" +
 	"\tmechanism\x18\x02 \x01(\x0e2#.chronik.metadata.v1.ScramMechanismR\tmechanism\x12\x12\n" +
@@ -3637,145 +3703,147 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 	return file_chronik_metadata_v1_metadata_proto_rawDescData
 }
 
-var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
 	(ScramMechanism)(0),                 // 2: chronik.metadata.v1.ScramMechanism
-	(*Envelope)(nil),                    // 3: chronik.metadata.v1.Envelope
-	(*Record)(nil),                      // 4: chronik.metadata.v1.Record
-	(*ClusterFormed)(nil),               // 5: chronik.metadata.v1.ClusterFormed
-	(*ControllerActive)(nil),            // 6: chronik.metadata.v1.ControllerActive
-	(*FeatureLevel)(nil),                // 7: chronik.metadata.v1.FeatureLevel
-	(*Broker)(nil),                      // 8: chronik.metadata.v1.Broker
-	(*BrokerChange)(nil),                // 9: chronik.metadata.v1.BrokerChange
-	(*BrokerRemoved)(nil),               // 10: chronik.metadata.v1.BrokerRemoved
-	(*NodeStateChange)(nil),             // 11: chronik.metadata.v1.NodeStateChange
-	(*Balancer)(nil),                    // 12: chronik.metadata.v1.Balancer
-	(*Seeding)(nil),                     // 13: chronik.metadata.v1.Seeding
-	(*KafkaOrigin)(nil),                 // 14: chronik.metadata.v1.KafkaOrigin
-	(*RestoreOrigin)(nil),               // 15: chronik.metadata.v1.RestoreOrigin
-	(*Topic)(nil),                       // 16: chronik.metadata.v1.Topic
-	(*TopicRemoved)(nil),                // 17: chronik.metadata.v1.TopicRemoved
-	(*Partition)(nil),                   // 18: chronik.metadata.v1.Partition
-	(*ProducerBarrier)(nil),             // 19: chronik.metadata.v1.ProducerBarrier
-	(*Restore)(nil),                     // 20: chronik.metadata.v1.Restore
-	(*PartitionChange)(nil),             // 21: chronik.metadata.v1.PartitionChange
-	(*MirrorRemoved)(nil),               // 22: chronik.metadata.v1.MirrorRemoved
-	(*MirrorTopic)(nil),                 // 23: chronik.metadata.v1.MirrorTopic
-	(*MirrorPartition)(nil),             // 24: chronik.metadata.v1.MirrorPartition
-	(*Tier)(nil),                        // 25: chronik.metadata.v1.Tier
-	(*TierRemoved)(nil),                 // 26: chronik.metadata.v1.TierRemoved
-	(*StoreOwner)(nil),                  // 27: chronik.metadata.v1.StoreOwner
-	(*Config)(nil),                      // 28: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 29: chronik.metadata.v1.ClientQuota
-	(*MirrorOwner)(nil),                 // 30: chronik.metadata.v1.MirrorOwner
-	(*ScramCredential)(nil),             // 31: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 32: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 33: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 34: chronik.metadata.v1.CommandResult
-	(*KafkaOrigin_Broker)(nil),          // 35: chronik.metadata.v1.KafkaOrigin.Broker
-	(*RestoreOrigin_Lowered)(nil),       // 36: chronik.metadata.v1.RestoreOrigin.Lowered
-	(*RestoreOrigin_Ends)(nil),          // 37: chronik.metadata.v1.RestoreOrigin.Ends
-	(*PartitionChange_Nodes)(nil),       // 38: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 39: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 40: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 41: chronik.cluster.v1.Acl
-	(*v1.BackupState)(nil),              // 42: chronik.cluster.v1.BackupState
-	(*v1.Mirror)(nil),                   // 43: chronik.cluster.v1.Mirror
-	(*v1.Founder)(nil),                  // 44: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 45: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 46: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 47: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 48: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 49: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 50: chronik.cluster.v1.KafkaPosition
-	(*v1.BackupPoint)(nil),              // 51: chronik.cluster.v1.BackupPoint
-	(*v1.MirrorTopic)(nil),              // 52: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),          // 53: chronik.cluster.v1.MirrorPartition
-	(*v1.TierPointer)(nil),              // 54: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 55: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 56: chronik.cluster.v1.QuotaValue
-	(*v1.MirrorEntry)(nil),              // 57: chronik.cluster.v1.MirrorEntry
-	(*v1.RequestId)(nil),                // 58: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 59: chronik.cluster.v1.Answer
+	(MirrorOwner_Claim)(0),              // 3: chronik.metadata.v1.MirrorOwner.Claim
+	(*Envelope)(nil),                    // 4: chronik.metadata.v1.Envelope
+	(*Record)(nil),                      // 5: chronik.metadata.v1.Record
+	(*ClusterFormed)(nil),               // 6: chronik.metadata.v1.ClusterFormed
+	(*ControllerActive)(nil),            // 7: chronik.metadata.v1.ControllerActive
+	(*FeatureLevel)(nil),                // 8: chronik.metadata.v1.FeatureLevel
+	(*Broker)(nil),                      // 9: chronik.metadata.v1.Broker
+	(*BrokerChange)(nil),                // 10: chronik.metadata.v1.BrokerChange
+	(*BrokerRemoved)(nil),               // 11: chronik.metadata.v1.BrokerRemoved
+	(*NodeStateChange)(nil),             // 12: chronik.metadata.v1.NodeStateChange
+	(*Balancer)(nil),                    // 13: chronik.metadata.v1.Balancer
+	(*Seeding)(nil),                     // 14: chronik.metadata.v1.Seeding
+	(*KafkaOrigin)(nil),                 // 15: chronik.metadata.v1.KafkaOrigin
+	(*RestoreOrigin)(nil),               // 16: chronik.metadata.v1.RestoreOrigin
+	(*Topic)(nil),                       // 17: chronik.metadata.v1.Topic
+	(*TopicRemoved)(nil),                // 18: chronik.metadata.v1.TopicRemoved
+	(*Partition)(nil),                   // 19: chronik.metadata.v1.Partition
+	(*ProducerBarrier)(nil),             // 20: chronik.metadata.v1.ProducerBarrier
+	(*Restore)(nil),                     // 21: chronik.metadata.v1.Restore
+	(*PartitionChange)(nil),             // 22: chronik.metadata.v1.PartitionChange
+	(*MirrorRemoved)(nil),               // 23: chronik.metadata.v1.MirrorRemoved
+	(*MirrorTopic)(nil),                 // 24: chronik.metadata.v1.MirrorTopic
+	(*MirrorPartition)(nil),             // 25: chronik.metadata.v1.MirrorPartition
+	(*Tier)(nil),                        // 26: chronik.metadata.v1.Tier
+	(*TierRemoved)(nil),                 // 27: chronik.metadata.v1.TierRemoved
+	(*StoreOwner)(nil),                  // 28: chronik.metadata.v1.StoreOwner
+	(*Config)(nil),                      // 29: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 30: chronik.metadata.v1.ClientQuota
+	(*MirrorOwner)(nil),                 // 31: chronik.metadata.v1.MirrorOwner
+	(*ScramCredential)(nil),             // 32: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 33: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 34: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 35: chronik.metadata.v1.CommandResult
+	(*KafkaOrigin_Broker)(nil),          // 36: chronik.metadata.v1.KafkaOrigin.Broker
+	(*RestoreOrigin_Lowered)(nil),       // 37: chronik.metadata.v1.RestoreOrigin.Lowered
+	(*RestoreOrigin_Ends)(nil),          // 38: chronik.metadata.v1.RestoreOrigin.Ends
+	(*PartitionChange_Nodes)(nil),       // 39: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 40: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 41: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 42: chronik.cluster.v1.Acl
+	(*v1.BackupState)(nil),              // 43: chronik.cluster.v1.BackupState
+	(*v1.Mirror)(nil),                   // 44: chronik.cluster.v1.Mirror
+	(*v1.Founder)(nil),                  // 45: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 46: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 47: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 48: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 49: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 50: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 51: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 52: chronik.cluster.v1.BackupPoint
+	(*v1.MirrorTopic)(nil),              // 53: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),          // 54: chronik.cluster.v1.MirrorPartition
+	(*v1.TierPointer)(nil),              // 55: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 56: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 57: chronik.cluster.v1.QuotaValue
+	(*v1.MirrorEntry)(nil),              // 58: chronik.cluster.v1.MirrorEntry
+	(*v1.RequestId)(nil),                // 59: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 60: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
-	4,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
-	5,  // 1: chronik.metadata.v1.Record.cluster_formed:type_name -> chronik.metadata.v1.ClusterFormed
-	6,  // 2: chronik.metadata.v1.Record.controller_active:type_name -> chronik.metadata.v1.ControllerActive
-	7,  // 3: chronik.metadata.v1.Record.feature_level:type_name -> chronik.metadata.v1.FeatureLevel
-	12, // 4: chronik.metadata.v1.Record.balancer:type_name -> chronik.metadata.v1.Balancer
-	13, // 5: chronik.metadata.v1.Record.seeding:type_name -> chronik.metadata.v1.Seeding
-	14, // 6: chronik.metadata.v1.Record.kafka_origin:type_name -> chronik.metadata.v1.KafkaOrigin
-	15, // 7: chronik.metadata.v1.Record.restore_origin:type_name -> chronik.metadata.v1.RestoreOrigin
-	8,  // 8: chronik.metadata.v1.Record.broker:type_name -> chronik.metadata.v1.Broker
-	9,  // 9: chronik.metadata.v1.Record.broker_change:type_name -> chronik.metadata.v1.BrokerChange
-	10, // 10: chronik.metadata.v1.Record.broker_removed:type_name -> chronik.metadata.v1.BrokerRemoved
-	11, // 11: chronik.metadata.v1.Record.node_state:type_name -> chronik.metadata.v1.NodeStateChange
-	16, // 12: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
-	17, // 13: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
-	18, // 14: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
-	21, // 15: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
-	20, // 16: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
-	28, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	29, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	31, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	32, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	41, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	41, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	30, // 23: chronik.metadata.v1.Record.mirror_owner:type_name -> chronik.metadata.v1.MirrorOwner
-	33, // 24: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	34, // 25: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	25, // 26: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
-	26, // 27: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
-	27, // 28: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	42, // 29: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
-	43, // 30: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
-	22, // 31: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
-	23, // 32: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
-	24, // 33: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
-	44, // 34: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	45, // 35: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	46, // 36: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	47, // 37: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	48, // 38: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	47, // 39: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	49, // 40: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	50, // 41: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	7,  // 42: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	35, // 43: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	36, // 44: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
-	37, // 45: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
+	5,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
+	6,  // 1: chronik.metadata.v1.Record.cluster_formed:type_name -> chronik.metadata.v1.ClusterFormed
+	7,  // 2: chronik.metadata.v1.Record.controller_active:type_name -> chronik.metadata.v1.ControllerActive
+	8,  // 3: chronik.metadata.v1.Record.feature_level:type_name -> chronik.metadata.v1.FeatureLevel
+	13, // 4: chronik.metadata.v1.Record.balancer:type_name -> chronik.metadata.v1.Balancer
+	14, // 5: chronik.metadata.v1.Record.seeding:type_name -> chronik.metadata.v1.Seeding
+	15, // 6: chronik.metadata.v1.Record.kafka_origin:type_name -> chronik.metadata.v1.KafkaOrigin
+	16, // 7: chronik.metadata.v1.Record.restore_origin:type_name -> chronik.metadata.v1.RestoreOrigin
+	9,  // 8: chronik.metadata.v1.Record.broker:type_name -> chronik.metadata.v1.Broker
+	10, // 9: chronik.metadata.v1.Record.broker_change:type_name -> chronik.metadata.v1.BrokerChange
+	11, // 10: chronik.metadata.v1.Record.broker_removed:type_name -> chronik.metadata.v1.BrokerRemoved
+	12, // 11: chronik.metadata.v1.Record.node_state:type_name -> chronik.metadata.v1.NodeStateChange
+	17, // 12: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
+	18, // 13: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
+	19, // 14: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
+	22, // 15: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
+	21, // 16: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
+	29, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	30, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	32, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	33, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	42, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	42, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	31, // 23: chronik.metadata.v1.Record.mirror_owner:type_name -> chronik.metadata.v1.MirrorOwner
+	34, // 24: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	35, // 25: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	26, // 26: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	27, // 27: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	28, // 28: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	43, // 29: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
+	44, // 30: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
+	23, // 31: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
+	24, // 32: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
+	25, // 33: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
+	45, // 34: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	46, // 35: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	47, // 36: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	48, // 37: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	49, // 38: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	48, // 39: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	50, // 40: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	51, // 41: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	8,  // 42: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	36, // 43: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	37, // 44: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
+	38, // 45: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
 	0,  // 46: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	19, // 47: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	51, // 48: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
-	38, // 49: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	39, // 50: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	38, // 51: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	38, // 52: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	20, // 47: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	52, // 48: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	39, // 49: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 50: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	39, // 51: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	39, // 52: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
 	0,  // 53: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	38, // 54: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	38, // 55: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	38, // 56: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	19, // 57: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	52, // 58: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
-	53, // 59: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	54, // 60: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	39, // 54: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	39, // 55: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	39, // 56: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	20, // 57: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	53, // 58: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
+	54, // 59: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	55, // 60: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
 	1,  // 61: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	40, // 62: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	55, // 63: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	56, // 64: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	57, // 65: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	2,  // 66: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	58, // 67: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	59, // 68: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	41, // 62: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	56, // 63: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	57, // 64: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	58, // 65: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	3,  // 66: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
+	2,  // 67: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	59, // 68: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	60, // 69: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -3826,7 +3894,7 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -102,19 +102,28 @@ const (
 	SyncStatus_Note_KIND_LATE_WRITES SyncStatus_Note_Kind = 6
 	// A part of the metadata cannot be read or stored.
 	SyncStatus_Note_KIND_ERROR SyncStatus_Note_Kind = 7
+	// One cluster has deleted something, and the other has not followed.
+	SyncStatus_Note_KIND_DELETED SyncStatus_Note_Kind = 30
+	// The offsets of groups wait for the records of a topic.
+	SyncStatus_Note_KIND_OFFSETS_HELD SyncStatus_Note_Kind = 31
+	// The offsets of groups do not wait for a topic, so they may be ahead of its records.
+	SyncStatus_Note_KIND_OFFSETS_AHEAD SyncStatus_Note_Kind = 32
 )
 
 // Enum value maps for SyncStatus_Note_Kind.
 var (
 	SyncStatus_Note_Kind_name = map[int32]string{
-		0: "KIND_UNSPECIFIED",
-		1: "KIND_CONFLICT",
-		2: "KIND_NOT_COPIED",
-		3: "KIND_GROUP_SKIPPED",
-		4: "KIND_MISSING_USER",
-		5: "KIND_PROMOTION_BLOCKED",
-		6: "KIND_LATE_WRITES",
-		7: "KIND_ERROR",
+		0:  "KIND_UNSPECIFIED",
+		1:  "KIND_CONFLICT",
+		2:  "KIND_NOT_COPIED",
+		3:  "KIND_GROUP_SKIPPED",
+		4:  "KIND_MISSING_USER",
+		5:  "KIND_PROMOTION_BLOCKED",
+		6:  "KIND_LATE_WRITES",
+		7:  "KIND_ERROR",
+		30: "KIND_DELETED",
+		31: "KIND_OFFSETS_HELD",
+		32: "KIND_OFFSETS_AHEAD",
 	}
 	SyncStatus_Note_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":       0,
@@ -125,6 +134,9 @@ var (
 		"KIND_PROMOTION_BLOCKED": 5,
 		"KIND_LATE_WRITES":       6,
 		"KIND_ERROR":             7,
+		"KIND_DELETED":           30,
+		"KIND_OFFSETS_HELD":      31,
+		"KIND_OFFSETS_AHEAD":     32,
 	}
 )
 
@@ -680,16 +692,16 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"fetched_ms\x18\n" +
 	" \x01(\x03R\tfetchedMs\x12\x14\n" +
 	"\x05error\x18\v \x01(\tR\x05error\x12\x1c\n" +
-	"\tunaudited\x18; \x01(\bR\tunaudited\"\xa7\x03\n" +
+	"\tunaudited\x18; \x01(\bR\tunaudited\"\xe8\x03\n" +
 	"\n" +
 	"SyncStatus\x12\x1b\n" +
 	"\tsynced_ms\x18\x01 \x01(\x03R\bsyncedMs\x128\n" +
-	"\x05notes\x18\x02 \x03(\v2\".chronik.mirror.v1.SyncStatus.NoteR\x05notes\x1a\xc1\x02\n" +
+	"\x05notes\x18\x02 \x03(\v2\".chronik.mirror.v1.SyncStatus.NoteR\x05notes\x1a\x82\x03\n" +
 	"\x04Note\x12;\n" +
 	"\x04kind\x18\x01 \x01(\x0e2'.chronik.mirror.v1.SyncStatus.Note.KindR\x04kind\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x03 \x01(\fR\x05group\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\fR\amessage\"\xb5\x01\n" +
+	"\amessage\x18\x04 \x01(\fR\amessage\"\xf6\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_CONFLICT\x10\x01\x12\x13\n" +
@@ -699,7 +711,10 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x16KIND_PROMOTION_BLOCKED\x10\x05\x12\x14\n" +
 	"\x10KIND_LATE_WRITES\x10\x06\x12\x0e\n" +
 	"\n" +
-	"KIND_ERROR\x10\a2X\n" +
+	"KIND_ERROR\x10\a\x12\x10\n" +
+	"\fKIND_DELETED\x10\x1e\x12\x15\n" +
+	"\x11KIND_OFFSETS_HELD\x10\x1f\x12\x16\n" +
+	"\x12KIND_OFFSETS_AHEAD\x10 2X\n" +
 	"\aMirrors\x12M\n" +
 	"\x06Status\x12 .chronik.mirror.v1.StatusRequest\x1a!.chronik.mirror.v1.StatusResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 

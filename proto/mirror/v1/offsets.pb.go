@@ -21,6 +21,103 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ListRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	// Partitions of __consumer_offsets that the receiving node leads.
+	Partitions    []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRequest) Reset() {
+	*x = ListRequest{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRequest) ProtoMessage() {}
+
+func (x *ListRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
+func (*ListRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ListRequest) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *ListRequest) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+type ListResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Groups        []*ListResponse_Group  `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListResponse) Reset() {
+	*x = ListResponse{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListResponse) ProtoMessage() {}
+
+func (x *ListResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
+func (*ListResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ListResponse) GetGroups() []*ListResponse_Group {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 type RewindRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Partitions of __consumer_offsets that the receiving node leads.
@@ -31,7 +128,7 @@ type RewindRequest struct {
 
 func (x *RewindRequest) Reset() {
 	*x = RewindRequest{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43,7 +140,7 @@ func (x *RewindRequest) String() string {
 func (*RewindRequest) ProtoMessage() {}
 
 func (x *RewindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -56,7 +153,7 @@ func (x *RewindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewindRequest.ProtoReflect.Descriptor instead.
 func (*RewindRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{0}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RewindRequest) GetPartitions() []int32 {
@@ -74,7 +171,7 @@ type RewindResponse struct {
 
 func (x *RewindResponse) Reset() {
 	*x = RewindResponse{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -86,7 +183,7 @@ func (x *RewindResponse) String() string {
 func (*RewindResponse) ProtoMessage() {}
 
 func (x *RewindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -99,7 +196,7 @@ func (x *RewindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewindResponse.ProtoReflect.Descriptor instead.
 func (*RewindResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{1}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3}
 }
 
 type CopyRequest struct {
@@ -116,7 +213,7 @@ type CopyRequest struct {
 
 func (x *CopyRequest) Reset() {
 	*x = CopyRequest{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -128,7 +225,7 @@ func (x *CopyRequest) String() string {
 func (*CopyRequest) ProtoMessage() {}
 
 func (x *CopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -141,7 +238,7 @@ func (x *CopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
 func (*CopyRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CopyRequest) GetMirror() string {
@@ -186,7 +283,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -198,7 +295,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -211,7 +308,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Group) GetId() []byte {
@@ -256,7 +353,7 @@ type Offset struct {
 
 func (x *Offset) Reset() {
 	*x = Offset{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +365,7 @@ func (x *Offset) String() string {
 func (*Offset) ProtoMessage() {}
 
 func (x *Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +378,7 @@ func (x *Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offset.ProtoReflect.Descriptor instead.
 func (*Offset) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{4}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Offset) GetTopicId() []byte {
@@ -320,15 +417,17 @@ func (x *Offset) GetMetadata() []byte {
 }
 
 type CopyResponse struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	Failures      []*CopyResponse_Failure `protobuf:"bytes,1,rep,name=failures,proto3" json:"failures,omitempty"`
+	state    protoimpl.MessageState  `protogen:"open.v1"`
+	Failures []*CopyResponse_Failure `protobuf:"bytes,1,rep,name=failures,proto3" json:"failures,omitempty"`
+	// The positions in CopyRequest.groups of the groups that keep differing offsets, which they have committed here.
+	Kept          []int32 `protobuf:"varint,30,rep,packed,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CopyResponse) Reset() {
 	*x = CopyResponse{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -340,7 +439,7 @@ func (x *CopyResponse) String() string {
 func (*CopyResponse) ProtoMessage() {}
 
 func (x *CopyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -353,12 +452,72 @@ func (x *CopyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse.ProtoReflect.Descriptor instead.
 func (*CopyResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CopyResponse) GetFailures() []*CopyResponse_Failure {
 	if x != nil {
 		return x.Failures
+	}
+	return nil
+}
+
+func (x *CopyResponse) GetKept() []int32 {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+type ListResponse_Group struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Without the topics in which the group has only offsets that were committed in this cluster.
+	Topics        []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListResponse_Group) Reset() {
+	*x = ListResponse_Group{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListResponse_Group) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListResponse_Group) ProtoMessage() {}
+
+func (x *ListResponse_Group) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListResponse_Group.ProtoReflect.Descriptor instead.
+func (*ListResponse_Group) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{1, 0}
+}
+
+func (x *ListResponse_Group) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *ListResponse_Group) GetTopics() []string {
+	if x != nil {
+		return x.Topics
 	}
 	return nil
 }
@@ -378,7 +537,7 @@ type CopyResponse_Failure struct {
 
 func (x *CopyResponse_Failure) Reset() {
 	*x = CopyResponse_Failure{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -390,7 +549,7 @@ func (x *CopyResponse_Failure) String() string {
 func (*CopyResponse_Failure) ProtoMessage() {}
 
 func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -403,7 +562,7 @@ func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse_Failure.ProtoReflect.Descriptor instead.
 func (*CopyResponse_Failure) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5, 0}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{7, 0}
 }
 
 func (x *CopyResponse_Failure) GetIndex() int32 {
@@ -438,7 +597,17 @@ var File_chronik_mirror_v1_offsets_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\n" +
-	"\x1fchronik/mirror/v1/offsets.proto\x12\x11chronik.mirror.v1\"/\n" +
+	"\x1fchronik/mirror/v1/offsets.proto\x12\x11chronik.mirror.v1\"E\n" +
+	"\vListRequest\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x03(\x05R\n" +
+	"partitions\"~\n" +
+	"\fListResponse\x12=\n" +
+	"\x06groups\x18\x01 \x03(\v2%.chronik.mirror.v1.ListResponse.GroupR\x06groups\x1a/\n" +
+	"\x05Group\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
+	"\x06topics\x18\x02 \x03(\tR\x06topics\"/\n" +
 	"\rRewindRequest\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\x05R\n" +
@@ -459,17 +628,19 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x12R\x06offset\x12!\n" +
 	"\fleader_epoch\x18\x04 \x01(\x11R\vleaderEpoch\x12\x1a\n" +
-	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"\xc5\x01\n" +
+	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"\xd9\x01\n" +
 	"\fCopyResponse\x12C\n" +
-	"\bfailures\x18\x01 \x03(\v2'.chronik.mirror.v1.CopyResponse.FailureR\bfailures\x1ap\n" +
+	"\bfailures\x18\x01 \x03(\v2'.chronik.mirror.v1.CopyResponse.FailureR\bfailures\x12\x12\n" +
+	"\x04kept\x18\x1e \x03(\x05R\x04kept\x1ap\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x18\n" +
 	"\askipped\x18\x03 \x01(\bR\askipped\x12\x1b\n" +
-	"\ttopic_ids\x18\x04 \x03(\fR\btopicIds2\xa1\x01\n" +
+	"\ttopic_ids\x18\x04 \x03(\fR\btopicIds2\xea\x01\n" +
 	"\aOffsets\x12G\n" +
 	"\x04Copy\x12\x1e.chronik.mirror.v1.CopyRequest\x1a\x1f.chronik.mirror.v1.CopyResponse\x12M\n" +
-	"\x06Rewind\x12 .chronik.mirror.v1.RewindRequest\x1a!.chronik.mirror.v1.RewindResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
+	"\x06Rewind\x12 .chronik.mirror.v1.RewindRequest\x1a!.chronik.mirror.v1.RewindResponse\x12G\n" +
+	"\x04List\x12\x1e.chronik.mirror.v1.ListRequest\x1a\x1f.chronik.mirror.v1.ListResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
 	file_chronik_mirror_v1_offsets_proto_rawDescOnce sync.Once
@@ -483,29 +654,35 @@ func file_chronik_mirror_v1_offsets_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_offsets_proto_rawDescData
 }
 
-var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_chronik_mirror_v1_offsets_proto_goTypes = []any{
-	(*RewindRequest)(nil),        // 0: chronik.mirror.v1.RewindRequest
-	(*RewindResponse)(nil),       // 1: chronik.mirror.v1.RewindResponse
-	(*CopyRequest)(nil),          // 2: chronik.mirror.v1.CopyRequest
-	(*Group)(nil),                // 3: chronik.mirror.v1.Group
-	(*Offset)(nil),               // 4: chronik.mirror.v1.Offset
-	(*CopyResponse)(nil),         // 5: chronik.mirror.v1.CopyResponse
-	(*CopyResponse_Failure)(nil), // 6: chronik.mirror.v1.CopyResponse.Failure
+	(*ListRequest)(nil),          // 0: chronik.mirror.v1.ListRequest
+	(*ListResponse)(nil),         // 1: chronik.mirror.v1.ListResponse
+	(*RewindRequest)(nil),        // 2: chronik.mirror.v1.RewindRequest
+	(*RewindResponse)(nil),       // 3: chronik.mirror.v1.RewindResponse
+	(*CopyRequest)(nil),          // 4: chronik.mirror.v1.CopyRequest
+	(*Group)(nil),                // 5: chronik.mirror.v1.Group
+	(*Offset)(nil),               // 6: chronik.mirror.v1.Offset
+	(*CopyResponse)(nil),         // 7: chronik.mirror.v1.CopyResponse
+	(*ListResponse_Group)(nil),   // 8: chronik.mirror.v1.ListResponse.Group
+	(*CopyResponse_Failure)(nil), // 9: chronik.mirror.v1.CopyResponse.Failure
 }
 var file_chronik_mirror_v1_offsets_proto_depIdxs = []int32{
-	3, // 0: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
-	4, // 1: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
-	6, // 2: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
-	2, // 3: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
-	0, // 4: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
-	5, // 5: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
-	1, // 6: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	8, // 0: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
+	5, // 1: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
+	6, // 2: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
+	9, // 3: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
+	4, // 4: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
+	2, // 5: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
+	0, // 6: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
+	7, // 7: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
+	3, // 8: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
+	1, // 9: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
+	7, // [7:10] is the sub-list for method output_type
+	4, // [4:7] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_offsets_proto_init() }
@@ -519,7 +696,7 @@ func file_chronik_mirror_v1_offsets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_offsets_proto_rawDesc), len(file_chronik_mirror_v1_offsets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

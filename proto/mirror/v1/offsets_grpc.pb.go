@@ -21,6 +21,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Offsets_Copy_FullMethodName   = "/chronik.mirror.v1.Offsets/Copy"
 	Offsets_Rewind_FullMethodName = "/chronik.mirror.v1.Offsets/Rewind"
+	Offsets_List_FullMethodName   = "/chronik.mirror.v1.Offsets/List"
 )
 
 // OffsetsClient is the client API for Offsets service.
@@ -33,6 +34,8 @@ type OffsetsClient interface {
 	Copy(ctx context.Context, in *CopyRequest, opts ...grpc.CallOption) (*CopyResponse, error)
 	// Rewind lowers the committed offsets that refer to records which a failback is discarding.
 	Rewind(ctx context.Context, in *RewindRequest, opts ...grpc.CallOption) (*RewindResponse, error)
+	// List returns the groups that have offsets in the topics which a mirror is copying.
+	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
 }
 
 type offsetsClient struct {
@@ -63,6 +66,16 @@ func (c *offsetsClient) Rewind(ctx context.Context, in *RewindRequest, opts ...g
 	return out, nil
 }
 
+func (c *offsetsClient) List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListResponse)
+	err := c.cc.Invoke(ctx, Offsets_List_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OffsetsServer is the server API for Offsets service.
 // All implementations must embed UnimplementedOffsetsServer
 // for forward compatibility.
@@ -73,6 +86,8 @@ type OffsetsServer interface {
 	Copy(context.Context, *CopyRequest) (*CopyResponse, error)
 	// Rewind lowers the committed offsets that refer to records which a failback is discarding.
 	Rewind(context.Context, *RewindRequest) (*RewindResponse, error)
+	// List returns the groups that have offsets in the topics which a mirror is copying.
+	List(context.Context, *ListRequest) (*ListResponse, error)
 	mustEmbedUnimplementedOffsetsServer()
 }
 
@@ -88,6 +103,9 @@ func (UnimplementedOffsetsServer) Copy(context.Context, *CopyRequest) (*CopyResp
 }
 func (UnimplementedOffsetsServer) Rewind(context.Context, *RewindRequest) (*RewindResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Rewind not implemented")
+}
+func (UnimplementedOffsetsServer) List(context.Context, *ListRequest) (*ListResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method List not implemented")
 }
 func (UnimplementedOffsetsServer) mustEmbedUnimplementedOffsetsServer() {}
 func (UnimplementedOffsetsServer) testEmbeddedByValue()                 {}
@@ -146,6 +164,24 @@ func _Offsets_Rewind_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Offsets_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OffsetsServer).List(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Offsets_List_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OffsetsServer).List(ctx, req.(*ListRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Offsets_ServiceDesc is the grpc.ServiceDesc for Offsets service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -160,6 +196,10 @@ var Offsets_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Rewind",
 			Handler:    _Offsets_Rewind_Handler,
+		},
+		{
+			MethodName: "List",
+			Handler:    _Offsets_List_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
