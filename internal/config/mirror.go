@@ -27,6 +27,11 @@ func mirrorProperties() []Property {
 		Doc: "The pause between two copies of a mirror's topics, configurations, group offsets, ACLs and quotas. After a failover, " +
 			"consumers repeat about this much of their work.",
 		field: func(s *Settings) any { return &s.MirrorSyncInterval },
+	}, {
+		Name: "mirror.disk.reserve.bytes", Type: Long, Default: "-1", Own: true, Limit: atLeast(-1), Change: ClusterWide,
+		Doc: "The free disk space that mirrored topics leave to the other topics. A copy pauses while a broker has less. " +
+			"-1 means 10% of the disk, but at most 10 GiB.",
+		field: func(s *Settings) any { return &s.MirrorDiskReserve },
 	}}
 }
 

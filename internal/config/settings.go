@@ -154,6 +154,7 @@ type Settings struct {
 
 	MirrorSourceDir    string        // mirror.source.dir
 	MirrorSyncInterval time.Duration // mirror.sync.interval.ms
+	MirrorDiskReserve  int64         // mirror.disk.reserve.bytes
 
 	ReplicaLagTimeMax            time.Duration // replica.lag.time.max.ms
 	ReplicaFetchMaxBytes         int32         // replica.fetch.max.bytes

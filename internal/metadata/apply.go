@@ -52,6 +52,7 @@ type Draft struct {
 		credentials bool
 		acls        bool
 		owners      bool
+		retired     bool
 		results     map[int32]struct{}
 		sorted      bool
 	}
@@ -112,7 +113,9 @@ func (d *Draft) apply(r *Record) {
 	case *metadatav1.Record_Topic:
 		d.createTopic(toID(k.Topic.GetId()), k.Topic.GetName())
 	case *metadatav1.Record_TopicRemoved:
-		d.removeTopic(toID(k.TopicRemoved.GetId()))
+		d.retireTopic(toID(k.TopicRemoved.GetId()))
+	case *metadatav1.Record_RetiredTopic:
+		d.addRetired(retiredOf(k.RetiredTopic))
 	case *metadatav1.Record_Partition:
 		d.putPartition(toID(k.Partition.GetTopicId()), partitionOf(k.Partition))
 	case *metadatav1.Record_PartitionChange:

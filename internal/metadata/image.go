@@ -46,6 +46,7 @@ type Image struct {
 	owners         map[MirrorEntry]mirrorClaim
 	topics         [shards]*topicShard
 	names          [shards]map[string]ID
+	retired        []*RetiredTopic // in the order of their deletion
 	results        map[int32]*ring
 	nextProducerID int64
 	producerFloor  int64
@@ -61,6 +62,7 @@ type Image struct {
 	credentialsDigest uint64
 	aclsDigest        uint64
 	ownersDigest      uint64
+	retiredDigest     uint64
 	digest            uint64
 
 	// sorted is the sorted list of topic names, made at its first use. Images share it until a topic is

@@ -74,6 +74,11 @@ func (p *Partition) ReadOnly() bool {
 	return p.mirror.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN
 }
 
+// CutsTier reports whether the object store has records that a running failback has yet to drop.
+func (p *Partition) CutsTier() bool {
+	return p.mirror != nil && p.mirror.TierLimit != nil && p.Tier().Exceeds(p.mirror.GetTierLimit(), p.mirror.GetPoint().GetLeaderEpoch())
+}
+
 // MirrorRecord returns the record that adds or replaces a mirror.
 func MirrorRecord(m *clusterv1.Mirror) *Record {
 	return &Record{Kind: &metadatav1.Record_Mirror{Mirror: m}}

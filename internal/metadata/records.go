@@ -190,6 +190,11 @@ func checkShape(r *Record) error {
 		return checkID("topic id", k.Topic.GetId())
 	case *metadatav1.Record_TopicRemoved:
 		return checkID("topic id", k.TopicRemoved.GetId())
+	case *metadatav1.Record_RetiredTopic:
+		if err := checkText("topic name", k.RetiredTopic.GetName()); err != nil {
+			return err
+		}
+		return checkID("topic id", k.RetiredTopic.GetId())
 	case *metadatav1.Record_Partition:
 		return checkPartitionRecord(k.Partition)
 	case *metadatav1.Record_PartitionChange:

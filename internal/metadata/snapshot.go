@@ -117,7 +117,7 @@ func (i *Image) topicRecords(yield func(*Record) bool) bool {
 }
 
 func (i *Image) otherRecords(yield func(*Record) bool) bool {
-	if !i.ownerRecords(yield) {
+	if !i.ownerRecords(yield) || !i.retiredRecords(yield) {
 		return false
 	}
 	if i.nextProducerID != 0 {

@@ -59,6 +59,11 @@ func (p TierPointer) Borrows(cluster string) bool {
 // Empty reports whether the store has no records of the partition. There is no manifest then.
 func (p TierPointer) Empty() bool { return p.Start >= p.End }
 
+// Exceeds reports whether the pointer covers an offset at or above end, or a leader epoch above lastEpoch.
+func (p TierPointer) Exceeds(end int64, lastEpoch int32) bool {
+	return p.End > end || !p.Empty() && p.LastEpoch > lastEpoch
+}
+
 // Cleared returns the next version of the pointer, without records and with the log start at an offset.
 func (p TierPointer) Cleared(start int64) TierPointer {
 	return TierPointer{

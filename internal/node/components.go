@@ -138,6 +138,8 @@ func (n *Node) buildPartitions() (err error) {
 		return err
 	}
 	n.disk.setSpace, n.disk.reclaim = n.storage.SetSpace, n.storage.Reclaim
+	n.disk.limitCopies = n.storage.LimitCopies
+	n.disk.mirrorReserve = func() int64 { return n.live.Config().MirrorDiskReserve }
 	n.replicate()
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -33,13 +34,17 @@ type diskSpace struct {
 	state    atomic.Pointer[error] // the lack of space; points to nil if there is enough
 	full     atomic.Bool           // followers are refused, too
 	noInodes atomic.Bool
-	lacking  bool      // there was too little at the last check
-	loggedAt time.Time // when that was last logged
+	copyRoom atomic.Pointer[int64] // the free bytes that mirrored topics may use; nil if unknown
+	lacking  bool                  // there was too little at the last check
+	loggedAt time.Time             // when that was last logged
 
 	// Set before Run.
 	reserve  *datadir.Reserve
 	setSpace func(storage.Space, error)
 	reclaim  func(free int64) // see storage.Directory.Reclaim
+	// limitCopies is storage.Directory.LimitCopies, and mirrorReserve returns mirror.disk.reserve.bytes. Both may be nil.
+	limitCopies   func(free, reserve int64, why error)
+	mirrorReserve func() int64
 }
 
 func newDiskSpace(fs vfs.FS, path string, node int32, log *slog.Logger) *diskSpace {
@@ -78,6 +83,7 @@ func (d *diskSpace) check() {
 	if err != nil || total == 0 {
 		return // not known; reads and writes report errors of the disk
 	}
+	d.checkCopies(int64(total), int64(free))
 	least, forFollowers := min(total/20, 5<<30), min(total/100, 512<<20)
 	if free < least+least/2 { // copies of remote records are deleted before any client is affected
 		d.reclaim(int64(2 * least))
@@ -112,6 +118,19 @@ func (d *diskSpace) check() {
 		d.loggedAt = time.Now()
 		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", text.FormatBytes(int64(free)), "total", text.FormatBytes(int64(total)), "advice", whenFull)
 	}
+}
+
+// checkCopies makes mirrored topics stop before the lack of space affects other topics.
+func (d *diskSpace) checkCopies(total, free int64) {
+	if d.limitCopies == nil {
+		return
+	}
+	reserve := d.mirrorReserve()
+	if reserve < 0 {
+		reserve = min(total/10, 10<<30)
+	}
+	d.copyRoom.Store(new(max(free-reserve, 0)))
+	d.limitCopies(free, reserve, mirror.NoRoomError{Node: d.node, Reserve: reserve})
 }
 
 // checkInodes treats a disk that is running out of inodes as full.

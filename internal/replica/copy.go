@@ -164,15 +164,24 @@ func (c *Copy) replicatedLocked() bool {
 }
 
 // LastHeader returns the header of the log's last batch, or nil if there is none. It may wait for the disk.
+// If the batch is only in the object store, it returns ErrDownloading at first.
 func (c *Copy) LastHeader() (record.Batch, error) {
 	end := c.log.End()
 	if end <= c.log.Start() {
 		return nil, nil
 	}
+	if isRemote(c.log, end-1) {
+		return c.remoteHeader(end - 1)
+	}
 	s, err := c.log.Read(end-1, end, record.HeaderSize, true)
 	if err != nil {
 		return nil, err
 	}
+	return headerOf(s)
+}
+
+// headerOf returns the header of the first batch of a slice, or nil if there is none. It releases the slice.
+func headerOf(s storage.Slice) (record.Batch, error) {
 	defer s.Release()
 	if s.Len < record.HeaderSize {
 		return nil, nil

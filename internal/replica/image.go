@@ -69,7 +69,11 @@ func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *met
 		}
 		return
 	}
-	if p != nil {
+	switch {
+	case p == nil:
+	case p.view.Load().epoch < part.Mirror().GetTruncatedEpoch() && m.outdatesLog(part, directory):
+		m.removePartition(n, p, ErrNotLeader, part.Leader, part.LeaderEpoch)
+	default:
 		p.update(n, part, directory, changed)
 		return
 	}

@@ -93,20 +93,22 @@ type Manager struct {
 	ids   map[metadata.ID]*topic
 	byLog map[*storage.Log]*Partition
 
-	mu         sync.Mutex
-	dirty      map[*Partition]struct{}    // partitions that Run must reconcile
-	gone       []*Partition               // removed partitions whose logs Run must delete
-	unreported map[*Partition]struct{}    // new logs that the controller does not know of yet
-	isrChanges []*ISRChange               // proposals to send to the controller
-	failed     map[*Partition]struct{}    // failed or corrupt logs that may need a report to the controller
-	trims      map[*Partition]leaderStart // log start offsets that followStarts must apply
-	wake       chan struct{}              // wakes Run; all wake channels have capacity 1
-	reportWake chan struct{}              // wakes reporter
-	isrWake    chan struct{}              // wakes changeISRs
-	failedWake chan struct{}              // wakes reportFailed
-	trimWake   chan struct{}              // wakes followStarts
-	alignWake  chan struct{}              // wakes alignLogs
-	done       chan struct{}              // closed and set to nil when Run has processed all partitions in m.dirty and m.gone
+	mu           sync.Mutex
+	dirty        map[*Partition]struct{}    // partitions that Run must reconcile
+	gone         []*Partition               // removed partitions whose logs Run must delete
+	unreported   map[*Partition]struct{}    // new logs that the controller does not know of yet
+	isrChanges   []*ISRChange               // proposals to send to the controller
+	failed       map[*Partition]struct{}    // failed or corrupt logs that may need a report to the controller
+	trims        map[*Partition]leaderStart // log start offsets that followStarts must apply
+	sourceStarts map[*Copy]int64            // log start offsets that commitSourceStarts must commit
+	wake         chan struct{}              // wakes Run; all wake channels have capacity 1
+	reportWake   chan struct{}              // wakes reporter
+	isrWake      chan struct{}              // wakes changeISRs
+	failedWake   chan struct{}              // wakes reportFailed
+	trimWake     chan struct{}              // wakes followStarts
+	sourceWake   chan struct{}              // wakes commitSourceStarts
+	alignWake    chan struct{}              // wakes alignLogs
+	done         chan struct{}              // closed and set to nil when Run has processed all partitions in m.dirty and m.gone
 
 	starts broadcast // signals DeleteRecords that a follower's log start or the image may have changed
 
@@ -135,6 +137,7 @@ func New(o Options) (*Manager, error) {
 		names: map[string]*topic{}, ids: map[metadata.ID]*topic{}, byLog: map[*storage.Log]*Partition{},
 		dirty: map[*Partition]struct{}{}, unreported: map[*Partition]struct{}{}, failed: map[*Partition]struct{}{}, trims: map[*Partition]leaderStart{},
 		wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1), isrWake: make(chan struct{}, 1), failedWake: make(chan struct{}, 1), trimWake: make(chan struct{}, 1),
+		sourceStarts: map[*Copy]int64{}, sourceWake: make(chan struct{}, 1),
 		unopened: map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
 	}
 	m.linger.flush = func() { m.dir.StartRound() }

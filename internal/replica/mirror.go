@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -78,18 +80,23 @@ type Move struct {
 
 // MoveCopies resets each move's log to its offset, and stores the result in Err. A log may appear only once in
 // moves. The whole batch rewrites the directory's checkpoints only once.
-func (m *Manager) MoveCopies(moves []Move) {
-	cuts := make([]storage.Truncation, len(moves))
-	for i, move := range moves {
-		cuts[i] = storage.Truncation{Log: move.Copy.log, Offset: move.Offset, Reset: true, LeaderEpoch: move.Copy.epoch}
+func (m *Manager) MoveCopies(ctx context.Context, moves []Move) {
+	commitTieredStarts(ctx, moves)
+	var cuts []storage.Truncation
+	var of []*Move
+	for i := range moves {
+		if move := &moves[i]; move.Err == nil {
+			cuts = append(cuts, storage.Truncation{Log: move.Copy.log, Offset: move.Offset, Reset: true, LeaderEpoch: move.Copy.epoch})
+			of = append(of, move)
+		}
 	}
 	m.dir.TruncateTo(cuts)
 	var n Notifications
 	defer n.Send()
 	for i, cut := range cuts {
-		p := moves[i].Copy.partition
+		p := of[i].Copy.partition
 		p.mu.Lock()
-		moves[i].Err = cut.Err
+		of[i].Err = cut.Err
 		if cut.Err == nil && p.want.epoch == cut.LeaderEpoch {
 			p.hw.Store(cut.Offset)
 			cut.Log.SetRetentionBound(cut.Offset)
@@ -102,10 +109,18 @@ func (m *Manager) MoveCopies(moves []Move) {
 
 // FollowStart deletes the committed records below an offset, in the background.
 func (c *Copy) FollowStart(offset int64) {
-	if offset = min(offset, c.partition.hw.Load()); offset > c.log.DurableStart() {
-		c.partition.manager.followStart(c.partition, leaderStart{c.partition.manager.opts.NodeID, offset})
+	m, tiered := c.partition.manager, c.log.Options().Tiered
+	offset = min(offset, c.partition.hw.Load())
+	switch {
+	case tiered && offset > c.log.Start():
+		m.queueSourceStart(c, offset)
+	case !tiered && offset > c.log.DurableStart():
+		m.followStart(c.partition, leaderStart{m.opts.NodeID, offset})
 	}
 }
+
+// Room returns how many bytes the copies on this broker may append now. See storage.Directory.CopyRoom.
+func (c *Copy) Room() int64 { return c.partition.manager.dir.CopyRoom() }
 
 // WriteMarker appends a transaction marker to a mirrored partition whose copy has ended and whose open
 // transactions are being aborted (metadata.AccessSealing). It does not wait for the flush.
@@ -189,8 +204,23 @@ func failbackCut(log *storage.Log, w *want) storage.Truncation {
 	}
 	// A compacted log is emptied and copied again. Compaction may have removed a value in favor of a record that
 	// the truncation would discard, and the source may have purged a tombstone that this log lacks.
-	if offset <= log.Start() || w.topic.Compacted() {
+	// A log whose uploaded records are cut is emptied too, and continues at the new tiered end.
+	if offset <= log.Start() || w.topic.Compacted() || w.state.Mirror().TierLimit != nil {
 		return storage.Truncation{Log: log, Reset: true, LeaderEpoch: w.epoch}
 	}
 	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}
+}
+
+// outdatesLog reports whether a new replica of a mirrored partition must not use a log that it finds. After the
+// deletion of a topic, a mirror can create it again with the same ID, and a broker may have missed both steps. The
+// new topic starts with a truncation to offset 0, which does not reach the replicas that are added later. These
+// cannot be elected yet, so they have nothing to lose.
+func (m *Manager) outdatesLog(part *metadata.Partition, directory metadata.ID) bool {
+	switch {
+	case created(directory) || part.Mirror().GetTruncatedEpoch() == 0:
+		return false
+	case part.Access() == metadata.AccessTruncating && part.Mirror().GetPoint().GetOffset() == 0:
+		return true
+	}
+	return !slices.Contains(part.ISR, m.opts.NodeID) && !slices.Contains(part.ELR, m.opts.NodeID)
 }

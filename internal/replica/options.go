@@ -41,6 +41,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 	if w.state.ReadOnly() { // a mirror's log start offset follows its source's, so retention must delete nothing
 		o.RetainUntil = math.MaxInt64
 	}
+	o.Mirrored = w.state.Access() == metadata.AccessReadOnly
 	if img.IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom
 		o.HoldImported = name == metadata.TransactionStateTopic // compaction would remove records that name the partitions that may lack a marker

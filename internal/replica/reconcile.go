@@ -41,6 +41,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.changeISRs(ctx) })
 	wg.Go(func() { m.reportFailed(ctx) })
 	wg.Go(func() { m.followStarts(ctx) })
+	wg.Go(func() { m.commitSourceStarts(ctx) })
 	wg.Go(func() { m.watchLinks(ctx) })
 	wg.Go(func() { m.alignLogs(ctx) })
 	var again retry
@@ -272,7 +273,7 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	}
 	if p.lead != nil {
 		v.inSync = p.lead.enough()
-		if start := w.state.Tier().Start; start > log.DurableStart() {
+		if start := min(w.state.Tier().Start, log.End()); start > log.DurableStart() {
 			p.manager.followStart(p, leaderStart{w.leader, start})
 		}
 	}
@@ -312,10 +313,18 @@ func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storag
 		}
 		log = nil
 	}
+	outdated := !renew && m.outdatesLog(w.state, w.directory)
+	if log != nil && outdated {
+		m.opts.Logger.Warn("moving aside log that predates a truncation of the mirrored topic", "topic", p.Topic, "partition", p.Index)
+		if err := m.dir.Stray(log); err != nil {
+			return nil, true, fmt.Errorf("move the outdated log of %s-%d aside: %w", p.Topic, p.Index, err)
+		}
+		log = nil
+	}
 	if log == nil {
 		// The log is lost if it existed before: either the metadata has its directory, or it was never reported
 		// but had records at the last checkpoint.
-		there := w.directory != metadata.ID{} || slices.Contains(m.dir.Missing(), id)
+		there := w.directory != metadata.ID{} || !outdated && slices.Contains(m.dir.Missing(), id)
 		if there && !renew {
 			return nil, false, m.lost(p, w)
 		}

@@ -55,6 +55,9 @@ func lacksTiered(log *storage.Log, w *want) bool {
 
 // lacksMarkers reports whether a transaction with uploaded records may be open in a log.
 func lacksMarkers(log *storage.Log, w *want) bool {
+	if w.state.Access().KeepsForeignEpochs() { // the copy continues, and brings the markers
+		return false
+	}
 	t := w.state.Tier()
 	oldest, open := log.OldestTransaction()
 	// The uploader may never have seen a transaction that starts below the log start offset, so that transaction
@@ -75,6 +78,8 @@ func (p *Partition) aligned(log *storage.Log, w *want) bool {
 		return true
 	case w.state.Access() == metadata.AccessFilling:
 		return p.copyBegun
+	case w.state.Access() == metadata.AccessTruncating: // the tier pointer may still fall, and the next phase has a new epoch
+		return true
 	case a != nil && a.epoch == w.epoch:
 		return a.done
 	}
@@ -151,6 +156,9 @@ func (p *Partition) align(ctx context.Context, log *storage.Log, w *want) error 
 		invariant.Sometimes(true, "a leader that lacks uploaded records continues at the tiered end")
 		p.manager.opts.Logger.Warn("leader lacks uploaded records; continuing at the tiered end",
 			"topic", p.Topic, "partition", p.Index, "log_end", end, "tiered_end", state.End)
+	}
+	if w.state.Access().KeepsForeignEpochs() {
+		return nil
 	}
 	if err := log.BeginEpoch(w.epoch); err != nil {
 		return err

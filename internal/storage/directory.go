@@ -57,25 +57,27 @@ type Directory struct {
 	cleanerOptions  atomic.Pointer[CleanerOptions]
 	strayDelay      time.Duration
 
-	committer   committer
-	wal         *wal.Log
-	tails       *tailcache.Cache
-	checkpoints checkpointer
-	remover     remover
-	cleaner     cleaner
-	watermarks  *watermarks
-	clockWatch  clockWatch
-	files       fileCache
-	reserve     *datadir.Reserve
-	lack        atomic.Pointer[lackOfSpace] // nil while there is enough space
-	flushed     *flushedOffsets
-	retainNow   chan struct{} // capacity 1: starts retention before its next interval
-	reclaims    chan int64    // capacity 1: the free bytes that Reclaim has requested
-	dropCache   func()        // deletes the cached remote records; see SetCache
-	onEviction  func()        // called when a log requests an eviction; see OnEviction
-	trails      trails
-	searches    searches
-	reads       readChecks
+	committer     committer
+	wal           *wal.Log
+	tails         *tailcache.Cache
+	checkpoints   checkpointer
+	remover       remover
+	cleaner       cleaner
+	watermarks    *watermarks
+	clockWatch    clockWatch
+	files         fileCache
+	reserve       *datadir.Reserve
+	lack          atomic.Pointer[lackOfSpace] // nil while there is enough space
+	copyRoom      atomic.Pointer[copyRoom]    // nil until LimitCopies is called
+	flushed       *flushedOffsets
+	retainNow     chan struct{} // capacity 1: starts retention before its next interval
+	reclaims      chan int64    // capacity 1: the free bytes that Reclaim has requested
+	copiesCramped chan struct{} // capacity 1: starts makeRoomForCopies
+	dropCache     func()        // deletes the cached remote records; see SetCache
+	onEviction    func()        // called when a log requests an eviction; see OnEviction
+	trails        trails
+	searches      searches
+	reads         readChecks
 
 	inheritedPurges *offsetFile
 	imports         imports
@@ -112,6 +114,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 		fs: o.FS, path: o.Path, clock: o.Clock, logger: o.Logger, onFlush: o.OnFlush, onFail: o.OnFail, onCorruption: o.OnCorruption, needed: o.Needed,
 		opened: time.Now(), clean: o.Clean, bootID: o.BootID, reserve: o.Reserve, retainNow: make(chan struct{}, 1), defaults: o.Defaults,
 		reclaims:        make(chan int64, 1),
+		copiesCramped:   make(chan struct{}, 1),
 		recoveryThreads: cmp.Or(o.RecoveryThreads, 8), flushThreads: cmp.Or(o.FlushThreads, 8),
 		retentionEvery: cmp.Or(o.RetentionInterval, 5*time.Minute),
 		strayDelay:     cmp.Or(o.StrayDelay, 10*time.Minute),

@@ -58,6 +58,8 @@ type LogOptions struct {
 	// Tiered restricts retention to the segments below Log.TieredEnd. RetentionMillis and RetentionBytes then
 	// hold local.retention.ms and local.retention.bytes.
 	Tiered bool
+	// Mirrored marks a log that is being copied from another cluster. See Directory.LimitCopies.
+	Mirrored bool
 
 	// WriteCaching defers the flush until 256 KiB (4 MiB on a follower) have been appended or 100 ms have
 	// passed. FlushMessages, FlushMillis or a transaction marker can trigger the flush sooner. Without

@@ -54,14 +54,14 @@ func (r *remover) plan(due ...removal) {
 	chans.Signal(r.wake)
 }
 
-// take returns the removals that are due, and the time until the next one. On a full disk, removals are due
-// immediately, except for stray logs and retries of failed removals.
+// take returns the removals that are due, and the time until the next one. If the disk is full, or has little
+// room for mirrored logs, removals are due immediately, except for stray logs and retries of failed removals.
 func (r *remover) take() (now []removal, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := time.Now()
 	wait = time.Hour
-	full := r.dir.reserve.Full()
+	full := r.dir.reserve.Full() || r.dir.copyRoom.Load().cramped()
 	early := func(d *removal) bool { return full && !d.tried && removedSuffix(d.path) != strayDirSuffix }
 	r.due = slices.DeleteFunc(r.due, func(d removal) bool {
 		if after := d.at.Sub(t); after > 0 && !early(&d) {

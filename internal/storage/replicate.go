@@ -126,6 +126,9 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 	if err := l.roomFor(o.Internal || !slices.ContainsFunc(batches, isData), false); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err)
 	}
+	if o.Mirrored {
+		l.dir.copyRoom.Load().charge(batches)
+	}
 	if len(batches) > 0 && batches[0].LeaderEpoch() < l.LatestEpoch() {
 		// This replica led the latest epoch without writing a record, and the batches belong to an earlier
 		// epoch. Drop the empty epoch, which the current leader's log does not have.

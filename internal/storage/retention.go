@@ -53,6 +53,9 @@ func (d *Directory) runRetention(ctx context.Context) {
 		case free := <-d.reclaims:
 			d.reclaim(free)
 			continue
+		case <-d.copiesCramped:
+			d.makeRoomForCopies()
+			continue
 		}
 		if d.clockWatch.reliable() {
 			d.retain(ctx, d.clock.NowMillis())

@@ -125,14 +125,21 @@ func (d *Directory) reclaim(want int64) {
 	if err != nil {
 		return
 	}
-	for l, start := range d.oldestUploaded(want - int64(free)) {
-		l.requestUrgentEviction(eviction{start, deletedForSpace})
-	}
+	d.evictUploaded(want - int64(free))
 }
 
-// oldestUploaded selects uploaded segments, oldest first, until their sizes add up to bytes or none is left. It
-// returns the local start that would delete them, for each affected log.
-func (d *Directory) oldestUploaded(bytes int64) map[*Log]int64 {
+// evictUploaded requests the eviction of this many bytes of uploaded segments, and returns the bytes that it lacks.
+func (d *Directory) evictUploaded(bytes int64) (lacking int64) {
+	starts, lacking := d.oldestUploaded(bytes)
+	for l, start := range starts {
+		l.requestUrgentEviction(eviction{start, deletedForSpace})
+	}
+	return lacking
+}
+
+// oldestUploaded selects uploaded segments until their sizes add up to bytes or none is left: first the segments of
+// mirrored logs, and then the oldest. It returns the local start that would delete them, for each affected log.
+func (d *Directory) oldestUploaded(bytes int64) (starts map[*Log]int64, lacking int64) {
 	type uploaded struct {
 		log                 *Log
 		end, bytes, written int64
@@ -145,17 +152,19 @@ func (d *Directory) oldestUploaded(bytes int64) map[*Log]int64 {
 		segments, bound, written := *l.segments.Load(), l.evictable(), int64(0)
 		for i := 1; i < len(segments) && segments[i].base <= bound && l.Err() == nil; i++ {
 			size, _ := segments[i-1].extent()
-			written = max(written, segments[i-1].written()) // keeps the segments of a log in order
+			if !l.options.Load().Mirrored {
+				written = max(written, segments[i-1].written()) // keeps the segments of a log in order
+			}
 			all = append(all, uploaded{l, segments[i].base, size, written})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b uploaded) int { return cmp.Compare(a.written, b.written) })
-	starts := map[*Log]int64{}
+	starts = map[*Log]int64{}
 	for _, s := range all {
 		if bytes <= 0 {
 			break
 		}
 		starts[s.log], bytes = s.end, bytes-s.bytes
 	}
-	return starts
+	return starts, bytes
 }

@@ -164,13 +164,15 @@ func TestReclaimPassesOverALogWhoseEvictionIsBlocked(t *testing.T) {
 	l.requestUrgentEviction(eviction{1, deletedForSpace})
 	for _, blocked := range []bool{true, false} {
 		l.SetEvictionBlocked(blocked)
-		if _, counted := d.oldestUploaded(1)[l]; counted == blocked {
+		starts, _ := d.oldestUploaded(1)
+		if _, counted := starts[l]; counted == blocked {
 			t.Errorf("blocked %t, but counted %t", blocked, counted)
 		}
 	}
 	l.SetEvictionBlocked(true)
 	evict(t, l)
-	if got := d.oldestUploaded(1)[l]; got != 2 {
+	starts, _ := d.oldestUploaded(1)
+	if got := starts[l]; got != 2 {
 		t.Errorf("without an open request, the new local start is %d, want 2", got)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -70,7 +72,7 @@ func (t *translator) cluster() {
 	for r := range t.image.Records() {
 		switch r.GetKind().(type) {
 		case *metadatav1.Record_FeatureLevel, *metadatav1.Record_ClientQuota, *metadatav1.Record_ScramCredential, *metadatav1.Record_Acl,
-			*metadatav1.Record_Mirror, *metadatav1.Record_MirrorOwner:
+			*metadatav1.Record_Mirror, *metadatav1.Record_RetiredTopic, *metadatav1.Record_MirrorOwner:
 			t.emit(r)
 		}
 	}
@@ -198,5 +200,7 @@ func withReplicas(state *clusterv1.MirrorPartition, replicas []int32) *clusterv1
 	if state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
 		return state
 	}
-	return &clusterv1.MirrorPartition{Phase: state.GetPhase(), Point: state.GetPoint(), TruncatedEpoch: state.GetTruncatedEpoch(), Unconfirmed: replicas}
+	state = proto.CloneOf(state)
+	state.Unconfirmed = replicas
+	return state
 }

@@ -178,6 +178,9 @@ func metadataRecord(rec *metadata.Record) item {
 		}
 	case *metadatav1.Record_Topic:
 		i.kind, i.fields = "topic", []field{{"name", k.Topic.GetName()}, {"id", uuidText(k.Topic.GetId())}}
+	case *metadatav1.Record_RetiredTopic:
+		r := k.RetiredTopic
+		i.kind, i.fields = "retired-topic", []field{{"id", uuidText(r.GetId())}, {"name", r.GetName()}, {"leader_epoch", r.GetLeaderEpoch()}}
 	case *metadatav1.Record_TopicRemoved:
 		i.kind, i.fields = "topic-removed", []field{{"id", uuidText(k.TopicRemoved.GetId())}}
 	case *metadatav1.Record_Partition:

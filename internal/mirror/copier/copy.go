@@ -185,7 +185,7 @@ func (w *worker) relocate(partitions []*partition) error {
 			return nil
 		}
 	})
-	w.l.m.o.Replicas.MoveCopies(moves)
+	w.l.m.o.Replicas.MoveCopies(w.l.ctx, moves)
 	errs := map[*partition]error{}
 	for i, p := range moved {
 		errs[p] = moves[i].Err

@@ -79,9 +79,11 @@ func (x *ProbeSourceRequest) GetTimeoutMs() int32 {
 }
 
 type ProbeSourceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	Error     string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// The free bytes of the node's disk that copies may use. Absent if they are unknown.
+	RoomBytes     *int64 `protobuf:"varint,150,opt,name=room_bytes,json=roomBytes,proto3,oneof" json:"room_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +130,13 @@ func (x *ProbeSourceResponse) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *ProbeSourceResponse) GetRoomBytes() int64 {
+	if x != nil && x.RoomBytes != nil {
+		return *x.RoomBytes
+	}
+	return 0
 }
 
 type CreateMirrorRequest struct {
@@ -210,6 +219,9 @@ type CreateMirrorResponse struct {
 	Conflicts []string `protobuf:"bytes,3,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// The nodes that are down, so that their settings were not checked.
 	UncheckedNodes []int32 `protobuf:"varint,4,rep,packed,name=unchecked_nodes,json=uncheckedNodes,proto3" json:"unchecked_nodes,omitempty"`
+	// Absent if the source does not report the sizes of its topics.
+	Space *MirrorSpace  `protobuf:"bytes,150,opt,name=space,proto3" json:"space,omitempty"`
+	Risks []*MirrorRisk `protobuf:"bytes,151,rep,name=risks,proto3" json:"risks,omitempty"`
 	// No producer here can have an ID of the source, so producers_restarted is not required.
 	NoOldProducers bool `protobuf:"varint,58,opt,name=no_old_producers,json=noOldProducers,proto3" json:"no_old_producers,omitempty"`
 	// The mirror copies ACLs, but the source has no authorizer.
@@ -276,6 +288,20 @@ func (x *CreateMirrorResponse) GetUncheckedNodes() []int32 {
 	return nil
 }
 
+func (x *CreateMirrorResponse) GetSpace() *MirrorSpace {
+	if x != nil {
+		return x.Space
+	}
+	return nil
+}
+
+func (x *CreateMirrorResponse) GetRisks() []*MirrorRisk {
+	if x != nil {
+		return x.Risks
+	}
+	return nil
+}
+
 func (x *CreateMirrorResponse) GetNoOldProducers() bool {
 	if x != nil {
 		return x.NoOldProducers
@@ -290,6 +316,133 @@ func (x *CreateMirrorResponse) GetNoSourceAuthorizer() bool {
 	return false
 }
 
+// MirrorSpace compares the selected topics with the disks of this cluster.
+type MirrorSpace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The size of one replica of each topic. It is an estimate for a tiered topic.
+	TopicBytes map[string]int64 `protobuf:"bytes,1,rep,name=topic_bytes,json=topicBytes,proto3" json:"topic_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// What the replicas of the topics that are not tiered here need, and what the tiered topics upload.
+	DiskBytes  int64 `protobuf:"varint,2,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	StoreBytes int64 `protobuf:"varint,3,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"`
+	// The free bytes that copies may use, on all running brokers together. Absent if a broker does not report them.
+	RoomBytes     *int64 `protobuf:"varint,4,opt,name=room_bytes,json=roomBytes,proto3,oneof" json:"room_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorSpace) Reset() {
+	*x = MirrorSpace{}
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorSpace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorSpace) ProtoMessage() {}
+
+func (x *MirrorSpace) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorSpace.ProtoReflect.Descriptor instead.
+func (*MirrorSpace) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *MirrorSpace) GetTopicBytes() map[string]int64 {
+	if x != nil {
+		return x.TopicBytes
+	}
+	return nil
+}
+
+func (x *MirrorSpace) GetDiskBytes() int64 {
+	if x != nil {
+		return x.DiskBytes
+	}
+	return 0
+}
+
+func (x *MirrorSpace) GetStoreBytes() int64 {
+	if x != nil {
+		return x.StoreBytes
+	}
+	return 0
+}
+
+func (x *MirrorSpace) GetRoomBytes() int64 {
+	if x != nil && x.RoomBytes != nil {
+		return *x.RoomBytes
+	}
+	return 0
+}
+
+// MirrorRisk is a size or a setting that is likely to cause trouble.
+type MirrorRisk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What happens, and the remedy.
+	Message string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	// Empty if the risk concerns the whole mirror.
+	Topics        []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorRisk) Reset() {
+	*x = MirrorRisk{}
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorRisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorRisk) ProtoMessage() {}
+
+func (x *MirrorRisk) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorRisk.ProtoReflect.Descriptor instead.
+func (*MirrorRisk) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *MirrorRisk) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *MirrorRisk) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
 // AlterMirrorRequest replaces the selection and the rate limit. It has no result.
 type AlterMirrorRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -301,7 +454,7 @@ type AlterMirrorRequest struct {
 
 func (x *AlterMirrorRequest) Reset() {
 	*x = AlterMirrorRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -313,7 +466,7 @@ func (x *AlterMirrorRequest) String() string {
 func (*AlterMirrorRequest) ProtoMessage() {}
 
 func (x *AlterMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -326,7 +479,7 @@ func (x *AlterMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterMirrorRequest.ProtoReflect.Descriptor instead.
 func (*AlterMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{4}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AlterMirrorRequest) GetMirror() *v1.Mirror {
@@ -354,7 +507,7 @@ type DeleteMirrorRequest struct {
 
 func (x *DeleteMirrorRequest) Reset() {
 	*x = DeleteMirrorRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -366,7 +519,7 @@ func (x *DeleteMirrorRequest) String() string {
 func (*DeleteMirrorRequest) ProtoMessage() {}
 
 func (x *DeleteMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -379,7 +532,7 @@ func (x *DeleteMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMirrorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{5}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DeleteMirrorRequest) GetMirror() string {
@@ -409,7 +562,7 @@ type ChangeMirrorRequest struct {
 
 func (x *ChangeMirrorRequest) Reset() {
 	*x = ChangeMirrorRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -421,7 +574,7 @@ func (x *ChangeMirrorRequest) String() string {
 func (*ChangeMirrorRequest) ProtoMessage() {}
 
 func (x *ChangeMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -434,7 +587,7 @@ func (x *ChangeMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{6}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ChangeMirrorRequest) GetMirror() string {
@@ -477,7 +630,7 @@ type DescribeMirrorsRequest struct {
 
 func (x *DescribeMirrorsRequest) Reset() {
 	*x = DescribeMirrorsRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +642,7 @@ func (x *DescribeMirrorsRequest) String() string {
 func (*DescribeMirrorsRequest) ProtoMessage() {}
 
 func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +655,7 @@ func (x *DescribeMirrorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{7}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DescribeMirrorsRequest) GetMirror() string {
@@ -528,7 +681,7 @@ type DescribeMirrorsResponse struct {
 
 func (x *DescribeMirrorsResponse) Reset() {
 	*x = DescribeMirrorsResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +693,7 @@ func (x *DescribeMirrorsResponse) String() string {
 func (*DescribeMirrorsResponse) ProtoMessage() {}
 
 func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +706,7 @@ func (x *DescribeMirrorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMirrorsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeMirrorsResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DescribeMirrorsResponse) GetMirrors() []*MirrorDescription {
@@ -581,7 +734,7 @@ type MirrorDescription struct {
 
 func (x *MirrorDescription) Reset() {
 	*x = MirrorDescription{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +746,7 @@ func (x *MirrorDescription) String() string {
 func (*MirrorDescription) ProtoMessage() {}
 
 func (x *MirrorDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +759,7 @@ func (x *MirrorDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorDescription.ProtoReflect.Descriptor instead.
 func (*MirrorDescription) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{9}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MirrorDescription) GetMirror() *v1.Mirror {
@@ -671,7 +824,7 @@ type MirroredTopic struct {
 
 func (x *MirroredTopic) Reset() {
 	*x = MirroredTopic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -683,7 +836,7 @@ func (x *MirroredTopic) String() string {
 func (*MirroredTopic) ProtoMessage() {}
 
 func (x *MirroredTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -696,7 +849,7 @@ func (x *MirroredTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirroredTopic.ProtoReflect.Descriptor instead.
 func (*MirroredTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{10}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MirroredTopic) GetName() string {
@@ -743,7 +896,7 @@ type MirroredPartition struct {
 
 func (x *MirroredPartition) Reset() {
 	*x = MirroredPartition{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +908,7 @@ func (x *MirroredPartition) String() string {
 func (*MirroredPartition) ProtoMessage() {}
 
 func (x *MirroredPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +921,7 @@ func (x *MirroredPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirroredPartition.ProtoReflect.Descriptor instead.
 func (*MirroredPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{11}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MirroredPartition) GetLeader() int32 {
@@ -817,7 +970,7 @@ type DescribeCutoversRequest struct {
 
 func (x *DescribeCutoversRequest) Reset() {
 	*x = DescribeCutoversRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -829,7 +982,7 @@ func (x *DescribeCutoversRequest) String() string {
 func (*DescribeCutoversRequest) ProtoMessage() {}
 
 func (x *DescribeCutoversRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -842,7 +995,7 @@ func (x *DescribeCutoversRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeCutoversRequest.ProtoReflect.Descriptor instead.
 func (*DescribeCutoversRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{12}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DescribeCutoversRequest) GetSourceClusterId() string {
@@ -868,7 +1021,7 @@ type DescribeCutoversResponse struct {
 
 func (x *DescribeCutoversResponse) Reset() {
 	*x = DescribeCutoversResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -880,7 +1033,7 @@ func (x *DescribeCutoversResponse) String() string {
 func (*DescribeCutoversResponse) ProtoMessage() {}
 
 func (x *DescribeCutoversResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +1046,7 @@ func (x *DescribeCutoversResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeCutoversResponse.ProtoReflect.Descriptor instead.
 func (*DescribeCutoversResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{13}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DescribeCutoversResponse) GetClusterId() string {
@@ -948,7 +1101,7 @@ type ReverseMirrorRequest struct {
 
 func (x *ReverseMirrorRequest) Reset() {
 	*x = ReverseMirrorRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1113,7 @@ func (x *ReverseMirrorRequest) String() string {
 func (*ReverseMirrorRequest) ProtoMessage() {}
 
 func (x *ReverseMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1126,7 @@ func (x *ReverseMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{14}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReverseMirrorRequest) GetMirror() *v1.Mirror {
@@ -1025,7 +1178,7 @@ type ReverseMirrorResponse struct {
 
 func (x *ReverseMirrorResponse) Reset() {
 	*x = ReverseMirrorResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1190,7 @@ func (x *ReverseMirrorResponse) String() string {
 func (*ReverseMirrorResponse) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1203,7 @@ func (x *ReverseMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{15}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReverseMirrorResponse) GetMirror() *v1.Mirror {
@@ -1125,7 +1278,7 @@ type UndoCutoverRequest struct {
 
 func (x *UndoCutoverRequest) Reset() {
 	*x = UndoCutoverRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1290,7 @@ func (x *UndoCutoverRequest) String() string {
 func (*UndoCutoverRequest) ProtoMessage() {}
 
 func (x *UndoCutoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1303,7 @@ func (x *UndoCutoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoCutoverRequest.ProtoReflect.Descriptor instead.
 func (*UndoCutoverRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{16}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UndoCutoverRequest) GetMirror() string {
@@ -1195,7 +1348,7 @@ type ResyncMirrorRequest struct {
 
 func (x *ResyncMirrorRequest) Reset() {
 	*x = ResyncMirrorRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1360,7 @@ func (x *ResyncMirrorRequest) String() string {
 func (*ResyncMirrorRequest) ProtoMessage() {}
 
 func (x *ResyncMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1373,7 @@ func (x *ResyncMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResyncMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResyncMirrorRequest) GetMirror() string {
@@ -1267,7 +1420,7 @@ type InspectSourceRequest struct {
 
 func (x *InspectSourceRequest) Reset() {
 	*x = InspectSourceRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1432,7 @@ func (x *InspectSourceRequest) String() string {
 func (*InspectSourceRequest) ProtoMessage() {}
 
 func (x *InspectSourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1445,7 @@ func (x *InspectSourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceRequest.ProtoReflect.Descriptor instead.
 func (*InspectSourceRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *InspectSourceRequest) GetMirror() string {
@@ -1333,7 +1486,7 @@ type InspectSourceResponse struct {
 
 func (x *InspectSourceResponse) Reset() {
 	*x = InspectSourceResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1498,7 @@ func (x *InspectSourceResponse) String() string {
 func (*InspectSourceResponse) ProtoMessage() {}
 
 func (x *InspectSourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1511,7 @@ func (x *InspectSourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *InspectSourceResponse) GetTopics() []*InspectSourceResponse_Topic {
@@ -1394,7 +1547,7 @@ type ReadSourceRequest struct {
 
 func (x *ReadSourceRequest) Reset() {
 	*x = ReadSourceRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1559,7 @@ func (x *ReadSourceRequest) String() string {
 func (*ReadSourceRequest) ProtoMessage() {}
 
 func (x *ReadSourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1572,7 @@ func (x *ReadSourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceRequest.ProtoReflect.Descriptor instead.
 func (*ReadSourceRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReadSourceRequest) GetMirror() string {
@@ -1491,7 +1644,7 @@ type ReadSourceResponse struct {
 
 func (x *ReadSourceResponse) Reset() {
 	*x = ReadSourceResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1503,7 +1656,7 @@ func (x *ReadSourceResponse) String() string {
 func (*ReadSourceResponse) ProtoMessage() {}
 
 func (x *ReadSourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1516,7 +1669,7 @@ func (x *ReadSourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceResponse.ProtoReflect.Descriptor instead.
 func (*ReadSourceResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReadSourceResponse) GetBatches() []byte {
@@ -1565,7 +1718,7 @@ type ReverseMirrorResponse_Topic struct {
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
 	*x = ReverseMirrorResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1730,7 @@ func (x *ReverseMirrorResponse_Topic) String() string {
 func (*ReverseMirrorResponse_Topic) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1743,7 @@ func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorResponse_Topic.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *ReverseMirrorResponse_Topic) GetName() string {
@@ -1649,7 +1802,7 @@ type InspectSourceResponse_Topic struct {
 
 func (x *InspectSourceResponse_Topic) Reset() {
 	*x = InspectSourceResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1814,7 @@ func (x *InspectSourceResponse_Topic) String() string {
 func (*InspectSourceResponse_Topic) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1827,7 @@ func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Topic.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *InspectSourceResponse_Topic) GetName() string {
@@ -1717,7 +1870,7 @@ type InspectSourceResponse_Offset struct {
 
 func (x *InspectSourceResponse_Offset) Reset() {
 	*x = InspectSourceResponse_Offset{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1882,7 @@ func (x *InspectSourceResponse_Offset) String() string {
 func (*InspectSourceResponse_Offset) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1895,7 @@ func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Offset.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Offset) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19, 1}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21, 1}
 }
 
 func (x *InspectSourceResponse_Offset) GetTopic() string {
@@ -1786,7 +1939,7 @@ type InspectSourceResponse_Group struct {
 
 func (x *InspectSourceResponse_Group) Reset() {
 	*x = InspectSourceResponse_Group{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1798,7 +1951,7 @@ func (x *InspectSourceResponse_Group) String() string {
 func (*InspectSourceResponse_Group) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1811,7 +1964,7 @@ func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Group.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Group) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19, 2}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21, 2}
 }
 
 func (x *InspectSourceResponse_Group) GetName() []byte {
@@ -1845,7 +1998,7 @@ type ReadSourceResponse_Aborted struct {
 
 func (x *ReadSourceResponse_Aborted) Reset() {
 	*x = ReadSourceResponse_Aborted{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +2010,7 @@ func (x *ReadSourceResponse_Aborted) String() string {
 func (*ReadSourceResponse_Aborted) ProtoMessage() {}
 
 func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +2023,7 @@ func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceResponse_Aborted.ProtoReflect.Descriptor instead.
 func (*ReadSourceResponse_Aborted) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23, 0}
 }
 
 func (x *ReadSourceResponse_Aborted) GetProducerId() int64 {
@@ -1895,24 +2048,46 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x12ProbeSourceRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"J\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"~\n" +
 	"\x13ProbeSourceResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\xbe\x01\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12#\n" +
+	"\n" +
+	"room_bytes\x18\x96\x01 \x01(\x03H\x00R\troomBytes\x88\x01\x01B\r\n" +
+	"\v_room_bytes\"\xbe\x01\n" +
 	"\x13CreateMirrorRequest\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12/\n" +
 	"\x13producers_restarted\x18\x02 \x01(\bR\x12producersRestarted\x12#\n" +
 	"\rvalidate_only\x18\x03 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xfd\x01\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xe8\x02\n" +
 	"\x14CreateMirrorResponse\x12*\n" +
 	"\x11source_cluster_id\x18\x01 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x1c\n" +
 	"\tconflicts\x18\x03 \x03(\tR\tconflicts\x12'\n" +
-	"\x0funchecked_nodes\x18\x04 \x03(\x05R\x0euncheckedNodes\x12(\n" +
+	"\x0funchecked_nodes\x18\x04 \x03(\x05R\x0euncheckedNodes\x124\n" +
+	"\x05space\x18\x96\x01 \x01(\v2\x1d.chronik.admin.v1.MirrorSpaceR\x05space\x123\n" +
+	"\x05risks\x18\x97\x01 \x03(\v2\x1c.chronik.admin.v1.MirrorRiskR\x05risks\x12(\n" +
 	"\x10no_old_producers\x18: \x01(\bR\x0enoOldProducers\x120\n" +
-	"\x14no_source_authorizer\x18; \x01(\bR\x12noSourceAuthorizer\"g\n" +
+	"\x14no_source_authorizer\x18; \x01(\bR\x12noSourceAuthorizer\"\x8f\x02\n" +
+	"\vMirrorSpace\x12N\n" +
+	"\vtopic_bytes\x18\x01 \x03(\v2-.chronik.admin.v1.MirrorSpace.TopicBytesEntryR\n" +
+	"topicBytes\x12\x1d\n" +
+	"\n" +
+	"disk_bytes\x18\x02 \x01(\x03R\tdiskBytes\x12\x1f\n" +
+	"\vstore_bytes\x18\x03 \x01(\x03R\n" +
+	"storeBytes\x12\"\n" +
+	"\n" +
+	"room_bytes\x18\x04 \x01(\x03H\x00R\troomBytes\x88\x01\x01\x1a=\n" +
+	"\x0fTopicBytesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\r\n" +
+	"\v_room_bytes\">\n" +
+	"\n" +
+	"MirrorRisk\x12\x18\n" +
+	"\amessage\x18\x01 \x01(\tR\amessage\x12\x16\n" +
+	"\x06topics\x18\x02 \x03(\tR\x06topics\"g\n" +
 	"\x12AlterMirrorRequest\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x1d\n" +
 	"\n" +
@@ -2060,82 +2235,88 @@ func file_chronik_admin_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*ProbeSourceRequest)(nil),           // 0: chronik.admin.v1.ProbeSourceRequest
 	(*ProbeSourceResponse)(nil),          // 1: chronik.admin.v1.ProbeSourceResponse
 	(*CreateMirrorRequest)(nil),          // 2: chronik.admin.v1.CreateMirrorRequest
 	(*CreateMirrorResponse)(nil),         // 3: chronik.admin.v1.CreateMirrorResponse
-	(*AlterMirrorRequest)(nil),           // 4: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),          // 5: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),          // 6: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),       // 7: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),      // 8: chronik.admin.v1.DescribeMirrorsResponse
-	(*MirrorDescription)(nil),            // 9: chronik.admin.v1.MirrorDescription
-	(*MirroredTopic)(nil),                // 10: chronik.admin.v1.MirroredTopic
-	(*MirroredPartition)(nil),            // 11: chronik.admin.v1.MirroredPartition
-	(*DescribeCutoversRequest)(nil),      // 12: chronik.admin.v1.DescribeCutoversRequest
-	(*DescribeCutoversResponse)(nil),     // 13: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorRequest)(nil),         // 14: chronik.admin.v1.ReverseMirrorRequest
-	(*ReverseMirrorResponse)(nil),        // 15: chronik.admin.v1.ReverseMirrorResponse
-	(*UndoCutoverRequest)(nil),           // 16: chronik.admin.v1.UndoCutoverRequest
-	(*ResyncMirrorRequest)(nil),          // 17: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),         // 18: chronik.admin.v1.InspectSourceRequest
-	(*InspectSourceResponse)(nil),        // 19: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceRequest)(nil),            // 20: chronik.admin.v1.ReadSourceRequest
-	(*ReadSourceResponse)(nil),           // 21: chronik.admin.v1.ReadSourceResponse
-	(*ReverseMirrorResponse_Topic)(nil),  // 22: chronik.admin.v1.ReverseMirrorResponse.Topic
-	nil,                                  // 23: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	(*InspectSourceResponse_Topic)(nil),  // 24: chronik.admin.v1.InspectSourceResponse.Topic
-	(*InspectSourceResponse_Offset)(nil), // 25: chronik.admin.v1.InspectSourceResponse.Offset
-	(*InspectSourceResponse_Group)(nil),  // 26: chronik.admin.v1.InspectSourceResponse.Group
-	(*ReadSourceResponse_Aborted)(nil),   // 27: chronik.admin.v1.ReadSourceResponse.Aborted
-	(*v1.Mirror)(nil),                    // 28: chronik.cluster.v1.Mirror
-	(v1.ChangeMirror_Action)(0),          // 29: chronik.cluster.v1.ChangeMirror.Action
-	(*v11.SyncStatus)(nil),               // 30: chronik.mirror.v1.SyncStatus
-	(*v11.SchemaStatus)(nil),             // 31: chronik.mirror.v1.SchemaStatus
-	(*v1.MirrorTopic)(nil),               // 32: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),           // 33: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),          // 34: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorEntry)(nil),               // 35: chronik.cluster.v1.MirrorEntry
-	(*v1.MirrorPoint)(nil),               // 36: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),         // 37: chronik.cluster.v1.MirrorSourceTopic
+	(*MirrorSpace)(nil),                  // 4: chronik.admin.v1.MirrorSpace
+	(*MirrorRisk)(nil),                   // 5: chronik.admin.v1.MirrorRisk
+	(*AlterMirrorRequest)(nil),           // 6: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),          // 7: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),          // 8: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),       // 9: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),      // 10: chronik.admin.v1.DescribeMirrorsResponse
+	(*MirrorDescription)(nil),            // 11: chronik.admin.v1.MirrorDescription
+	(*MirroredTopic)(nil),                // 12: chronik.admin.v1.MirroredTopic
+	(*MirroredPartition)(nil),            // 13: chronik.admin.v1.MirroredPartition
+	(*DescribeCutoversRequest)(nil),      // 14: chronik.admin.v1.DescribeCutoversRequest
+	(*DescribeCutoversResponse)(nil),     // 15: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorRequest)(nil),         // 16: chronik.admin.v1.ReverseMirrorRequest
+	(*ReverseMirrorResponse)(nil),        // 17: chronik.admin.v1.ReverseMirrorResponse
+	(*UndoCutoverRequest)(nil),           // 18: chronik.admin.v1.UndoCutoverRequest
+	(*ResyncMirrorRequest)(nil),          // 19: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),         // 20: chronik.admin.v1.InspectSourceRequest
+	(*InspectSourceResponse)(nil),        // 21: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceRequest)(nil),            // 22: chronik.admin.v1.ReadSourceRequest
+	(*ReadSourceResponse)(nil),           // 23: chronik.admin.v1.ReadSourceResponse
+	nil,                                  // 24: chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	(*ReverseMirrorResponse_Topic)(nil),  // 25: chronik.admin.v1.ReverseMirrorResponse.Topic
+	nil,                                  // 26: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	(*InspectSourceResponse_Topic)(nil),  // 27: chronik.admin.v1.InspectSourceResponse.Topic
+	(*InspectSourceResponse_Offset)(nil), // 28: chronik.admin.v1.InspectSourceResponse.Offset
+	(*InspectSourceResponse_Group)(nil),  // 29: chronik.admin.v1.InspectSourceResponse.Group
+	(*ReadSourceResponse_Aborted)(nil),   // 30: chronik.admin.v1.ReadSourceResponse.Aborted
+	(*v1.Mirror)(nil),                    // 31: chronik.cluster.v1.Mirror
+	(v1.ChangeMirror_Action)(0),          // 32: chronik.cluster.v1.ChangeMirror.Action
+	(*v11.SyncStatus)(nil),               // 33: chronik.mirror.v1.SyncStatus
+	(*v11.SchemaStatus)(nil),             // 34: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),               // 35: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),           // 36: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),          // 37: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorEntry)(nil),               // 38: chronik.cluster.v1.MirrorEntry
+	(*v1.MirrorPoint)(nil),               // 39: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),         // 40: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
-	28, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	28, // 1: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	29, // 2: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	9,  // 3: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
-	28, // 4: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
-	10, // 5: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
-	30, // 6: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	31, // 7: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	32, // 8: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
-	11, // 9: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	33, // 10: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	34, // 11: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
-	10, // 12: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	28, // 13: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	35, // 14: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	35, // 15: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
-	28, // 16: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	28, // 17: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	22, // 18: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	23, // 19: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	22, // 20: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	24, // 21: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	26, // 22: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	27, // 23: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	36, // 24: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	37, // 25: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	25, // 26: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 27: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 28: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	28, // [28:29] is the sub-list for method output_type
-	27, // [27:28] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	31, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	4,  // 1: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
+	5,  // 2: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
+	24, // 3: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	31, // 4: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	32, // 5: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	11, // 6: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
+	31, // 7: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
+	12, // 8: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
+	33, // 9: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
+	34, // 10: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	35, // 11: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	13, // 12: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
+	36, // 13: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	37, // 14: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	12, // 15: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
+	31, // 16: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	38, // 17: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	38, // 18: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	31, // 19: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	31, // 20: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	25, // 21: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	26, // 22: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	25, // 23: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	27, // 24: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	29, // 25: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	30, // 26: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	39, // 27: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	40, // 28: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	28, // 29: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 30: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 31: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	31, // [31:32] is the sub-list for method output_type
+	30, // [30:31] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }
@@ -2143,13 +2324,15 @@ func file_chronik_admin_v1_mirror_proto_init() {
 	if File_chronik_admin_v1_mirror_proto != nil {
 		return
 	}
+	file_chronik_admin_v1_mirror_proto_msgTypes[1].OneofWrappers = []any{}
+	file_chronik_admin_v1_mirror_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_mirror_proto_rawDesc), len(file_chronik_admin_v1_mirror_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -638,8 +638,11 @@ type MirrorPartition struct {
 	AbortedCount int32                `protobuf:"varint,7,opt,name=aborted_count,json=abortedCount,proto3" json:"aborted_count,omitempty"`
 	// The leader epoch in which the latest failback began to truncate the log, or 0. It remains in later phases.
 	TruncatedEpoch int32 `protobuf:"varint,140,opt,name=truncated_epoch,json=truncatedEpoch,proto3" json:"truncated_epoch,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// TRUNCATING: set if the object store has records that the truncation invalidates. The replicas then empty their
+	// logs, and the leader drops the objects that end above this offset. From chronik.mirror.version 2 on.
+	TierLimit     *int64 `protobuf:"varint,150,opt,name=tier_limit,json=tierLimit,proto3,oneof" json:"tier_limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MirrorPartition) Reset() {
@@ -724,6 +727,13 @@ func (x *MirrorPartition) GetAbortedCount() int32 {
 func (x *MirrorPartition) GetTruncatedEpoch() int32 {
 	if x != nil {
 		return x.TruncatedEpoch
+	}
+	return 0
+}
+
+func (x *MirrorPartition) GetTierLimit() int64 {
+	if x != nil && x.TierLimit != nil {
+		return *x.TierLimit
 	}
 	return 0
 }
@@ -1117,8 +1127,10 @@ type ReverseMirrorTopic struct {
 	TopicId       []byte                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	SourceTopicId []byte                 `protobuf:"bytes,3,opt,name=source_topic_id,json=sourceTopicId,proto3" json:"source_topic_id,omitempty"`
 	// By partition. Later partitions were never mirrored, and lose all records.
-	Points        []*MirrorPoint `protobuf:"bytes,4,rep,name=points,proto3" json:"points,omitempty"`
-	NowMs         int64          `protobuf:"varint,5,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
+	Points []*MirrorPoint `protobuf:"bytes,4,rep,name=points,proto3" json:"points,omitempty"`
+	NowMs  int64          `protobuf:"varint,5,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
+	// By partition: the first offset of the transactions that were open at the point, or else the point's offset.
+	StableOffsets []int64 `protobuf:"varint,150,rep,packed,name=stable_offsets,json=stableOffsets,proto3" json:"stable_offsets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1186,6 +1198,13 @@ func (x *ReverseMirrorTopic) GetNowMs() int64 {
 		return x.NowMs
 	}
 	return 0
+}
+
+func (x *ReverseMirrorTopic) GetStableOffsets() []int64 {
+	if x != nil {
+		return x.StableOffsets
+	}
+	return nil
 }
 
 // ReportMirror has the reports of one broker. The controller ignores a report of an earlier leader epoch.
@@ -1561,7 +1580,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
 	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12!\n" +
-	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\x8e\x03\n" +
+	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\xc2\x03\n" +
 	"\x0fMirrorPartition\x125\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x1f.chronik.cluster.v1.MirrorPhaseR\x05phase\x12>\n" +
 	"\bprogress\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorProgressR\bprogress\x125\n" +
@@ -1570,7 +1589,10 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\vunconfirmed\x18\x05 \x03(\x05R\vunconfirmed\x12?\n" +
 	"\aaborted\x18\x06 \x03(\v2%.chronik.cluster.v1.MirrorTransactionR\aaborted\x12#\n" +
 	"\raborted_count\x18\a \x01(\x05R\fabortedCount\x12(\n" +
-	"\x0ftruncated_epoch\x18\x8c\x01 \x01(\x05R\x0etruncatedEpoch\"W\n" +
+	"\x0ftruncated_epoch\x18\x8c\x01 \x01(\x05R\x0etruncatedEpoch\x12#\n" +
+	"\n" +
+	"tier_limit\x18\x96\x01 \x01(\x03H\x00R\ttierLimit\x88\x01\x01B\r\n" +
+	"\v_tier_limit\"W\n" +
 	"\tPutMirror\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\"\"\n" +
@@ -1606,13 +1628,14 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12@\n" +
 	"\vsource_ends\x18\x03 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\n" +
 	"sourceEnds\x12\x15\n" +
-	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"\xbf\x01\n" +
+	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"\xe7\x01\n" +
 	"\x12ReverseMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12&\n" +
 	"\x0fsource_topic_id\x18\x03 \x01(\fR\rsourceTopicId\x127\n" +
 	"\x06points\x18\x04 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12\x15\n" +
-	"\x06now_ms\x18\x05 \x01(\x03R\x05nowMs\"\x85\x05\n" +
+	"\x06now_ms\x18\x05 \x01(\x03R\x05nowMs\x12&\n" +
+	"\x0estable_offsets\x18\x96\x01 \x03(\x03R\rstableOffsets\"\x85\x05\n" +
 	"\fReportMirror\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12J\n" +
 	"\n" +
@@ -1713,6 +1736,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 	if File_chronik_cluster_v1_mirror_proto != nil {
 		return
 	}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[5].OneofWrappers = []any{}
 	file_chronik_cluster_v1_mirror_proto_msgTypes[14].OneofWrappers = []any{}
 	file_chronik_cluster_v1_mirror_proto_msgTypes[15].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),

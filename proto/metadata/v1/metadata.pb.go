@@ -236,7 +236,7 @@ func (x MirrorOwner_Claim) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorOwner_Claim.Descriptor instead.
 func (MirrorOwner_Claim) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28, 0}
 }
 
 // Envelope is the data of one entry.
@@ -350,6 +350,7 @@ type Record struct {
 	//	*Record_MirrorRemoved
 	//	*Record_MirrorTopic
 	//	*Record_MirrorPartition
+	//	*Record_RetiredTopic
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -689,6 +690,15 @@ func (x *Record) GetMirrorPartition() *MirrorPartition {
 	return nil
 }
 
+func (x *Record) GetRetiredTopic() *RetiredTopic {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_RetiredTopic); ok {
+			return x.RetiredTopic
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -841,6 +851,11 @@ type Record_MirrorPartition struct {
 	MirrorPartition *MirrorPartition `protobuf:"bytes,93,opt,name=mirror_partition,json=mirrorPartition,proto3,oneof"`
 }
 
+type Record_RetiredTopic struct {
+	// Written only in snapshots, from chronik.mirror.version 2 on.
+	RetiredTopic *RetiredTopic `protobuf:"bytes,60,opt,name=retired_topic,json=retiredTopic,proto3,oneof"`
+}
+
 func (*Record_ClusterFormed) isRecord_Kind() {}
 
 func (*Record_ControllerActive) isRecord_Kind() {}
@@ -906,6 +921,8 @@ func (*Record_MirrorRemoved) isRecord_Kind() {}
 func (*Record_MirrorTopic) isRecord_Kind() {}
 
 func (*Record_MirrorPartition) isRecord_Kind() {}
+
+func (*Record_RetiredTopic) isRecord_Kind() {}
 
 // ClusterFormed is the first record of a cluster.
 type ClusterFormed struct {
@@ -1824,6 +1841,91 @@ func (x *TopicRemoved) GetId() []byte {
 	return nil
 }
 
+// RetiredTopic describes a deleted topic, whose id a mirror may use again. See metadata.RetiredTopic.
+type RetiredTopic struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Partitions     int32                  `protobuf:"varint,3,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	LeaderEpoch    int32                  `protobuf:"varint,4,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	PartitionEpoch int32                  `protobuf:"varint,5,opt,name=partition_epoch,json=partitionEpoch,proto3" json:"partition_epoch,omitempty"`
+	TierVersion    int64                  `protobuf:"varint,6,opt,name=tier_version,json=tierVersion,proto3" json:"tier_version,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RetiredTopic) Reset() {
+	*x = RetiredTopic{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetiredTopic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetiredTopic) ProtoMessage() {}
+
+func (x *RetiredTopic) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetiredTopic.ProtoReflect.Descriptor instead.
+func (*RetiredTopic) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RetiredTopic) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *RetiredTopic) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RetiredTopic) GetPartitions() int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *RetiredTopic) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *RetiredTopic) GetPartitionEpoch() int32 {
+	if x != nil {
+		return x.PartitionEpoch
+	}
+	return 0
+}
+
+func (x *RetiredTopic) GetTierVersion() int64 {
+	if x != nil {
+		return x.TierVersion
+	}
+	return 0
+}
+
 type Partition struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -1863,7 +1965,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +1977,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[15]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +1990,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Partition) GetTopicId() []byte {
@@ -2028,7 +2130,7 @@ type ProducerBarrier struct {
 
 func (x *ProducerBarrier) Reset() {
 	*x = ProducerBarrier{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2142,7 @@ func (x *ProducerBarrier) String() string {
 func (*ProducerBarrier) ProtoMessage() {}
 
 func (x *ProducerBarrier) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[16]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2155,7 @@ func (x *ProducerBarrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerBarrier.ProtoReflect.Descriptor instead.
 func (*ProducerBarrier) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ProducerBarrier) GetOffset() int64 {
@@ -2084,7 +2186,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2198,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[17]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2211,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Restore) GetTopicId() []byte {
@@ -2177,7 +2279,7 @@ type PartitionChange struct {
 
 func (x *PartitionChange) Reset() {
 	*x = PartitionChange{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2291,7 @@ func (x *PartitionChange) String() string {
 func (*PartitionChange) ProtoMessage() {}
 
 func (x *PartitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[18]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2304,7 @@ func (x *PartitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange.ProtoReflect.Descriptor instead.
 func (*PartitionChange) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PartitionChange) GetTopicId() []byte {
@@ -2341,7 +2443,7 @@ type MirrorRemoved struct {
 
 func (x *MirrorRemoved) Reset() {
 	*x = MirrorRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2455,7 @@ func (x *MirrorRemoved) String() string {
 func (*MirrorRemoved) ProtoMessage() {}
 
 func (x *MirrorRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[19]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2468,7 @@ func (x *MirrorRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorRemoved.ProtoReflect.Descriptor instead.
 func (*MirrorRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MirrorRemoved) GetName() string {
@@ -2387,7 +2489,7 @@ type MirrorTopic struct {
 
 func (x *MirrorTopic) Reset() {
 	*x = MirrorTopic{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2501,7 @@ func (x *MirrorTopic) String() string {
 func (*MirrorTopic) ProtoMessage() {}
 
 func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[20]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2514,7 @@ func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
 func (*MirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MirrorTopic) GetTopicId() []byte {
@@ -2441,7 +2543,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2453,7 +2555,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2466,7 +2568,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MirrorPartition) GetTopicId() []byte {
@@ -2502,7 +2604,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2514,7 +2616,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2527,7 +2629,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Tier) GetTopicId() []byte {
@@ -2561,7 +2663,7 @@ type TierRemoved struct {
 
 func (x *TierRemoved) Reset() {
 	*x = TierRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2675,7 @@ func (x *TierRemoved) String() string {
 func (*TierRemoved) ProtoMessage() {}
 
 func (x *TierRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2688,7 @@ func (x *TierRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRemoved.ProtoReflect.Descriptor instead.
 func (*TierRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TierRemoved) GetTopicId() []byte {
@@ -2610,7 +2712,7 @@ type StoreOwner struct {
 
 func (x *StoreOwner) Reset() {
 	*x = StoreOwner{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2724,7 @@ func (x *StoreOwner) String() string {
 func (*StoreOwner) ProtoMessage() {}
 
 func (x *StoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2737,7 @@ func (x *StoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreOwner.ProtoReflect.Descriptor instead.
 func (*StoreOwner) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StoreOwner) GetSequence() int64 {
@@ -2685,7 +2787,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2697,7 +2799,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2710,7 +2812,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -2745,7 +2847,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2757,7 +2859,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2770,7 +2872,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -2801,7 +2903,7 @@ type MirrorOwner struct {
 
 func (x *MirrorOwner) Reset() {
 	*x = MirrorOwner{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2813,7 +2915,7 @@ func (x *MirrorOwner) String() string {
 func (*MirrorOwner) ProtoMessage() {}
 
 func (x *MirrorOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2826,7 +2928,7 @@ func (x *MirrorOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorOwner.ProtoReflect.Descriptor instead.
 func (*MirrorOwner) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MirrorOwner) GetMirror() string {
@@ -2865,7 +2967,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2877,7 +2979,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2890,7 +2992,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -2946,7 +3048,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3060,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3073,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{29}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -2996,7 +3098,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +3110,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3123,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{30}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -3058,7 +3160,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3070,7 +3172,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3083,7 +3185,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{31}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -3117,7 +3219,7 @@ type KafkaOrigin_Broker struct {
 
 func (x *KafkaOrigin_Broker) Reset() {
 	*x = KafkaOrigin_Broker{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3129,7 +3231,7 @@ func (x *KafkaOrigin_Broker) String() string {
 func (*KafkaOrigin_Broker) ProtoMessage() {}
 
 func (x *KafkaOrigin_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3273,7 @@ type RestoreOrigin_Lowered struct {
 
 func (x *RestoreOrigin_Lowered) Reset() {
 	*x = RestoreOrigin_Lowered{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3183,7 +3285,7 @@ func (x *RestoreOrigin_Lowered) String() string {
 func (*RestoreOrigin_Lowered) ProtoMessage() {}
 
 func (x *RestoreOrigin_Lowered) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3231,7 +3333,7 @@ type RestoreOrigin_Ends struct {
 
 func (x *RestoreOrigin_Ends) Reset() {
 	*x = RestoreOrigin_Ends{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3243,7 +3345,7 @@ func (x *RestoreOrigin_Ends) String() string {
 func (*RestoreOrigin_Ends) ProtoMessage() {}
 
 func (x *RestoreOrigin_Ends) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3282,7 +3384,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3396,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3409,7 @@ func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Nodes.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Nodes) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *PartitionChange_Nodes) GetIds() []int32 {
@@ -3326,7 +3428,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3338,7 +3440,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3351,7 +3453,7 @@ func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionChange_Directories.ProtoReflect.Descriptor instead.
 func (*PartitionChange_Directories) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{18, 1}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{19, 1}
 }
 
 func (x *PartitionChange_Directories) GetIds() [][]byte {
@@ -3371,7 +3473,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3383,7 +3485,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3396,7 +3498,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -3422,7 +3524,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xd8\x11\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xa2\x12\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
@@ -3460,7 +3562,8 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06mirror\x18Z \x01(\v2\x1a.chronik.cluster.v1.MirrorH\x00R\x06mirror\x12K\n" +
 	"\x0emirror_removed\x18[ \x01(\v2\".chronik.metadata.v1.MirrorRemovedH\x00R\rmirrorRemoved\x12E\n" +
 	"\fmirror_topic\x18\\ \x01(\v2 .chronik.metadata.v1.MirrorTopicH\x00R\vmirrorTopic\x12Q\n" +
-	"\x10mirror_partition\x18] \x01(\v2$.chronik.metadata.v1.MirrorPartitionH\x00R\x0fmirrorPartitionB\x06\n" +
+	"\x10mirror_partition\x18] \x01(\v2$.chronik.metadata.v1.MirrorPartitionH\x00R\x0fmirrorPartition\x12H\n" +
+	"\rretired_topic\x18< \x01(\v2!.chronik.metadata.v1.RetiredTopicH\x00R\fretiredTopicB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\rClusterFormed\x12\x1d\n" +
 	"\n" +
@@ -3546,7 +3649,16 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x1e\n" +
 	"\fTopicRemoved\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\"\xc5\x04\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\"\xc1\x01\n" +
+	"\fRetiredTopic\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x03 \x01(\x05R\n" +
+	"partitions\x12!\n" +
+	"\fleader_epoch\x18\x04 \x01(\x05R\vleaderEpoch\x12'\n" +
+	"\x0fpartition_epoch\x18\x05 \x01(\x05R\x0epartitionEpoch\x12!\n" +
+	"\ftier_version\x18\x06 \x01(\x03R\vtierVersion\"\xc5\x04\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x16\n" +
@@ -3704,7 +3816,7 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -3725,48 +3837,49 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*RestoreOrigin)(nil),               // 16: chronik.metadata.v1.RestoreOrigin
 	(*Topic)(nil),                       // 17: chronik.metadata.v1.Topic
 	(*TopicRemoved)(nil),                // 18: chronik.metadata.v1.TopicRemoved
-	(*Partition)(nil),                   // 19: chronik.metadata.v1.Partition
-	(*ProducerBarrier)(nil),             // 20: chronik.metadata.v1.ProducerBarrier
-	(*Restore)(nil),                     // 21: chronik.metadata.v1.Restore
-	(*PartitionChange)(nil),             // 22: chronik.metadata.v1.PartitionChange
-	(*MirrorRemoved)(nil),               // 23: chronik.metadata.v1.MirrorRemoved
-	(*MirrorTopic)(nil),                 // 24: chronik.metadata.v1.MirrorTopic
-	(*MirrorPartition)(nil),             // 25: chronik.metadata.v1.MirrorPartition
-	(*Tier)(nil),                        // 26: chronik.metadata.v1.Tier
-	(*TierRemoved)(nil),                 // 27: chronik.metadata.v1.TierRemoved
-	(*StoreOwner)(nil),                  // 28: chronik.metadata.v1.StoreOwner
-	(*Config)(nil),                      // 29: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 30: chronik.metadata.v1.ClientQuota
-	(*MirrorOwner)(nil),                 // 31: chronik.metadata.v1.MirrorOwner
-	(*ScramCredential)(nil),             // 32: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 33: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 34: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 35: chronik.metadata.v1.CommandResult
-	(*KafkaOrigin_Broker)(nil),          // 36: chronik.metadata.v1.KafkaOrigin.Broker
-	(*RestoreOrigin_Lowered)(nil),       // 37: chronik.metadata.v1.RestoreOrigin.Lowered
-	(*RestoreOrigin_Ends)(nil),          // 38: chronik.metadata.v1.RestoreOrigin.Ends
-	(*PartitionChange_Nodes)(nil),       // 39: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 40: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 41: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 42: chronik.cluster.v1.Acl
-	(*v1.BackupState)(nil),              // 43: chronik.cluster.v1.BackupState
-	(*v1.Mirror)(nil),                   // 44: chronik.cluster.v1.Mirror
-	(*v1.Founder)(nil),                  // 45: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 46: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 47: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 48: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 49: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 50: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 51: chronik.cluster.v1.KafkaPosition
-	(*v1.BackupPoint)(nil),              // 52: chronik.cluster.v1.BackupPoint
-	(*v1.MirrorTopic)(nil),              // 53: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),          // 54: chronik.cluster.v1.MirrorPartition
-	(*v1.TierPointer)(nil),              // 55: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 56: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 57: chronik.cluster.v1.QuotaValue
-	(*v1.MirrorEntry)(nil),              // 58: chronik.cluster.v1.MirrorEntry
-	(*v1.RequestId)(nil),                // 59: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 60: chronik.cluster.v1.Answer
+	(*RetiredTopic)(nil),                // 19: chronik.metadata.v1.RetiredTopic
+	(*Partition)(nil),                   // 20: chronik.metadata.v1.Partition
+	(*ProducerBarrier)(nil),             // 21: chronik.metadata.v1.ProducerBarrier
+	(*Restore)(nil),                     // 22: chronik.metadata.v1.Restore
+	(*PartitionChange)(nil),             // 23: chronik.metadata.v1.PartitionChange
+	(*MirrorRemoved)(nil),               // 24: chronik.metadata.v1.MirrorRemoved
+	(*MirrorTopic)(nil),                 // 25: chronik.metadata.v1.MirrorTopic
+	(*MirrorPartition)(nil),             // 26: chronik.metadata.v1.MirrorPartition
+	(*Tier)(nil),                        // 27: chronik.metadata.v1.Tier
+	(*TierRemoved)(nil),                 // 28: chronik.metadata.v1.TierRemoved
+	(*StoreOwner)(nil),                  // 29: chronik.metadata.v1.StoreOwner
+	(*Config)(nil),                      // 30: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 31: chronik.metadata.v1.ClientQuota
+	(*MirrorOwner)(nil),                 // 32: chronik.metadata.v1.MirrorOwner
+	(*ScramCredential)(nil),             // 33: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 34: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 35: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 36: chronik.metadata.v1.CommandResult
+	(*KafkaOrigin_Broker)(nil),          // 37: chronik.metadata.v1.KafkaOrigin.Broker
+	(*RestoreOrigin_Lowered)(nil),       // 38: chronik.metadata.v1.RestoreOrigin.Lowered
+	(*RestoreOrigin_Ends)(nil),          // 39: chronik.metadata.v1.RestoreOrigin.Ends
+	(*PartitionChange_Nodes)(nil),       // 40: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 41: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 42: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 43: chronik.cluster.v1.Acl
+	(*v1.BackupState)(nil),              // 44: chronik.cluster.v1.BackupState
+	(*v1.Mirror)(nil),                   // 45: chronik.cluster.v1.Mirror
+	(*v1.Founder)(nil),                  // 46: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 47: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 48: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 49: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 50: chronik.cluster.v1.Roles
+	(v1.AdminState)(0),                  // 51: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 52: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 53: chronik.cluster.v1.BackupPoint
+	(*v1.MirrorTopic)(nil),              // 54: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),          // 55: chronik.cluster.v1.MirrorPartition
+	(*v1.TierPointer)(nil),              // 56: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 57: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 58: chronik.cluster.v1.QuotaValue
+	(*v1.MirrorEntry)(nil),              // 59: chronik.cluster.v1.MirrorEntry
+	(*v1.RequestId)(nil),                // 60: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 61: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	5,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -3783,67 +3896,68 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	12, // 11: chronik.metadata.v1.Record.node_state:type_name -> chronik.metadata.v1.NodeStateChange
 	17, // 12: chronik.metadata.v1.Record.topic:type_name -> chronik.metadata.v1.Topic
 	18, // 13: chronik.metadata.v1.Record.topic_removed:type_name -> chronik.metadata.v1.TopicRemoved
-	19, // 14: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
-	22, // 15: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
-	21, // 16: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
-	29, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	30, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	32, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	33, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	42, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	42, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	31, // 23: chronik.metadata.v1.Record.mirror_owner:type_name -> chronik.metadata.v1.MirrorOwner
-	34, // 24: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	35, // 25: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	26, // 26: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
-	27, // 27: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
-	28, // 28: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	43, // 29: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
-	44, // 30: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
-	23, // 31: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
-	24, // 32: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
-	25, // 33: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
-	45, // 34: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	46, // 35: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	47, // 36: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	48, // 37: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	49, // 38: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	48, // 39: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	50, // 40: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	51, // 41: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	8,  // 42: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	36, // 43: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	37, // 44: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
-	38, // 45: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
-	0,  // 46: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	20, // 47: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	52, // 48: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
-	39, // 49: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 50: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	39, // 51: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	39, // 52: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 53: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	39, // 54: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	39, // 55: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	39, // 56: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	20, // 57: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	53, // 58: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
-	54, // 59: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	55, // 60: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 61: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	41, // 62: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	56, // 63: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	57, // 64: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	58, // 65: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	3,  // 66: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
-	2,  // 67: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	59, // 68: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	60, // 69: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	20, // 14: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
+	23, // 15: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
+	22, // 16: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
+	30, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	31, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	33, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	34, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	43, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	43, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	32, // 23: chronik.metadata.v1.Record.mirror_owner:type_name -> chronik.metadata.v1.MirrorOwner
+	35, // 24: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	36, // 25: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	27, // 26: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	28, // 27: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	29, // 28: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	44, // 29: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
+	45, // 30: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
+	24, // 31: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
+	25, // 32: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
+	26, // 33: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
+	19, // 34: chronik.metadata.v1.Record.retired_topic:type_name -> chronik.metadata.v1.RetiredTopic
+	46, // 35: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	47, // 36: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	48, // 37: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	49, // 38: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	50, // 39: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	49, // 40: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	51, // 41: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	52, // 42: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	8,  // 43: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	37, // 44: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	38, // 45: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
+	39, // 46: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
+	0,  // 47: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	21, // 48: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	53, // 49: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	40, // 50: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	41, // 51: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	40, // 52: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 53: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 54: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	40, // 55: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 56: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 57: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	21, // 58: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	54, // 59: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
+	55, // 60: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	56, // 61: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 62: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	42, // 63: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	57, // 64: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	58, // 65: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	59, // 66: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	3,  // 67: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
+	2,  // 68: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	60, // 69: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	61, // 70: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -3885,17 +3999,18 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_MirrorRemoved)(nil),
 		(*Record_MirrorTopic)(nil),
 		(*Record_MirrorPartition)(nil),
+		(*Record_RetiredTopic)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[18].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[37].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[19].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[38].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
