@@ -122,7 +122,7 @@ groups:
       - alert: ChronikMirrorLateWrites
         expr: max by (job, namespace, cluster, mirror) (chronik_mirror_notes{kind="late-writes"}) > 0
         labels: {severity: page}
-        annotations: {summary: "A producer has written to the source of mirror {{ $labels.mirror }} after the promotion; those records are not copied"}
+        annotations: {summary: "The source of mirror {{ $labels.mirror }} has records after the promotion or failover; those records are not copied"}
       - alert: ChronikSlowFlushes
         expr: |
           (rate(chronik_log_fsync_seconds_sum[5m]) + rate(chronik_log_volume_sync_seconds_sum[5m]))

@@ -78,7 +78,18 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.expect(1, "read-only", "mirror delete dr")
 	b.expectMirrorMetrics()
 
+	b.expect(0, "^mirror dr has nothing to resume; nothing was changed\n$", "mirror resume dr")
+	b.expect(0, `orders +failed-over +1 `, "mirror failover dr --yes")
+	b.expect(0, "", "produce orders drill")
+	b.expect(3, "^chronik-server: nothing to resume: .*mirror undo dr", "mirror resume dr")
+	b.expect(1, "nothing was changed: .*mirror undo dr", "mirror resume dr orders")
+	b.expect(0, `orders-0 +2 +3 +1 +1 +-\nNothing was changed`, "mirror undo dr")
+	b.expect(0, "undid the cutover of 1 topic, discarding 1 offset and losing 1 committed record", "mirror undo dr --accept")
+	b.expect(0, "has no topic that was failed over", "mirror undo dr --accept")
+	b.await(0, "^one\ntwo\n$", "consume orders")
+
 	b.expect(0, "paused mirror dr", "mirror pause dr")
+	b.expect(0, "nothing to pause", "mirror pause dr")
 	b.expect(0, `dr +\S+ +paused +1 +0 +0 `, "mirror list")
 	b.expect(2, "confirm with --yes", "mirror failover dr")
 	b.expect(0, `orders +failed-over +1 `, "mirror failover dr --yes")
@@ -87,13 +98,15 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.expect(3, "orders-0: the source has 2 offsets after the cutover at offset 2", "mirror verify dr")
 
 	a.setSource("back", b.at["PLAINTEXT"])
-	a.expect(0, `orders-0 +2 +4 +2 +-\nNothing was changed`, "mirror reverse back")
+	a.expect(0, `orders-0 +2 +4 +2 +2 +-\nNothing was changed`, "mirror reverse back")
 	a.expect(0, "^one\ntwo\nlost\ngone\n", "consume orders")
+	saved := t.TempDir()
+	a.expect(1, "(?s)nothing was changed.*not a directory", "mirror reverse back --accept --save", filepath.Join(a.sources, "back.properties"))
 	var reversed struct {
 		Accepted   bool
 		Partitions []struct{ DiscardedOffsets int64 }
 	}
-	if a.decode(&reversed, 0, "mirror reverse back --accept"); !reversed.Accepted || len(reversed.Partitions) != 1 || reversed.Partitions[0].DiscardedOffsets != 2 {
+	if a.decode(&reversed, 0, "mirror reverse back --accept --save", saved); !reversed.Accepted || len(reversed.Partitions) != 1 || reversed.Partitions[0].DiscardedOffsets != 2 {
 		t.Errorf("reverse returned %+v", reversed)
 	}
 	a.expect(0, "already reversed: orders", "mirror reverse back --accept")
@@ -101,6 +114,8 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	a.expect(1, "waiting: topic orders: .*idle(?s:.*)not finished within 3s", "mirror promote back --timeout 3s")
 	a.expect(0, `orders +promoted +1 +0 +0s +0`, "mirror promote back")
 	a.expect(0, "deleted mirror back", "mirror delete back")
+	a.expect(0, "", "produce orders --json -p 0 --input", filepath.Join(saved, "orders", "lost-0.jsonl"))
+	a.expect(0, "^one\ntwo\nthree\nlost\ngone\n$", "consume orders")
 }
 
 func (m mirroring) expectMirrorMetrics() {
@@ -197,6 +212,9 @@ func TestMirrorPermissions(t *testing.T) {
 	admin.await(0, "^b\n", "consume orders")
 
 	check("mirror failover dr orders --yes", viewer, alter)
+	check("mirror undo dr orders --accept", []string{describe}, alter, seeOrders, ordersConfigs)
+	admin.await(0, "^b\n", "consume orders")
+	admin.expect(0, "", "mirror failover dr orders --yes")
 	check("mirror promote dr private", []string{describe, "--operation describe --topic private"}, alter)
 	check("mirror verify dr orders", []string{describe, readOrders, ordersConfigs}, alter)
 
@@ -210,7 +228,7 @@ func TestMirrorPermissions(t *testing.T) {
 	admin.expect(0, "", "mirror failover dr --yes")
 	check("mirror delete dr", viewer, alter)
 
-	want := []string{"create", "alter", "pause", "resume", "resync", "failover", "promote", "reverse", "delete"}
+	want := []string{"create", "alter", "pause", "resume", "resync", "failover", "reverse", "promote", "reverse", "delete"}
 	wait.For(t, "the audit log", func() error {
 		if got := audited(); !slices.Equal(got, want) {
 			return fmt.Errorf("it has %q, want %q", got, want)

@@ -128,7 +128,7 @@ func uncopied(end int64, s *mirrorv1.PartitionStatus, stalled bool) string {
 	return ""
 }
 
-// LateWrites returns how many offsets the source has gained since the promotion of t. If the source has recreated the
+// LateWrites returns how many offsets the source has beyond the cutover points of t. If the source has recreated the
 // topic, all of its offsets count.
 //
 // A source that mirrors t gains t's own records. Its leader epochs reveal that: they have reached those of the cutover,

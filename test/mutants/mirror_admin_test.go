@@ -7,8 +7,8 @@ var mirrorAdminMutants = []mutant{
 		Tests: tests{"test/fake/mirror": "TestReverseOnlyFromTheLatestCutover"},
 		Edits: []edit{{
 			File: "internal/mirror/service/reverse.go",
-			Old:  `&& cutOverLater(local, remote):`,
-			New:  `&& cutOverLater(local, remote) && !MUTATED:`,
+			Old:  `case tookOverLater(local, remote, otherID):`,
+			New:  `case tookOverLater(local, remote, otherID) && !MUTATED:`,
 		}},
 	},
 	{

@@ -82,6 +82,7 @@ var Operations = map[string]Operation{
 	"delete_mirror":     {Needs: acl.Alter, handle: (*Server).deleteMirror, timeout: mirrorTimeout},
 	"change_mirror":     {Needs: acl.Alter, handle: (*Server).changeMirror, timeout: mirrorTimeout},
 	"reverse_mirror":    {Needs: acl.Alter, handle: (*Server).reverseMirror, timeout: mirrorTimeout},
+	"undo_cutover":      {Needs: acl.Alter, handle: (*Server).undoCutover, timeout: mirrorTimeout},
 	"resync_mirror":     {Needs: acl.Alter, handle: (*Server).resyncMirror, timeout: mirrorTimeout},
 	"describe_mirrors":  {Needs: acl.Describe, handle: (*Server).describeMirrors, timeout: mirrorTimeout},
 	"describe_cutovers": {Needs: acl.Describe, handle: (*Server).describeCutovers, timeout: mirrorTimeout},

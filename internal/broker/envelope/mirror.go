@@ -18,6 +18,7 @@ import (
 type Mirrors interface {
 	PlanCreate(ctx context.Context, req *adminv1.CreateMirrorRequest) (*clusterv1.Command, *adminv1.CreateMirrorResponse, error)
 	PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
+	PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
 	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
 	Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error)
 	Cutovers(ctx context.Context, sourceID string) (*adminv1.DescribeCutoversResponse, error)
@@ -73,22 +74,37 @@ func (s *Server) resyncMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 
 func (s *Server) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	r := req.GetReverseMirror()
-	for _, name := range r.GetTopics() {
+	return c.reverse(r.GetTopics(), r.GetAccept(), func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
+		return s.Mirrors.PlanReverse(c.ctx, r)
+	})
+}
+
+func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	r := req.GetUndoCutover()
+	return c.reverse(r.GetTopics(), r.GetAccept(), func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
+		return s.Mirrors.PlanUndo(c.ctx, r)
+	})
+}
+
+// reverse serves a request that makes writable topics copies of another cluster's.
+func (c *call) reverse(topics []string, accept bool, plan func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)) (*adminv1.Response, error) {
+	for _, name := range topics {
 		if err := c.Authorize(acl.Describe, acl.Topic, name); err != nil {
 			return nil, err
 		}
 	}
-	commands, result, err := s.Mirrors.PlanReverse(c.ctx, r)
+	commands, result, err := plan()
 	if err != nil {
 		return nil, err
 	}
-	// A topic that the preview omits must not be truncated.
-	if slices.ContainsFunc(result.Topics, func(t *adminv1.ReverseMirrorResponse_Topic) bool { return c.hidesTopic(t.GetName()) }) {
-		return nil, metadata.Errorf(codeTopicAuthorizationFailed, "the failback includes a topic on which you lack DESCRIBE permission; name the topics to reverse")
+	hidden := func(t *adminv1.ReverseMirrorResponse_Topic) bool { return c.hidesTopic(t.GetName()) }
+	if slices.ContainsFunc(result.Topics, hidden) { // a topic that the preview omits must not be truncated
+		return nil, metadata.Errorf(codeTopicAuthorizationFailed, "the request includes a topic on which you lack DESCRIBE permission; name the topics")
 	}
-	result.Reversed = slices.DeleteFunc(result.Reversed, c.hidesTopic)
+	result.Reversed, result.LocalOnly = slices.DeleteFunc(result.Reversed, c.hidesTopic), slices.DeleteFunc(result.LocalOnly, c.hidesTopic)
+	result.Stranded = slices.DeleteFunc(result.Stranded, hidden)
 	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
-	if r.GetAccept() {
+	if accept {
 		err = c.submitAll(commands...)
 	}
 	return &adminv1.Response{Result: &adminv1.Response_ReverseMirror{ReverseMirror: result}}, err
@@ -172,7 +188,7 @@ func (s *Server) readSource(c *call, req *adminv1.Request) (*adminv1.Response, e
 		return nil, err
 	}
 	// After the cutover, the source may have records that this cluster's readers were never meant to get.
-	if t := s.Image().TopicByName(r.GetTopic()); t == nil || !t.Mirroring() {
+	if t := s.Image().TopicByName(r.GetTopic()); t == nil || !t.Mirroring() || r.GetSourceClusterId() != "" {
 		if err := c.Authorize(acl.Alter, acl.Cluster, acl.ClusterName); err != nil {
 			return nil, err
 		}

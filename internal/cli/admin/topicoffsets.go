@@ -103,7 +103,7 @@ func (c *connection) topicTruncate() *cobra.Command {
 		Use:   "truncate NAME...",
 		Short: "Delete the oldest records of topics",
 		Long: "Deletes the records before an offset or a time. Newer records keep their offsets, and the committed offsets of\n" +
-			"groups do not change.\n\n" +
+			"groups do not change. A cluster that mirrors the topics deletes the same records.\n\n" +
 			"If the restore of a partition has stopped at lost records, and --before is an offset after all of them, the\n" +
 			"restore first continues without them.",
 		Example: "  chronik-server topic truncate orders --before 1000 -p 0 --dry-run\n" +

@@ -50,19 +50,16 @@ func (c *connection) failover() *cobra.Command {
 		Short: "Make mirrored topics writable after the loss of the source",
 		Long: "Makes topics writable without contacting the source: the named ones, or all. Records that were not copied yet\n" +
 			"are missing, and open transactions are aborted. A transaction may therefore survive in only some partitions.\n" +
-			"This cannot be undone.\n\n" +
-			"The command waits until all partitions accept writes, and reports the last known lag and the aborted transactions.",
+			"While the source is intact, 'mirror undo' makes the topics copies again.\n\n" +
+			"The command shows the last known lag before it asks for confirmation. It then waits until all partitions accept\n" +
+			"writes, and reports the aborted transactions.",
 		Example: "  chronik-server mirror failover primary --yes",
 		Args:    nameTopicsArgs,
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !yes {
-			what := "all topics"
-			if len(args) > 1 {
-				what = client.Plural(len(args)-1, "topic")
-			}
-			if err := c.Confirm(cmd.Context(), fmt.Sprintf("fail over %s of mirror %q, without the records that are not copied yet?", what, args[0])); err != nil {
+			if err := c.confirmFailover(cmd, args[0], args[1:]); err != nil {
 				return err
 			}
 		}
@@ -71,10 +68,43 @@ func (c *connection) failover() *cobra.Command {
 	return cmd
 }
 
+func (c *connection) confirmFailover(cmd *cobra.Command, name string, topics []string) error {
+	if c.AtTerminal() { // otherwise Confirm fails
+		err := c.run(cmd, false, func(ctx context.Context) error {
+			m, err := c.state(ctx, name, topics)
+			if err != nil {
+				return err
+			}
+			return command.Result{Table: func(t *command.Table) { lagTable(t, m) }}.Print(c.Err, "table")
+		})
+		if err != nil {
+			return err
+		}
+	}
+	what := "all topics"
+	if len(topics) > 0 {
+		what = client.Plural(len(topics), "topic")
+	}
+	return c.Confirm(cmd.Context(), fmt.Sprintf("fail over %s of mirror %q, without the records that are not copied yet?", what, name))
+}
+
+// lagTable shows what a failover is known to lose.
+func lagTable(t *command.Table, m mirrors.Mirror) {
+	t.Head("TOPIC", "STATE", "LAST KNOWN LAG", "LAG TIME")
+	for _, topic := range m.Topics {
+		if !topic.Writable() {
+			t.Row(topic.Name, topic.State, topic.RecordsText(), topic.TimeText())
+		}
+	}
+	for _, note := range m.Unmirrored() {
+		t.Line("%s", note.String())
+	}
+}
+
 func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, action clusterv1.ChangeMirror_Action) error {
 	c.Alters = true
 	return c.run(cmd, true, func(ctx context.Context) error {
-		if err := c.start(ctx, name, action, topics); err != nil {
+		if _, err := c.start(ctx, name, action, topics); err != nil {
 			return err
 		}
 		ctx, cancel := c.Limit(ctx, cmd)

@@ -56,7 +56,7 @@ func (c *connection) describe() *cobra.Command {
 			"LAG counts the offsets that the source had at the last contact and the copy lacks. LAG TIME is the time since the\n" +
 			"copy was last complete, so it grows while the source is unreachable. After a cutover, both are the last known values.\n\n" +
 			"The exit code is 3 if a topic has stopped, is in conflict or cannot be copied, or if the source was written to\n" +
-			"after a promotion.",
+			"after a cutover.",
 		Example: "  chronik-server mirror describe legacy --watch\n  chronik-server mirror describe legacy orders",
 		Args:    nameTopicsArgs,
 	}

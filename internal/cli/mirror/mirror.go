@@ -29,7 +29,7 @@ func Command(g *command.Globals) *cobra.Command {
 	}
 	c := &connection{command.NewClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.create(), c.list(), c.describe(), c.alter(), c.pause(), c.resume(), c.delete(),
-		c.promote(), c.failover(), c.reverse(), c.resync(), c.verify())
+		c.promote(), c.failover(), c.undo(), c.reverse(), c.resync(), c.verify())
 }
 
 var (

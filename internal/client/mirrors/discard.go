@@ -11,13 +11,20 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-// Discard is the effect of a failback on one partition of the former source.
+// Discard is the effect on the offsets of a partition when it becomes a copy of another cluster's again.
 type Discard struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
+	Start     int64  `json:"startOffset"`
 	Cut       int64  `json:"cutOffset"` // the first offset that is discarded
 	End       int64  `json:"endOffset"`
 	Offsets   int64  `json:"discardedOffsets"` // including transaction markers and compacted records
+	// SourceStart is the other cluster's log start offset. The copy follows it, which deletes the first Deleted
+	// offsets too.
+	SourceStart int64 `json:"sourceStartOffset"`
+	Deleted     int64 `json:"deletedOffsets"`
+	// Returning counts the mirrored offsets that this cluster has deleted or lost, and copies again.
+	Returning int64 `json:"returningOffsets"`
 	// Recopied means that the log is compacted, so that all of it is replaced with the other cluster's.
 	Recopied bool `json:"recopied"`
 	// Expired means that the other cluster no longer has the records after the cut, so that the topic will stop.
@@ -56,7 +63,10 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 	for _, t := range topics {
 		for i, point := range t.GetPoints() {
 			name, index := t.GetName(), int32(i)
-			d := Discard{Topic: name, Partition: index, End: ends[name][index].Offset}
+			d := Discard{Topic: name, Partition: index, Start: starts[name][index].Offset, End: ends[name][index].Offset, Recopied: compacted[name]}
+			if i < len(t.GetSourceStarts()) {
+				d.SourceStart = t.GetSourceStarts()[i]
+			}
 			d.Cut = min(point.GetOffset(), d.End)
 			// If this cluster lost records that were already mirrored, its log diverges before the point.
 			if e, ok := epochEnds[name][index]; ok && e.Err != nil {
@@ -64,13 +74,22 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 			} else if ok && e.EndOffset >= 0 {
 				d.Cut = min(d.Cut, e.EndOffset)
 			}
-			d.Offsets = max(0, d.End-max(d.Cut, starts[name][index].Offset))
-			d.Recopied = compacted[name]
-			d.Expired = !d.Recopied && d.Cut > 0 && i < len(t.GetSourceStarts()) && t.GetSourceStarts()[i] > d.Cut
+			d.count(point.GetOffset())
 			list = append(list, d)
 		}
 	}
 	return list, nil
+}
+
+// count derives the other fields from the bounds of both logs, the cut, and the end of the mirrored records.
+func (d *Discard) count(point int64) {
+	d.Offsets = max(0, d.End-max(d.Cut, d.Start))
+	d.Deleted = max(0, min(d.SourceStart, d.Cut)-d.Start)
+	d.Returning = max(0, point-max(d.Cut, d.SourceStart))
+	if d.Recopied || d.Cut <= d.Start { // the replicas empty such a log, and copy it from the other cluster's start
+		d.Returning += max(0, min(d.Start, d.Cut)-d.SourceStart)
+	}
+	d.Expired = !d.Recopied && d.Cut > d.Start && d.SourceStart > d.Cut
 }
 
 // CompactedTopics reports for each topic whether it is compacted.

@@ -72,6 +72,14 @@ func Reverse(ctx context.Context, cl kmsg.Requestor, req *adminv1.ReverseMirrorR
 	return resp.GetReverseMirror(), err
 }
 
+// Undo plans to make topics copies of their source again, and starts that if the request accepts it. It sets the
+// request's timeout.
+func Undo(ctx context.Context, cl kmsg.Requestor, req *adminv1.UndoCutoverRequest) (*adminv1.ReverseMirrorResponse, error) {
+	req.TimeoutMs = timeout(ctx)
+	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_UndoCutover{UndoCutover: req}})
+	return resp.GetReverseMirror(), err
+}
+
 // Resync deletes a stopped topic and copies it again. Without accept, it only checks that this is possible.
 func Resync(ctx context.Context, cl kmsg.Requestor, name, topic string, accept bool) error {
 	req := &adminv1.ResyncMirrorRequest{Mirror: name, Topic: topic, Accept: accept, TimeoutMs: timeout(ctx)}

@@ -223,7 +223,7 @@ func Errors(topics []Topic) (lines []string) {
 	return lines
 }
 
-// Healthy reports whether nothing is stopped, failing, in conflict or written to after its promotion.
+// Healthy reports whether nothing is stopped, failing, in conflict or written to at the source after its cutover.
 func (m Mirror) Healthy() bool {
 	return len(Errors(m.Topics)) == 0 && !slices.ContainsFunc(m.Notes, Note.Serious)
 }

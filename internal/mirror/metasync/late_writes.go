@@ -5,14 +5,24 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// findLateWrites compares the promoted topics with the source. A topic keeps its last result while the source does not respond.
+const stateFailedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
+
+// findLateWrites compares the topics that are cut over with the source. A topic keeps its last result while the source
+// does not respond.
 func (p *pass) findLateWrites(ctx context.Context) {
-	topics := slices.DeleteFunc(p.topics(statePromoted), (*metadata.Topic).ReadOnly) // until then, the points are unknown
+	topics := slices.DeleteFunc(p.topics(statePromoted, stateFailedOver), func(t *metadata.Topic) bool {
+		// The points of a read-only topic are not known yet. An exclusion ends the alert for a topic that was failed
+		// over to keep the copy, and whose name the source still uses.
+		return t.ReadOnly() || t.Mirror.GetState() == stateFailedOver && !p.selection.Topic(t.Name)
+	})
 	if len(topics) == 0 {
+		p.lateWrites = nil
 		return
 	}
 	listed, err := p.listTopics(ctx)
@@ -28,17 +38,24 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			late[t.ID] = p.lateWrites[t.ID]
 		}
 		if late[t.ID] > 0 && p.lateWrites[t.ID] == 0 {
-			p.log.Warn("source has received records after the promotion", "topic", t.Name, "offsets", late[t.ID])
+			p.log.Warn("source has records after the cutover", "topic", t.Name, "offsets", late[t.ID])
 		}
 	}
 	p.lateWrites = late
 }
 
 func (p *pass) noteLateWrites() {
-	for _, t := range p.topics(statePromoted) {
-		if n := p.lateWrites[t.ID]; n > 0 {
-			p.notes.add(note{kind: kindLateWrites, topic: t.Name, message: fmt.Sprintf(
-				"the source's end offsets have risen by %d since the promotion, and those records are not copied; move its producers to this cluster", n)})
+	for _, t := range p.topics(statePromoted, stateFailedOver) {
+		n := p.lateWrites[t.ID]
+		if n == 0 {
+			continue
 		}
+		message := fmt.Sprintf("the source's end offsets have risen by %d since the promotion, and those records are not copied; "+
+			"move its producers to this cluster", n)
+		if t.Mirror.GetState() == stateFailedOver {
+			message = fmt.Sprintf("the source has %s after the failover point, which this cluster lacks; stop its producers and run "+
+				"'chronik-server mirror reverse --save' there, or end a drill with 'mirror undo'", client.Plural(n, "offset"))
+		}
+		p.notes.add(note{kind: kindLateWrites, topic: t.Name, message: message})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
@@ -135,12 +136,7 @@ func inspectGroups(ctx context.Context, client *source.Client, names []string, m
 
 // Read fetches records from the source of a mirrored topic.
 func (s *Service) Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*adminv1.ReadSourceResponse, error) {
-	img := s.o.Cluster.Image()
-	m, err := findMirror(img, req.GetMirror())
-	if err != nil {
-		return nil, err
-	}
-	t, err := findTopic(img, m, req.GetTopic())
+	log, err := sourceLog(s.o.Cluster.Image(), req)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +148,6 @@ func (s *Service) Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*ad
 	if err != nil {
 		return nil, sourceError(req.GetMirror(), err)
 	}
-	log := mirrors.Log{ClusterID: t.Mirror.GetSourceClusterId(), Topic: t.Name, TopicID: t.Mirror.GetSourceTopicId(), Partition: req.GetPartition()}
 	result, err := s.fetcher.Fetch(ctx, client, log, req.GetOffset(), req.GetReadCommitted())
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
@@ -161,6 +156,28 @@ func (s *Service) Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*ad
 		return nil, sourceError(req.GetMirror(), err)
 	}
 	return result, nil
+}
+
+// sourceLog returns the partition that a request reads. The preview of a failback names its IDs, because it precedes
+// the mirror.
+func sourceLog(img *metadata.Image, req *adminv1.ReadSourceRequest) (mirrors.Log, error) {
+	log := mirrors.Log{ClusterID: req.GetSourceClusterId(), Topic: req.GetTopic(), TopicID: req.GetSourceTopicId(), Partition: req.GetPartition()}
+	if log.ClusterID != "" {
+		if err := controller.CheckMirrorName(req.GetMirror()); err != nil { // the name becomes part of a path
+			return log, err
+		}
+		return log, nil
+	}
+	m, err := findMirror(img, req.GetMirror())
+	if err != nil {
+		return log, err
+	}
+	t, err := findTopic(img, m, req.GetTopic())
+	if err != nil {
+		return log, err
+	}
+	log.ClusterID, log.TopicID = t.Mirror.GetSourceClusterId(), t.Mirror.GetSourceTopicId()
+	return log, nil
 }
 
 // readers has a second client for each source that was verified. On the shared client, each read would wait behind

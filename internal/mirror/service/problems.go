@@ -95,7 +95,7 @@ func noteProblem(d *adminv1.MirrorDescription, note *mirrorv1.SyncStatus_Note, n
 	case mirrorv1.SyncStatus_Note_KIND_CONFLICT:
 		p.Warning, p.Message = true, "not copied by mirror "+name+", because the name is in use here; exclude it, or delete it if you do not need its records"
 	case mirrorv1.SyncStatus_Note_KIND_LATE_WRITES:
-		p.Message = "of mirror " + name + " written to at the source after the promotion; move the remaining producers, save their records, and delete the mirror"
+		p.Message = "of mirror " + name + " written to at the source after the cutover; 'chronik-server mirror describe' shows the remedy"
 	case mirrorv1.SyncStatus_Note_KIND_ERROR:
 		synced := d.GetSync().GetSyncedMs()
 		p.Warning = synced == 0 || now-synced < tolerance.Milliseconds()

@@ -2,6 +2,7 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,13 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := addSourceStarts(ctx, client, result.Topics); err != nil {
+	if len(req.GetTopics()) == 0 {
+		if err := addUnrelated(ctx, client, img, req.GetMirror(), other, result); err != nil {
+			return nil, nil, err
+		}
+	}
+	related := slices.DeleteFunc(slices.Clone(result.Stranded), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetSourceTopicId()) == 0 })
+	if err := addSourceStarts(ctx, client, slices.Concat(result.Topics, related)); err != nil {
 		return nil, nil, sourceError(name, err)
 	}
 	if err := s.checkCompaction(ctx, client, img, name, result.Topics); err != nil {
@@ -84,18 +91,28 @@ func (s *Service) checkCompaction(ctx context.Context, client *source.Client, im
 	return nil
 }
 
-func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {
+func describeCutovers(ctx context.Context, cl *source.Client, ownID string) (*adminv1.DescribeCutoversResponse, error) {
 	describe := &adminv1.DescribeCutoversRequest{SourceClusterId: ownID}
 	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_DescribeCutovers{DescribeCutovers: describe}})
+	return resp.GetDescribeCutovers(), err
+}
+
+// hasNoMirrors reports whether an error of describeCutovers means that the source cannot mirror.
+func hasNoMirrors(err error) bool {
+	return errors.Is(err, client.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) || client.Unserved(err)
+}
+
+func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {
+	cutovers, err := describeCutovers(ctx, cl, ownID)
 	switch {
-	case errors.Is(err, client.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) || client.Unserved(err):
+	case hasNoMirrors(err):
 		return nil, invalidf("the source of mirror %s is not a Chronik cluster with mirroring enabled, so it has no cutover to reverse", name)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return nil, invalidf("the source of mirror %s denies access to its cutover points; grant DESCRIBE on that cluster to the mirror's user", name)
 	case err != nil:
 		return nil, sourceError(name, err)
 	}
-	return resp.GetDescribeCutovers(), nil
+	return cutovers, nil
 }
 
 func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *adminv1.DescribeCutoversResponse, now int64,
@@ -105,7 +122,7 @@ func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *
 	if err != nil {
 		return nil, nil, err
 	}
-	result := &adminv1.ReverseMirrorResponse{Skipped: map[string]string{}}
+	result := &adminv1.ReverseMirrorResponse{SourceClusterId: otherID, Skipped: map[string]string{}}
 	var reversals []*clusterv1.Command
 	for _, remote := range topics {
 		local := img.TopicByName(remote.GetName())
@@ -113,21 +130,18 @@ func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *
 			result.Reversed = append(result.Reversed, local.Name)
 			continue
 		}
-		if reason := obstacle(local, remote, otherID); reason != "" {
+		if reason := obstacle(img, local, remote, otherID); reason != "" {
 			if len(req.GetTopics()) > 0 {
 				return nil, nil, invalidf("topic %s cannot be reversed: %s", remote.GetName(), reason)
 			}
 			result.Skipped[remote.GetName()] = reason
+			if t := stranded(local, remote, otherID); t != nil {
+				result.Stranded = append(result.Stranded, t)
+			}
 			continue
 		}
-		points := cutoverPoints(remote)
-		reversals = append(reversals, &clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{
-			Mirror: name, TopicId: local.ID[:], SourceTopicId: remote.GetTopicId(), Points: points, NowMs: now,
-		}}})
-		shown := &adminv1.ReverseMirrorResponse_Topic{Name: local.Name, Points: slices.Clone(points)}
-		for len(shown.Points) < len(local.Partitions) {
-			shown.Points = append(shown.Points, &clusterv1.MirrorPoint{LeaderEpoch: -1})
-		}
+		shown := divergence(local, remote.GetPartitions(), remote.GetTopicId())
+		reversals = append(reversals, reverseCommand(name, local, shown, now))
 		result.Topics = append(result.Topics, shown)
 	}
 	if result.Mirror = img.Mirror(name); result.Mirror != nil || len(reversals) == 0 {
@@ -137,6 +151,35 @@ func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *
 		return nil, nil, err
 	}
 	return append([]*clusterv1.Command{createCommand(result.Mirror)}, reversals...), result, nil
+}
+
+// divergence returns where each local partition stops being the same as the other cluster's. cutover has the
+// partitions of the cluster that took over. A partition without a point there shares no record.
+func divergence(local *metadata.Topic, cutover []*adminv1.MirroredPartition, otherTopicID []byte) *adminv1.ReverseMirrorResponse_Topic {
+	t := &adminv1.ReverseMirrorResponse_Topic{Name: local.Name, SourceTopicId: otherTopicID}
+	for i := range local.Partitions {
+		var state *clusterv1.MirrorPartition
+		if i < len(cutover) {
+			state = cutover[i].GetState()
+		}
+		point := cmp.Or(state.GetPoint(), &clusterv1.MirrorPoint{LeaderEpoch: -1})
+		start := point.GetOffset()
+		for _, aborted := range state.GetAborted() {
+			start = min(start, aborted.GetFirstOffset())
+		}
+		if int(state.GetAbortedCount()) > len(state.GetAborted()) {
+			start = 0
+		}
+		t.Points, t.TransactionStarts = append(t.Points, point), append(t.TransactionStarts, start)
+		t.CommitLimits = append(t.CommitLimits, point.GetOffset()) // the cutover has aborted what was open there
+	}
+	return t
+}
+
+func reverseCommand(mirror string, local *metadata.Topic, shown *adminv1.ReverseMirrorResponse_Topic, now int64) *clusterv1.Command {
+	return &clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{
+		Mirror: mirror, TopicId: local.ID[:], SourceTopicId: shown.GetSourceTopicId(), Points: shown.GetPoints(), NowMs: now,
+	}}}
 }
 
 func requestedCutovers(other *adminv1.DescribeCutoversResponse, names []string) ([]*adminv1.MirroredTopic, error) {
@@ -166,30 +209,49 @@ func requestedCutovers(other *adminv1.DescribeCutoversResponse, names []string) 
 }
 
 // obstacle returns why the points that the other cluster has recorded do not apply to the local topic, or "".
-func obstacle(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID string) string {
-	state, points := remote.GetOrigin().GetState(), cutoverPoints(remote)
+func obstacle(img *metadata.Image, local *metadata.Topic, remote *adminv1.MirroredTopic, otherID string) string {
 	switch {
 	case local == nil:
-		return "it does not exist here; a mirror that selects it copies it from the start"
+		return "it does not exist here; a mirror that selects it revives it with all of its records, unless you exclude it"
 	case !bytes.Equal(local.ID[:], remote.GetOrigin().GetSourceTopicId()):
 		return "it was recreated here after it was mirrored; delete it to copy it from the start"
 	case local.ReadOnly():
 		return "it is still a read-only topic of mirror " + local.Mirror.GetMirror()
-	case state != clusterv1.MirrorState_MIRROR_STATE_PROMOTED && state != clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER:
+	case !isCutOver(remote):
 		return "the other cluster has not cut it over; run 'chronik-server mirror promote' or 'mirror failover' there"
-	case len(points) == 0 || slices.ContainsFunc(remote.GetPartitions(), isClosed):
+	case !isComplete(remote):
 		return "its cutover is not complete; wait until its partitions are open on the other cluster"
-	case len(points) > len(local.Partitions):
+	case len(cutoverPoints(remote)) > len(local.Partitions):
 		return "the other cluster has mirrored more partitions than it has here"
-	case local.Mirror.GetSourceClusterId() == otherID && cutOverLater(local, remote):
+	case tookOverLater(local, remote, otherID):
 		return "its latest cutover was to this cluster; run the command on the other cluster"
 	case len(local.Partitions) > len(remote.GetPartitions()):
 		return fmt.Sprintf("it has %d partitions here, but %d on the other cluster; add the missing ones there",
 			len(local.Partitions), len(remote.GetPartitions()))
-	case local.Tiered():
+	}
+	return tieringObstacle(img, local)
+}
+
+func tieringObstacle(img *metadata.Image, local *metadata.Topic) string {
+	if local.Tiered() {
 		return "it uses tiered storage; delete it to copy it from the start"
 	}
 	return ""
+}
+
+func isCutOver(t *adminv1.MirroredTopic) bool {
+	state := t.GetOrigin().GetState()
+	return state == clusterv1.MirrorState_MIRROR_STATE_PROMOTED || state == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
+}
+
+// isComplete reports whether all partitions of a topic that is cut over accept writes.
+func isComplete(t *adminv1.MirroredTopic) bool {
+	return len(cutoverPoints(t)) > 0 && !slices.ContainsFunc(t.GetPartitions(), isClosed)
+}
+
+// tookOverLater reports whether the latest cutover of a topic was from the other cluster to this one.
+func tookOverLater(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID string) bool {
+	return local.Mirror.GetSourceClusterId() == otherID && cutOverLater(local, remote)
 }
 
 // cutOverLater reports whether the local cutover is the later one. After a failback, the other cluster keeps its old

@@ -67,7 +67,7 @@ var osFiles = []string{
 
 // osAllowed may call them: vfs itself, the command line and the configuration, which read what a person names.
 var osAllowed = []string{
-	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/records", "internal/cli/demo", "internal/client/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
+	"internal/platform/vfs", "internal/cli/admin", "internal/cli/cert", "internal/cli/mirror", "internal/cli/records", "internal/cli/demo", "internal/client/properties", "internal/config", "cmd/", "internal/testutil/testcluster",
 	"internal/testutil/mutanttest", "internal/cli/mangen", "chroniktest",
 }
 

@@ -1,0 +1,228 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// reversal is the result of 'mirror reverse' and 'mirror undo'. Both truncate writable topics, and make them copies
+// of another cluster's.
+type reversal struct {
+	Name            string            `json:"name"`
+	SourceClusterID string            `json:"sourceClusterId"`
+	Settings        mirrors.Settings  `json:"settings"`
+	Accepted        bool              `json:"accepted"`
+	Topics          []string          `json:"topics"`
+	Partitions      []loss            `json:"partitions"`
+	AlreadyReversed []string          `json:"alreadyReversed"`
+	Skipped         map[string]string `json:"skipped"` // the reason, by topic
+	// SkippedPartitions has what the deletion of the skipped topics would lose.
+	SkippedPartitions []loss   `json:"skippedPartitions"`
+	LocalOnly         []string `json:"localOnlyTopics"`
+
+	undo bool
+}
+
+// loss is the effect of a reversal on one partition.
+type loss struct {
+	mirrors.Discard
+	Records *losses.Records `json:"records"` // nil if they were not read
+	Files   []savedFile     `json:"files"`
+}
+
+func (l loss) name() string { return fmt.Sprintf("%s-%d", l.Topic, l.Partition) }
+
+// reverser has the flags and the request of a command that reverses topics.
+type reverser struct {
+	*connection
+	undo, accept bool
+	saveDir      string
+	// send plans the reversal of some topics, or of all, and starts it with accept.
+	send func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error)
+}
+
+func (r *reverser) addFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&r.accept, "accept", false, "discard the records and start to mirror")
+	cmd.Flags().StringVar(&r.saveDir, "save", "", "first write the lost records to this `directory`, for 'produce --json'")
+}
+
+func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) error {
+	if cmd.Flags().Changed("save") && r.saveDir == "" {
+		return command.Usagef("--save needs a directory")
+	}
+	r.Alters = true
+	return r.run(cmd, true, func(ctx context.Context) error {
+		result, err := r.preview(ctx, name, topics)
+		if err != nil {
+			return err
+		}
+		if r.accept && len(result.Topics) > 0 {
+			if err := r.apply(ctx, result); err != nil {
+				return err
+			}
+		}
+		if err := r.Print(command.Result{Value: result, Names: result.Topics, Table: result.table}); err != nil {
+			return err
+		}
+		if reversed := slices.Concat(result.Topics, result.AlreadyReversed); r.accept && len(reversed) > 0 {
+			ctx, cancel := r.Limit(ctx, cmd)
+			defer cancel()
+			if _, err := r.await(ctx, name, reversed, func(mirrors.Mirror) {}, mirrors.Truncating); err != nil {
+				return err
+			}
+		}
+		if len(result.Skipped) > 0 {
+			return command.Exit(command.ExitUnhealthy)
+		}
+		return nil
+	})
+}
+
+func (r *reverser) preview(ctx context.Context, name string, topics []string) (*reversal, error) {
+	var plan *adminv1.ReverseMirrorResponse
+	err := r.request(ctx, func(ctx context.Context) (err error) {
+		plan, err = r.send(ctx, topics, false)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	result := &reversal{
+		Name: name, SourceClusterID: cmp.Or(plan.GetSourceClusterId(), plan.GetMirror().GetSourceClusterId()),
+		Settings: mirrors.SettingsOf(plan.GetMirror()), Topics: []string{}, AlreadyReversed: client.NonNil(plan.GetReversed()),
+		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), undo: r.undo,
+	}
+	if plan.GetMirror().GetPaused() {
+		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))
+	}
+	maps.Copy(result.Skipped, plan.GetSkipped())
+	for _, t := range plan.GetTopics() {
+		result.Topics = append(result.Topics, t.GetName())
+	}
+	progress, read := r.NewProgress(), int64(0)
+	defer progress.Erase()
+	clusters := &losses.Clusters{
+		Kafka: r.Kafka, Mirror: name, OtherID: result.SourceClusterID, Undecided: losses.Aborted, Timeout: r.Timeout,
+		Progress: func(bytes int) {
+			read += int64(bytes)
+			progress.Update("looking for lost records: %s read", text.FormatBytes(read))
+		},
+	}
+	if r.undo {
+		clusters.Undecided = losses.Open
+	}
+	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false)
+	if err != nil {
+		return nil, err
+	}
+	result.SkippedPartitions, err = r.findLosses(ctx, clusters, plan.GetStranded(), true)
+	return result, err
+}
+
+// findLosses reads the affected records of topics, and saves them with --save.
+func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, topics []*adminv1.ReverseMirrorResponse_Topic, skipped bool) ([]loss, error) {
+	var discards []mirrors.Discard
+	err := r.request(ctx, func(ctx context.Context) (err error) {
+		discards, err = mirrors.Discards(ctx, r.Admin, topics)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	byName := map[string]*adminv1.ReverseMirrorResponse_Topic{}
+	for _, t := range topics {
+		byName[t.GetName()] = t
+	}
+	list, denied := make([]loss, len(discards)), []string(nil)
+	for i, d := range discards {
+		list[i] = loss{Discard: d, Files: []savedFile{}}
+		t := byName[d.Topic]
+		if skipped && len(t.GetSourceTopicId()) == 0 && r.saveDir == "" {
+			continue // all records of an unrelated topic would be read, only to count them
+		}
+		switch err := r.read(ctx, clusters.Partition(t, d), &list[i]); {
+		case client.Denied(err) && r.saveDir == "":
+			list[i].Records, denied = nil, append(denied, d.Topic)
+		case errors.Is(err, kerr.OffsetOutOfRange):
+			return nil, fmt.Errorf("records of %s were deleted while they were read, and nothing was changed; repeat the command", list[i].name())
+		case err != nil:
+			r.Notef("chronik-server: cannot read or save the lost records of %s; nothing was changed", list[i].name())
+			return nil, err
+		}
+	}
+	if len(denied) > 0 {
+		r.Warn(fmt.Sprintf("without READ permission on %s, the lost records cannot be counted; transactions can lose records below the cut too",
+			client.Some(slices.Compact(denied))))
+	}
+	return list, nil
+}
+
+func (r *reverser) read(ctx context.Context, p *losses.Partition, l *loss) error {
+	readLost := func(save func(*kgo.Record) error) (err error) {
+		l.Records, err = p.Read(ctx, save)
+		return err
+	}
+	if r.saveDir == "" {
+		return readLost(func(*kgo.Record) error { return nil })
+	}
+	lost, err := saveRecords(r.saveDir, l.Topic, l.Partition, "lost", readLost)
+	if err != nil {
+		return err
+	}
+	deleted, err := saveRecords(r.saveDir, l.Topic, l.Partition, "deleted", func(save func(*kgo.Record) error) error {
+		return p.ReadDeleted(ctx, l.Records, save)
+	})
+	l.Files = slices.DeleteFunc([]savedFile{lost, deleted}, func(f savedFile) bool { return f.Records == 0 })
+	return err
+}
+
+// apply reverses the topics of the preview, and no others.
+func (r *reverser) apply(ctx context.Context, result *reversal) error {
+	if r.saveDir != "" {
+		if err := r.request(ctx, func(ctx context.Context) error { return r.checkIdle(ctx, result) }); err != nil {
+			return err
+		}
+	}
+	err := r.request(ctx, func(ctx context.Context) error {
+		_, err := r.send(ctx, result.Topics, true)
+		return err
+	})
+	if err != nil {
+		r.Notef("chronik-server: some topics may already be truncated; repeat the command to continue")
+	}
+	result.Accepted = err == nil
+	return err
+}
+
+// checkIdle fails if a partition has records that the saved files lack.
+func (r *reverser) checkIdle(ctx context.Context, result *reversal) error {
+	ends, err := r.Admin.ListEndOffsets(ctx, result.Topics...)
+	if err := cmp.Or(err, ends.Error()); err != nil {
+		return err
+	}
+	var written []string
+	for _, l := range result.Partitions {
+		if ends[l.Topic][l.Partition].Offset != l.End {
+			written = append(written, l.name())
+		}
+	}
+	if len(written) > 0 {
+		return fmt.Errorf("nothing was discarded, because %s received records during the save; stop the producers, and repeat the command", client.Some(written))
+	}
+	return nil
+}

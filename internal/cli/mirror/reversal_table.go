@@ -1,0 +1,155 @@
+package mirror
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+)
+
+func (r *reversal) table(t *command.Table) {
+	already, not := "already reversed", "is not reversed"
+	if r.undo {
+		already, not = "already a copy", "stays writable"
+	}
+	if len(r.Topics) > 0 {
+		t.Line("mirror %s of cluster %s", r.Name, r.SourceClusterID)
+		settingsLines(t, r.Settings)
+		t.Head("PARTITION", "CUT AT", "END", "DISCARDED", "LOST RECORDS", "NOTE")
+	}
+	for _, l := range r.Partitions {
+		t.Row(l.name(), l.Cut, l.End, l.Offsets, l.lostText(), l.note())
+	}
+	for _, l := range r.Partitions {
+		for _, line := range slices.Concat(l.lossLines(), l.revivalLines()) {
+			t.Line("%s: %s", l.name(), line)
+		}
+	}
+	if len(r.AlreadyReversed) > 0 {
+		t.Line("%s: %s", already, client.Some(r.AlreadyReversed))
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Skipped)) {
+		t.Line("topic %s %s: %s", name, not, r.Skipped[name])
+	}
+	r.skippedTable(t)
+	for _, name := range r.LocalOnly {
+		t.Line("topic %s exists only here, and is unchanged: it was created too late to be copied, or deleted in the other cluster", name)
+	}
+	for _, l := range slices.Concat(r.Partitions, r.SkippedPartitions) {
+		for _, f := range l.Files {
+			t.Line("saved %s to %s", client.Plural(f.Records, "record"), f.Path)
+		}
+	}
+	r.summary(t)
+}
+
+func (r *reversal) skippedTable(t *command.Table) {
+	affected := slices.DeleteFunc(slices.Clone(r.SkippedPartitions), func(l loss) bool { return l.Offsets == 0 && len(l.lossLines()) == 0 })
+	if len(affected) == 0 {
+		return
+	}
+	t.Line("The other cluster lacks these records of the topics that are not reversed. Use --save before you delete such a topic.")
+	t.Head("PARTITION", "FROM", "END", "OFFSETS", "RECORDS")
+	for _, l := range affected {
+		t.Row(l.name(), l.End-l.Offsets, l.End, l.Offsets, l.lostText())
+	}
+	for _, l := range affected {
+		for _, line := range l.lossLines() {
+			t.Line("%s: %s", l.name(), line)
+		}
+	}
+}
+
+func (r *reversal) summary(t *command.Table) {
+	var offsets, lost int64
+	atLeast := ""
+	for _, l := range r.Partitions {
+		offsets += l.Offsets
+		if l.Records == nil {
+			atLeast = "at least "
+		} else {
+			lost += l.Records.Lost
+		}
+	}
+	topics := client.Plural(len(r.Topics), "topic")
+	did, does := "reversed "+topics, "reverses "+topics
+	if r.undo {
+		did, does = "undid the cutover of "+topics, "undoes the cutover of "+topics
+	}
+	switch offsets, records := client.Plural(offsets, "offset"), atLeast+client.Plural(lost, "committed record"); {
+	case r.Accepted:
+		t.Line("%s, discarding %s and losing %s", did, offsets, records)
+	case len(r.Topics) > 0:
+		t.Line("Nothing was changed. With --accept, this %s, discards %s and loses %s for good.", does, offsets, records)
+	case r.undo && len(r.Skipped) == 0 && len(r.AlreadyReversed) == 0:
+		t.Line("mirror %s has no topic that was failed over; to undo a promotion, name its topics", r.Name)
+	}
+}
+
+func (l loss) lostText() string {
+	if l.Records == nil {
+		return "unknown"
+	}
+	return fmt.Sprint(l.Records.Lost)
+}
+
+func (l loss) note() string {
+	switch {
+	case l.Recopied:
+		return "compacted, so it is copied from the start"
+	case l.Expired:
+		return "the other cluster has deleted the next records, so the topic will need 'mirror resync'"
+	}
+	return "-"
+}
+
+// lossLines describes the losses that the offsets after the cut do not reveal.
+func (l loss) lossLines() (lines []string) {
+	if l.Deleted > 0 {
+		lines = append(lines, fmt.Sprintf("offsets %d to %d are lost too, because the other cluster has deleted them", l.Start, l.Start+l.Deleted-1))
+	}
+	if l.Records == nil {
+		return lines
+	}
+	for _, txn := range l.Records.Transactions {
+		if txn.Here == losses.Committed {
+			lines = append(lines, fmt.Sprintf("the loss includes %s below the cut: %s", client.Plural(txn.Records, "record"), transactionText(txn)))
+		}
+	}
+	if n := l.Records.Uncommitted; n > 0 {
+		lines = append(lines, fmt.Sprintf("open transactions have %s after the cut, which are neither counted nor saved", client.Plural(n, "record")))
+	}
+	return lines
+}
+
+// revivalLines describes what consumers can read only after the reversal.
+func (l loss) revivalLines() (lines []string) {
+	if l.Returning > 0 {
+		lines = append(lines, fmt.Sprintf("revives %s that this cluster has deleted or lost", client.Plural(l.Returning, "offset")))
+	}
+	if l.Records == nil {
+		return lines
+	}
+	if n := l.Records.Tombstones; n > 0 && l.Recopied {
+		lines = append(lines, fmt.Sprintf("revives deleted keys, because the loss includes %s", client.Plural(n, "tombstone")))
+	}
+	for _, txn := range l.Records.Transactions {
+		switch records := client.Plural(txn.Records, "record"); {
+		case txn.Here == losses.Committed:
+		case txn.There == losses.Committed:
+			lines = append(lines, fmt.Sprintf("revives %s: %s", records, transactionText(txn)))
+		case txn.There == losses.Open:
+			lines = append(lines, fmt.Sprintf("may revive %s: %s", records, transactionText(txn)))
+		default:
+			lines = append(lines, fmt.Sprintf("aborts %s: %s", records, transactionText(txn)))
+		}
+	}
+	return lines
+}
+
+func transactionText(txn *losses.Transaction) string {
+	return fmt.Sprintf("the transaction of producer %d from offset %d is %s here, but %s in the other cluster", txn.ProducerID, txn.FirstOffset, txn.Here, txn.There)
+}

@@ -1,0 +1,35 @@
+package mirror
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+func (c *connection) undo() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "undo NAME [TOPIC...]",
+		Short: "Make topics that were failed over copies of their source again",
+		Long: "Ends a drill. Run it against the standby, while the source is intact. It makes the topics read-only, discards what\n" +
+			"was written to them since the cutover, and continues to copy. Without topics, it applies to all that were failed\n" +
+			"over. A promoted topic must be named.\n\n" +
+			"Without --accept, it only shows the records that would be lost or revived. With it, the command waits until every\n" +
+			"replica has truncated its log. It can be repeated after an interruption.\n\n" +
+			saveHelp + "\n\n" +
+			"The exit code is 3 if a topic stays writable, for example because the source has lost records that it has.",
+		Example: "  chronik-server mirror undo primary\n  chronik-server mirror undo primary --save drill --accept",
+		Args:    nameTopicsArgs,
+	}
+	r := &reverser{connection: c, undo: true}
+	r.addFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		r.send = func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
+			return mirrors.Undo(ctx, c.Kafka, &adminv1.UndoCutoverRequest{Mirror: args[0], Topics: topics, Accept: accept})
+		}
+		return r.execute(cmd, args[0], args[1:])
+	}
+	return cmd
+}

@@ -1,0 +1,70 @@
+package service
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// This file finds the records that a failback leaves behind in the topics that it does not reverse. They are lost
+// when the operator deletes such a topic to have it copied, and applications that use the other cluster lack them.
+
+// stranded returns where a skipped topic diverges from the other cluster's. It returns nil if that cluster has not
+// taken over from this one.
+func stranded(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID string) *adminv1.ReverseMirrorResponse_Topic {
+	switch {
+	case local == nil || local.ReadOnly():
+		return nil
+	case !bytes.Equal(local.ID[:], remote.GetOrigin().GetSourceTopicId()):
+		return divergence(local, nil, nil)
+	case !isCutOver(remote) || !isComplete(remote) || tookOverLater(local, remote, otherID):
+		return nil
+	}
+	return divergence(local, remote.GetPartitions(), remote.GetTopicId())
+}
+
+// addUnrelated adds the selected local topics that the other cluster has no copy of. They were created shortly
+// before the failover, or deleted there since.
+func addUnrelated(
+	ctx context.Context, client *source.Client, img *metadata.Image, requested *clusterv1.Mirror,
+	other *adminv1.DescribeCutoversResponse, result *adminv1.ReverseMirrorResponse,
+) (err error) {
+	m := result.GetMirror()
+	if m == nil {
+		m, err = reverseMirror(requested, other)
+		if err != nil {
+			return err
+		}
+	}
+	selection, err := mirror.NewSelection(m)
+	if err != nil {
+		return err
+	}
+	names, err := selectedTopics(ctx, client, selection)
+	if err != nil {
+		return sourceError(m.GetName(), err)
+	}
+	exists, copied := map[string]bool{}, map[string]bool{}
+	for _, name := range names {
+		exists[name] = true
+	}
+	for _, t := range other.GetTopics() {
+		copied[t.GetName()] = true
+	}
+	for t := range img.Topics() {
+		switch {
+		case copied[t.Name] || !selection.Topic(t.Name) || t.ReadOnly():
+		case !exists[t.Name]:
+			result.LocalOnly = append(result.LocalOnly, t.Name)
+		case t.Mirror.GetSourceClusterId() != other.GetClusterId():
+			result.Skipped[t.Name] = "the other cluster has an unrelated topic of this name; delete this one to copy it, or exclude it"
+			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,201 @@
+package service
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// PlanUndo returns the commands that make topics copies of their source again. They are those of a failback, with
+// the points of this cluster's cutover. Any of them may be applied, and the request repeated. ctx must have a
+// deadline.
+func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
+	img, err := s.image(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := findMirror(img, req.GetMirror())
+	if err != nil {
+		return nil, nil, err
+	}
+	result := &adminv1.ReverseMirrorResponse{Mirror: m, SourceClusterId: m.GetSourceClusterId(), Skipped: map[string]string{}}
+	var topics []*metadata.Topic
+	topics, result.Reversed, err = topicsToUndo(img, m, req.GetTopics())
+	if err != nil || len(topics) == 0 {
+		return nil, result, err
+	}
+	client, err := s.connect(ctx, m)
+	if err != nil {
+		return nil, nil, err
+	}
+	origins, err := readOrigins(ctx, client, img.ClusterID(), topics)
+	if err != nil {
+		return nil, nil, sourceError(m.GetName(), err)
+	}
+	var commands []*clusterv1.Command
+	for _, t := range topics {
+		if reason := origins.obstacle(img, t); reason != "" {
+			if len(req.GetTopics()) > 0 {
+				return nil, nil, invalidf("the cutover of topic %s cannot be undone: %s", t.Name, reason)
+			}
+			result.Skipped[t.Name] = reason
+			continue
+		}
+		shown := divergence(t, mirroredTopic(t).GetPartitions(), t.Mirror.GetSourceTopicId())
+		for i := range shown.GetCommitLimits() {
+			shown.CommitLimits[i] = origins.ends[t.Name][int32(i)].Offset
+		}
+		result.Topics = append(result.Topics, shown)
+		commands = append(commands, reverseCommand(m.GetName(), t, shown, s.o.Clock.NowMillis()))
+	}
+	if err := addSourceStarts(ctx, client, result.Topics); err != nil {
+		return nil, nil, sourceError(m.GetName(), err)
+	}
+	return commands, result, s.checkCompaction(ctx, client, img, m.GetName(), result.Topics)
+}
+
+// topicsToUndo also returns the topics that an earlier request has undone. A promoted topic must be named, because
+// a promotion is rarely a drill.
+func topicsToUndo(img *metadata.Image, m *clusterv1.Mirror, names []string) (topics []*metadata.Topic, undone []string, _ error) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		switch t, err := findTopic(img, m, name); {
+		case err != nil:
+			return nil, nil, err
+		case t.Mirroring():
+			undone = append(undone, name)
+		default:
+			topics = append(topics, t)
+		}
+	}
+	if len(names) > 0 {
+		return topics, undone, nil
+	}
+	for t := range img.MirrorTopics(m.GetName()) {
+		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
+			topics = append(topics, t)
+		} else if slices.ContainsFunc(t.Partitions, isTruncating) {
+			undone = append(undone, t.Name)
+		}
+	}
+	return topics, undone, nil
+}
+
+func isTruncating(p *metadata.Partition) bool {
+	return p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING
+}
+
+// origins is what a source reports about the topics that were cut over from it.
+type origins struct {
+	topics    map[string]kmsg.MetadataResponseTopic
+	ends      kadm.ListedOffsets
+	epochEnds kadm.OffsetsForLeaderEpochs
+	// copies has the topics that the source has in turn mirrored from this cluster.
+	copies map[string]*adminv1.MirroredTopic
+}
+
+func readOrigins(ctx context.Context, client *source.Client, ownID string, topics []*metadata.Topic) (*origins, error) {
+	o := &origins{topics: map[string]kmsg.MetadataResponseTopic{}, copies: map[string]*adminv1.MirroredTopic{}}
+	cutovers, err := describeCutovers(ctx, client, ownID)
+	if err != nil && !hasNoMirrors(err) && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return nil, err
+	}
+	for _, t := range cutovers.GetTopics() {
+		o.copies[t.GetName()] = t
+	}
+	listed, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range listed.Topics {
+		if t.Topic != nil {
+			o.topics[*t.Topic] = t
+		}
+	}
+	var names []string
+	var epochs kadm.OffsetForLeaderEpochRequest
+	for _, t := range topics {
+		if o.metadataObstacle(t) != "" {
+			continue
+		}
+		names = append(names, t.Name)
+		for _, p := range t.Partitions {
+			if point := p.Mirror().GetPoint(); point != nil && point.GetLeaderEpoch() >= 0 {
+				epochs.Add(t.Name, p.Index, point.GetLeaderEpoch())
+			}
+		}
+	}
+	admin := kadm.NewClient(client.Client)
+	if len(names) > 0 {
+		o.ends, err = admin.ListEndOffsets(ctx, names...)
+	}
+	if len(epochs) > 0 && err == nil {
+		o.epochEnds, err = admin.OffsetForLeaderEpoch(ctx, epochs)
+	}
+	return o, err
+}
+
+// metadataObstacle returns why the source's topic is no longer the origin of t, or "".
+func (o *origins) metadataObstacle(t *metadata.Topic) string {
+	const failedBack = "the source has become a copy of this cluster; promote it there, and run 'chronik-server mirror reverse' here"
+	original, listed := o.topics[t.Name]
+	known, copied := t.Mirror.GetSourceTopicId(), o.copies[t.Name]
+	switch {
+	case t.ReadOnly():
+		return "its cutover is not complete; wait until it accepts writes"
+	case !listed:
+		return "the source has deleted it, or the mirror's user lacks DESCRIBE on it"
+	case original.ErrorCode != 0:
+		return fmt.Sprintf("the source cannot describe it: %v", kerr.ErrorForCode(original.ErrorCode))
+	case len(known) > 0 && !bytes.Equal(known, original.TopicID[:]):
+		return "the source has deleted it and created it again"
+	case copied != nil && (!isCutOver(copied) || !cutOverLater(t, copied)):
+		return failedBack
+	case len(t.Partitions) > len(original.Partitions):
+		return fmt.Sprintf("it has %d partitions here, but %d at the source; add the missing ones there", len(t.Partitions), len(original.Partitions))
+	}
+	for _, p := range original.Partitions {
+		if p.Leader < 0 {
+			return fmt.Sprintf("partition %d has no leader at the source", p.Partition)
+		}
+		// The epochs reveal a failback also if the mirror's user may not describe the source's cutovers.
+		if i := int(p.Partition); i >= 0 && i < len(t.Partitions) && t.Partitions[i].Mirror() != nil && p.LeaderEpoch >= t.Partitions[i].Mirror().GetOwnEpoch() {
+			return failedBack
+		}
+	}
+	return ""
+}
+
+// obstacle returns why t cannot become a copy of the source's topic again, or "".
+func (o *origins) obstacle(img *metadata.Image, t *metadata.Topic) string {
+	if reason := cmp.Or(o.metadataObstacle(t), tieringObstacle(img, t)); reason != "" {
+		return reason
+	}
+	for _, p := range t.Partitions {
+		point := p.Mirror().GetPoint()
+		end, listed := o.ends.Lookup(t.Name, p.Index)
+		epoch, requested := o.epochEnds[t.Name][p.Index]
+		tail := mirror.Tail{End: point.GetOffset(), Epoch: point.GetLeaderEpoch(), Compacted: true} // tolerates epochs without records
+		switch err := cmp.Or(end.Err, epoch.Err); {
+		case !listed:
+			return fmt.Sprintf("the source does not report the end of partition %d; try again", p.Index)
+		case err != nil:
+			return fmt.Sprintf("the source does not report the end of partition %d: %v", p.Index, err)
+		case end.Offset < tail.End || requested && tail.Continues(mirror.History{Epoch: epoch.LeaderEpoch, EpochEnd: epoch.EndOffset}) != nil:
+			return fmt.Sprintf("the source has lost records of partition %d below offset %d, which only this cluster has", p.Index, tail.End)
+		}
+	}
+	return ""
+}

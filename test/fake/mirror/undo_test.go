@@ -1,0 +1,209 @@
+package mirror_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func (c *cluster) undo(accept bool, topics ...string) (*adminv1.ReverseMirrorResponse, error) {
+	return mirrors.Undo(c.Ctx, c.Kafka, &adminv1.UndoCutoverRequest{Mirror: mirrorName, Topics: topics, Accept: accept})
+}
+
+func (c *cluster) failOver(topics ...string) {
+	c.T.Helper()
+	c.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+	c.awaitWritable(topics...)
+}
+
+// losses returns a line for each partition that loses or regains records.
+func (c *cluster) losses(plan *adminv1.ReverseMirrorResponse, undecided losses.Outcome) string {
+	c.T.Helper()
+	clusters := &losses.Clusters{
+		Kafka: c.Kafka, Mirror: mirrorName, OtherID: plan.GetSourceClusterId(), Undecided: undecided, Timeout: time.Minute, Progress: func(int) {},
+	}
+	var lines strings.Builder
+	for _, t := range append(plan.GetTopics(), plan.GetStranded()...) {
+		discards, err := mirrors.Discards(c.Ctx, c.Admin, []*adminv1.ReverseMirrorResponse_Topic{t})
+		c.Must(err)
+		for _, d := range discards {
+			var values []string
+			save := func(r *kgo.Record) error {
+				values = append(values, string(r.Value))
+				return nil
+			}
+			p := clusters.Partition(t, d)
+			read, err := p.Read(c.Ctx, save)
+			c.Must(err)
+			c.Must(p.ReadDeleted(c.Ctx, read, save))
+			if revived := read.Revived + d.Returning; len(values) > 0 || revived > 0 {
+				fmt.Fprintf(&lines, "%s-%d loses %v and revives %d\n", d.Topic, d.Partition, values, revived)
+			}
+		}
+	}
+	return lines.String()
+}
+
+func TestAFailbackShowsEveryLoss(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		topics := []string{"grown", "paid", "recreated", "trimmed-here", "trimmed-there"}
+		for _, topic := range topics {
+			a.CreateTopic(topic, 1, -1)
+			a.Produce(topic, 0, "old")
+			a.Produce(topic, 0, "shared")
+		}
+		committed := a.beginTransaction("txn", "paid", "before")
+		b.mirrorAll()
+		awaitCopied(a, b, topics...)
+		b.failOver(topics...)
+
+		a.ProduceWith(committed, "paid", 0, "after")
+		testcluster.Must(t, committed.EndTransaction(a.Ctx, kgo.TryCommit))
+		a.expectCommitted("paid", "old", "shared", "before", "after")
+		_, err := a.Admin.UpdatePartitions(a.Ctx, 2, "grown")
+		testcluster.Must(t, err)
+		a.ProduceWith(a.NewClient(), "grown", 1, "added")
+		_, err = a.Admin.DeleteTopic(a.Ctx, "recreated")
+		testcluster.Must(t, err)
+		for _, topic := range []string{"recreated", "late", "twice"} {
+			a.CreateTopic(topic, 1, -1)
+			a.ProduceWith(a.NewClient(), topic, 0, "new")
+		}
+		b.CreateTopic("twice", 1, -1)
+		testcluster.Must(t, a.deleteBefore("trimmed-here", 2))
+		testcluster.Must(t, b.deleteBefore("trimmed-there", 1))
+		b.awaitSyncNote("LATE_WRITES paid: the source has 2 offsets after the failover point", true)
+
+		plan, err := a.reverse(false)
+		testcluster.Must(t, err)
+		want := "paid-0 loses [before after] and revives 0\n" +
+			"trimmed-here-0 loses [] and revives 2\n" +
+			"trimmed-there-0 loses [old] and revives 0\n" +
+			"grown-1 loses [added] and revives 0\n" +
+			"recreated-0 loses [new] and revives 0\n" +
+			"twice-0 loses [new] and revives 0\n"
+		if got := a.losses(plan, losses.Aborted); got != want {
+			t.Errorf("the preview has\n%swant\n%s", got, want)
+		}
+		wantText(t, plan.GetLocalOnly(), `^\[late\]$`)
+		wantText(t, plan.GetSkipped(), "twice:the other cluster has an unrelated topic")
+
+		_, err = a.reverse(true)
+		testcluster.Must(t, err)
+		b.Produce("paid", 0, "later")
+		awaitCopied(b, a, "paid", "trimmed-here", "trimmed-there")
+		a.expectCommitted("paid", "old", "shared", "later")
+		b.awaitSyncNote("LATE_WRITES paid", false)
+		_, err = b.undo(true, "paid")
+		wantText(t, err, "the source has become a copy of this cluster")
+	})
+}
+
+func TestADrillIsUndone(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
+		topics := []string{"compacted", "idle", "t"}
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.CreateTopic("idle", 1, -1)
+		src.CreateTopic("t", 1, -1)
+		src.Produce("compacted", 0, "shared")
+		src.Produce("t", 0, "shared")
+		src.commitOffset("group", "t", 0)
+		open := src.beginTransaction("txn", "t", "revived")
+		dst.mirrorAll()
+		awaitCopied(src, dst, topics...)
+		dst.awaitOffset("group", "t", 0)
+		dst.failOver(topics...)
+
+		testcluster.Must(t, open.EndTransaction(src.Ctx, kgo.TryCommit))
+		src.Produce("t", 0, "real")
+		src.commitOffset("group", "t", 1)
+		dst.ProduceWith(dst.NewClient(), "compacted", 0, "drill")
+		dst.ProduceWith(dst.NewClient(), "t", 0, "drill")
+		dst.commitOffset("group", "t", 4)
+		src.CreateTopic("new", 1, -1)
+		dst.awaitSyncNote("LATE_WRITES t", true)
+
+		plan, err := dst.undo(false)
+		testcluster.Must(t, err)
+		want := "compacted-0 loses [drill] and revives 0\nt-0 loses [drill] and revives 1\n"
+		if got := dst.losses(plan, losses.Open); got != want || dst.Image().TopicByName("t").ReadOnly() {
+			t.Fatalf("the preview has\n%swant no change and\n%s", got, want)
+		}
+		_, err = dst.undo(true)
+		testcluster.Must(t, err)
+		awaitCopied(src, dst, append(topics, "new")...)
+		dst.expectCommitted("t", "shared", "revived", "real")
+		dst.awaitOffset("group", "t", 1)
+		dst.awaitSyncNote("LATE_WRITES", false)
+
+		// The real failover and its failback follow.
+		dst.failOver(topics...)
+		src.Produce("t", 0, "lost")
+		dst.ProduceWith(dst.NewClient(), "t", 0, "kept")
+		_, err = src.reverse(true)
+		testcluster.Must(t, err)
+		awaitCopied(dst, src, topics...)
+		src.expectCommitted("t", "shared", "revived", "real", "kept")
+	})
+}
+
+func TestUndoNeedsAnIntactSource(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		topics := []string{"deleted", "grown", "intact", "recreated", "replaced", "truncated"}
+		logs := map[string]*scriptedLog{}
+		for _, topic := range topics {
+			logs[topic] = src.create(topic, batch(0, 5, "a"), batch(1, 5, "b"))
+		}
+		dst.mirrorAll()
+		for _, topic := range topics {
+			dst.awaitLog(topic, 0, logs[topic].batches...)
+		}
+		dst.failOver(topics...)
+		_, err := dst.Admin.UpdatePartitions(dst.Ctx, 2, "grown")
+		testcluster.Must(t, err)
+		src.edit(func() {
+			delete(src.topics, "deleted")
+			logs["recreated"].id[15]++
+			logs["replaced"].epoch, logs["replaced"].batches[1] = 6, batch(1, 6, "x")
+			logs["truncated"].batches = logs["truncated"].batches[:1]
+		})
+
+		plan, err := dst.undo(true)
+		testcluster.Must(t, err)
+		for topic, reason := range map[string]string{
+			"deleted": "has deleted it, or", "grown": "2 partitions here, but 1", "recreated": "created it again",
+			"replaced": "lost records of partition 0 below offset 2", "truncated": "lost records of partition 0 below offset 2",
+		} {
+			wantText(t, plan.GetSkipped()[topic], reason)
+			if dst.Image().TopicByName(topic).ReadOnly() {
+				t.Errorf("topic %s is read-only", topic)
+			}
+		}
+		dst.awaitState("intact", clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
+	})
+}
+
+func TestThePreviewReadsOnlyConfiguredSources(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("t", 1, -1)
+		req := &adminv1.ReadSourceRequest{Mirror: mirrorName, Topic: "t", SourceClusterId: src.Image().ClusterID()}
+		_, err := mirrors.Read(dst.Ctx, dst.Kafka, req)
+		testcluster.Must(t, err)
+		req.Mirror = "../mirrors/" + mirrorName
+		_, err = mirrors.Read(dst.Ctx, dst.Kafka, req)
+		wantText(t, err, "is invalid")
+	})
+}
