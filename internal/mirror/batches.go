@@ -62,18 +62,28 @@ func (r Response) Batches(start, end int64) (batches []record.Batch, err error) 
 	return batches, nil
 }
 
-// CheckPurges returns a Loss if the batches that continue a compacted copy at end may lack a tombstone or a transaction
-// marker. The source keeps those for the retention, so offsets may be missing only while the copy lags less than that.
-func CheckPurges(batches []record.Batch, end int64, lagMillis, retentionMillis int64) error {
-	if lagMillis <= retentionMillis {
-		return nil
-	}
+// FirstGap returns the start of the first range in which the batches that continue a copy at end lack records. The
+// source may have removed a tombstone or a transaction marker there.
+func FirstGap(batches []record.Batch, end int64) (offset int64, found bool) {
 	for _, b := range batches {
 		if b.BaseOffset() > end || lacksRecords(b) {
-			return Loss(fmt.Sprintf("the copy lagged by %s, more than delete.retention.ms, and the source has compacted offsets from %d on, "+
-				"so a tombstone or transaction marker may be missing; %s", time.Duration(lagMillis)*time.Millisecond, end, resync))
+			return end, true
 		}
 		end = b.LastOffset() + 1
 	}
-	return nil
+	return 0, false
+}
+
+// Purged is the loss of a compacted copy that has met a gap after it lagged for longer than the source keeps tombstones
+// and transaction markers.
+func Purged(offset, lagMillis int64) Loss {
+	return Loss(fmt.Sprintf("the copy lagged by %s, more than delete.retention.ms, and the source has compacted offsets from %d on, "+
+		"so a tombstone or transaction marker may be missing; %s", time.Duration(lagMillis)*time.Millisecond, offset, resync))
+}
+
+// PurgedInFirstCopy is the loss of a first copy that has missed the tombstone or transaction marker for the record at
+// an offset. Without a longer retention, the next attempt would probably miss another.
+func PurgedInFirstCopy(offset int64) Loss {
+	return Loss(fmt.Sprintf("during the first copy, the source purged the tombstone or transaction marker for offset %d; "+
+		"raise delete.retention.ms at the source above the duration of the copy, and run 'chronik-server mirror resync'", offset))
 }

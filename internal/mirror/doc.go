@@ -12,7 +12,8 @@
 //  2. Each leader finds the source's leader, and checks the IDs, the last epoch and the last batch. It repeats
 //     that after every error or reconnect (mirror/copier/verify.go, mirror/history.go).
 //  3. It fetches as a consumer, and appends the batches unchanged. Followers replicate them as usual
-//     (mirror/copier/copy.go, replica/copy.go, ADR 12).
+//     (mirror/copier/copy.go, replica/copy.go, ADR 12). A slow first copy of a compacted partition ends with an
+//     audit for missed tombstones (mirror/copier/audit.go, mirror/audit.go).
 //  4. Group coordinators store the source's offsets unless the topic is cut over or the group has members. A
 //     promotion copies them once more, and then checks that the source is still idle
 //     (mirror/metasync/promotion.go, coordinator/binding/mirror_offsets.go).

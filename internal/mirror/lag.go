@@ -33,6 +33,8 @@ type Progress struct {
 	Synced Observation
 	// Began is when and where the log was last empty.
 	Began Observation
+	// Unaudited is the offset below which a first copy may have missed a tombstone, or 0. See Audit.
+	Unaudited int64
 
 	// Under steady load the copy never reaches the latest observation, so it also keeps the oldest unreached one.
 	oldest, latest Observation
@@ -57,10 +59,29 @@ func (p *Progress) Message() *clusterv1.MirrorProgress {
 	if p.SourceEnd < 0 {
 		return nil
 	}
+	synced := p.Proven()
 	return &clusterv1.MirrorProgress{
-		SourceEnd: p.SourceEnd, SourceEpoch: p.SourceEpoch, SyncedOffset: p.Synced.Offset, SyncedMs: p.Synced.Millis,
+		SourceEnd: p.SourceEnd, SourceEpoch: p.SourceEpoch, SyncedOffset: synced.Offset, SyncedMs: synced.Millis,
 		BeganOffset: p.Began.Offset, BeganMs: p.Began.Millis,
 	}
+}
+
+// Proven returns Synced, or the zero value during the first copy. That copy includes its audit, so that a later
+// leader repeats an unfinished one.
+func (p *Progress) Proven() Observation {
+	if p.Unaudited > 0 {
+		return Observation{}
+	}
+	return p.Synced
+}
+
+// FirstCopy reports whether the partition has never caught up with the source.
+func (p *Progress) FirstCopy() bool { return p.Proven().Millis == 0 }
+
+// Restart records that a first copy has been emptied. It forgets the observations, which the log would otherwise
+// reach without any of their records.
+func (p *Progress) Restart() {
+	*p = Progress{SourceEnd: p.SourceEnd, SourceEpoch: p.SourceEpoch, Began: p.Began}
 }
 
 // Observe records the source's high watermark, with the time at which it was requested.

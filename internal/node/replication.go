@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/replication"
 	"github.com/chronik-stream/chronik/internal/replication/peeroffsets"
 	"github.com/chronik-stream/chronik/internal/replication/repair"
+	"github.com/chronik-stream/chronik/internal/storage/patch"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -22,6 +23,9 @@ func (n *Node) replicate() {
 	logger := n.loggers.Logger("replica")
 	n.repairer = repair.New(repair.Options{
 		NodeID: n.cfg.NodeID, Replicas: n.replicas, Image: n.cluster.Image, Conn: n.cluster.Conn, Logger: logger, Registerer: n.env.Registry,
+		Origin: func(topic metadata.ID, partition int32) patch.Source {
+			return n.mirrors.records.RepairSource(topic, partition)
+		},
 	})
 	n.repairer.Register(n.cluster)
 	n.fetchers = replication.NewFetchers(replication.Options{

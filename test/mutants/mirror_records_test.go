@@ -37,8 +37,8 @@ var mirrorRecordMutants = []mutant{
 		Tests: tests{"internal/mirror/copier": "TestALossStopsTheTopicAndKeepsTheCopy"},
 		Edits: []edit{{
 			File: "internal/mirror/copier/copy.go",
-			Old:  `return !begun && sourceStart`,
-			New:  `return (!begun || MUTATED) && sourceStart`,
+			Old:  `return !complete && sourceStart`,
+			New:  `return (!complete || MUTATED) && sourceStart`,
 		}},
 	},
 	{

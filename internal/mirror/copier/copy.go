@@ -58,6 +58,7 @@ func (w *worker) fetch(connects uint64) error {
 func (w *worker) takeAll(asked []*partition, resp *fetchResponse, sent int64) error {
 	var outOfRange []*partition
 	served := map[*partition]bool{}
+	gaps := newGapCheck(&w.peer, resp)
 	w.keep(asked, func(p *partition) error {
 		switch r := resp.partitions[p.atSource()]; {
 		case r == nil:
@@ -68,7 +69,7 @@ func (w *worker) takeAll(asked []*partition, resp *fetchResponse, sent int64) er
 			return kerr.ErrorForCode(r.ErrorCode)
 		case p.active():
 			served[p] = len(r.RecordBatches) > 0
-			return p.take(r, r == resp.first, sent)
+			return p.take(r, r == resp.first, sent, gaps)
 		}
 		return nil
 	})
@@ -79,7 +80,7 @@ func (w *worker) takeAll(asked []*partition, resp *fetchResponse, sent int64) er
 }
 
 // take appends the batches of a response that was requested at a time, and follows the source's log start.
-func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent int64) error {
+func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent int64, gaps *gapCheck) error {
 	log := p.copy.State()
 	if r.HighWatermark < 0 || r.LogStartOffset > log.End { // following such a start would delete the copy
 		return fmt.Errorf("%w: the response for offset %d has log start offset %d and high watermark %d",
@@ -97,8 +98,8 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	p.progress.Observe(mirror.Observation{Offset: r.HighWatermark, Millis: sent}, p.sourceEpoch)
 	p.mu.Unlock()
 
-	if c := p.replica.Config(); c.Compacted() && log.Start < log.End {
-		if err := mirror.CheckPurges(batches, log.End, lag, c.DeleteRetentionMillis); err != nil {
+	if log.Start < log.End {
+		if err := gaps.check(p, batches, log.End, lag); err != nil {
 			return err
 		}
 	}
@@ -111,8 +112,11 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.stored.GetProgress() == nil {
+	if p.urgentProgressLocked() {
 		chans.Signal(p.m.reportWake)
+	}
+	if p.progress.Unaudited > 0 {
+		chans.Signal(p.m.auditWake)
 	}
 	p.fetched, p.trouble = sent, trouble{}
 	return nil
@@ -161,7 +165,7 @@ func (w *worker) relocate(partitions []*partition) error {
 			Partition: p.index, CurrentLeaderEpoch: p.sourceEpoch, Timestamp: earliest, MaxNumOffsets: 1,
 		})
 	}
-	resp, err := request[*kmsg.ListOffsetsResponse](w, req)
+	resp, err := request[*kmsg.ListOffsetsResponse](&w.peer, req)
 	if err != nil {
 		return err
 	}
@@ -182,6 +186,7 @@ func (w *worker) relocate(partitions []*partition) error {
 			return mirror.OutOfRange(p.copy.End(), start.Offset)
 		default:
 			moves = append(moves, replica.Move{Copy: p.copy, Offset: start.Offset})
+			p.logSkip(start.Offset)
 			return nil
 		}
 	})
@@ -189,19 +194,42 @@ func (w *worker) relocate(partitions []*partition) error {
 	errs := map[*partition]error{}
 	for i, p := range moved {
 		errs[p] = moves[i].Err
+		if moves[i].Err == nil {
+			p.restarted()
+		}
 	}
 	w.keep(moved, func(p *partition) error { return errs[p] })
 	return nil
 }
 
-// mayStartAt reports whether the copy has not begun, and is below the source's log start.
+// mayStartAt reports whether the copy may be emptied and continue at the source's log start, which lies above its end. A
+// first copy starts with the records that expire next, so retention often overtakes it. The source has then deleted all
+// copied records too. A copy that was once complete is kept, because the source may have deleted them by mistake.
 func (p *partition) mayStartAt(sourceStart int64) bool {
 	log := p.copy.State()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	begun := log.Start < log.End || p.progress.SourceEnd >= 0 && sourceStart > p.progress.Began.Offset
-	if begun { // at least the expired records are missing, which the lag and the report of a failover must show
+	p.progress.Commit(log.HighWatermark)
+	complete := !p.progress.FirstCopy() && (log.Start < log.End || sourceStart > p.progress.Began.Offset)
+	if complete { // at least the expired records are missing, which the lag and the report of a failover must show
 		p.progress.SourceEnd = max(p.progress.SourceEnd, sourceStart)
 	}
-	return !begun && sourceStart > log.End
+	return !complete && sourceStart > log.End
+}
+
+// logSkip warns that retention has overtaken a first copy. If that recurs, the copy is slower than the producers.
+func (p *partition) logSkip(sourceStart int64) {
+	if log := p.copy.State(); log.Start < log.End {
+		p.m.o.Logger.Warn("the source has deleted records during the first copy; continuing at its log start offset",
+			"mirror", p.mirror, "topic", p.name, "partition", p.index, "copied_end", log.End, "log_start", sourceStart)
+	}
+}
+
+// restarted updates the progress after the log has been moved to the source's log start.
+func (p *partition) restarted() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.progress.FirstCopy() {
+		p.progress.Restart()
+	}
 }

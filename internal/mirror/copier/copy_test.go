@@ -1,6 +1,9 @@
 package copier
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -109,6 +112,54 @@ func TestAThrottledFetchIsNoError(t *testing.T) {
 	})
 }
 
+func TestAThrottledFetchShrinksUntilTheQuotaAdmitsIt(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		b.source.change(func(s *sourceState) { s.admits = 30_000 })
+		b.source.produceLarge(0, 100, 5000)
+		pass(10 * time.Second)
+		b.wantComplete(0)
+
+		b.source.change(func(s *sourceState) { s.admits = 0 })
+		b.source.produceLarge(0, 200, 20_000)
+		pass(2 * time.Second)
+		b.wantComplete(0)
+		if !slices.ContainsFunc(b.source.takeFetches(), func(f *kmsg.FetchRequest) bool { return f.MaxBytes > 256<<10 }) {
+			t.Error("the fetches do not grow again without the quota")
+		}
+	})
+}
+
+func TestALeaderThatPrefersAFollowerIsStillRead(t *testing.T) {
+	mirroring(t, func(_ *testing.T, b *broker) {
+		b.source.change(func(s *sourceState) {
+			s.redirects = true
+			s.produce(0, 1)
+		})
+		pass(2 * time.Second)
+		b.wantComplete(0)
+	})
+}
+
+func TestAHungBrokerCostsSeconds(t *testing.T) {
+	for _, election := range []time.Duration{time.Second, 9 * time.Second, 12 * time.Second} {
+		t.Run(fmt.Sprint("an election after ", election), func(t *testing.T) {
+			onBroker(t, func(_ *testing.T, b *broker) {
+				b.source.change(func(s *sourceState) { s.brokers = 2 })
+				b.source.produce(0, 3)
+				b.mirrorTopic()
+				b.source.change(func(s *sourceState) { s.hung = true })
+				pass(election)
+				b.source.change(func(s *sourceState) {
+					s.leader, s.epoch = 2, s.epoch+1
+					s.produce(0, 1)
+				})
+				pass(9 * time.Second)
+				b.wantComplete(0)
+			})
+		})
+	}
+}
+
 func TestTheLocalEpochStaysAboveTheCopiedOnes(t *testing.T) {
 	for name, above := range map[string]int32{"the same epoch": 0, "a higher epoch": 500} {
 		t.Run(name, func(t *testing.T) {
@@ -133,11 +184,15 @@ func TestAGapStopsACompactedTopicOnlyAfterALongLag(t *testing.T) {
 	for _, tc := range []struct {
 		name, policy string
 		lag          time.Duration
+		changed      map[string]string // at the source, during the lag
 		stops        bool
 	}{
-		{"within delete.retention.ms", "compact", 10 * time.Second, false},
-		{"beyond delete.retention.ms", "compact", 30 * time.Second, true},
-		{"without compaction", "delete", 30 * time.Second, false},
+		{"within delete.retention.ms", "compact", 10 * time.Second, nil, false},
+		{"beyond delete.retention.ms", "compact", 30 * time.Second, nil, true},
+		{"without compaction", "delete", 30 * time.Second, nil, false},
+		{"beyond a lowered delete.retention.ms", "compact", 10 * time.Second, map[string]string{deleteRetention: "1000"}, true},
+		{"within a raised delete.retention.ms", "compact", 30 * time.Second, map[string]string{deleteRetention: "60000"}, false},
+		{"after compaction was enabled", "delete", 30 * time.Second, map[string]string{cleanupPolicy: "compact"}, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			onBroker(t, func(_ *testing.T, b *broker) {
@@ -146,6 +201,7 @@ func TestAGapStopsACompactedTopicOnlyAfterALongLag(t *testing.T) {
 				b.change(pause)
 				pass(tc.lag)
 				b.source.change(func(s *sourceState) {
+					maps.Copy(s.configs, tc.changed)
 					s.logs[0].end += 2
 					s.produce(0, 1)
 				})

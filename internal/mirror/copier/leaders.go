@@ -33,6 +33,13 @@ type sourcePartition struct {
 
 func (p *partition) atSource() sourcePartition { return sourcePartition{p.name, p.index} }
 
+// knownSourceID returns the ID that the source's topic had when the copy was created. It may be empty.
+func (p *partition) knownSourceID() []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.origin.GetSourceTopicId()
+}
+
 // location is where the source serves a partition.
 type location struct {
 	topicID       metadata.ID
@@ -71,11 +78,9 @@ func requestLeaders(ctx context.Context, to kmsg.Requestor, partitions []*partit
 	return l, nil
 }
 
-// find locates a partition, and checks that the cluster and the topic are still the mirrored ones.
-func (l *leaders) find(p *partition) (location, error) {
-	p.mu.Lock()
-	knownID := p.origin.GetSourceTopicId()
-	p.mu.Unlock()
+// locate finds a partition, and checks that the cluster and the topic are still the mirrored ones.
+func (l *leaders) locate(p *partition) (location, error) {
+	knownID := p.knownSourceID()
 	t, state := l.topics[p.name], l.partitions[p.atSource()]
 	switch {
 	case l.cluster != p.sourceCluster:
@@ -93,9 +98,17 @@ func (l *leaders) find(p *partition) (location, error) {
 	case state.Leader < 0:
 		return location{}, errors.New("the partition has no leader at the source")
 	}
-	at := location{t.TopicID, state.Leader, state.LeaderEpoch}
+	return location{t.TopicID, state.Leader, state.LeaderEpoch}, nil
+}
+
+// find is locate for a partition with an open log. It also checks that the source's leader is not older than the copy.
+func (l *leaders) find(p *partition) (location, error) {
+	at, err := l.locate(p)
+	if err != nil {
+		return location{}, err
+	}
 	if copied := p.copy.State().LastEpoch; at.epoch >= 0 && at.epoch < copied {
-		if len(knownID) == 0 {
+		if len(p.knownSourceID()) == 0 {
 			return location{}, mirror.Recreated
 		}
 		// A deposed leader would report its shorter log as a truncation.

@@ -225,6 +225,7 @@ func (b *broker) mirrorTopic(settings ...string) {
 	for _, setting := range settings {
 		name, value, _ := strings.Cut(setting, "=")
 		topic.Configs = append(topic.Configs, &clusterv1.MirrorSourceTopic_Config{Name: name, Value: &value})
+		b.source.change(func(s *sourceState) { s.configs[name] = value })
 	}
 	b.do(&clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: &clusterv1.SyncMirrorTopic{Mirror: mirrorName, Topic: topic}}})
 }

@@ -8,7 +8,8 @@
 //
 // Run follows the metadata, and a reporter sends the partitions' requests to the controller. Each mirror has a link,
 // which finds the source's leaders and runs a worker for each of them. A partition belongs to its link or to one worker
-// at a time. After any error it returns to the link, so that it delays no other partition.
+// at a time. After any error it returns to the link, so that it delays no other partition. An auditor checks the
+// first copies of compacted partitions, one at a time, while their workers continue.
 package copier
 
 import (
@@ -65,11 +66,15 @@ type Manager struct {
 	announced  atomic.Uint64                              // the index of the last image that has woken Run
 	wake       chan struct{}                              // capacity 1
 	reportWake chan struct{}                              // capacity 1
+	auditWake  chan struct{}                              // capacity 1
 }
 
 // New returns a Manager. It sends no request before Run.
 func New(o Options) *Manager {
-	m := &Manager{o: o, links: map[string]*link{}, wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1)}
+	m := &Manager{
+		o: o, links: map[string]*link{},
+		wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1), auditWake: make(chan struct{}, 1),
+	}
 	m.partitions.Store(&map[partitionID]*partition{})
 	m.copied = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_mirror_copied_bytes_total", Help: "Bytes of record batches that this broker has appended from a mirror's source.",
@@ -98,6 +103,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { m.report(ctx) })
+	wg.Go(func() { m.audit(ctx) })
 	for {
 		img := m.o.Cluster.Image()
 		m.updateLinks(ctx, img, &wg)
@@ -150,7 +156,9 @@ func (m *Manager) updatePartitions(img *metadata.Image) {
 		id := partitionID{t.ID, state.Index}
 		p := old[id]
 		if p == nil || p.epoch != state.LeaderEpoch {
-			if p = newPartition(m, t, state, p); phase == copying {
+			p = newPartition(m, t, state, p)
+			p.link = l
+			if phase == copying {
 				added[l] = append(added[l], p)
 			}
 		}

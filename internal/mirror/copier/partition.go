@@ -42,6 +42,7 @@ type partitionID struct {
 type partition struct {
 	partitionID
 	m             *Manager
+	link          *link // nil in the partition of a reader
 	name, mirror  string
 	sourceCluster string
 	epoch         int32
@@ -129,6 +130,9 @@ func (p *partition) open() error {
 	if err != nil {
 		return fmt.Errorf("the local log is not ready: %w", err)
 	}
+	if log := p.copy.State(); p.progress.FirstCopy() && log.Start < log.End && r.Config().Compacted() {
+		p.progress.Unaudited = log.End // an earlier leader may have passed gaps
+	}
 	return nil
 }
 
@@ -148,10 +152,15 @@ func (p *partition) fail(err error) {
 	case t.lossSince.IsZero():
 		t.lossSince = now
 	case now.Sub(t.lossSince) >= lossPatience:
-		p.stop = fmt.Sprintf("partition %d: %s", p.index, loss)
-		p.m.o.Logger.Error("stopping mirrored topic", "mirror", p.mirror, "topic", p.name, "reason", p.stop)
-		chans.Signal(p.m.reportWake)
+		p.stopLocked(loss)
 	}
+}
+
+// stopLocked requests that the topic be stopped.
+func (p *partition) stopLocked(loss mirror.Loss) {
+	p.stop = fmt.Sprintf("partition %d: %s", p.index, loss)
+	p.m.o.Logger.Error("stopping mirrored topic", "mirror", p.mirror, "topic", p.name, "reason", p.stop)
+	chans.Signal(p.m.reportWake)
 }
 
 // overdue returns the error of a series of failures once, when it has lasted for errorPatience.
@@ -188,7 +197,7 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	s := &mirrorv1.PartitionStatus{
 		TopicId: p.topic[:], Index: p.index, LeaderEpoch: p.epoch,
 		LogStart: log.Start, HighWatermark: log.HighWatermark, LastEpoch: log.CommittedEpoch, LastStable: log.LastStable,
-		SourceEnd: p.progress.SourceEnd, SyncedMs: p.progress.Synced.Millis, FetchedMs: p.fetched,
+		SourceEnd: p.progress.SourceEnd, SyncedMs: p.progress.Proven().Millis, FetchedMs: p.fetched, Unaudited: p.progress.Unaudited > 0,
 	}
 	switch {
 	case p.trouble.err != nil:

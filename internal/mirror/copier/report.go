@@ -134,10 +134,17 @@ func (p *partition) copyReport(periodic bool) *report {
 		r.Request = &clusterv1.ReportMirror_Partition_Stop{Stop: metadata.Clip(p.stop)}
 	case p.raise >= 0:
 		r.Request = &clusterv1.ReportMirror_Partition_RaiseEpoch{RaiseEpoch: p.raise}
-	case r.GetProgress() == nil || stored != nil && !(periodic && changed):
+	case r.GetProgress() == nil || !p.urgentProgressLocked() && !(periodic && changed):
 		return nil
 	}
 	return r
+}
+
+// urgentProgressLocked reports whether the progress must be stored before the next periodic report. A later leader must
+// know that the first copy has ended, or it would skip expired records.
+func (p *partition) urgentProgressLocked() bool {
+	stored := p.stored.GetProgress()
+	return stored == nil || stored.GetSyncedMs() == 0 && !p.progress.FirstCopy()
 }
 
 // seal takes the next step of a cutover: it has the open transactions recorded, aborts them, and waits for the ISR.

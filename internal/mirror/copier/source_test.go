@@ -41,6 +41,14 @@ type sourceState struct {
 	down         bool
 	// throttled is the number of fetches that still exceed a quota.
 	throttled int
+	// admits is the size of the largest response that a quota admits, or 0.
+	admits int
+	// redirects makes the leader name a follower whenever the version of a fetch allows that.
+	redirects bool
+	// brokers is 1 or 2. If hung is set, broker 1 accepts connections and responds to nothing.
+	brokers, leader int32
+	hung            bool
+	configs         map[string]string
 	// tamper changes the results of fetches from partition 0.
 	tamper  func(*kmsg.FetchResponseTopicPartition)
 	fetches []*kmsg.FetchRequest
@@ -52,7 +60,9 @@ type sourceLog struct {
 }
 
 func newFakeSource(t *testing.T) *fakeSource {
-	return &fakeSource{t: t, state: sourceState{cluster: sourceCluster, topicID: metadata.ID{7}, epoch: 5, fetchVersion: 13}}
+	return &fakeSource{t: t, state: sourceState{
+		cluster: sourceCluster, topicID: metadata.ID{7}, epoch: 5, fetchVersion: 13, brokers: 1, leader: 1, configs: map[string]string{},
+	}}
 }
 
 func (f *fakeSource) change(edit func(*sourceState)) {
@@ -118,13 +128,19 @@ func (s *sourceState) truncate(end int64) {
 	log.batches, log.end = slices.DeleteFunc(log.batches, func(b record.Batch) bool { return b.LastOffset() >= end }), end
 }
 
+// compact removes the batches of partition 0 that start at some offsets.
+func (s *sourceState) compact(offsets ...int64) {
+	log := &s.logs[0]
+	log.batches = slices.DeleteFunc(log.batches, func(b record.Batch) bool { return slices.Contains(offsets, b.BaseOffset()) })
+}
+
 // expire removes the batches of partition 0 below an offset.
 func (s *sourceState) expire(start int64) {
 	log := &s.logs[0]
 	log.batches, log.start = slices.DeleteFunc(log.batches, func(b record.Batch) bool { return b.LastOffset() < start }), start
 }
 
-func (f *fakeSource) dial(context.Context, string, string) (net.Conn, error) {
+func (f *fakeSource) dial(_ context.Context, _, address string) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.state.down {
@@ -132,11 +148,11 @@ func (f *fakeSource) dial(context.Context, string, string) (net.Conn, error) {
 	}
 	client, server := net.Pipe()
 	f.conns = append(f.conns, server)
-	f.serving.Go(func() { f.serve(server) })
+	f.serving.Go(func() { f.serve(server, address == "source:9092") })
 	return client, nil
 }
 
-func (f *fakeSource) serve(conn net.Conn) {
+func (f *fakeSource) serve(conn net.Conn, first bool) {
 	defer conn.Close()
 	for {
 		var size uint32
@@ -146,6 +162,11 @@ func (f *fakeSource) serve(conn net.Conn) {
 		frame := make([]byte, size)
 		if _, err := io.ReadFull(conn, frame); err != nil {
 			return
+		}
+		var hung bool
+		f.change(func(s *sourceState) { hung = s.hung && first })
+		if hung {
+			continue
 		}
 		req := kmsg.RequestForKey(int16(binary.BigEndian.Uint16(frame)))
 		req.SetVersion(int16(binary.BigEndian.Uint16(frame[2:])))
@@ -176,7 +197,9 @@ func (f *fakeSource) respond(req kmsg.Request) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-		for key, version := range map[kmsg.Key]int16{kmsg.Fetch: s.fetchVersion, kmsg.ListOffsets: 7, kmsg.Metadata: 12, kmsg.OffsetForLeaderEpoch: 4} {
+		for key, version := range map[kmsg.Key]int16{
+			kmsg.Fetch: s.fetchVersion, kmsg.ListOffsets: 7, kmsg.Metadata: 12, kmsg.OffsetForLeaderEpoch: 4, kmsg.DescribeConfigs: 4,
+		} {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: version})
 		}
 		return resp
@@ -185,6 +208,12 @@ func (f *fakeSource) respond(req kmsg.Request) kmsg.Response {
 			f.t.Error("the mirror lets the source create topics")
 		}
 		return s.metadata(req)
+	case *kmsg.DescribeConfigsRequest:
+		described := kmsg.DescribeConfigsResponseResource{ResourceName: topicName}
+		for name, value := range s.configs {
+			described.Configs = append(described.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
+		}
+		return &kmsg.DescribeConfigsResponse{Version: req.Version, Resources: []kmsg.DescribeConfigsResponseResource{described}}
 	case *kmsg.ListOffsetsRequest:
 		return s.listOffsets(req)
 	case *kmsg.OffsetForLeaderEpochRequest:
@@ -206,12 +235,12 @@ func (f *fakeSource) respond(req kmsg.Request) kmsg.Response {
 
 func (s *sourceState) metadata(req *kmsg.MetadataRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
-	resp.ClusterID, resp.Brokers = new(s.cluster), []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "source", Port: 9092}}
+	resp.ClusterID, resp.Brokers = new(s.cluster), []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "source", Port: 9092}, {NodeID: 2, Host: "source", Port: 9093}}[:s.brokers]
 	if len(req.Topics) > 0 {
 		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new(topicName), TopicID: s.topicID, ErrorCode: s.topicErr}}
 		if s.topicErr == 0 {
 			resp.Topics[0].Partitions = []kmsg.MetadataResponseTopicPartition{
-				{Partition: 0, Leader: 1, LeaderEpoch: s.epoch}, {Partition: 1, Leader: 1, LeaderEpoch: s.epoch},
+				{Partition: 0, Leader: s.leader, LeaderEpoch: s.epoch}, {Partition: 1, Leader: s.leader, LeaderEpoch: s.epoch},
 			}
 		}
 	}
@@ -286,6 +315,8 @@ func (s *sourceState) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, r
 		case r.ErrorCode != 0:
 		case p.FetchOffset < log.start || p.FetchOffset > log.end:
 			r.ErrorCode = kerr.OffsetOutOfRange.Code
+		case s.redirects && req.Version >= 11:
+			r.PreferredReadReplica, ready = 2, true
 		default:
 			r.RecordBatches = log.read(p.FetchOffset, min(int(p.PartitionMaxBytes), int(req.MaxBytes)-total), total == 0)
 			total += len(r.RecordBatches)
@@ -295,6 +326,10 @@ func (s *sourceState) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, r
 		}
 		ready = ready || r.ErrorCode != 0 || total > 0
 		topic.Partitions = append(topic.Partitions, r)
+	}
+	if s.admits > 0 && total > s.admits {
+		resp.ThrottleMillis = 500
+		return resp, true
 	}
 	resp.Topics = append(resp.Topics, topic)
 	return resp, ready

@@ -58,7 +58,7 @@ func (w *worker) verify(partitions []*partition) error {
 
 // identify returns the partitions that the worker's broker leads, in the mirrored cluster and topic.
 func (w *worker) identify(partitions []*partition) ([]*partition, error) {
-	leaders, err := requestLeaders(w.l.ctx, w.client.Broker(int(w.broker)), partitions)
+	leaders, err := requestLeaders(w.ctx, &w.peer, partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (w *worker) requestEpochEnds(list []*comparison) error {
 			Partition: c.p.index, CurrentLeaderEpoch: c.p.sourceEpoch, LeaderEpoch: c.tail.Epoch,
 		})
 	}
-	resp, err := request[*kmsg.OffsetForLeaderEpochResponse](w, req)
+	resp, err := request[*kmsg.OffsetForLeaderEpochResponse](&w.peer, req)
 	if err != nil {
 		return err
 	}

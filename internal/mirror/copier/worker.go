@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/memory"
 )
 
 const (
@@ -24,17 +24,18 @@ const (
 // worker fetches the partitions that one broker of the source leads.
 type worker struct {
 	queue
-	l      *link
-	broker int32
+	l *link
 
-	// These belong to run.
-	client     *source.Client
-	partitions []*partition // in the order of the next request
-	size       int
+	// These belong to run. The peer's partitions are in the order of the next request.
+	peer
+	size int
 }
 
 func newWorker(l *link, broker int32) *worker {
-	return &worker{queue: queue{wake: make(chan struct{}, 1)}, l: l, broker: broker, size: smallestFetch}
+	return &worker{
+		queue: queue{wake: make(chan struct{}, 1)}, l: l, size: smallestFetch,
+		peer: peer{ctx: l.ctx, memory: l.m.o.Memory, throttle: l.throttle, broker: broker, allowance: largestFetch},
+	}
 }
 
 func (w *worker) run() {
@@ -97,8 +98,12 @@ func (w *worker) keep(list []*partition, check func(*partition) error) []*partit
 
 // sizeLimit returns the size of the largest fetch that suits the memory account and the rate limit.
 func (w *worker) sizeLimit() int {
-	limit := min(largestFetch, w.l.m.o.Memory.Limit()/16)
-	if rate := w.l.rate.Load(); rate > 0 {
+	return sizeLimit(w.memory, w.l.rate.Load())
+}
+
+func sizeLimit(account *memory.Account, rate int64) int {
+	limit := min(largestFetch, account.Limit()/16)
+	if rate > 0 {
 		limit = min(limit, rate/4)
 	}
 	return int(max(limit, smallestFetch))

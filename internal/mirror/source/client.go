@@ -70,6 +70,16 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	return c, nil
 }
 
+// Dedicated returns a client with the same settings and separate connections, whose fetches do not wait behind the long
+// polls of c. The caller closes it.
+func (c *Client) Dedicated() (*Client, error) {
+	client, err := kgo.NewClient(c.Opts()...)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{Client: client, observer: c.observer}, nil
+}
+
 // secured adds a timeout to dial and, unless config is nil, TLS.
 func secured(dial dialer, config *tls.Config) dialer {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -41,10 +41,12 @@ const (
 
 // Options are the dependencies of a Repairer. All are required.
 type Options struct {
-	NodeID     int32
-	Replicas   *replica.Manager
-	Image      func() *metadata.Image
-	Conn       func(node int32) grpc.ClientConnInterface
+	NodeID   int32
+	Replicas *replica.Manager
+	Image    func() *metadata.Image
+	Conn     func(node int32) grpc.ClientConnInterface
+	// Origin returns the source of a mirrored partition, or nil.
+	Origin     func(topic metadata.ID, partition int32) patch.Source
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -153,7 +155,7 @@ func (r *Repairer) attempt(ctx context.Context, log *storage.Log, j *job) {
 	}
 }
 
-// sources returns the other replicas, those in the ISR first.
+// sources returns the other replicas, those in the ISR first, and then the source of a mirrored partition.
 func (r *Repairer) sources(id storage.LogID, state *metadata.Partition) []patch.Source {
 	var inSync, others []patch.Source
 	for _, node := range state.Replicas {
@@ -164,6 +166,9 @@ func (r *Repairer) sources(id storage.LogID, state *metadata.Partition) []patch.
 		default:
 			others = append(others, r.source(node, id))
 		}
+	}
+	if origin := r.opts.Origin(id.TopicID, id.Partition); origin != nil {
+		others = append(others, origin)
 	}
 	return append(inSync, others...)
 }

@@ -1,0 +1,115 @@
+package copier
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+// slowBatch is a size of which a slow copy fetches one batch per second.
+const slowBatch = 70_000
+
+func TestAFirstCopySkipsWhatTheSourceHasDeleted(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.limitRate(slowBatch)
+		b.source.produceLarge(0, 10, slowBatch)
+		b.mirrorTopic()
+		// The first skip passes the end that the source had at the start, which must not count as catching up.
+		for _, start := range []int64{12, 22} {
+			b.source.produceLarge(0, 10, slowBatch)
+			b.source.change(func(s *sourceState) { s.expire(start) })
+			pass(3 * time.Second)
+			if offsets, status := b.offsets(0), b.status(0); offsets.Start != start || offsets.End == start || status.GetSyncedMs() != 0 {
+				t.Fatalf("the copy has %+v and the status %v; want a first copy from offset %d", offsets, status, start)
+			}
+		}
+		pass(8 * time.Second)
+		b.wantComplete(0)
+		b.wantLogged("the source has deleted records during the first copy", 2)
+		if b.state().Mirror().GetProgress().GetSyncedMs() == 0 {
+			t.Error("a later leader would not know that the first copy has ended")
+		}
+
+		b.source.change(func(s *sourceState) {
+			s.produce(0, 1, 1)
+			s.expire(31)
+		})
+		pass(15 * time.Second)
+		b.wantStopped("expired offsets 30 to 30")
+	})
+}
+
+// write appends one batch to partition 0 for each word. "k" is a value and "-k" a tombstone. "+k" is a value in a
+// transaction, which "commit" or "abort" ends. "." is a large value, which delays the copy by a second.
+func (s *sourceState) write(words string) {
+	for word := range strings.FieldsSeq(words) {
+		builder, value := record.NewBuilder(), []byte("value")
+		switch {
+		case word == "commit", word == "abort":
+			s.appendBatch(0, record.NewMarker(7, 0, record.Marker{Commit: word == "commit"}, time.Now().UnixMilli()))
+			continue
+		case word == ".":
+			value = make([]byte, slowBatch)
+		case word[0] == '-':
+			value = nil
+		case word[0] == '+':
+			builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence, builder.Transactional = 7, 0, 0, true
+		}
+		builder.Add(time.Now().UnixMilli(), []byte(strings.TrimLeft(word, "+-")), value)
+		batch, err := builder.Build()
+		if err != nil {
+			panic(err)
+		}
+		s.appendBatch(0, batch)
+	}
+}
+
+func TestASlowFirstCopyOfACompactedTopicIsAudited(t *testing.T) {
+	const missed = "purged the tombstone or transaction marker for offset 0; raise delete.retention.ms at the source"
+	for _, tc := range []struct {
+		name       string
+		head, tail string  // the records before and after six large ones
+		compacted  []int64 // when the copy has the head
+		stop       string
+	}{
+		{"an old gap", "a b", "c c", []int64{8}, ""},
+		{"a superseded value", "a b", "a a", []int64{0, 8}, ""},
+		{"a tombstone that is kept", "a b", "a -a", []int64{0, 8}, ""},
+		{"a purged tombstone that was copied", "a -a", "b b", []int64{0, 1, 8}, ""},
+		{"an aborted value", "+a abort", "b b", []int64{0, 1, 8}, ""},
+		{"a transaction that spans the gap", "+a b", "b b commit", []int64{8}, ""},
+		{"a missed tombstone", "a b", "-a b", []int64{0, 8}, missed},
+		{"a missed tombstone before an aborted value", "a b", "-a +a abort", []int64{0, 8}, missed},
+		{"a missed marker", "+a b", "abort b", []int64{0, 8}, missed},
+	} {
+		for _, election := range []bool{false, true} {
+			t.Run(tc.name+map[bool]string{true: ", and a restart"}[election], func(t *testing.T) {
+				onBroker(t, func(t *testing.T, b *broker) {
+					b.limitRate(slowBatch)
+					b.source.change(func(s *sourceState) { s.write(tc.head + " . . . . . . " + tc.tail) })
+					b.mirrorTopic("cleanup.policy=compact", "delete.retention.ms=100")
+					b.source.change(func(s *sourceState) { s.compact(tc.compacted...) })
+					pass(6 * time.Second)
+					if status := b.status(0); status.GetSyncedMs() != 0 || !status.GetUnaudited() && status.GetError() == "" {
+						t.Fatalf("the first copy counts as complete before its audit: %v", status)
+					}
+					if election {
+						b.elect(2, 2)
+						b.elect(1, 1)
+					}
+					pass(25 * time.Second)
+					if tc.stop != "" {
+						b.wantStopped(tc.stop)
+						return
+					}
+					b.wantNotStopped()
+					if s := b.status(0); s.GetUnaudited() || s.GetSyncedMs() == 0 || s.GetHighWatermark() != s.GetSourceEnd() {
+						t.Errorf("the first copy has not ended: %v", s)
+					}
+				})
+			})
+		}
+	}
+}

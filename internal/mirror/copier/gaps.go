@@ -1,0 +1,132 @@
+package copier
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+const (
+	cleanupPolicy   = "cleanup.policy"
+	deleteRetention = "delete.retention.ms"
+)
+
+// gapCheck decides whether the copies may pass the offsets that one response lacks.
+type gapCheck struct {
+	peer *peer
+	// settings requests the configurations of the response's topics. The local ones may be outdated, above all after
+	// an outage.
+	settings func() (*kmsg.DescribeConfigsResponse, error)
+}
+
+func newGapCheck(b *peer, resp *fetchResponse) *gapCheck {
+	return &gapCheck{peer: b, settings: sync.OnceValues(func() (*kmsg.DescribeConfigsResponse, error) {
+		req, listed := kmsg.NewPtrDescribeConfigsRequest(), map[string]bool{}
+		for id, r := range resp.partitions {
+			if len(r.RecordBatches) > 0 && !listed[id.topic] {
+				listed[id.topic] = true
+				req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: id.topic, ConfigNames: []string{cleanupPolicy, deleteRetention},
+				})
+			}
+		}
+		return request[*kmsg.DescribeConfigsResponse](b, req)
+	})}
+}
+
+// check returns an error if the batches that continue a copy at end may lack a tombstone or a transaction marker. The
+// source keeps those for delete.retention.ms, so a gap is harmless while the copy lags less than that. A first copy may
+// pass any gap, and is audited afterward.
+func (g *gapCheck) check(p *partition, batches []record.Batch, end, lagMillis int64) error {
+	gap, found := mirror.FirstGap(batches, end)
+	if !found {
+		return nil
+	}
+	compacted, retentionMillis, err := g.compaction(p)
+	if err != nil {
+		return fmt.Errorf("cannot read the source's %s: %w", deleteRetention, err)
+	}
+	if !compacted || lagMillis <= retentionMillis {
+		return nil
+	}
+	p.mu.Lock()
+	firstCopy := p.progress.FirstCopy()
+	p.mu.Unlock()
+	if !firstCopy || !p.replica.Config().Compacted() { // a later leader audits only a topic that is compacted here
+		return mirror.Purged(gap, lagMillis)
+	}
+	if err := g.checkMarkers(p); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.progress.Unaudited = batches[len(batches)-1].LastOffset() + 1
+	return nil
+}
+
+// compaction returns whether a topic is compacted on either side, and how long the source keeps its tombstones.
+func (g *gapCheck) compaction(p *partition) (compacted bool, retentionMillis int64, _ error) {
+	resp, err := g.settings()
+	if err != nil {
+		return false, 0, err
+	}
+	for _, r := range resp.Resources {
+		if r.ResourceName != p.name {
+			continue
+		}
+		local := p.replica.Config() // a compatible service may omit a setting
+		compacted, retentionMillis = local.Compacted(), local.DeleteRetentionMillis
+		for _, c := range r.Configs {
+			switch {
+			case c.Value == nil:
+			case c.Name == cleanupPolicy:
+				compacted = compacted || strings.Contains(*c.Value, "compact")
+			case c.Name == deleteRetention:
+				retentionMillis, err = strconv.ParseInt(*c.Value, 10, 64)
+			}
+		}
+		return compacted, retentionMillis, cmp.Or(kerr.ErrorForCode(r.ErrorCode), err)
+	}
+	return false, 0, errOmitted
+}
+
+// checkMarkers returns a Loss unless the source still has the first batch of each transaction that is open in the copy.
+// Compaction purges a marker only after all batches of its transaction.
+func (g *gapCheck) checkMarkers(p *partition) error {
+	for _, producer := range p.copy.Producers() {
+		first := producer.TxnStartOffset
+		if first < 0 {
+			continue
+		}
+		req := newFetchRequest(0)
+		req.MaxBytes = 1 // the first batch is returned whatever its size
+		req.add(p, first, 1)
+		resp, err := g.peer.exchange(req)
+		if err != nil {
+			return err
+		}
+		r := resp.partitions[p.atSource()]
+		if r == nil {
+			return errOmitted
+		}
+		if r.ErrorCode != 0 && r.ErrorCode != kerr.OffsetOutOfRange.Code {
+			return kerr.ErrorForCode(r.ErrorCode)
+		}
+		header, err := firstHeader(r.RecordBatches)
+		if err != nil {
+			return err
+		}
+		if header == nil || header.BaseOffset() > first {
+			return mirror.PurgedInFirstCopy(first)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/storage/patch"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// RepairSource returns the mirror's source as a replica from which the corrupt ranges of a partition can be repaired.
+// It returns nil unless the partition is being copied: the source of a stopped or cut over topic may have other records
+// at the same offsets. Any replica may use the result, for one attempt.
+func (m *Manager) RepairSource(topic metadata.ID, index int32) patch.Source {
+	img := m.o.Cluster.Image()
+	t, state := img.TopicByID(topic), img.Partition(topic, index)
+	if state == nil || state.Mirror().GetPhase() != copying || t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_STOPPED {
+		return nil
+	}
+	name := t.Mirror.GetMirror()
+	var failed error // an unreachable source delays a repair only once
+	if img.Mirror(name).GetPaused() || t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PAUSED {
+		failed = fmt.Errorf("mirror %s is paused; resume it to repair the records from its source", name)
+	}
+	var r *reader
+	return func(ctx context.Context, from, to int64) (c patch.Copy, err error) {
+		if failed != nil {
+			return c, failed
+		}
+		if r == nil {
+			var client *source.Client
+			client, err = m.o.Sources.Client(name)
+			r = m.newReader(ctx, client, t, index, 0)
+		}
+		if err == nil {
+			r.ctx = ctx
+			c, err = r.readCopy(from, to)
+		}
+		if err != nil {
+			failed = fmt.Errorf("read from the source of mirror %s: %w", name, source.Explain(err))
+		}
+		if p, err := m.o.Replicas.ByID(topic, index); err != nil || p.Config().Compacted() {
+			c.PurgeOffset = segment.NoEnd // a consumer cannot tell how far the source has purged
+		}
+		return c, failed
+	}
+}
+
+// readCopy returns the source's batches at the start of a range.
+func (r *reader) readCopy(from, to int64) (patch.Copy, error) {
+	c := patch.Copy{Missing: true, Next: to}
+	err := r.read(from, func(s span) error {
+		if len(s.batches) == 0 && from < s.highWatermark { // as while the source downloads a tiered segment
+			return fmt.Errorf("the source returns no records from offset %d", from)
+		}
+		c.Missing, c.HighWatermark = len(s.batches) == 0, s.highWatermark
+		for _, b := range s.batches {
+			if len(c.Batches) == 0 || b.BaseOffset() < to {
+				c.Epoch = max(c.Epoch, b.LeaderEpoch()) // the copy has raised decreasing epochs too
+			}
+			if b.BaseOffset() >= to {
+				c.Next = to
+				break
+			}
+			c.Batches, c.Next = append(c.Batches, b...), min(b.LastOffset()+1, to)
+		}
+		return nil
+	})
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return c, nil
+	}
+	return c, err
+}

@@ -1,0 +1,51 @@
+package source
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// hedgeDelay is how long a Metadata request waits for one broker before it also goes to the next.
+	hedgeDelay = time.Second
+	maxHedges  = 3
+)
+
+// Request implements kmsg.Requestor. Any broker can serve Metadata, so a hung one delays it only by hedgeDelay.
+func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	metadata, ok := req.(*kmsg.MetadataRequest)
+	if !ok {
+		return c.Client.Request(ctx, req)
+	}
+	type result struct {
+		resp kmsg.Response
+		err  error
+	}
+	results := make(chan result, 1+maxHedges)
+	attempts, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	for sent := 0; ; sent++ {
+		if sent < cap(results) {
+			attempt := *metadata // the library sets its version, and selects the next broker for each call
+			go func() {
+				resp, err := c.Client.Request(attempts, &attempt)
+				results <- result{resp, err}
+			}()
+		}
+		select {
+		case r := <-results:
+			if r.err == nil && sent > 0 {
+				// Canceling a request closes its connection, and after a reconnect the copier compares all logs again.
+				time.AfterFunc(connectTimeout, cancel)
+			} else {
+				cancel()
+			}
+			return r.resp, r.err
+		case <-ctx.Done():
+			cancel()
+			return nil, ctx.Err()
+		case <-time.After(hedgeDelay):
+		}
+	}
+}
