@@ -55,7 +55,6 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	a.expect(0, "", "consume orders -g billing")
 	b.expect(0, "", "topic create taken")
 
-	b.expect(2, "imported from Kafka or upgraded .* confirm that with --producers-restarted", "mirror create dr")
 	b.expect(2, "not a regular expression", "mirror create dr --dry-run --topics *")
 	b.expect(2, `separate alternatives with \|`, "mirror create dr --dry-run --topics a,b")
 	b.expect(2, "such as 50MiB", "mirror create dr --dry-run --max-rate fast")
@@ -66,7 +65,8 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.setSource("dr", a.at["PLAINTEXT"])
 	b.await(0, "nothing was changed\n1 topic to copy:\n  orders\nconflict: .* taken", "mirror create dr --dry-run")
 	b.expect(3, `mirror "dr" does not exist`, "mirror describe dr")
-	b.expect(0, "created mirror dr", "mirror create dr --producers-restarted")
+	b.expect(0, "the source has no authorizer, so --acls copies nothing", "mirror create dr --dry-run --acls")
+	b.expect(0, "^created mirror dr", "mirror create dr")
 	b.expect(1, "already exists", "mirror create dr --producers-restarted")
 
 	b.await(3, `(?s)conflict: topic taken.*orders +mirroring +\S+ +1 +0 +\ds`, "mirror describe dr")
@@ -91,9 +91,14 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.expect(0, "paused mirror dr", "mirror pause dr")
 	b.expect(0, "nothing to pause", "mirror pause dr")
 	b.expect(0, `dr +\S+ +paused +1 +0 +0 `, "mirror list")
+	b.expect(0, `id \S+\nmirrored from cluster \S+ by mirror dr: paused, read-only\n(?s:.*)taken: .*\nPARTITION`, "topic describe orders taken")
 	b.expect(2, "confirm with --yes", "mirror failover dr")
 	b.expect(0, `orders +failed-over +1 `, "mirror failover dr --yes")
 	b.expect(0, "", "produce orders three")
+	b.expect(0, `"state": "failed-over",\s+"readOnly": false`, "topic describe orders --format json")
+	b.setSource("third", startMirroring(t, "PLAINTEXT").at["PLAINTEXT"])
+	b.expect(2, "before an import.* confirm that with --producers-restarted", "mirror create third")
+	b.expect(0, "before an import.* confirm that with --producers-restarted", "mirror create third --dry-run")
 	a.expect(0, "", "produce orders lost gone")
 	b.expect(3, "orders-0: the source has 2 offsets after the cutover at offset 2", "mirror verify dr")
 

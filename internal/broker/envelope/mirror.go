@@ -21,6 +21,7 @@ type Mirrors interface {
 	PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
 	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
 	Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error)
+	Origins(name string) ([]*adminv1.MirrorDescription, error)
 	Cutovers(ctx context.Context, sourceID string) (*adminv1.DescribeCutoversResponse, error)
 	Inspect(ctx context.Context, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error)
 	Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*adminv1.ReadSourceResponse, error)
@@ -111,7 +112,13 @@ func (c *call) reverse(topics []string, accept bool, plan func() ([]*clusterv1.C
 }
 
 func (s *Server) describeMirrors(c *call, req *adminv1.Request) (*adminv1.Response, error) {
-	list, err := s.Mirrors.Describe(c.ctx, req.GetDescribeMirrors().GetMirror())
+	var list []*adminv1.MirrorDescription
+	var err error
+	if r := req.GetDescribeMirrors(); r.GetWithoutStatus() {
+		list, err = s.Mirrors.Origins(r.GetMirror())
+	} else {
+		list, err = s.Mirrors.Describe(c.ctx, r.GetMirror())
+	}
 	for _, d := range list {
 		omitHiddenOfMirror(c, d)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
@@ -197,6 +198,7 @@ type topicDescription struct {
 	Partitions []partitionRow       `json:"partitions"` // in place of their number
 	Configs    []client.ConfigEntry `json:"configs,omitempty"`
 	Tiered     bool                 `json:"tiered,omitempty"`
+	Mirror     *mirrors.Origin      `json:"mirror,omitempty"` // absent: not mirrored, or not known
 }
 
 func (c *connection) topicDescribe() *cobra.Command {
@@ -217,9 +219,11 @@ func (c *connection) topicDescribe() *cobra.Command {
 			starts, _ := c.Admin.ListStartOffsets(ctx, names...) // missing offsets are shown as such
 			ends, _ := c.Admin.ListEndOffsets(ctx, names...)
 			leaders := health.EligibleLeaders(ctx, c.Kafka, names)
+			origins, _ := mirrors.Origins(ctx, c.Kafka) // the broker may be Kafka, or the user may lack DESCRIBE on the cluster
 			list := []topicDescription{}
 			for _, name := range names {
 				d := describeTopic(topics[name], leaders[name], starts, ends)
+				d.Mirror = origins[name]
 				if configs {
 					if d.Configs, err = c.describeConfigs(ctx, entity{kmsg.ConfigResourceTypeTopic, name}, nil); err != nil {
 						return err
@@ -286,6 +290,9 @@ func topicTable(t *command.Table, list []topicDescription) {
 			t.Line("")
 		}
 		t.Line("%s: %s, replication factor %d, id %s", d.Name, client.Plural(len(d.Partitions), "partition"), d.ReplicationFactor, d.ID)
+		if d.Mirror != nil {
+			t.Line("%s", d.Mirror)
+		}
 		head := []string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}
 		replicated := d.ReplicationFactor > 1
 		if replicated {

@@ -13,9 +13,6 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-const producerRisk = "if this cluster was imported from Kafka or upgraded from 0.3.0 or earlier, a producer that has been running " +
-	"since before then can have the producer ID of mirrored records, and lose writes"
-
 // creation is the result of mirror create.
 type creation struct {
 	Name            string   `json:"name"`
@@ -33,36 +30,52 @@ func (c *connection) create() *cobra.Command {
 		Long: "Checks that every running node reaches the source, and starts to copy it. By default, the mirror copies all topics\n" +
 			"and the offsets of all groups, including later ones. A topic whose name is in use here is a conflict, and is not\n" +
 			"copied.\n\n" + patternHelp + "\n\n" +
-			"A producer that has been running since before an import from Kafka, or since before 'cluster upgrade' enabled\n" +
-			"mirroring, can lose writes to a promoted topic. Restart such producers, and confirm that with\n" +
-			"--producers-restarted. A cluster that started empty on 0.4.0 or later has none, but needs the confirmation too,\n" +
-			"because its metadata does not record the release that created it.",
+			"A producer can lose writes to a promoted topic if it has been running since before an import from Kafka, a restore,\n" +
+			"a clone, the upgrade from 0.3.0 or earlier, or a cutover from another source. Restart such producers, and confirm\n" +
+			"that with --producers-restarted. A new cluster does not need the flag, unless release 0.4.0 created it.",
 		Example: "  chronik-server mirror create legacy --dry-run\n" +
-			"  chronik-server mirror create legacy --exclude-topics 'test-.*' --acls --producers-restarted",
+			"  chronik-server mirror create legacy --exclude-topics 'test-.*' --acls",
 		Args: nameArg,
 	}
 	settings, req := addSettingsFlags(cmd), &adminv1.CreateMirrorRequest{}
-	cmd.Flags().BoolVar(&req.ProducersRestarted, "producers-restarted", false, "confirm that no producer has been running since before an import or the upgrade that enabled mirroring")
+	cmd.Flags().BoolVar(&req.ProducersRestarted, "producers-restarted", false, "confirm that no running producer has an old producer ID, as after an import")
 	cmd.Flags().BoolVar(&req.ValidateOnly, "dry-run", false, "check the source and show the selected topics, without creating the mirror")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		req.Mirror = &clusterv1.Mirror{Name: args[0], Topics: []string{".*"}, Groups: []string{".*"}}
 		if err := settings.apply(req.Mirror); err != nil {
 			return err
 		}
-		if !req.ProducersRestarted && !req.ValidateOnly {
-			if !c.AtTerminal() {
-				return command.Usagef("%s; restart such producers, if there are any, and confirm that with --producers-restarted", producerRisk)
-			}
-			c.Warn(producerRisk)
-			if err := c.Confirm(cmd.Context(), "Have all such producers restarted?"); err != nil {
+		c.Alters = true
+		return c.run(cmd, true, func(ctx context.Context) error { // the operator may have to answer a question
+			if err := c.confirmProducers(ctx, req); err != nil {
 				return err
 			}
-			req.ProducersRestarted = true
-		}
-		c.Alters = true
-		return c.run(cmd, false, func(ctx context.Context) error { return c.createMirror(ctx, req) })
+			return c.request(ctx, func(ctx context.Context) error { return c.createMirror(ctx, req) })
+		})
 	}
 	return cmd
+}
+
+// confirmProducers obtains the confirmation of --producers-restarted, if the request needs and lacks it.
+func (c *connection) confirmProducers(ctx context.Context, req *adminv1.CreateMirrorRequest) error {
+	if req.GetProducersRestarted() || req.GetValidateOnly() {
+		return nil
+	}
+	var plan *adminv1.CreateMirrorResponse
+	err := c.request(ctx, func(ctx context.Context) (err error) {
+		plan, err = mirrors.Create(ctx, c.Kafka, &adminv1.CreateMirrorRequest{Mirror: req.GetMirror(), ValidateOnly: true})
+		return err
+	})
+	if err != nil || plan.GetNoOldProducers() {
+		return err
+	}
+	if !c.AtTerminal() {
+		return command.Usagef("%s; %s", mirrors.OldProducerRisk, mirrors.OldProducerRemedy)
+	}
+	c.Warn(mirrors.OldProducerRisk)
+	err = c.Confirm(ctx, "Have all such producers restarted?")
+	req.ProducersRestarted = err == nil
+	return err
 }
 
 func (c *connection) createMirror(ctx context.Context, req *adminv1.CreateMirrorRequest) error {
@@ -76,6 +89,12 @@ func (c *connection) createMirror(ctx context.Context, req *adminv1.CreateMirror
 	}
 	if len(r.UncheckedNodes) > 0 {
 		c.Warn(fmt.Sprintf("node %s is down; check that it has the source's properties file", client.IDs(r.UncheckedNodes)))
+	}
+	if resp.GetNoSourceAuthorizer() {
+		c.Warn("the source has no authorizer, so --acls copies nothing; create the ACLs in this cluster before the cutover")
+	}
+	if req.GetValidateOnly() && !req.GetProducersRestarted() && !resp.GetNoOldProducers() {
+		c.Warn(mirrors.OldProducerRisk + "; " + mirrors.OldProducerRemedy)
 	}
 	if len(r.Topics)+len(r.Conflicts) == 0 {
 		c.Warn("no topic of the source is selected; check --topics, and that the mirror's user has DESCRIBE on the source's topics")

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -75,6 +76,11 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 	t.Line("mirror %s of cluster %s: %s", m.Name, m.SourceClusterID, m.Mirror.String())
 	for _, line := range mirrors.Errors(m.Topics) {
 		t.Line("  %s", line)
+	}
+	for _, topic := range m.Topics {
+		if slices.ContainsFunc(topic.Partitions, func(p mirrors.Partition) bool { return p.Unaudited }) {
+			t.Line("  topic %s: the first copy may have keys that the source has deleted, until it has been audited", topic.Name)
+		}
 	}
 	for _, n := range m.Notes {
 		t.Line("  %s: %s", n.Kind, n.String())

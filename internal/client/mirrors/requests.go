@@ -22,6 +22,13 @@ func timeout(ctx context.Context) int32 {
 	return client.MillisLeft(ctx)
 }
 
+// OldProducerRisk explains why a cluster that may have old producers rejects Create, and OldProducerRemedy what to do.
+const (
+	OldProducerRisk = "a producer that started before an import, a restore, a clone, the upgrade from 0.3.0 or earlier, " +
+		"or a cutover from another source can have the producer ID of mirrored records, and lose writes"
+	OldProducerRemedy = "restart such producers, if there are any, and confirm that with --producers-restarted"
+)
+
 // Create creates a mirror. It sets the request's timeout, unless it has one.
 func Create(ctx context.Context, cl kmsg.Requestor, req *adminv1.CreateMirrorRequest) (*adminv1.CreateMirrorResponse, error) {
 	req.TimeoutMs = cmp.Or(req.TimeoutMs, timeout(ctx))
@@ -63,6 +70,22 @@ func Describe(ctx context.Context, cl kmsg.Requestor, name string) (*adminv1.Mir
 		return nil, errors.New("the broker's response does not describe the mirror")
 	}
 	return list[0], nil
+}
+
+// Origins returns the origins of the mirrored topics by name, without contacting other nodes.
+func Origins(ctx context.Context, cl kmsg.Requestor) (map[string]*Origin, error) {
+	req := &adminv1.DescribeMirrorsRequest{WithoutStatus: true}
+	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_DescribeMirrors{DescribeMirrors: req}})
+	origins := map[string]*Origin{}
+	for _, d := range resp.GetDescribeMirrors().GetMirrors() {
+		for _, described := range d.GetTopics() {
+			t := topicOf(d.GetMirror(), described)
+			origins[t.Name] = &Origin{
+				Mirror: d.GetMirror().GetName(), SourceClusterID: d.GetMirror().GetSourceClusterId(), State: t.State, ReadOnly: !t.Writable(),
+			}
+		}
+	}
+	return origins, err
 }
 
 // Reverse plans a failback, and starts it if the request accepts it. It sets the request's timeout.

@@ -63,6 +63,23 @@ type Topic struct {
 	Partitions          []Partition `json:"partitions"`
 }
 
+// Origin is the mirror of a topic.
+type Origin struct {
+	Mirror          string `json:"name"`
+	SourceClusterID string `json:"sourceClusterId"`
+	State           string `json:"state"`
+	ReadOnly        bool   `json:"readOnly"`
+}
+
+// String returns the line that describes a mirrored topic.
+func (o *Origin) String() string {
+	access := "writable"
+	if o.ReadOnly {
+		access = "read-only"
+	}
+	return fmt.Sprintf("mirrored from cluster %s by mirror %s: %s, %s", o.SourceClusterID, o.Mirror, o.State, access)
+}
+
 // Partition is a partition of a mirrored topic.
 type Partition struct {
 	Partition int32  `json:"partition"`
@@ -72,7 +89,8 @@ type Partition struct {
 	End       *int64 `json:"endOffset"`       // of the mirrored records
 	SourceEnd *int64 `json:"sourceEndOffset"` // the last known one
 	health.MirrorLag
-	Error               string        `json:"error,omitempty"` // why it makes no progress
+	Error               string        `json:"error,omitempty"`     // why it makes no progress
+	Unaudited           bool          `json:"unaudited,omitempty"` // its first copy may have missed tombstones
 	AbortedTransactions int32         `json:"abortedTransactions"`
 	Aborted             []Transaction `json:"aborted"` // the first 100
 }
@@ -175,7 +193,7 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 	state, status := p.GetState(), p.GetStatus()
 	partition := Partition{
 		Partition: index, Leader: p.GetLeader(), Phase: enumName(state.GetPhase(), "MIRROR_PHASE_"), MirrorLag: health.MirrorLagOf(p),
-		Error: status.GetError(), AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{},
+		Error: status.GetError(), Unaudited: status.GetUnaudited(), AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{},
 	}
 	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= 0 {
 		partition.SourceEnd = new(progress.GetSourceEnd())

@@ -25,11 +25,6 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 	if img.Mirror(name) != nil {
 		return nil, nil, metadata.Errorf(metadata.CodeDuplicateResource, "mirror %s already exists; 'chronik-server mirror alter' changes it", name)
 	}
-	// A new cluster has no such producer, but its image looks like that of an upgraded one: both have a ProducerIDFloor.
-	if !req.GetProducersRestarted() && !req.GetValidateOnly() {
-		return nil, nil, invalidf("a producer that started before an import, or before mirroring was enabled, may share its producer ID " +
-			"with mirrored records, and lose writes; restart any such producers, and confirm that with --producers-restarted")
-	}
 	selection, err := mirror.NewSelection(req.GetMirror())
 	if err != nil {
 		return nil, nil, invalidf("%v", err)
@@ -43,6 +38,11 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 	if err != nil {
 		return nil, nil, err
 	}
+	result.NoOldProducers = !mayHaveOldProducers(img, m.GetSourceClusterId())
+	if !result.GetNoOldProducers() && !req.GetProducersRestarted() && !req.GetValidateOnly() {
+		return nil, nil, errOldProducers
+	}
+	result.NoSourceAuthorizer = m.GetAcls() && lacksAuthorizer(ctx, client)
 	names, err := selectedTopics(ctx, client, selection)
 	if err != nil {
 		return nil, nil, sourceError(name, err)

@@ -24,13 +24,9 @@ const (
 func (s *Service) Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error) {
 	_ = s.o.Cluster.Sync(ctx) // without a quorum, the last known state is still useful
 	img := s.o.Cluster.Image()
-	mirrors := img.Mirrors()
-	if name != "" {
-		m, err := findMirror(img, name)
-		if err != nil {
-			return nil, err
-		}
-		mirrors = []*clusterv1.Mirror{m}
+	mirrors, err := selectMirrors(img, name)
+	if err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
@@ -45,6 +41,27 @@ func (s *Service) Describe(ctx context.Context, name string) ([]*adminv1.MirrorD
 	}
 	all.Wait()
 	return list, nil
+}
+
+// Origins is Describe without the status. It waits for no other node.
+func (s *Service) Origins(name string) (list []*adminv1.MirrorDescription, _ error) {
+	img := s.o.Cluster.Image()
+	mirrors, err := selectMirrors(img, name)
+	for _, m := range mirrors {
+		list = append(list, describe(img, m, nil, s.o.Clock.NowMillis()))
+	}
+	return list, err
+}
+
+func selectMirrors(img *metadata.Image, name string) ([]*clusterv1.Mirror, error) {
+	if name == "" {
+		return img.Mirrors(), nil
+	}
+	m, err := findMirror(img, name)
+	if err != nil {
+		return nil, err
+	}
+	return []*clusterv1.Mirror{m}, nil
 }
 
 type partitionKey struct {

@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -44,8 +45,6 @@ func TestCreateChecksEveryNode(t *testing.T) {
 		wantText(t, dst.tryCreate(m), "node 3 cannot read .*check that the source is running")
 		write(3, dst.Node(1).Addr())
 		wantText(t, dst.tryCreate(m), `is cluster \S+ on node \d, but cluster \S+ on node \d`)
-		_, err := mirrors.Create(dst.Ctx, dst.Kafka, &adminv1.CreateMirrorRequest{Mirror: everything()})
-		wantText(t, err, "before an import.*--producers-restarted")
 		if n := len(dst.describeAll()); n != 0 {
 			t.Fatalf("%d mirrors exist", n)
 		}
@@ -54,6 +53,30 @@ func TestCreateChecksEveryNode(t *testing.T) {
 		created, err := mirrors.Create(dst.Ctx, dst.NewClient(), &adminv1.CreateMirrorRequest{Mirror: m, ProducersRestarted: true})
 		testcluster.Must(t, err)
 		wantText(t, created.GetUncheckedNodes(), `^\[3\]$`)
+	})
+}
+
+func TestOnlyOldProducersNeedAConfirmation(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		third := newCluster(t, testcluster.Options{Prefix: "third", Beside: src.Cluster, Rand: rand.New(rand.NewPCG(3, 4))})
+		third.StartAll()
+		dst.setSource("again", src)
+		dst.setSource("third", third)
+		create := func(name string, confirmed bool) error {
+			m := &clusterv1.Mirror{Name: name, Topics: []string{".*"}}
+			_, err := mirrors.Create(dst.Ctx, dst.Kafka, &adminv1.CreateMirrorRequest{Mirror: m, ProducersRestarted: confirmed})
+			return err
+		}
+		src.CreateTopic("t", 1, -1)
+		testcluster.Must(t, create(mirrorName, false))
+		awaitCopied(src, dst, "t")
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("t")
+
+		testcluster.Must(t, create("again", false))
+		wantText(t, create("third", false), "before an import.*--producers-restarted")
+		testcluster.Must(t, create("third", true))
 	})
 }
 
