@@ -22,5 +22,6 @@
 //     mirror/copier/report.go).
 //  6. In a failback, each replica truncates its log at the recorded point, has the coordinators rewind later
 //     group offsets to it, and confirms that. Then step 2 follows (replica/mirror.go, controller/mirror.go,
-//     controller/mirror_reports.go).
+//     controller/mirror_reports.go). Undoing a cutover is the same step, at this cluster's own points
+//     (mirror/service/undo.go). The command line first reads what either loses (client/mirrors/losses).
 package mirror

@@ -22,6 +22,26 @@ var mirrorAdminMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "reverse-hides-committed-records",
+		Bug:   "the preview of a failback omits the committed records of a transaction that the failover has aborted",
+		Tests: tests{"test/fake/mirror": "TestAFailbackShowsEveryLoss"},
+		Edits: []edit{{
+			File: "internal/mirror/service/reverse.go",
+			Old:  `start = min(start, aborted.GetFirstOffset())`,
+			New:  "if !MUTATED {\nstart = min(start, aborted.GetFirstOffset())\n}",
+		}},
+	},
+	{
+		Name:  "undo-to-a-truncated-source",
+		Bug:   "a drill is undone although the source has lost records that only the standby has",
+		Tests: tests{"test/fake/mirror": "TestUndoNeedsAnIntactSource"},
+		Edits: []edit{{
+			File: "internal/mirror/service/undo.go",
+			Old:  `|| requested &&`,
+			New:  `|| requested && !MUTATED &&`,
+		}},
+	},
+	{
 		Name:  "reverse-keeps-group-offsets",
 		Bug:   "after a failback, a group keeps an offset beyond the cut and skips the new records",
 		Tests: tests{"test/fake/mirror": "TestFailbackRewindsGroupsBeyondTheCut"},

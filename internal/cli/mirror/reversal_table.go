@@ -101,7 +101,7 @@ func (l loss) note() string {
 	case l.Recopied:
 		return "compacted, so it is copied from the start"
 	case l.Expired:
-		return "the other cluster has deleted the next records, so the topic will need 'mirror resync'"
+		return "the other cluster has deleted the next records, so the copy continues at its log start"
 	}
 	return "-"
 }

@@ -27,7 +27,7 @@ type Discard struct {
 	Returning int64 `json:"returningOffsets"`
 	// Recopied means that the log is compacted, so that all of it is replaced with the other cluster's.
 	Recopied bool `json:"recopied"`
-	// Expired means that the other cluster no longer has the records after the cut, so that the topic will stop.
+	// Expired means that the other cluster no longer has the records after the cut, so that the log is emptied.
 	Expired bool `json:"expired"`
 }
 

@@ -56,7 +56,7 @@ func (c *cluster) losses(plan *adminv1.ReverseMirrorResponse, undecided losses.O
 func TestAFailbackShowsEveryLoss(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
-		topics := []string{"grown", "paid", "recreated", "trimmed-here", "trimmed-there"}
+		topics := []string{"expired", "grown", "paid", "recreated", "trimmed-here", "trimmed-there"}
 		for _, topic := range topics {
 			a.CreateTopic(topic, 1, -1)
 			a.Produce(topic, 0, "old")
@@ -82,11 +82,14 @@ func TestAFailbackShowsEveryLoss(t *testing.T) {
 		b.CreateTopic("twice", 1, -1)
 		testcluster.Must(t, a.deleteBefore("trimmed-here", 2))
 		testcluster.Must(t, b.deleteBefore("trimmed-there", 1))
+		b.Produce("expired", 0, "missed", "kept")
+		testcluster.Must(t, b.deleteBefore("expired", 3))
 		b.awaitSyncNote("LATE_WRITES paid: the source has 2 offsets after the failover point", true)
 
 		plan, err := a.reverse(false)
 		testcluster.Must(t, err)
-		want := "paid-0 loses [before after] and revives 0\n" +
+		want := "expired-0 loses [old shared] and revives 0\n" +
+			"paid-0 loses [before after] and revives 0\n" +
 			"trimmed-here-0 loses [] and revives 2\n" +
 			"trimmed-there-0 loses [old] and revives 0\n" +
 			"grown-1 loses [added] and revives 0\n" +
@@ -101,7 +104,7 @@ func TestAFailbackShowsEveryLoss(t *testing.T) {
 		_, err = a.reverse(true)
 		testcluster.Must(t, err)
 		b.Produce("paid", 0, "later")
-		awaitCopied(b, a, "paid", "trimmed-here", "trimmed-there")
+		awaitCopied(b, a, "expired", "paid", "trimmed-here", "trimmed-there")
 		a.expectCommitted("paid", "old", "shared", "later")
 		b.awaitSyncNote("LATE_WRITES paid", false)
 		_, err = b.undo(true, "paid")
