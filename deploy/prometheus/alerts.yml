@@ -115,10 +115,10 @@ groups:
         labels: {severity: ticket}
         annotations: {summary: "Mirror {{ $labels.mirror }} cannot copy some partitions; chronik-server mirror describe shows the cause"}
       - alert: ChronikMirrorIncomplete
-        expr: sum by (job, namespace, cluster, mirror) (chronik_mirror_notes{kind=~"conflict|error"}) > 0
+        expr: sum by (job, namespace, cluster, mirror) (chronik_mirror_notes{kind=~"conflict|error|offsets-held"}) > 0
         for: 10m
         labels: {severity: ticket}
-        annotations: {summary: "Mirror {{ $labels.mirror }} has a conflict or cannot copy metadata; see chronik-server mirror describe"}
+        annotations: {summary: "Mirror {{ $labels.mirror }} has a conflict, or cannot copy metadata or offsets; see chronik-server mirror describe"}
       - alert: ChronikMirrorLateWrites
         expr: max by (job, namespace, cluster, mirror) (chronik_mirror_notes{kind="late-writes"}) > 0
         labels: {severity: page}

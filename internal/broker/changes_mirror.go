@@ -37,6 +37,8 @@ func mirrorChanges(cmd *clusterv1.Command) (list []change) {
 		}
 	case *clusterv1.Command_SyncMirrorTopic:
 		add("resync mirror", k.SyncMirrorTopic.GetMirror(), "topic", k.SyncMirrorTopic.GetTopic().GetName())
+	case *clusterv1.Command_AdoptMirrorEntries:
+		add("reverse mirror", k.AdoptMirrorEntries.GetMirror(), "adopted_entries", strconv.Itoa(len(k.AdoptMirrorEntries.GetEntries())))
 	case *clusterv1.Command_ReverseMirrorTopic:
 		r := k.ReverseMirrorTopic
 		var offsets []string

@@ -32,6 +32,7 @@ var auditExamples = []*clusterv1.Command{
 	{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{}}},
 	{Kind: &clusterv1.Command_DeleteMirror{DeleteMirror: &clusterv1.DeleteMirror{}}},
 	{Kind: &clusterv1.Command_ChangeMirror{ChangeMirror: &clusterv1.ChangeMirror{}}},
+	{Kind: &clusterv1.Command_AdoptMirrorEntries{AdoptMirrorEntries: &clusterv1.AdoptMirrorEntries{}}},
 	{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: &clusterv1.SyncMirrorTopic{}}},
 	{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{}}},
 }

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -10,32 +9,56 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// Entries are the ACLs, or the quotas with their values, of a complete listing of the source.
-type Entries map[metadata.MirrorEntry]float64
+// Value is the value of a quota or of a group's property. An ACL has the zero value.
+type Value struct {
+	Quota float64
+	Text  string
+}
 
-// EntryChange sets or removes an ACL or a quota.
+// Entries are the ACLs, the quotas or the group properties of a complete listing of the source.
+type Entries map[metadata.MirrorEntry]Value
+
+// EntryChange sets or removes an entry. If the mirror does not own the entry, it only records that the source has it.
 type EntryChange struct {
 	Entry  metadata.MirrorEntry
-	Value  float64
+	Value  Value
 	Remove bool
 }
 
-// ACLChanges returns the changes that give this cluster the source's ACLs. Their order never allows more than either
+// Override is an entry that keeps a local value.
+type Override struct {
+	Entry         metadata.MirrorEntry
+	Local, Source string
+}
+
+// Comparison is the result of comparing one kind of entries with the source.
+type Comparison struct {
+	Changes   []EntryChange
+	Overrides []Override
+	// Leftovers stay here although the source has deleted them, or may have.
+	Leftovers []metadata.MirrorEntry
+	// Restored were deleted here, and Changes creates them again.
+	Restored []metadata.MirrorEntry
+}
+
+// CompareACLs returns the changes that give this cluster the source's ACLs. Their order never allows more than either
 // the old or the new ACLs do.
-func ACLChanges(img *metadata.Image, mirror string, s Selection, source Entries) []EntryChange {
+func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries) Comparison {
 	wanted := Entries{}
 	for e := range source {
-		// The name of a topic that is not mirrored may belong to other data here.
-		if name, ok := literalTopic(e.ACL); !ok || e.ACL.Permission == acl.Deny || s.Topic(name) || mirroredTopic(img, mirror, name) != nil {
-			wanted[e] = 0
+		if s.Entry(img, mirror, e) {
+			wanted[e] = Value{}
 		}
 	}
-	changes, _ := entryChanges(img, mirror, wanted, false)
-	// After a cutover, operators revoke the topic's permissions on the source.
-	changes = slices.DeleteFunc(changes, func(c EntryChange) bool {
-		name, ok := literalTopic(c.Entry.ACL)
-		t := mirroredTopic(img, mirror, name)
-		return ok && t != nil && !t.Mirroring()
+	released, reversed := releasedTopics(img, mirror), Reversed(img, mirror)
+	c := compare(img, mirror, wanted, func(e metadata.MirrorEntry) bool {
+		// After a cutover, operators revoke the topic's permissions on the source.
+		if !e.IsACL() || released.hasACL(e) {
+			return false
+		}
+		// The copy of an ACL leaves with its topic's selection, but a failback has adopted originals.
+		_, atSource := source[e]
+		return s.Entry(img, mirror, e) || img.EntryOwner(e) == mirror && (!reversed || !atSource)
 	})
 	rank := func(c EntryChange) int {
 		switch deny := c.Entry.ACL.Permission == acl.Deny; {
@@ -48,45 +71,138 @@ func ACLChanges(img *metadata.Image, mirror string, s Selection, source Entries)
 		}
 		return 2
 	}
-	slices.SortStableFunc(changes, func(a, b EntryChange) int { return cmp.Compare(rank(a), rank(b)) })
-	return changes
+	slices.SortStableFunc(c.Changes, func(a, b EntryChange) int { return cmp.Compare(rank(a), rank(b)) })
+	return c
+}
+
+// CompareQuotas returns the changes that give this cluster the source's quotas.
+func CompareQuotas(img *metadata.Image, mirror string, source Entries) Comparison {
+	return compare(img, mirror, source, metadata.MirrorEntry.IsQuota)
+}
+
+// CompareGroups returns the changes that give some groups the source's properties. From the first cutover on, it removes
+// no property, because the group may have moved here, and operators then clean up the source.
+func CompareGroups(img *metadata.Image, mirror string, groups map[string]bool, source Entries) Comparison {
+	c := compare(img, mirror, source, func(e metadata.MirrorEntry) bool { return groups[e.Group] })
+	if !hasCutover(img, mirror) {
+		return c
+	}
+	c.Changes = slices.DeleteFunc(c.Changes, func(change EntryChange) bool {
+		_, exists := img.Entry(change.Entry)
+		if change.Remove && exists {
+			c.Leftovers = append(c.Leftovers, change.Entry)
+		}
+		return change.Remove && exists
+	})
+	return c
+}
+
+// compare considers only the entries that are in scope, on either side.
+func compare(img *metadata.Image, mirror string, source Entries, inScope func(metadata.MirrorEntry) bool) (c Comparison) {
+	for e, value := range source {
+		if inScope(e) {
+			c.addListed(img, mirror, e, value)
+		}
+	}
+	unlisted := func(e metadata.MirrorEntry) bool {
+		_, listed := source[e]
+		return !listed && inScope(e)
+	}
+	for e := range img.MirrorEntries(mirror) {
+		switch _, exists := img.Entry(e); {
+		case !unlisted(e):
+		case exists && img.EntryOwner(e) != mirror:
+			c.Leftovers = append(c.Leftovers, e)
+		default:
+			c.Changes = append(c.Changes, EntryChange{Entry: e, Remove: true})
+		}
+	}
+	if Reversed(img, mirror) { // the other cluster may have lost its record of a deletion, with its mirror
+		for _, e := range localEntries(img) {
+			if img.EntryClaimant(e) == "" && unlisted(e) {
+				c.Leftovers = append(c.Leftovers, e)
+			}
+		}
+	}
+	slices.SortFunc(c.Changes, func(a, b EntryChange) int { return a.Entry.Compare(b.Entry) })
+	slices.SortFunc(c.Overrides, func(a, b Override) int { return a.Entry.Compare(b.Entry) })
+	slices.SortFunc(c.Leftovers, metadata.MirrorEntry.Compare)
+	return c
+}
+
+// addListed compares an entry that the source has.
+func (c *Comparison) addListed(img *metadata.Image, mirror string, e metadata.MirrorEntry, value Value) {
+	local, exists := localValue(img, e)
+	change := EntryChange{Entry: e, Value: value}
+	switch {
+	case !exists:
+		c.Changes = append(c.Changes, change)
+		if img.EntryClaimant(e) == mirror {
+			c.Restored = append(c.Restored, e)
+		}
+	case img.EntryOwner(e) == mirror:
+		if local != value {
+			c.Changes = append(c.Changes, change)
+		}
+	default:
+		if img.EntryClaimant(e) == "" && img.SharesEntries() {
+			c.Changes = append(c.Changes, change)
+		}
+		if local != value {
+			c.Overrides = append(c.Overrides, Override{e, format(e, local), format(e, value)})
+		}
+	}
+}
+
+func localValue(img *metadata.Image, e metadata.MirrorEntry) (v Value, exists bool) {
+	v.Quota, exists = img.Entry(e)
+	if e.Group != "" {
+		v.Text = img.Config(metadata.ResourceGroup, e.Group)[e.Property]
+	}
+	return v, exists
+}
+
+func format(e metadata.MirrorEntry, v Value) string {
+	if e.IsQuota() {
+		return strconv.FormatFloat(v.Quota, 'f', -1, 64)
+	}
+	return strconv.Quote(v.Text)
+}
+
+// localEntries returns the ACLs, quotas and group properties of this cluster.
+func localEntries(img *metadata.Image) (entries []metadata.MirrorEntry) {
+	for b := range img.ACLs().All() {
+		entries = append(entries, metadata.MirrorEntry{ACL: b})
+	}
+	for _, q := range img.ClientQuotas() {
+		for key := range q.Values {
+			entries = append(entries, metadata.MirrorEntry{Entity: q.Entity, Quota: key})
+		}
+	}
+	for _, r := range img.Resources() {
+		for property := range r.Configs {
+			if r.Type == metadata.ResourceGroup {
+				entries = append(entries, metadata.MirrorEntry{Group: r.Name, Property: property})
+			}
+		}
+	}
+	return entries
+}
+
+// Entry reports whether the patterns of a mirror select an ACL, a quota or a group's property.
+func (s Selection) Entry(img *metadata.Image, mirror string, e metadata.MirrorEntry) bool {
+	if e.Group != "" {
+		return s.Group(e.Group)
+	}
+	// The name of a topic that is not mirrored may belong to other data here.
+	name, literal := literalTopic(e.ACL)
+	if !literal || e.ACL.Permission == acl.Deny || s.Topic(name) {
+		return true
+	}
+	t := img.TopicByName(name)
+	return t != nil && t.Mirror.GetMirror() == mirror
 }
 
 func literalTopic(b acl.Binding) (name string, ok bool) {
 	return b.Name, b.Resource == acl.Topic && b.Pattern == acl.Literal && b.Name != acl.Wildcard
 }
-
-// mirroredTopic returns a topic of a mirror, or nil.
-func mirroredTopic(img *metadata.Image, mirror, name string) *metadata.Topic {
-	if t := img.TopicByName(name); t != nil && t.Mirror.GetMirror() == mirror {
-		return t
-	}
-	return nil
-}
-
-// QuotaChanges returns the changes that give this cluster the source's quotas, and a note for each that keeps a local value.
-func QuotaChanges(img *metadata.Image, mirror string, source Entries) (changes []EntryChange, notes []string) {
-	return entryChanges(img, mirror, source, true)
-}
-
-func entryChanges(img *metadata.Image, mirror string, source Entries, quotas bool) (changes []EntryChange, notes []string) {
-	for e, value := range source {
-		switch local, exists := img.Entry(e); {
-		case exists && local == value:
-		case exists && img.EntryOwner(e) != mirror:
-			notes = append(notes, fmt.Sprintf("the %v keeps its local value %s; the source has %s", e, number(local), number(value)))
-		default:
-			changes = append(changes, EntryChange{Entry: e, Value: value})
-		}
-	}
-	for e := range img.MirrorEntries(mirror) {
-		if _, stays := source[e]; !stays && e.IsQuota() == quotas {
-			changes = append(changes, EntryChange{Entry: e, Remove: true})
-		}
-	}
-	slices.SortFunc(changes, func(a, b EntryChange) int { return a.Entry.Compare(b.Entry) })
-	slices.Sort(notes)
-	return changes, notes
-}
-
-func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }

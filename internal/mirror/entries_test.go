@@ -27,9 +27,9 @@ func TestACLChanges(t *testing.T) {
 	img, _ := metadata.Empty().Apply(1, records)
 	s, _ := NewSelection(&clusterv1.Mirror{Topics: []string{".*"}, ExcludeTopics: []string{"secret"}})
 	var got []string
-	for _, c := range ACLChanges(img, "m", s, Entries{
-		entry(acl.Allow, "*"): 0, entry(acl.Allow, "secret"): 0, entry(acl.Deny, "secret"): 0, entry(acl.Deny, "moved"): 0,
-	}) {
+	for _, c := range CompareACLs(img, "m", s, Entries{
+		entry(acl.Allow, "*"): {}, entry(acl.Allow, "secret"): {}, entry(acl.Deny, "secret"): {}, entry(acl.Deny, "moved"): {},
+	}).Changes {
 		got = append(got, fmt.Sprint(c.Entry.ACL.Permission, " ", c.Entry.ACL.Name, " remove=", c.Remove))
 	}
 	if want := []string{"DENY secret remove=false", "ALLOW old remove=true", "ALLOW * remove=false", "DENY old remove=true"}; !slices.Equal(got, want) {

@@ -61,7 +61,7 @@ func (n *Node) buildMirrorSync() {
 	n.mirrors.nodes = mirrorrpc.New(n.cfg.NodeID, n.cluster, mirrorrpc.Local{
 		Partitions:  func(mirror string) []*mirrorv1.PartitionStatus { return n.mirrors.records.Status(mirror) },
 		Sync:        func(mirror string) *mirrorv1.SyncStatus { return n.mirrors.metadata.Status(mirror) },
-		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets,
+		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
 	})
 	n.mirrors.metadata = metasync.New(metasync.Options{
 		NodeID: n.cfg.NodeID, Client: n.mirrors.sources.Client, Nodes: n.mirrors.nodes, Submit: n.cluster.Submit,

@@ -162,7 +162,19 @@ func (s *Server) describeCutovers(c *call, req *adminv1.Request) (*adminv1.Respo
 		return nil, err
 	}
 	result.Topics = slices.DeleteFunc(result.Topics, func(t *adminv1.MirroredTopic) bool { return c.hidesTopic(t.GetName()) })
+	result.Entries, result.DeletedEntries = slices.DeleteFunc(result.Entries, c.hidesEntry), slices.DeleteFunc(result.DeletedEntries, c.hidesEntry)
 	return &adminv1.Response{Result: &adminv1.Response_DescribeCutovers{DescribeCutovers: result}}, nil
+}
+
+// hidesEntry applies the permission that lists the entry. The request itself needs the permission that lists ACLs.
+func (c *call) hidesEntry(e *clusterv1.MirrorEntry) bool {
+	switch {
+	case e.GetEntity() != nil:
+		return !c.Allowed(acl.DescribeConfigs, acl.Cluster, acl.ClusterName)
+	case e.GetGroup() != "":
+		return c.hidesGroup([]byte(e.GetGroup()))
+	}
+	return e.GetTopic() != "" && c.hidesTopic(e.GetTopic())
 }
 
 func (s *Server) inspectSource(c *call, req *adminv1.Request) (*adminv1.Response, error) {

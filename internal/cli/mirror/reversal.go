@@ -34,6 +34,8 @@ type reversal struct {
 	// SkippedPartitions has what the deletion of the skipped topics would lose.
 	SkippedPartitions []loss   `json:"skippedPartitions"`
 	LocalOnly         []string `json:"localOnlyTopics"`
+	// Deletions describes what the other cluster has deleted since its cutover, and this cluster still has.
+	Deletions []string `json:"deletions"`
 
 	undo bool
 }
@@ -105,7 +107,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	result := &reversal{
 		Name: name, SourceClusterID: cmp.Or(plan.GetSourceClusterId(), plan.GetMirror().GetSourceClusterId()),
 		Settings: mirrors.SettingsOf(plan.GetMirror()), Topics: []string{}, AlreadyReversed: client.NonNil(plan.GetReversed()),
-		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), undo: r.undo,
+		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: client.NonNil(plan.GetDeletions()), undo: r.undo,
 	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))

@@ -38,6 +38,9 @@ func (r *reversal) table(t *command.Table) {
 	for _, name := range r.LocalOnly {
 		t.Line("topic %s exists only here, and is unchanged: it was created too late to be copied, or deleted in the other cluster", name)
 	}
+	for _, line := range r.Deletions {
+		t.Line("%s", line)
+	}
 	for _, l := range slices.Concat(r.Partitions, r.SkippedPartitions) {
 		for _, f := range l.Files {
 			t.Line("saved %s to %s", client.Plural(f.Records, "record"), f.Path)

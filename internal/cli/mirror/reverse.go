@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -52,7 +53,8 @@ func (c *connection) resync() *cobra.Command {
 		Use:   "resync NAME TOPIC...",
 		Short: "Delete stopped topics and copy them again",
 		Long: "Replaces stopped topics with new copies of the source's. Records that the source no longer has are lost, and\n" +
-			"consumers see a recreated topic. To keep the records instead, use 'mirror failover'.\n\n" +
+			"consumers see a recreated topic. To keep the records instead, use 'mirror failover'. The command also copies a topic\n" +
+			"again that you have deleted after its cutover.\n\n" +
 			"Without --accept, the command only checks that the source has the topics, and shows why they have stopped.",
 		Example: "  chronik-server mirror resync legacy orders --accept",
 		Args:    command.RangeArgs(2, 0, "the name of a mirror and its stopped topics"),
@@ -73,7 +75,7 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 	resync := func(topic string, accept bool) error {
 		return c.request(ctx, func(ctx context.Context) error { return mirrors.Resync(ctx, c.Kafka, name, topic, accept) })
 	}
-	names := topicNames(m.Topics)
+	names := slices.Compact(slices.Sorted(slices.Values(topics)))
 	for _, topic := range names {
 		if err := resync(topic, false); err != nil {
 			return err
@@ -96,8 +98,15 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 				t.Line("topic %s has stopped: %s", topic.Name, topic.Reason)
 			}
 		}
-		if !accept {
-			t.Line("Nothing was changed. With --accept, this deletes %s, including records that the source no longer has.", client.Plural(len(names), "topic"))
+		for _, topic := range names {
+			if m.Deleted(topic) && accept {
+				t.Line("topic %s is being copied again", topic)
+			} else if m.Deleted(topic) {
+				t.Line("topic %s was deleted after its cutover; --accept copies the source's topic again", topic)
+			}
+		}
+		if !accept && len(m.Topics) > 0 {
+			t.Line("Nothing was changed. With --accept, this deletes %s, including records that the source no longer has.", client.Plural(len(m.Topics), "topic"))
 		}
 	}})
 }

@@ -253,11 +253,16 @@ func (m Mirror) Unmirrored() (notes []Note) {
 		seen[t.Name] = true
 	}
 	for _, n := range m.Notes {
-		if !seen[n.Topic] {
+		if !seen[n.Topic] && !n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) {
 			seen[n.Topic], notes = true, append(notes, n)
 		}
 	}
 	return notes
+}
+
+// Deleted reports whether a topic was deleted here after its cutover, and the mirror does not copy it again.
+func (m Mirror) Deleted(topic string) bool {
+	return slices.ContainsFunc(m.Notes, func(n Note) bool { return n.Topic == topic && n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) })
 }
 
 // Serious reports whether records or metadata are missing from the copy because of the note's cause.
@@ -275,7 +280,7 @@ func (m Mirror) Only(names []string) (Mirror, error) {
 	}
 	found := map[string]bool{}
 	for _, name := range names {
-		found[name] = false
+		found[name] = m.Deleted(name)
 	}
 	m.Topics = slices.DeleteFunc(slices.Clone(m.Topics), func(t Topic) bool {
 		_, named := found[t.Name]

@@ -53,27 +53,48 @@ func hasMirrors(img *metadata.Image, d *metadata.Delta) bool {
 	})
 }
 
+// isCopying reports whether a mirror is copying a partition.
+func (g *Groups) isCopying(topic string, partition int32) bool {
+	if !g.mirrored.Load() {
+		return false
+	}
+	img := g.Image()
+	t := img.TopicByName(topic)
+	if t == nil {
+		return false
+	}
+	p := img.Partition(t.ID, partition)
+	return p != nil && p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
+}
+
 // CopyOffsets stores the offsets of a mirror's source in the groups that this broker coordinates.
 func (g *Groups) CopyOffsets(ctx context.Context, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error) {
 	if err := g.o.Quorum.Sync(ctx); err != nil { // the image must have every cutover that clients may know of
 		return nil, err
 	}
-	failures := make([]*mirrorv1.CopyResponse_Failure, len(req.GetGroups()))
+	answers := make([]group.CopyAnswer, len(req.GetGroups()))
 	var copies errgroup.Group
 	copies.SetLimit(maxCopies)
 	for i, from := range req.GetGroups() {
 		copies.Go(func() error {
-			if failures[i] = g.copyGroup(ctx, req, from); failures[i] != nil {
-				failures[i].Index = int32(i)
-			}
+			answers[i] = g.copyGroup(ctx, req, from)
 			return nil
 		})
 	}
-	_ = copies.Wait() // each error is in failures
-	return &mirrorv1.CopyResponse{Failures: slices.DeleteFunc(failures, func(f *mirrorv1.CopyResponse_Failure) bool { return f == nil })}, nil
+	_ = copies.Wait() // each error is in answers
+	resp := &mirrorv1.CopyResponse{}
+	for i, a := range answers {
+		if a.Kept {
+			resp.Kept = append(resp.Kept, int32(i))
+		}
+		if a.Err != nil {
+			resp.Failures = append(resp.Failures, copyFailure(int32(i), a))
+		}
+	}
+	return resp, nil
 }
 
-func (g *Groups) copyGroup(ctx context.Context, req *mirrorv1.CopyRequest, from *mirrorv1.Group) *mirrorv1.CopyResponse_Failure {
+func (g *Groups) copyGroup(ctx context.Context, req *mirrorv1.CopyRequest, from *mirrorv1.Group) group.CopyAnswer {
 	id := string(from.GetId())
 	offsets := make([]group.CopiedOffset, len(from.GetOffsets()))
 	for i, o := range from.GetOffsets() {
@@ -99,11 +120,13 @@ func (g *Groups) copyGroup(ctx context.Context, req *mirrorv1.CopyRequest, from 
 			return store(m, now, id, stillMirrored(img, req.GetMirror(), offsets), func(a group.CopyAnswer) { done(a, nil) })
 		})
 	}
-	if err = cmp.Or(err, a.Err); err == nil {
-		return nil
-	}
+	a.Err = cmp.Or(err, a.Err)
+	return a
+}
+
+func copyFailure(index int32, a group.CopyAnswer) *mirrorv1.CopyResponse_Failure {
 	f := &mirrorv1.CopyResponse_Failure{
-		Message: []byte(err.Error()), Skipped: errors.Is(err, group.ErrCopyInUse) || errors.Is(err, group.ErrCopyType),
+		Index: index, Message: []byte(a.Err.Error()), Skipped: errors.Is(a.Err, group.ErrCopyInUse) || errors.Is(a.Err, group.ErrCopyType),
 	}
 	for _, topic := range a.Missing {
 		f.TopicIds = append(f.TopicIds, topic[:])
@@ -136,7 +159,7 @@ func stillMirrored(img *metadata.Image, mirror string, offsets []group.CopiedOff
 	return kept
 }
 
-// markStored marks the start offsets that the share state already has.
+// markStored marks the start offsets that the share state already has, and the partitions that have delivered records here.
 func (g *Groups) markStored(ctx context.Context, groupID string, offsets []group.CopiedOffset) error {
 	if err := g.Image().RequireFeature("share groups", metadata.ShareVersion, 1); err != nil {
 		return err
@@ -146,15 +169,66 @@ func (g *Groups) markStored(ctx context.Context, groupID string, offsets []group
 	for i := range offsets {
 		o := &offsets[i]
 		reads.Go(func() error {
-			s, err := g.settings.ShareState.Summary(ctx, sharestate.Key{Group: groupID, Topic: o.TopicID, Partition: o.Partition})
+			key := sharestate.Key{Group: groupID, Topic: o.TopicID, Partition: o.Partition}
+			s, err := g.settings.ShareState.Summary(ctx, key)
 			if err != nil {
 				return fmt.Errorf("read the share state: %w", err)
 			}
 			o.Stored = s.StartOffset == o.Offset.Offset && s.Completed == 0
+			o.Delivered = delivered(g.Image(), key, s)
 			return nil
 		})
 	}
 	return reads.Wait()
+}
+
+// delivered reports whether this cluster has served a share group since it began to mirror the partition. A leader
+// records its epoch before its first delivery, and a mirrored partition's epochs are above 0 and above its last failback's.
+func delivered(img *metadata.Image, key sharestate.Key, s sharestate.Summary) bool {
+	p := img.Partition(key.Topic, key.Partition)
+	return p != nil && s.LeaderEpoch > p.Mirror().GetTruncatedEpoch()
+}
+
+// ListCopied returns the groups that have offsets in the topics which a mirror is copying, unless they have made that
+// progress here. It covers some partitions of __consumer_offsets, which this broker must lead.
+func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mirrorv1.ListResponse, error) {
+	img, topics := g.Image(), map[string]bool{}
+	for t := range img.MirrorTopics(req.GetMirror()) {
+		topics[t.Name] = t.Mirroring()
+	}
+	resp := &mirrorv1.ListResponse{}
+	for _, partition := range req.GetPartitions() {
+		groups, err := Await(ctx, g.submitToShard, partition, func(m *group.Machine, _ coordinator.Now, done func([]group.CopiedGroup, error)) coordinator.Result {
+			return m.ListCopied(topics, done)
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, copied := range groups {
+			for id, partitions := range copied.Shared {
+				if t := img.TopicByID(id); t != nil && topics[t.Name] && g.hasCopiedStart(ctx, img, copied.ID, id, partitions) {
+					copied.Topics = append(copied.Topics, t.Name)
+				}
+			}
+			if len(copied.Topics) > 0 {
+				resp.Groups = append(resp.Groups, &mirrorv1.ListResponse_Group{Id: []byte(copied.ID), Topics: copied.Topics})
+			}
+		}
+	}
+	return resp, nil
+}
+
+// hasCopiedStart reports whether a share group has a start offset in one of the partitions, and has received nothing from it here.
+func (g *Groups) hasCopiedStart(ctx context.Context, img *metadata.Image, groupID string, topic metadata.ID, partitions []int32) bool {
+	return slices.ContainsFunc(partitions, func(partition int32) bool {
+		key := sharestate.Key{Group: groupID, Topic: topic, Partition: partition}
+		s, err := g.settings.ShareState.Summary(ctx, key)
+		return err == nil && s.StartOffset >= 0 && !delivered(img, key, s)
+	})
+}
+
+func (g *Groups) submitToShard(partition int32, run func(*group.Machine, coordinator.Now) coordinator.Result, fail func(error)) {
+	g.shards.Submit(partition, coordinator.Event[*group.Machine]{Run: run, Fail: fail})
 }
 
 // RewindOffsets lowers the committed offsets of the partitions that a failback is truncating to their points. It covers
@@ -172,12 +246,9 @@ func (g *Groups) RewindOffsets(ctx context.Context, partitions []int32) error {
 }
 
 func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
-	submit := func(partition int32, run func(*group.Machine, coordinator.Now) coordinator.Result, fail func(error)) {
-		g.shards.Submit(partition, coordinator.Event[*group.Machine]{Run: run, Fail: fail})
-	}
 	err := g.shards.Await(ctx, partition)
 	for more := true; more && err == nil; {
-		more, err = Await(ctx, submit, partition, func(m *group.Machine, _ coordinator.Now, done func(bool, error)) coordinator.Result {
+		more, err = Await(ctx, g.submitToShard, partition, func(m *group.Machine, _ coordinator.Now, done func(bool, error)) coordinator.Result {
 			img := g.Image() // read on the shard, so that a delayed request finds the failback finished
 			return m.Rewind(func(c *group.Committed) (int64, int32) { return truncationPoint(img, c) }, done)
 		})

@@ -22,6 +22,8 @@ type CopiedOffset struct {
 	Offset
 	// Stored is set if the share state already starts at the offset.
 	Stored bool
+	// Delivered is set if this cluster has served the share group from the mirrored partition.
+	Delivered bool
 }
 
 // CopyAnswer is the outcome of a copy.
@@ -29,13 +31,21 @@ type CopyAnswer struct {
 	Err error
 	// Missing has the topics whose offsets were not copied, except those that local members consume.
 	Missing []consumer.TopicID
+	// Kept is set if the group keeps its own progress instead of an offset that differs.
+	Kept bool
 }
 
-// CopyOffsets stores the committed offsets of a mirror's source. It writes only those that differ.
+// CopyOffsets stores the committed offsets of a mirror's source. It writes only those that differ, and keeps those
+// that clients have committed here.
 func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Result {
 	g := m.groups[id]
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool { return g.hasOffset(o.Offset) })
-	reply := copyReply(g, offsets, answer)
+	differing, committed := len(offsets), m.latestOffsets(id)
+	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
+		c := committed[TopicPartition{o.Topic, o.Partition}]
+		return c.Local && (c.TopicID == o.TopicID || c.TopicID == [16]byte{})
+	})
+	reply := copyReply(g, offsets, len(offsets) < differing, answer)
 	switch {
 	case len(offsets) == 0 || g == nil:
 	case g.types[Share] != nil:
@@ -74,14 +84,16 @@ func (g *group) hasOffset(o Offset) bool {
 // CopyStartOffsets is CopyOffsets for a share group.
 func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Result {
 	g, s := m.groups[id], m.shareGroup(id)
+	kept := false
 	if s != nil {
 		initialized := s.ledger.Initialized() // without the partitions that an earlier copy will still reset
 		offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
 			_, found := slices.BinarySearch(initialized[o.TopicID], o.Partition)
-			return found && o.Stored
+			kept = kept || found && o.Delivered && !o.Stored
+			return found && (o.Stored || o.Delivered)
 		})
 	}
-	reply := copyReply(g, offsets, answer)
+	reply := copyReply(g, offsets, kept, answer)
 	switch {
 	case len(offsets) == 0:
 		return coordinator.Result{Key: id, Replies: []coordinator.Reply{reply}}
@@ -100,18 +112,21 @@ func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []Cop
 	return m.ResetShare(now, id, starts, reply)
 }
 
-// Rewind lowers the committed offsets that exceed their limits, whether or not their groups have members. It writes one
-// batch, and answers whether it must be repeated.
+// Rewind lowers the committed offsets that exceed their limits, whether or not their groups have members. The mirror may
+// replace all offsets that have a limit below math.MaxInt64. It writes one batch, and answers whether it must be repeated.
 func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32), answer func(more bool, err error)) coordinator.Result {
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	beyond := func(c *Committed) bool {
 		offset, _ := limit(c)
-		return c.Offset > offset
+		return c.Offset > offset || c.Local && offset < math.MaxInt64
 	}
 	for _, id := range m.sorted() {
 		for _, c := range m.groups[id].sortedOffsets(beyond) {
-			c.Offset, c.LeaderEpoch = limit(&c)
+			if offset, epoch := limit(&c); c.Offset > offset {
+				c.Offset, c.LeaderEpoch = offset, epoch
+			}
+			c.Local = false
 			rec := OffsetRecord(id, c)
 			if size += coordinator.Size([]coordinator.Record{rec}); m.full(size) {
 				return res
@@ -122,8 +137,38 @@ func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32
 	return res
 }
 
+// CopiedGroup is a group with offsets that a mirror may have stored.
+type CopiedGroup struct {
+	ID string
+	// Topics are the sorted topics of its committed offsets, except the local ones.
+	Topics []string
+	// Shared are the partitions of a share group.
+	Shared consumer.Set
+}
+
+// ListCopied returns the groups that have offsets in some topics, and all share groups.
+func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, error)) coordinator.Result {
+	var groups []CopiedGroup
+	for id, g := range m.groups {
+		copied := CopiedGroup{ID: id}
+		if s := m.shareGroup(id); s != nil {
+			copied.Shared = s.ledger.Initialized()
+		}
+		for tp, c := range g.offsets {
+			if !c.Local && topics[tp.Topic] {
+				copied.Topics = append(copied.Topics, tp.Topic)
+			}
+		}
+		slices.Sort(copied.Topics)
+		if copied.Topics = slices.Compact(copied.Topics); len(copied.Topics)+len(copied.Shared) > 0 {
+			groups = append(groups, copied)
+		}
+	}
+	return coordinator.Result{Reads: true, Replies: []coordinator.Reply{func(err error) { answer(groups, err) }}}
+}
+
 // copyReply returns the reply to a copy of offsets that differ from those of g, which may be nil.
-func copyReply(g *group, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Reply {
+func copyReply(g *group, offsets []CopiedOffset, kept bool, answer func(CopyAnswer)) coordinator.Reply {
 	var consumed map[string]struct{}
 	if g != nil && len(offsets) > 0 {
 		consumed, _ = g.subscribedTopics()
@@ -138,7 +183,7 @@ func copyReply(g *group, offsets []CopiedOffset, answer func(CopyAnswer)) coordi
 		if err == nil {
 			missing = nil
 		}
-		answer(CopyAnswer{Err: err, Missing: slices.Compact(missing)})
+		answer(CopyAnswer{Err: err, Missing: slices.Compact(missing), Kept: kept})
 	}
 }
 

@@ -75,6 +75,7 @@ const (
 	groupValue, groupValueAwaiting           = 3, 4
 	tagAwaitsSync                     uint32 = 0x4348
 	tagNeedsRebalance                 uint32 = 0x4349
+	tagLocal                          uint32 = 0x434a
 )
 
 // errShort refuses a key or value without a version.
@@ -144,6 +145,7 @@ func ParseOffset(b []byte) (Committed, error) {
 	if v.Version == 1 {
 		c.ExpireMillis = v.ExpireTimestamp
 	}
+	v.UnknownTags.Each(func(tag uint32, _ []byte) { c.Local = c.Local || tag == tagLocal })
 	return c, nil
 }
 
@@ -241,6 +243,9 @@ func OffsetRecord(group string, c Committed) coordinator.Record {
 	}
 	if c.ExpireMillis >= 0 {
 		v.Version, v.ExpireTimestamp = offsetValueExpiring, c.ExpireMillis
+	}
+	if c.Local {
+		v.UnknownTags.Set(tagLocal, []byte{})
 	}
 	return coordinator.Record{Key: offsetKey(group, c.TopicPartition), Value: v.AppendTo(nil)}
 }

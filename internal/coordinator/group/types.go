@@ -136,6 +136,8 @@ type Committed struct {
 	Metadata     string
 	CommitMillis int64
 	ExpireMillis int64 // -1: by the broker's retention
+	// Local is set if a client has committed the offset while the partition was mirrored. The mirror does not replace it.
+	Local bool
 }
 
 // FetchRequest asks for committed offsets.

@@ -73,14 +73,14 @@ func (p *pass) syncACLs(ctx context.Context) error {
 			if err := e.ACL.Check(); err != nil {
 				p.notCopied(fmt.Sprintf("the %v is not copied: %v", e, err))
 			} else if p.validNames(e, r.ResourceName, a.Principal, a.Host) {
-				listed[e] = 0
+				listed[e] = mirror.Value{}
 			}
 		}
 	}
 	if len(listed) > 0 && !p.o.EnforcesACLs {
 		p.notCopied("the copied ACLs have no effect, because this cluster has no authorizer; set authorizer.class.name")
 	}
-	return p.storeEntries(ctx, "acls", mirror.ACLChanges(p.img.Load(), p.name, p.selection, listed))
+	return p.storeEntries(ctx, "acls", mirror.CompareACLs(p.img.Load(), p.name, p.selection, listed))
 }
 
 func (p *pass) validNames(e metadata.MirrorEntry, names ...string) bool {
@@ -111,13 +111,11 @@ func (p *pass) syncQuotas(ctx context.Context) error {
 			if err := config.CheckQuota(v.Key, v.Value, entity.IP.Set); err != nil {
 				p.notCopied(fmt.Sprintf("the %v is not copied: %v", e, err))
 			} else if p.validNames(e, entity.User.Name, entity.ClientID.Name, entity.IP.Name) {
-				listed[e] = v.Value
+				listed[e] = mirror.Value{Quota: v.Value}
 			}
 		}
 	}
-	changes, notes := mirror.QuotaChanges(p.img.Load(), p.name, listed)
-	p.notCopied(notes...)
-	return p.storeEntries(ctx, "quotas", changes)
+	return p.storeEntries(ctx, "quotas", mirror.CompareQuotas(p.img.Load(), p.name, listed))
 }
 
 func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metadata.QuotaEntity, _ error) {
@@ -135,8 +133,15 @@ func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metada
 	return e, nil
 }
 
-// storeEntries submits changes in their order, and stops at the first failure.
-func (p *pass) storeEntries(ctx context.Context, kind string, changes []mirror.EntryChange) error {
+// storeEntries notes the findings of a comparison. It submits the changes in their order, and stops at the first failure.
+func (p *pass) storeEntries(ctx context.Context, kind string, compared mirror.Comparison) error {
+	for _, o := range compared.Overrides {
+		p.notes.add(note{kind: kindNotCopied, group: o.Entry.Group, message: fmt.Sprintf(
+			"the %v keeps its local value %s; the source has %s", o.Entry, o.Local, o.Source)})
+	}
+	p.noteLeftovers(compared.Leftovers)
+	defer p.recordRestored(compared.Restored)
+	changes := compared.Changes
 	if len(changes) == 0 {
 		return nil
 	}
@@ -147,7 +152,9 @@ func (p *pass) storeEntries(ctx context.Context, kind string, changes []mirror.E
 	for batch := range slices.Chunk(changes, changesPerCommand) {
 		cmd := &clusterv1.SyncMirrorEntries{Mirror: p.name}
 		for _, c := range batch {
-			cmd.Changes = append(cmd.Changes, &clusterv1.SyncMirrorEntries_Change{Entry: c.Entry.Message(), Value: c.Value, Remove: c.Remove})
+			cmd.Changes = append(cmd.Changes, &clusterv1.SyncMirrorEntries_Change{
+				Entry: c.Entry.Message(), Value: c.Value.Quota, Text: c.Value.Text, Remove: c.Remove,
+			})
 		}
 		answer, err := p.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorEntries{SyncMirrorEntries: cmd}})
 		if err != nil {

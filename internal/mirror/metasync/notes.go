@@ -20,6 +20,10 @@ const (
 	kindBlocked     = mirrorv1.SyncStatus_Note_KIND_PROMOTION_BLOCKED
 	kindLateWrites  = mirrorv1.SyncStatus_Note_KIND_LATE_WRITES
 	kindError       = mirrorv1.SyncStatus_Note_KIND_ERROR
+
+	kindDeleted      = mirrorv1.SyncStatus_Note_KIND_DELETED
+	kindOffsetsHeld  = mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD
+	kindOffsetsAhead = mirrorv1.SyncStatus_Note_KIND_OFFSETS_AHEAD
 )
 
 type note struct {

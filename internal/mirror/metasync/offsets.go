@@ -33,18 +33,8 @@ type reading struct {
 }
 
 func (p *pass) read(ctx context.Context, topics []*metadata.Topic, stable bool) (r *reading, err error) {
-	r = &reading{topics: topics, groups: p.readGroups(ctx, topics, stable), local: map[metadata.ID][]*mirrorv1.PartitionStatus{}}
-	for _, t := range topics {
-		r.local[t.ID] = make([]*mirrorv1.PartitionStatus, len(t.Partitions))
-	}
-	status, _ := p.o.Nodes.Status(ctx, p.img.Load(), p.name)
-	for _, s := range status.GetPartitions() {
-		var id metadata.ID
-		copy(id[:], s.GetTopicId())
-		if partitions := r.local[id]; int(s.GetIndex()) < len(partitions) {
-			partitions[s.GetIndex()] = s
-		}
-	}
+	r = &reading{topics: topics, groups: p.readGroups(ctx, topics, stable)}
+	r.local = p.readLocal(ctx)
 	if r.listed, err = p.listTopics(ctx); err != nil {
 		return nil, err
 	}
@@ -52,6 +42,31 @@ func (p *pass) read(ctx context.Context, topics []*metadata.Topic, stable bool) 
 		r.groups.errs = append(r.groups.errs, fmt.Errorf("cannot list all groups, because a partition of the source's %s has no leader", metadata.OffsetsTopic))
 	}
 	return r, nil
+}
+
+// readLocal returns the status of the mirror's partitions, by topic and index.
+func (p *pass) readLocal(ctx context.Context) map[metadata.ID][]*mirrorv1.PartitionStatus {
+	img, local := p.img.Load(), map[metadata.ID][]*mirrorv1.PartitionStatus{}
+	for t := range img.MirrorTopics(p.name) {
+		local[t.ID] = make([]*mirrorv1.PartitionStatus, len(t.Partitions))
+	}
+	status, _ := p.o.Nodes.Status(ctx, img, p.name)
+	for _, s := range status.GetPartitions() {
+		var id metadata.ID
+		copy(id[:], s.GetTopicId())
+		if partitions := local[id]; int(s.GetIndex()) < len(partitions) {
+			partitions[s.GetIndex()] = s
+		}
+	}
+	return local
+}
+
+// status returns nil if the partition's leader has not reported.
+func (r *reading) status(t *metadata.Topic, partition int) *mirrorv1.PartitionStatus {
+	if local := r.local[t.ID]; partition < len(local) {
+		return local[partition]
+	}
+	return nil
 }
 
 // entry is a part of a group's offsets, with an estimate of the size of its records.
@@ -64,7 +79,7 @@ type entry struct {
 func (r *reading) entries(g *sourceGroup) (entries []*entry) {
 	for _, name := range slices.Sorted(maps.Keys(g.offsets)) {
 		t := r.groups.topics[name]
-		if !r.listed[name].feeds(t) {
+		if t == nil || !r.listed[name].feeds(t) {
 			continue
 		}
 		for _, o := range g.offsets[name] {
@@ -93,10 +108,13 @@ type copyFailure struct {
 	topics  []metadata.ID // whose consumers would start at other offsets here
 }
 
+// errKept is a copyFailure that concerns no topic, because the group's own offsets are the right ones.
+var errKept = errors.New("the group has consumed in this cluster, so it keeps those offsets instead of the source's; " +
+	"to follow the source again, delete the group here")
+
 func (f copyFailure) note() note {
 	if f.skipped {
-		return note{kind: kindSkipped, group: f.group, message: fmt.Sprintf(
-			"%v; if its consumers have moved here, exclude the group from the mirror, or the source's offsets replace theirs when it is empty", f.err)}
+		return note{kind: kindSkipped, group: f.group, message: f.err.Error()}
 	}
 	return note{kind: kindError, group: f.group, message: fmt.Sprintf("cannot store the group's offsets: %v", f.err)}
 }
@@ -176,6 +194,9 @@ func (p *pass) copyTo(ctx context.Context, node int32, sequence uint64, entries 
 				}
 			}
 			failures = append(failures, f)
+		}
+		for _, index := range resp.GetKept() {
+			failures = append(failures, copyFailure{group: string(entries[index].GetId()), err: errKept, skipped: true})
 		}
 		entries = entries[len(req.Groups):]
 	}

@@ -76,6 +76,7 @@ func (p *pass) promote(ctx context.Context, r *reading) error {
 // copyFinal copies the configurations and offsets of a reading, and returns the topics for which that was complete.
 func (p *pass) copyFinal(ctx context.Context, r *reading, configs map[string]sourceConfig) (complete []*metadata.Topic) {
 	failed := p.updateTopics(ctx, r.topics, r.listed, configs)
+	p.held.forget(r.topics)
 	uncopied := map[metadata.ID]error{}
 	for _, f := range p.copyOffsets(ctx, r) {
 		err := fmt.Errorf("the offsets of group %q are not copied: %w", f.group, f.err)

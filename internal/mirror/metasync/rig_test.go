@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -43,6 +44,7 @@ type rig struct {
 	status  func(*mirrorv1.PartitionStatus)
 	copies  []*mirrorv1.CopyRequest
 	failure *mirrorv1.CopyResponse_Failure
+	groups  []*mirrorv1.ListResponse_Group // with copied offsets
 }
 
 func onRig(t *testing.T, m *clusterv1.Mirror, test func(*rig), opts ...kfake.Opt) {
@@ -172,6 +174,14 @@ func (r *rig) CopyOffsets(_ context.Context, _ int32, req *mirrorv1.CopyRequest)
 	return &mirrorv1.CopyResponse{}, nil
 }
 
+// ListGroups implements Nodes.
+func (r *rig) ListGroups(context.Context, *metadata.Image, string) (groups []*mirrorv1.ListResponse_Group) {
+	for _, g := range r.groups {
+		groups = append(groups, proto.CloneOf(g))
+	}
+	return groups
+}
+
 // pass runs one pass, and returns its notes as lines.
 func (r *rig) pass() string {
 	r.copies = nil
@@ -239,6 +249,13 @@ func (r *rig) wantNote(notes, want string) {
 	r.t.Helper()
 	if !strings.Contains(notes, want) {
 		r.t.Errorf("the notes lack %q:\n%s", want, notes)
+	}
+}
+
+func (r *rig) wantNoNote(notes, unwanted string) {
+	r.t.Helper()
+	if strings.Contains(notes, unwanted) {
+		r.t.Errorf("the notes have %q:\n%s", unwanted, notes)
 	}
 }
 

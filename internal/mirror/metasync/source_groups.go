@@ -52,6 +52,15 @@ func (s *sourceGroups) sorted() []*sourceGroup {
 	return slices.SortedFunc(maps.Values(s.byID), func(a, b *sourceGroup) int { return strings.Compare(a.id, b.id) })
 }
 
+func (s *sourceGroups) hasOffsets() bool {
+	for _, g := range s.byID {
+		if len(g.offsets) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // readGroups reads the offsets in topics. With stable, an offset that an open transaction may change is an error.
 func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable bool) *sourceGroups {
 	s := &sourceGroups{byID: map[string]*sourceGroup{}, topics: map[string]*metadata.Topic{}, topicErrs: map[string]error{}}

@@ -34,6 +34,21 @@ func call[R kmsg.Response](ctx context.Context, to kmsg.Requestor, req kmsg.Requ
 
 func codeError(code int16) error { return source.Explain(kerr.ErrorForCode(code)) }
 
+func (p *pass) readVersions(ctx context.Context) (*kmsg.ApiVersionsResponse, error) {
+	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "chronik", ClientSoftwareVersion: "mirror"}
+	resp, err := call[*kmsg.ApiVersionsResponse](ctx, p.client, req)
+	if err != nil {
+		return nil, err
+	}
+	return resp, codeError(resp.ErrorCode)
+}
+
+func supports(versions *kmsg.ApiVersionsResponse, key kmsg.Key, version int16) bool {
+	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == key.Int16() && k.MaxVersion >= version
+	})
+}
+
 // sourceTopic is a topic in the source's metadata.
 type sourceTopic struct {
 	id       metadata.ID // zero if the source has no topic IDs

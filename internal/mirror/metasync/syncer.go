@@ -1,5 +1,6 @@
-// Package metasync copies the metadata of each mirror's source: topics, configurations, group offsets, ACLs and quotas.
-// It also finishes promotions, and watches the source for later writes.
+// Package metasync copies the metadata of each mirror's source: topics, the configurations of topics and groups, group
+// offsets, ACLs and quotas. It also reports the deletions that it does not copy, finishes promotions, and watches the
+// source for later writes.
 //
 // It runs on the controller's node. A pass compares the source with the image and repairs the difference, so a new
 // controller needs no state of its predecessor. The controller and the group coordinators check each change again,
@@ -30,6 +31,7 @@ import (
 type Nodes interface {
 	Status(ctx context.Context, img *metadata.Image, mirror string) (_ *mirrorv1.StatusResponse, unreachable []int32)
 	CopyOffsets(ctx context.Context, node int32, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
+	ListGroups(ctx context.Context, img *metadata.Image, mirror string) []*mirrorv1.ListResponse_Group
 }
 
 // Options are the dependencies of a Syncer. All are required.

@@ -25,6 +25,7 @@ func (p *pass) syncTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.listed = listed
 	failed := p.updateTopics(ctx, existing, listed, configs)
 	missing := p.missingTopics(listed)
 	if configs, err = readConfigs(ctx, p.client, missing); err != nil {
@@ -76,6 +77,7 @@ func (p *pass) missingTopics(listed map[string]*sourceTopic) (missing []string) 
 				message: "schemas are not mirrored; copy them with 'chronik-server schema copy', or exclude this topic if they are not needed",
 			})
 		case s.internal || !p.selection.Topic(name):
+		case img.DeletedAfterCutover(p.name, name, s.id[:]):
 		case t == nil && p.mirror.GetClosed():
 			p.notes.add(note{kind: kindNotCopied, topic: name, message: "the topic is not mirrored, because the cutover of all topics has begun"})
 		case t == nil && s.err == nil:

@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// deniedUsersRetry is the pause after a denied listing of users. The source may log each denial.
-const deniedUsersRetry = time.Minute
+// deniedRetry is the pause after a denied request that needs an optional permission. The source may log each denial.
+const deniedRetry = time.Minute
 
 // sourceUsers is the state of the listing of the source's SCRAM users.
 type sourceUsers struct {
@@ -28,7 +28,7 @@ type sourceUsers struct {
 func (p *pass) listMissingUsers(ctx context.Context) {
 	if !time.Now().Before(p.users.notBefore) {
 		if p.users.err = p.noteMissingUsers(ctx); errors.Is(p.users.err, errDenied) {
-			p.users.notBefore = time.Now().Add(deniedUsersRetry)
+			p.users.notBefore = time.Now().Add(deniedRetry)
 		}
 	}
 	if p.users.err != nil && p.mirror.GetAcls() {

@@ -26,6 +26,8 @@ const (
 	maxCommands = 64
 
 	stateMirroring = clusterv1.MirrorState_MIRROR_STATE_MIRRORING
+	statePaused    = clusterv1.MirrorState_MIRROR_STATE_PAUSED
+	stateStopped   = clusterv1.MirrorState_MIRROR_STATE_STOPPED
 	statePromoting = clusterv1.MirrorState_MIRROR_STATE_PROMOTING
 	statePromoted  = clusterv1.MirrorState_MIRROR_STATE_PROMOTED
 )
@@ -46,13 +48,16 @@ type worker struct {
 	promotions  map[promotionKey]*mirror.Promotion
 	lateWrites  map[metadata.ID]int64
 	users       sourceUsers
+	denials     groupDenials
+	held        *checkpoint // the oldest one that the topics have not reached, or nil
+	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 }
 
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
 	w := &worker{
 		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
-		stop: stop, wake: make(chan struct{}, 1), configNotes: map[string][]string{},
+		stop: stop, wake: make(chan struct{}, 1), configNotes: map[string][]string{}, restored: map[metadata.MirrorEntry]time.Time{},
 	}
 	w.status.Store(&mirrorv1.SyncStatus{})
 	return w
@@ -125,6 +130,7 @@ type pass struct {
 	mirror    *clusterv1.Mirror
 	selection mirror.Selection
 	client    *source.Client
+	listed    map[string]*sourceTopic // nil until the source has listed its topics
 	notes     notes
 }
 
@@ -144,6 +150,8 @@ func (p *pass) run(ctx context.Context) {
 		}
 	}
 	p.noteLateWrites()
+	p.noteDeletedTopics()
+	p.noteRestored()
 }
 
 func (p *pass) connect(ctx context.Context) (err error) {
@@ -202,9 +210,14 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 			p.notes.add(note{kind: kindError, topic: t.Name, message: err.Error()})
 		}
 	}
-	for _, f := range p.copyOffsets(ctx, r) {
+	// A group's configuration precedes its offsets, because it decides which records the group receives.
+	if err := p.syncGroupConfigs(ctx, r.groups); err != nil {
+		p.notes.fail(fmt.Errorf("cannot copy the configurations of the source's groups: %w", err))
+	}
+	for _, f := range p.copyReachedOffsets(ctx, r) {
 		p.notes.add(f.note())
 	}
+	p.noteDeletedOffsets(ctx, r)
 	return p.promote(ctx, r)
 }
 

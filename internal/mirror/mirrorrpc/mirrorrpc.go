@@ -29,6 +29,8 @@ type Local struct {
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
 	RewindOffsets func(ctx context.Context, partitions []int32) error
+	// ListGroups returns the groups with copied offsets, in partitions of __consumer_offsets that the node leads.
+	ListGroups func(context.Context, *mirrorv1.ListRequest) (*mirrorv1.ListResponse, error)
 }
 
 // Network connects the nodes. cluster.Cluster implements it.
@@ -140,6 +142,44 @@ func (g *Gatherer) RewindOffsets(ctx context.Context, img *metadata.Image) error
 	return calls.Wait()
 }
 
+// ListGroups returns the groups that have copied offsets in a mirror's topics, sorted by id. It omits the groups of
+// coordinators that are unavailable, or whose release cannot list them.
+func (g *Gatherer) ListGroups(ctx context.Context, img *metadata.Image, mirror string) (groups []*mirrorv1.ListResponse_Group) {
+	t := img.TopicByName(metadata.OffsetsTopic)
+	if t == nil {
+		return nil
+	}
+	led := map[int32][]int32{}
+	for _, p := range t.Partitions {
+		led[p.Leader] = append(led[p.Leader], p.Index)
+	}
+	delete(led, metadata.NoLeader)
+
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	nodes := slices.Sorted(maps.Keys(led))
+	responses := make([]*mirrorv1.ListResponse, len(nodes))
+	var calls sync.WaitGroup
+	for i, node := range nodes {
+		calls.Go(func() {
+			responses[i], _ = g.groupsOf(ctx, node, &mirrorv1.ListRequest{Mirror: mirror, Partitions: led[node]})
+		})
+	}
+	calls.Wait()
+	for _, resp := range responses {
+		groups = append(groups, resp.GetGroups()...)
+	}
+	slices.SortFunc(groups, func(a, b *mirrorv1.ListResponse_Group) int { return slices.Compare(a.GetId(), b.GetId()) })
+	return groups
+}
+
+func (g *Gatherer) groupsOf(ctx context.Context, node int32, req *mirrorv1.ListRequest) (*mirrorv1.ListResponse, error) {
+	if node == g.self {
+		return g.local.List(ctx, req)
+	}
+	return mirrorv1.NewOffsetsClient(g.network.Conn(node)).List(ctx, req)
+}
+
 type server struct {
 	mirrorv1.UnimplementedMirrorsServer
 	mirrorv1.UnimplementedOffsetsServer
@@ -159,4 +199,9 @@ func (s *server) Copy(ctx context.Context, req *mirrorv1.CopyRequest) (*mirrorv1
 // Rewind implements mirrorv1.OffsetsServer.
 func (s *server) Rewind(ctx context.Context, req *mirrorv1.RewindRequest) (*mirrorv1.RewindResponse, error) {
 	return &mirrorv1.RewindResponse{}, s.local.RewindOffsets(ctx, req.GetPartitions())
+}
+
+// List implements mirrorv1.OffsetsServer.
+func (s *server) List(ctx context.Context, req *mirrorv1.ListRequest) (*mirrorv1.ListResponse, error) {
+	return s.local.ListGroups(ctx, req)
 }

@@ -142,6 +142,7 @@ func (s *Service) Cutovers(ctx context.Context, sourceID string) (*adminv1.Descr
 	for _, m := range img.Mirrors() {
 		if m.GetSourceClusterId() == sourceID {
 			result.Mirrors = append(result.Mirrors, m)
+			addReleasedEntries(img, m, result)
 		}
 	}
 	return result, nil

@@ -54,6 +54,10 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, err
 	}
+	commands, err = planDeletions(img, other, commands, result)
+	if err != nil {
+		return nil, nil, err
+	}
 	if len(req.GetTopics()) == 0 {
 		if err := addUnrelated(ctx, client, img, req.GetMirror(), other, result); err != nil {
 			return nil, nil, err

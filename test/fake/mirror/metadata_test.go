@@ -170,13 +170,7 @@ func TestShareGroupsGetTheirStartOffsets(t *testing.T) {
 				}
 				return kerr.ErrorForCode(resp.ErrorCode)
 			})
-			wait.For(t, "the start offset", func() error {
-				resp, err := (&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}}).RequestWith(dst.Ctx, dst.Kafka)
-				if err != nil || len(resp.Groups[0].Topics) == 0 || resp.Groups[0].Topics[0].Partitions[0].StartOffset != start {
-					return fmt.Errorf("%+v, %v", resp, err)
-				}
-				return nil
-			})
+			dst.awaitShareStart(start)
 		}
 		stateEnd := func() int64 {
 			l, err := readLog(dst.Nodes[0], metadata.ShareGroupStateTopic, 0)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -47,6 +48,7 @@ type Drill struct {
 
 	compared, verified int // batches and writes
 	lost, aborts       int // writes and transactions, by failovers
+	unskipped          int // writes that a group's offset has vouched for after a failover
 }
 
 // New returns a drill that starts with its load at a. It must be closed.
@@ -68,8 +70,9 @@ func (d *Drill) Close() {
 
 // String summarizes what was checked.
 func (d *Drill) String() string {
-	return fmt.Sprintf("%d batches compared, %d writes verified, trimmed to offset %d; failovers lost %d writes and aborted %d transactions",
-		d.compared, d.verified, d.trimmedTo, d.lost, d.aborts)
+	return fmt.Sprintf("%d batches compared, %d writes verified, trimmed to offset %d; failovers lost %d writes and aborted %d transactions, "+
+		"and kept the %d writes before their groups' offsets",
+		d.compared, d.verified, d.trimmedTo, d.lost, d.aborts, d.unskipped)
 }
 
 // Steps returns the steps, which must run in order.
@@ -127,6 +130,9 @@ func (d *Drill) watch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, d.o.Period)
 	defer cancel()
 	for pause(ctx, d.o.Period/4) {
+		if !d.load.caughtUp.Load() {
+			d.load.caughtUp.Store(d.mirror.caughtUp(ctx))
+		}
 		for _, p := range partitions {
 			attempt, cancel := context.WithTimeout(ctx, time.Second)
 			l, err := d.compare(attempt, p, -1)
@@ -195,6 +201,9 @@ func (d *Drill) checkCutover(ctx context.Context, action clusterv1.ChangeMirror_
 		}
 	}
 	if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
+		if err := d.checkNothingSkipped(ctx); err != nil {
+			return err
+		}
 		d.inherited = d.survivors(d.inherited)
 	} else if err := until(ctx, d.checkGroup); err != nil {
 		return err
@@ -204,6 +213,29 @@ func (d *Drill) checkCutover(ctx context.Context, action clusterv1.ChangeMirror_
 		return violation("the mirror acknowledged %+v below its cutover point %d", writes[i], d.points[writes[i].partition])
 	}
 	return d.verify(ctx, d.mirror.target, append(writes, d.inherited...))
+}
+
+// checkNothingSkipped checks that a failover has kept the writes that preceded the commit of the group's offset.
+func (d *Drill) checkNothingSkipped(ctx context.Context) error {
+	var offset kadm.Offset
+	err := until(ctx, func(ctx context.Context) (err error) {
+		offset, err = d.mirror.target.committedOffset(ctx, d.previous.name)
+		return err
+	})
+	if err != nil || offset.Metadata == "" {
+		return err
+	}
+	count, err := strconv.Atoi(offset.Metadata)
+	if err != nil {
+		return err
+	}
+	results := slices.DeleteFunc(d.previous.acknowledged()[:count], func(w write) bool { return w.outcome != committed })
+	if i := slices.IndexFunc(results, func(w write) bool { return w.offset >= d.points[w.partition] }); i >= 0 {
+		return violation("group %s is at offset %d after the failover, but its earlier write %+v is lost", d.previous.name, offset.At, results[i])
+	}
+	d.unskipped += len(results)
+	// The source's cleaner may have removed a record for one above the point.
+	return d.verify(ctx, d.mirror.target, slices.DeleteFunc(results, func(w write) bool { return w.partition.topic == compacted }))
 }
 
 // survivors returns what is known of writes after a failover.
@@ -227,8 +259,8 @@ func (d *Drill) checkGroup(ctx context.Context) error {
 	if err = errors.Join(sourceErr, err); err != nil {
 		return err
 	}
-	if acked := d.previous.committed.Load(); ours < min(acked, theirs) { // a commit without a response may be late
-		return violation("group %s is at offset %d after the promotion, but had committed %d", d.previous.name, ours, acked)
+	if acked := d.previous.committed.Load(); ours.At < min(acked, theirs.At) { // a commit without a response may be late
+		return violation("group %s is at offset %d after the promotion, but had committed %d", d.previous.name, ours.At, acked)
 	}
 	return nil
 }

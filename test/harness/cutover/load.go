@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,6 +48,9 @@ type load struct {
 
 	sequence  atomic.Int64
 	committed atomic.Int64 // the group's acknowledged offset, or -1
+	// caughtUp is set when the mirror has finished its first copy. From then on, the metadata of each commit has the
+	// number of writes that preceded it.
+	caughtUp atomic.Bool
 
 	mu     sync.Mutex
 	writes []write
@@ -154,9 +158,14 @@ func (l *load) transact(ctx context.Context, k *kgo.Client) {
 // commitOffsets moves a group without members to the end of the first partition.
 func (l *load) commitOffsets(ctx context.Context, k *kgo.Client) {
 	for pause(ctx, 10*l.pace) {
-		end := end(l.acknowledged(), partitions[0])
+		writes := l.acknowledged()
+		end := end(writes, partitions[0])
+		offset := kadm.Offset{Topic: partitions[0].topic, Partition: partitions[0].index, At: end, LeaderEpoch: -1}
+		if l.caughtUp.Load() {
+			offset.Metadata = strconv.Itoa(len(writes))
+		}
 		var offsets kadm.Offsets
-		offsets.AddOffset(partitions[0].topic, partitions[0].index, end, -1)
+		offsets.Add(offset)
 		if end > 0 && kadm.NewClient(k).CommitAllOffsets(ctx, l.name, offsets) == nil {
 			l.committed.Store(end)
 		}

@@ -120,6 +120,19 @@ func (m mirror) describe(ctx context.Context) (map[partition]*clusterv1.MirrorPa
 	return states, nil
 }
 
+// caughtUp reports whether all partitions are known to have finished their first copy.
+func (m mirror) caughtUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	states, err := m.describe(ctx)
+	for _, state := range states {
+		if state.GetProgress().GetSyncedMs() == 0 {
+			return false
+		}
+	}
+	return err == nil
+}
+
 // reach sends a request until all partitions are in a phase, and returns their states.
 func (m mirror) reach(ctx context.Context, phase clusterv1.MirrorPhase, req *adminv1.Request) (map[partition]*clusterv1.MirrorPartition, error) {
 	var states map[partition]*clusterv1.MirrorPartition
@@ -174,12 +187,12 @@ func (m mirror) reverse(ctx context.Context) error {
 }
 
 // committedOffset returns a group's offset in the first partition, or -1.
-func (s *Site) committedOffset(ctx context.Context, group string) (int64, error) {
+func (s *Site) committedOffset(ctx context.Context, group string) (kadm.Offset, error) {
 	offsets, err := kadm.NewClient(s.k).FetchOffsets(ctx, group)
 	if o, ok := offsets.Lookup(partitions[0].topic, partitions[0].index); ok {
-		return o.At, errors.Join(err, o.Err)
+		return o.Offset, errors.Join(err, o.Err)
 	}
-	return -1, err
+	return kadm.Offset{At: -1}, err
 }
 
 // noOpenTransaction returns an error while a coordinator has an unfinished transaction.

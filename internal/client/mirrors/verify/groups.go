@@ -62,6 +62,7 @@ func (v *verifier) group(g *adminv1.InspectSourceResponse_Group, active bool, co
 		equal := found && here.At <= o.GetOffset() && here.At >= min(o.GetOffset(), ends[o.GetPartition()])
 		switch {
 		case equal && here.Metadata == string(o.GetMetadata()):
+		case found && v.inUse[string(g.GetName())]: // the mirror's note explains it
 		case active:
 			moving++
 		case !found:

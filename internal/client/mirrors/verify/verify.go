@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 // Options control a verification.
@@ -84,18 +85,20 @@ type verifier struct {
 	mirror  string
 	report  *Report
 	ends    map[string][]int64 // the copy's high watermarks, of the topics before their cutover
+	inUse   map[string]bool    // the groups that have members or their own offsets in the mirroring cluster
 }
 
 // Run compares the topics of m. An error means that the comparison is incomplete.
 func Run(ctx context.Context, cl *kgo.Client, m mirrors.Mirror, o Options) (*Report, error) {
 	v := &verifier{
 		Options: o, kafka: cl, admin: kadm.NewClient(cl), mirror: m.Name,
-		report: &Report{Differences: []Finding{}, Notes: []Finding{}}, ends: map[string][]int64{},
+		report: &Report{Differences: []Finding{}, Notes: []Finding{}}, ends: map[string][]int64{}, inUse: map[string]bool{},
 	}
 	listing, err := v.inspect(ctx, &adminv1.InspectSourceRequest{})
 	if err != nil {
 		return nil, err
 	}
+	v.addNotes(m.Notes)
 	if o.AllTopics {
 		v.findMissingTopics(m, listing.GetTopics())
 	}
@@ -125,13 +128,26 @@ func (v *verifier) inspect(ctx context.Context, req *adminv1.InspectSourceReques
 	return mirrors.Inspect(ctx, v.kafka, req)
 }
 
+// addNotes repeats what only the mirror can know: deletions, and why it does not copy offsets.
+func (v *verifier) addNotes(notes []mirrors.Note) {
+	for _, n := range notes {
+		skipped := n.Is(mirrorv1.SyncStatus_Note_KIND_GROUP_SKIPPED)
+		if skipped {
+			v.inUse[n.Group] = true
+		}
+		if skipped || n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) || n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD) {
+			v.note(Finding{Topic: n.Topic, Group: n.Group}, "%s", n.Message)
+		}
+	}
+}
+
 func (v *verifier) findMissingTopics(m mirrors.Mirror, selected []*adminv1.InspectSourceResponse_Topic) {
 	mirrored := map[string]bool{}
 	for _, t := range m.Topics {
 		mirrored[t.Name] = true
 	}
 	for _, t := range selected {
-		if !mirrored[t.GetName()] {
+		if !mirrored[t.GetName()] && !m.Deleted(t.GetName()) {
 			v.differ(Finding{Topic: t.GetName()}, "selected at the source, but not mirrored")
 		}
 	}

@@ -1,0 +1,220 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const (
+	// catchUpPause lets a copy with little lag reach a checkpoint within the pass that has read it.
+	catchUpPause = 250 * time.Millisecond
+	// markerGrace is how long the source may take to write the markers of a commit that it does not list. It covers
+	// the election of a transaction coordinator.
+	markerGrace = 30 * time.Second
+)
+
+// checkpoint has the offsets of the source's groups, and the ends that its topics had just after they were read.
+//
+// An application commits an offset after it has written the results of the records below it, to any topic. Those
+// results are therefore below the ends. If the offsets are stored only when the copies have reached the ends, a
+// failover can repeat work, but cannot skip it.
+type checkpoint struct {
+	groups *sourceGroups
+	ends   map[metadata.ID]*sourceEnds
+	readAt time.Time
+	// settled is set if the ends also cover the markers of all transactions that had committed when the offsets were read.
+	settled bool
+}
+
+// obstacle is why the copy of a topic has not reached a checkpoint.
+type obstacle struct {
+	topic, why string
+	kind       obstacleKind
+}
+
+type obstacleKind int
+
+const (
+	recordsMissing obstacleKind = iota
+	transactionOpen
+	endsUnknown // waiting does not help
+)
+
+// copyReachedOffsets copies the offsets of the newest checkpoint that the topics have reached. Under steady load with
+// some lag that is never the current one, so the oldest unreached checkpoint is held for later passes.
+func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure {
+	if !r.groups.hasOffsets() {
+		p.held = nil
+		return nil
+	}
+	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r), readAt: time.Now()}
+	obstacles := p.obstacles(current, r)
+	if len(obstacles) > 0 && !unreachable(obstacles) && clock.Sleep(ctx, catchUpPause) == nil {
+		r.local = p.readLocal(ctx)
+		obstacles = p.obstacles(current, r)
+	}
+	p.noteExempt(r)
+	if len(obstacles) == 0 {
+		p.held = nil
+		return p.copyOffsets(ctx, r)
+	}
+	held := p.held
+	p.held = current
+	if held == nil {
+		if unreachable(obstacles) {
+			p.noteHeld(obstacles)
+		}
+		return nil
+	}
+	shrunk := held.exceeds(current)
+	p.settle(ctx, held, r)
+	switch earlier := p.obstacles(held, r); {
+	case len(earlier) == 0:
+		return p.copyOffsets(ctx, &reading{groups: held.groups, local: r.local, listed: r.listed})
+	case !unreachable(earlier) && !shrunk:
+		p.held, obstacles = held, earlier
+	}
+	p.noteHeld(obstacles)
+	return nil
+}
+
+// readAllEnds returns the source's ends of all topics that are or may be copied further.
+func (p *pass) readAllEnds(ctx context.Context, r *reading) map[metadata.ID]*sourceEnds {
+	topics := p.topics(stateMirroring, statePromoting, statePaused)
+	byName, byID := p.readEnds(ctx, topics, r.listed), make(map[metadata.ID]*sourceEnds, len(topics))
+	for _, t := range topics {
+		byID[t.ID] = byName[t.Name]
+		if s := r.listed[t.Name]; s != nil && s.recreated(t) {
+			byID[t.ID] = &sourceEnds{err: errors.New("the source has recreated the topic")}
+		}
+	}
+	return byID
+}
+
+// settle keeps a long or hanging transaction from holding back all offsets. Only a transaction that had committed when
+// the offsets were read can have their results. Once the source has finished those commits, later ends cover their
+// markers, and the transactions that are still open at these ends do not matter.
+func (p *pass) settle(ctx context.Context, c *checkpoint, r *reading) {
+	if c.settled || time.Since(c.readAt) < markerGrace {
+		return
+	}
+	obstacles := p.obstacles(c, r)
+	onlyTransactions := len(obstacles) > 0 && !slices.ContainsFunc(obstacles, func(o obstacle) bool { return o.kind != transactionOpen })
+	if onlyTransactions && !p.mayBeCommitting(ctx) {
+		c.ends, c.settled = p.readAllEnds(ctx, r), true
+	}
+}
+
+// mayBeCommitting reports whether the source may have a committed transaction with unwritten markers. Only markerGrace
+// covers the transactional IDs that the mirror may not describe, and Kafka before 3.0, which cannot list any.
+func (p *pass) mayBeCommitting(ctx context.Context) bool {
+	versions, err := p.readVersions(ctx)
+	if err != nil || !supports(versions, kmsg.ListTransactions, 0) {
+		return err != nil
+	}
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.StateFilters = []string{"PrepareCommit"}
+	resp, err := call[*kmsg.ListTransactionsResponse](ctx, p.client, req)
+	return err != nil || resp.ErrorCode != 0 || len(resp.TransactionStates) > 0
+}
+
+// obstacles returns one obstacle for each topic that has not reached a checkpoint. Stopped topics and partitions in
+// their first copy are exempt, because they could hold the offsets back for days.
+func (p *pass) obstacles(c *checkpoint, r *reading) (obstacles []obstacle) {
+	for _, t := range p.topics(stateMirroring, statePromoting, statePaused) {
+		if kind, why := c.unreached(t, r); why != "" {
+			obstacles = append(obstacles, obstacle{t.Name, why, kind})
+		}
+	}
+	return obstacles
+}
+
+// unreached returns why a failover could lose a record of a topic below the checkpoint's ends, or "".
+func (c *checkpoint) unreached(t *metadata.Topic, r *reading) (kind obstacleKind, why string) {
+	ends := c.ends[t.ID]
+	for i, partition := range t.Partitions {
+		switch s := r.status(t, i); {
+		case ends == nil || inFirstCopy(partition, s):
+		case ends.err != nil:
+			return endsUnknown, fmt.Sprintf("its end offsets at the source are unknown: %v", ends.err)
+		case i >= len(ends.Ends):
+		case s == nil:
+			return recordsMissing, fmt.Sprintf("partition %d has no available leader in this cluster", i)
+		case s.GetHighWatermark() < ends.Ends[i].GetOffset():
+			return recordsMissing, fmt.Sprintf("partition %d is copied only up to offset %d of %d", i, s.GetHighWatermark(), ends.Ends[i].GetOffset())
+		case s.GetLastStable() < ends.Ends[i].GetOffset() && !c.settled:
+			// The source may have committed it together with the offsets, but a failover would abort it.
+			kind, why = transactionOpen, fmt.Sprintf("partition %d has an open transaction at offset %d", i, s.GetLastStable())
+		}
+	}
+	return kind, why
+}
+
+// inFirstCopy reports whether a partition has never had all records of the source. s may be nil.
+func inFirstCopy(p *metadata.Partition, s *mirrorv1.PartitionStatus) bool {
+	return s.GetSyncedMs() == 0 && p.Mirror().GetProgress().GetSyncedMs() == 0
+}
+
+func unreachable(obstacles []obstacle) bool {
+	return slices.ContainsFunc(obstacles, func(o obstacle) bool { return o.kind == endsUnknown })
+}
+
+// exceeds reports whether the source has lost records between c and a later checkpoint, so that c may never be reached.
+func (c *checkpoint) exceeds(later *checkpoint) bool {
+	for id, ends := range c.ends {
+		now := later.ends[id]
+		if ends.err != nil || now == nil || now.err != nil {
+			continue
+		}
+		for i, end := range ends.Ends {
+			if i >= len(now.Ends) || end.GetOffset() > now.Ends[i].GetOffset() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// forget removes the offsets in topics, because newer ones have been copied. c may be nil.
+func (c *checkpoint) forget(topics []*metadata.Topic) {
+	if c == nil {
+		return
+	}
+	for _, t := range topics {
+		delete(c.groups.topics, t.Name)
+	}
+}
+
+func (p *pass) noteHeld(obstacles []obstacle) {
+	for _, o := range obstacles {
+		p.notes.add(note{kind: kindOffsetsHeld, topic: o.topic, message: "the offsets of all groups wait for this topic, because " + o.why})
+	}
+}
+
+// noteExempt notes the topics for which offsets do not wait.
+func (p *pass) noteExempt(r *reading) {
+	add := func(t *metadata.Topic, why string) {
+		p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "the offsets of groups do not wait for this topic, because " + why +
+			"; after a failover, an application that writes to it can skip input"})
+	}
+	for _, t := range p.topics(stateStopped) {
+		add(t, "it has stopped")
+	}
+	for _, t := range p.topics(stateMirroring, statePromoting, statePaused) {
+		for i, partition := range t.Partitions {
+			if inFirstCopy(partition, r.status(t, i)) {
+				add(t, "its first copy has not finished")
+				break
+			}
+		}
+	}
+}

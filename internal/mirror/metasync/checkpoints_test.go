@@ -1,0 +1,169 @@
+package metasync
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// pipeline is an application of group "g" that writes one record to "out" for each record of "in".
+type pipeline struct {
+	*rig
+	processed int64
+	// output changes the status of the copy of "out", which has otherwise caught up.
+	output func(*mirrorv1.PartitionStatus)
+}
+
+func onPipeline(t *testing.T, test func(*pipeline)) {
+	t.Helper()
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		p := &pipeline{rig: r, output: func(*mirrorv1.PartitionStatus) {}}
+		r.status = func(s *mirrorv1.PartitionStatus) {
+			s.SyncedMs = 1
+			if r.image().TopicByID(metadata.ID(s.GetTopicId())).Name == "out" {
+				p.output(s)
+			}
+		}
+		r.produce("in", 10)
+		p.process()
+		r.want(r.pass(), "")
+		r.want(r.copied(), `g in-0=1 epoch 7 "note"`)
+		test(p)
+	}, kfake.SeedTopics(1, "in", "out"))
+}
+
+func (p *pipeline) process() {
+	p.processed++
+	p.produce("out", 1)
+	p.commit("g", "in", p.processed)
+}
+
+func (p *pipeline) copyOutputUpTo(end int64) {
+	p.output = func(s *mirrorv1.PartitionStatus) { s.HighWatermark, s.LastStable = end, end }
+}
+
+func TestOffsetsWaitForTheOutput(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.copyOutputUpTo(1)
+		p.process()
+		p.pass()
+		p.want(p.copied(), "")
+		p.process()
+		p.wantNote(p.pass(), "OFFSETS_HELD out: the offsets of all groups wait for this topic, because partition 0 is copied only up to offset 1 of 2")
+		p.want(p.copied(), "")
+
+		// The copy never catches up, but the offsets follow it.
+		p.copyOutputUpTo(2)
+		p.process()
+		p.want(p.pass(), "")
+		p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+		p.copyOutputUpTo(4)
+		p.process()
+		p.pass()
+		p.want(p.copied(), `g in-0=4 epoch 7 "note"`)
+	})
+}
+
+func TestOffsetsWaitForATopicThatMayBeCopiedFurther(t *testing.T) {
+	for want, obstruct := range map[string]func(*pipeline){
+		"partition 0 is copied only up to offset 1": func(p *pipeline) {
+			p.copyOutputUpTo(1)
+			p.change(clusterv1.ChangeMirror_ACTION_PAUSE, "out")
+		},
+		"partition 0 has no available leader": func(p *pipeline) {
+			state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING, Progress: &clusterv1.MirrorProgress{SyncedMs: 1}}
+			p.apply(metadata.MirrorPartitionRecord(p.image().TopicByName("out").ID, 0, state))
+			p.output = func(s *mirrorv1.PartitionStatus) { s.TopicId = nil }
+		},
+		"its end offsets at the source are unknown": func(p *pipeline) { p.must(p.source.DeleteTopic("out")) },
+	} {
+		t.Run(want, func(t *testing.T) {
+			onPipeline(t, func(p *pipeline) {
+				p.process()
+				obstruct(p)
+				p.wantNote(p.passes(), "OFFSETS_HELD out: the offsets of all groups wait for this topic, because "+want)
+				p.want(p.copied(), "")
+			})
+		})
+	}
+}
+
+func TestOffsetsDoNotWaitForExemptTopics(t *testing.T) {
+	for want, exempt := range map[string]func(*pipeline){
+		"its first copy has not finished": func(p *pipeline) {
+			p.output = func(s *mirrorv1.PartitionStatus) { s.HighWatermark, s.LastStable, s.SyncedMs = 0, 0, 0 }
+		},
+		"it has stopped": func(p *pipeline) {
+			p.copyOutputUpTo(1)
+			out := p.image().TopicByName("out")
+			origin := proto.CloneOf(out.Mirror)
+			origin.State = stateStopped
+			p.apply(metadata.MirrorTopicRecord(out.ID, origin))
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			onPipeline(t, func(p *pipeline) {
+				p.process()
+				exempt(p)
+				p.wantNote(p.pass(), "OFFSETS_AHEAD out: the offsets of groups do not wait for this topic, because "+want)
+				p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+			})
+		})
+	}
+}
+
+func TestOffsetsWaitForTheMarkersOfCommittedTransactions(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.output = func(s *mirrorv1.PartitionStatus) { s.LastStable = 1 }
+		p.process()
+		p.wantNote(p.passes(), "because partition 0 has an open transaction at offset 1")
+		p.want(p.copied(), "")
+
+		time.Sleep(markerGrace)
+		for _, resp := range []kmsg.ListTransactionsResponse{
+			{TransactionStates: []kmsg.ListTransactionsResponseTransactionState{{TransactionState: "PrepareCommit"}}},
+			{ErrorCode: kerr.UnknownServerError.Code},
+		} {
+			on(p.rig, func(req *kmsg.ListTransactionsRequest) kmsg.Response {
+				resp.Version = req.Version
+				return &resp
+			})
+			p.pass()
+			p.want(p.copied(), "")
+		}
+
+		// The source has written the marker, and another transaction remains open.
+		on[kmsg.Request](p.rig, nil)
+		p.process()
+		p.output = func(s *mirrorv1.PartitionStatus) { s.HighWatermark, s.LastStable = 2, 1 }
+		p.pass()
+		p.want(p.copied(), "")
+		p.output = func(s *mirrorv1.PartitionStatus) { s.LastStable = 1 }
+		p.pass()
+		p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+	})
+}
+
+func TestHeldOffsetsDoNotReplaceTheFinalOnesOfAPromotion(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.copyOutputUpTo(1)
+		p.process()
+		p.pass()
+		p.process()
+		p.change(promote, "in")
+		p.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("timed out")} // the coordinator may have stored them
+		p.passes()
+		p.want(p.copied(), `g in-0=3 epoch 7 "note"`)
+		p.copyOutputUpTo(2)
+		p.pass()
+		p.want(p.copied(), `g in-0=3 epoch 7 "note"`)
+	})
+}

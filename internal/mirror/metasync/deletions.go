@@ -1,0 +1,80 @@
+package metasync
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+)
+
+// restoredNotice is how long a note reports that the mirror has undone a local deletion.
+const restoredNotice = 24 * time.Hour
+
+// noteDeletedTopics notes the topics that were deleted here after their cutover, unless the source is known to have
+// deleted them too.
+func (p *pass) noteDeletedTopics() {
+	for _, e := range mirror.DeletedTopics(p.img.Load(), p.name) {
+		s := p.listed[e.Topic]
+		if p.listed == nil || s != nil && (s.id == e.SourceTopicID || e.SourceTopicID == metadata.ID{}) {
+			p.notes.add(note{kind: kindDeleted, topic: e.Topic, message: "it was deleted here after its cutover, so the source's topic " +
+				"is not copied again; delete it at the source, or copy it with 'chronik-server mirror resync'"})
+		}
+	}
+}
+
+// noteLeftovers notes the entries that only this cluster still has.
+func (p *pass) noteLeftovers(entries []metadata.MirrorEntry) {
+	for _, e := range entries {
+		p.notes.add(note{kind: kindDeleted, group: e.Group, message: fmt.Sprintf(
+			"the source does not have the %v, but it stays here; delete it unless this cluster needs it", e)})
+	}
+}
+
+// recordRestored remembers the entries that were deleted here, and that the mirror has copied again.
+func (p *pass) recordRestored(entries []metadata.MirrorEntry) {
+	for _, e := range entries {
+		if p.img.Load().EntryOwner(e) == p.name {
+			p.restored[e] = time.Now()
+			p.log.Warn("copied a deleted entry again, because the source has it", "entry", e.String())
+		}
+	}
+}
+
+func (p *pass) noteRestored() {
+	img := p.img.Load()
+	maps.DeleteFunc(p.restored, func(e metadata.MirrorEntry, at time.Time) bool {
+		return img.EntryOwner(e) != p.name || time.Since(at) > restoredNotice
+	})
+	for _, e := range slices.SortedFunc(maps.Keys(p.restored), metadata.MirrorEntry.Compare) {
+		p.notes.add(note{kind: kindDeleted, group: e.Group, message: fmt.Sprintf(
+			"the %v was deleted here, and is copied again because the source has it; delete it at the source", e)})
+	}
+}
+
+// noteDeletedOffsets notes the copied offsets that the source no longer has. They stay, because a source also omits
+// the groups that the mirror may not describe, and a consumer without offsets can skip records.
+func (p *pass) noteDeletedOffsets(ctx context.Context, r *reading) {
+	if len(r.groups.errs) > 0 || len(p.mirror.GetGroups()) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	for _, local := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name) {
+		id := string(local.GetId())
+		g := r.groups.byID[id]
+		deleted := slices.DeleteFunc(local.GetTopics(), func(name string) bool {
+			t := r.groups.topics[name]
+			return t == nil || !r.listed[name].feeds(t) || r.groups.topicErrs[name] != nil || g != nil && len(g.offsets[name]) > 0
+		})
+		if len(deleted) > 0 && p.selection.Group(id) {
+			p.notes.add(note{kind: kindDeleted, group: id, message: fmt.Sprintf(
+				"the source has no offsets of the group in %s, but they stay here; delete them unless the group needs them",
+				client.Plural(len(deleted), "topic"))})
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package metasync
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const isolation = "share.isolation.level"
+
+func (r *rig) deleteTopic(name string) {
+	r.t.Helper()
+	r.command(&clusterv1.Command{Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: &clusterv1.DeleteTopics{
+		Topics: []*clusterv1.DeleteTopics_Topic{{Name: name}},
+	}}})
+}
+
+func TestATopicThatIsDeletedAfterItsCutoverStaysDeleted(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.pass()
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "moved")
+		r.deleteTopic("moved")
+		r.deleteTopic("copy")
+		r.wantNote(r.pass(), "DELETED moved: it was deleted here after its cutover")
+		r.want(names(r.w.topics(stateMirroring)), "[copy]")
+
+		r.apply(metadata.TopicRecord(metadata.ID{9}, "moved"))
+		r.wantNoNote(r.pass(), "CONFLICT")
+		r.deleteTopic("moved")
+
+		r.must(r.source.DeleteTopic("moved"))
+		r.wantNoNote(r.pass(), "DELETED")
+		r.must(r.source.CreateTopic("moved", 1, nil))
+		r.wantNoNote(r.pass(), "DELETED")
+		r.want(names(r.w.topics(stateMirroring)), "[copy moved]")
+	}, kfake.SeedTopics(1, "moved", "copy"))
+}
+
+func TestDeletionsThatAreNotCopiedAreNoted(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+		const key = "producer_byte_rate"
+		entity := metadata.QuotaEntity{User: metadata.QuotaName{Set: true}}
+		alterSource := func(op kadm.AlterClientQuotaOp) {
+			_, err := r.admin.AlterClientQuotas(r.t.Context(), []kadm.AlterClientQuotaEntry{{
+				Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: []kadm.AlterClientQuotaOp{op},
+			}})
+			r.must(err)
+		}
+		alterSource(kadm.AlterClientQuotaOp{Key: key, Value: 1000})
+		r.want(r.pass(), "")
+		r.apply(metadata.ClientQuotaRecord(entity, map[string]*float64{key: nil}))
+		r.wantNote(r.passes(), "DELETED : the quota producer_byte_rate of the default user was deleted here, and is copied again")
+
+		r.apply(metadata.ClientQuotaRecord(entity, map[string]*float64{key: new(5.0)}))
+		r.wantNote(r.pass(), "keeps its local value 5; the source has 1000")
+		alterSource(kadm.AlterClientQuotaOp{Key: key, Remove: true})
+		r.wantNote(r.pass(), "DELETED : the source does not have the quota producer_byte_rate of the default user, but it stays here")
+		r.apply(metadata.ClientQuotaRecord(entity, map[string]*float64{key: nil}))
+		r.want(r.pass(), "")
+		r.want(r.image().EntryClaimant(metadata.MirrorEntry{Entity: entity, Quota: key}), "")
+
+		r.commit("g", "a", 0)
+		r.groups = []*mirrorv1.ListResponse_Group{{Id: []byte("g"), Topics: []string{"a"}}, {Id: []byte("gone"), Topics: []string{"a"}}}
+		notes := r.pass()
+		r.wantNote(notes, "DELETED gone: the source has no offsets of the group in 1 topic, but they stay here")
+		r.wantNoNote(notes, "DELETED g:")
+	}, kfake.SeedTopics(1, "a"))
+}
+
+// configureGroup gives the source one share group, "workers". An empty level is the default.
+func (r *rig) configureGroup(level string, code int16) {
+	on(r, func(req kmsg.Request) kmsg.Response {
+		switch req := req.(type) {
+		case *kmsg.ListGroupsRequest:
+			return &kmsg.ListGroupsResponse{Version: req.Version, Groups: []kmsg.ListGroupsResponseGroup{{Group: "workers", GroupType: "share"}}}
+		case *kmsg.DescribeConfigsRequest:
+			if req.Resources[0].ResourceType != groupResource {
+				return nil
+			}
+			config := kmsg.DescribeConfigsResponseResourceConfig{Name: isolation, Value: &level, Source: kmsg.ConfigSourceGroupConfig}
+			if level == "" {
+				config.Value, config.Source = new("read_uncommitted"), kmsg.ConfigSourceDefaultConfig
+			}
+			return &kmsg.DescribeConfigsResponse{Version: req.Version, Resources: []kmsg.DescribeConfigsResponseResource{
+				{ResourceName: "workers", ErrorCode: code, Configs: []kmsg.DescribeConfigsResponseResourceConfig{config}},
+			}}
+		}
+		return nil
+	})
+}
+
+func (r *rig) groupIsolation() string {
+	return r.image().Config(metadata.ResourceGroup, "workers")[isolation]
+}
+
+func TestGroupConfigurationsFollowTheSource(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.configureGroup("unheard_of", 0)
+		r.wantNote(r.pass(), `NOT_COPIED : the property share.isolation.level of group "workers" is not copied`)
+		r.configureGroup("read_committed", 0)
+		r.pass()
+		r.want(r.groupIsolation(), "read_committed")
+
+		r.configureGroup("", kerr.GroupAuthorizationFailed.Code)
+		r.wantNote(r.passes(), "NOT_COPIED workers: the group's configuration is not copied: the source denies it; grant DESCRIBE_CONFIGS")
+		r.want(r.groupIsolation(), "read_committed")
+		r.configureGroup("", 0)
+		time.Sleep(deniedRetry)
+		r.pass()
+		r.want(r.groupIsolation(), "")
+
+		r.configureGroup("read_committed", 0)
+		r.pass()
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "a")
+		r.configureGroup("", 0)
+		r.wantNote(r.pass(), "DELETED workers: the source does not have the property share.isolation.level")
+		r.want(r.groupIsolation(), "read_committed")
+	}, kfake.SeedTopics(1, "a", "b"))
+}
+
+func TestGroupConfigurationsNeedTheFeatureLevel(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.apply(metadata.FeatureRecord(metadata.MirrorVersion, 1))
+		r.configureGroup("read_committed", 0)
+		r.wantNote(r.pass(), "NOT_COPIED workers: the group's configuration is not copied: it needs level 2 of chronik.mirror.version")
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		r.deleteTopic("a")
+		for e := range r.image().MirrorEntries("m") {
+			t.Errorf("level 1 has a claim on the %v", e)
+		}
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestOldSourcesGetNoRequestsForGroupConfigurations(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.configureGroup("read_committed", 0)
+		r.pass()
+		r.want(r.groupIsolation(), "")
+	}, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V3_9_0()))
+}

@@ -1,0 +1,156 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+)
+
+const groupResource = kmsg.ConfigResourceTypeGroupConfig
+
+// groupDenials are the requests for group configurations that the source has recently denied.
+type groupDenials struct {
+	listing bool
+	groups  map[string]bool
+	until   time.Time
+}
+
+// syncGroupConfigs copies the properties that the source's groups set. A group that cannot be read keeps its properties.
+func (p *pass) syncGroupConfigs(ctx context.Context, groups *sourceGroups) error {
+	if len(p.mirror.GetGroups()) == 0 {
+		return nil
+	}
+	if now := time.Now(); !now.Before(p.denials.until) {
+		p.denials = groupDenials{groups: map[string]bool{}, until: now.Add(deniedRetry)}
+	}
+	names, err := p.configuredGroups(ctx, groups)
+	if err != nil {
+		return err
+	}
+	listed, read, err := p.readGroupConfigs(ctx, names)
+	if err != nil {
+		return err
+	}
+	img := p.img.Load()
+	if img.SharesEntries() {
+		return p.storeEntries(ctx, "group configurations", mirror.CompareGroups(img, p.name, read, listed))
+	}
+	for _, e := range slices.SortedFunc(maps.Keys(listed), metadata.MirrorEntry.Compare) {
+		p.groupNotCopied(e.Group, fmt.Sprintf("it needs level %d of %s; finalize the upgrade", metadata.LevelStandby, metadata.MirrorVersion))
+	}
+	return nil
+}
+
+func (p *pass) groupNotCopied(group, why string) {
+	p.notes.add(note{kind: kindNotCopied, group: group, message: "the group's configuration is not copied: " + why})
+}
+
+// configuredGroups returns the selected groups that may have a configuration on either side.
+func (p *pass) configuredGroups(ctx context.Context, groups *sourceGroups) ([]string, error) {
+	versions, err := p.readVersions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// Group configurations came with Kafka 4.0, like this version of DescribeGroups. Earlier brokers log a request for
+	// them as an error.
+	if !supports(versions, kmsg.DescribeGroups, 6) {
+		return nil, nil
+	}
+	var names []string
+	complete := false
+	if supports(versions, kmsg.ListConfigResources, 1) && !p.denials.listing {
+		if names, complete, err = p.listConfiguredGroups(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, g := range groups.byID {
+		if g.typ == typeShare || !complete && (g.typ == typeConsumer || g.typ == typeStreams) {
+			names = append(names, g.id)
+		}
+	}
+	img := p.img.Load()
+	for e := range img.MirrorEntries(p.name) {
+		names = append(names, e.Group)
+	}
+	if mirror.Reversed(img, p.name) {
+		for _, r := range img.Resources() {
+			if r.Type == metadata.ResourceGroup {
+				names = append(names, r.Name)
+			}
+		}
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "" || !p.selection.Group(name) })
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// listConfiguredGroups also finds the groups that were configured before their first member joined.
+func (p *pass) listConfiguredGroups(ctx context.Context) (names []string, ok bool, _ error) {
+	resp, err := call[*kmsg.ListConfigResourcesResponse](ctx, p.client, &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(groupResource)}})
+	if err != nil {
+		return nil, false, err
+	}
+	p.denials.listing = resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code
+	for _, r := range resp.ConfigResources {
+		names = append(names, r.Name)
+	}
+	return names, resp.ErrorCode == 0, nil
+}
+
+// readGroupConfigs returns the properties that groups set, and the groups for which they are complete.
+func (p *pass) readGroupConfigs(ctx context.Context, names []string) (listed mirror.Entries, read map[string]bool, _ error) {
+	listed, read = mirror.Entries{}, map[string]bool{}
+	allowed := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return p.denials.groups[name] })
+	for batch := range slices.Chunk(allowed, batchSize) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range batch {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: groupResource, ResourceName: name})
+		}
+		resp, err := call[*kmsg.DescribeConfigsResponse](ctx, p.client, req)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, r := range resp.Resources {
+			switch err := addGroupConfig(listed, r); {
+			case errors.Is(err, kerr.GroupAuthorizationFailed):
+				p.denials.groups[r.ResourceName] = true
+			case err != nil:
+				p.groupNotCopied(r.ResourceName, err.Error())
+			case r.ResourceName != "":
+				read[r.ResourceName] = true
+			}
+		}
+	}
+	for _, name := range names {
+		if p.denials.groups[name] {
+			p.groupNotCopied(name, "the source denies it; grant DESCRIBE_CONFIGS on the group")
+		}
+	}
+	return listed, read, nil
+}
+
+func addGroupConfig(listed mirror.Entries, r kmsg.DescribeConfigsResponseResource) error {
+	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+		return err
+	}
+	for _, c := range r.Configs {
+		if c.Source != kmsg.ConfigSourceGroupConfig || c.Value == nil {
+			continue
+		}
+		if !utf8.ValidString(r.ResourceName) || !utf8.ValidString(c.Name) || !utf8.ValidString(*c.Value) {
+			return errors.New("a name or a value is not valid UTF-8")
+		}
+		listed[metadata.MirrorEntry{Group: r.ResourceName, Property: c.Name}] = mirror.Value{Text: *c.Value}
+	}
+	return nil
+}

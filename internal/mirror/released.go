@@ -1,0 +1,75 @@
+package mirror
+
+import (
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// topicNames is a set of topics.
+type topicNames map[string]bool
+
+// hasACL reports whether e is an ACL that names exactly one of the topics.
+func (names topicNames) hasACL(e metadata.MirrorEntry) bool {
+	name, literal := literalTopic(e.ACL)
+	return literal && names[name]
+}
+
+// releasedTopics returns the topics of a mirror that are cut over, including those that were deleted since.
+func releasedTopics(img *metadata.Image, mirror string) topicNames {
+	released := topicNames{}
+	for _, e := range DeletedTopics(img, mirror) {
+		released[e.Topic] = true
+	}
+	for t := range img.Topics() {
+		if t.Mirror.GetMirror() == mirror {
+			released[t.Name] = !t.Mirroring()
+		}
+	}
+	return released
+}
+
+// hasCutover reports whether a topic of the mirror is cut over.
+func hasCutover(img *metadata.Image, mirror string) bool {
+	for t := range img.MirrorTopics(mirror) {
+		if !t.Mirroring() {
+			return true
+		}
+	}
+	return false
+}
+
+// DeletedTopics returns the source topics whose copies were deleted here after their cutover, sorted by name.
+func DeletedTopics(img *metadata.Image, mirror string) (topics []metadata.MirrorEntry) {
+	for e := range img.MirrorEntries(mirror) {
+		if e.Topic != "" {
+			topics = append(topics, e)
+		}
+	}
+	slices.SortFunc(topics, metadata.MirrorEntry.Compare)
+	return topics
+}
+
+// ReleasedEntries returns the entries of its source that a mirror has seen, and no longer keeps up to date. What this
+// cluster has done with them since is what a failback takes back to the source.
+func ReleasedEntries(img *metadata.Image, m *clusterv1.Mirror) (entries []metadata.MirrorEntry) {
+	complete, released := img.MirrorIsComplete(m), releasedTopics(img, m.GetName())
+	for e := range img.MirrorEntries(m.GetName()) {
+		if complete || !img.CopiesEntry(m, e) || released.hasACL(e) {
+			entries = append(entries, e)
+		}
+	}
+	slices.SortFunc(entries, metadata.MirrorEntry.Compare)
+	return entries
+}
+
+// Reversed reports whether a failback has given the mirror one of its topics.
+func Reversed(img *metadata.Image, mirror string) bool {
+	for t := range img.MirrorTopics(mirror) {
+		if len(t.Partitions) > 0 && t.Partitions[0].Mirror().GetTruncatedEpoch() > 0 {
+			return true
+		}
+	}
+	return false
+}

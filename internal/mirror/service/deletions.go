@@ -1,0 +1,93 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/metasync"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// entriesPerCommand keeps the records of a command within one metadata entry.
+const entriesPerCommand = 200
+
+// addReleasedEntries reports what this cluster has kept and deleted of the entries that a mirror has seen at its source.
+func addReleasedEntries(img *metadata.Image, m *clusterv1.Mirror, result *adminv1.DescribeCutoversResponse) {
+	for _, e := range mirror.ReleasedEntries(img, m) {
+		if _, exists := img.Entry(e); exists {
+			result.Entries = append(result.Entries, e.Message())
+		} else {
+			result.DeletedEntries = append(result.DeletedEntries, e.Message())
+		}
+	}
+}
+
+// planDeletions extends the plan of a failback by what the other cluster has changed or deleted since its cutover. The
+// mirror adopts the entries that the other cluster has copied from here, so that they follow those changes.
+func planDeletions(
+	img *metadata.Image, other *adminv1.DescribeCutoversResponse, commands []*clusterv1.Command, result *adminv1.ReverseMirrorResponse,
+) ([]*clusterv1.Command, error) {
+	m := result.GetMirror()
+	selection, err := mirror.NewSelection(m)
+	if err != nil {
+		return nil, err
+	}
+	adoptable := func(e metadata.MirrorEntry) bool {
+		_, exists := img.Entry(e)
+		return exists && m != nil && img.SharesEntries() && selection.Entry(img, m.GetName(), e)
+	}
+	for _, message := range other.GetDeletedEntries() {
+		e := metadata.MirrorEntryOf(message)
+		switch _, exists := img.Entry(e); {
+		case e.Topic != "":
+			if t := img.TopicByName(e.Topic); t != nil && t.ID == e.SourceTopicID {
+				result.Deletions = append(result.Deletions, fmt.Sprintf(
+					"the other cluster has deleted topic %s after its cutover; delete it here too, or its old records return", t.Name))
+			}
+		case adoptable(e) && img.CopiesEntry(m, e):
+			result.Deletions = append(result.Deletions, fmt.Sprintf("the other cluster has deleted the %v, and the mirror removes it here", e))
+		case exists:
+			result.Deletions = append(result.Deletions, fmt.Sprintf(
+				"the other cluster has deleted the %v, but the mirror does not copy that; delete it here too, or it returns", e))
+		}
+	}
+	entries := slices.DeleteFunc(slices.Concat(other.GetEntries(), other.GetDeletedEntries()), func(e *clusterv1.MirrorEntry) bool {
+		return !adoptable(metadata.MirrorEntryOf(e))
+	})
+	var adoptions []*clusterv1.Command
+	for batch := range slices.Chunk(entries, entriesPerCommand) {
+		adoptions = append(adoptions, &clusterv1.Command{Kind: &clusterv1.Command_AdoptMirrorEntries{
+			AdoptMirrorEntries: &clusterv1.AdoptMirrorEntries{Mirror: m.GetName(), Entries: batch},
+		}})
+	}
+	// The adoptions precede the reversals, because a failback is repeated only while it has a topic left.
+	first := slices.IndexFunc(commands, func(c *clusterv1.Command) bool { return c.GetReverseMirrorTopic() != nil })
+	if first < 0 {
+		return commands, nil
+	}
+	return slices.Insert(commands, first, adoptions...), nil
+}
+
+// wasDeleted reports whether the mirror's topic of this name was deleted after its cutover, and the name is free.
+func wasDeleted(img *metadata.Image, m *clusterv1.Mirror, name string) bool {
+	return img.TopicByName(name) == nil &&
+		slices.ContainsFunc(mirror.DeletedTopics(img, m.GetName()), func(e metadata.MirrorEntry) bool { return e.Topic == name })
+}
+
+// planRevival returns the command that copies a deleted topic again.
+func (s *Service) planRevival(ctx context.Context, m *clusterv1.Mirror, name string) (*clusterv1.Command, error) {
+	client, err := s.connect(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	described, err := metasync.DescribeTopic(ctx, client, name)
+	if err != nil {
+		return nil, sourceError(m.GetName(), err)
+	}
+	revive := &clusterv1.SyncMirrorTopic{Mirror: m.GetName(), Topic: described, Revive: true}
+	return &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: revive}}, nil
+}
