@@ -12,6 +12,16 @@ var mirrorMetadataMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "mirror-offsets-ahead-of-output",
+		Bug:   "a group's offsets are copied before the records that its application wrote earlier",
+		Tests: tests{"internal/mirror/metasync": "TestOffsetsWaitForTheOutput"},
+		Edits: []edit{{
+			File: "internal/mirror/metasync/checkpoints.go",
+			Old:  `	if len(obstacles) == 0 {`,
+			New:  `	if len(obstacles) == 0 || MUTATED {`,
+		}},
+	},
+	{
 		Name:  "mirror-promotes-busy-source",
 		Bug:   "a topic is promoted although the source has received records during the final copy",
 		Tests: tests{"internal/mirror/metasync": "TestPromotionChecksTheSourceAfterTheFinalCopy"},

@@ -83,7 +83,14 @@ func TestOffsetsWaitForATopicThatMayBeCopiedFurther(t *testing.T) {
 			p.apply(metadata.MirrorPartitionRecord(p.image().TopicByName("out").ID, 0, state))
 			p.output = func(s *mirrorv1.PartitionStatus) { s.TopicId = nil }
 		},
-		"its end offsets at the source are unknown": func(p *pipeline) { p.must(p.source.DeleteTopic("out")) },
+		"its end offsets at the source are unknown": func(p *pipeline) {
+			on(p.rig, func(req *kmsg.ListOffsetsRequest) kmsg.Response {
+				return &kmsg.ListOffsetsResponse{Version: req.Version, Topics: []kmsg.ListOffsetsResponseTopic{
+					{Topic: "in", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: 10}}},
+					{Topic: "out", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: kerr.TopicAuthorizationFailed.Code}}},
+				}}
+			})
+		},
 	} {
 		t.Run(want, func(t *testing.T) {
 			onPipeline(t, func(p *pipeline) {

@@ -9,6 +9,7 @@
 //
 //   - The mirror's batches are a prefix of the source's, byte for byte, and no topic stops.
 //   - A promotion loses no acknowledged record and no committed offset. A failover loses only records above its point.
+//   - A failover skips no work: it keeps the writes that preceded the commit of the offset that a group has afterward.
 //   - No record is lost that was acknowledged after a cutover, and none is acknowledged before it.
 //   - No aborted record is visible, and no transaction stays open in a partition or in a coordinator.
 //   - After the last failback, both clusters have the same batches and the same live keys.

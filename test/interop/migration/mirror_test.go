@@ -76,7 +76,7 @@ func (c *cluster) addMirrorUser() {
 	check(c.t, errors.Join(err, altered.Error()))
 	for _, acls := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Topics("*").Operations(kadm.OpRead, kadm.OpDescribeConfigs),
-		kadm.NewACLs().Groups("*").Operations(kadm.OpDescribe),
+		kadm.NewACLs().Groups("*").Operations(kadm.OpDescribe, kadm.OpDescribeConfigs),
 		kadm.NewACLs().Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs),
 	} {
 		created, err := w.adm.CreateACLs(c.ctx, acls.Allow("User:mirror").ResourcePatternType(kadm.ACLPatternLiteral))
