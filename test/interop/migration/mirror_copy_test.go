@@ -251,6 +251,7 @@ func (c *cluster) mirroredFacts(source release) (facts, error) {
 		o.groupOffsets(group)
 	}
 	if source.hasNewGroups() {
+		o.configs(kmsg.ConfigResourceTypeGroupConfig, shareGroup)
 		o.shareOffsets(shareGroup)
 		// Only the start offset is copied, so the lag differs.
 		name := fmt.Sprintf("group/%s/offset/%s/0", shareGroup, jobs)
