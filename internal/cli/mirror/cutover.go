@@ -99,6 +99,9 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 	for _, note := range m.Unmirrored() {
 		t.Line("%s", note.String())
 	}
+	for _, line := range unaudited(m.Topics) {
+		t.Line("%s", line)
+	}
 }
 
 func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, action clusterv1.ChangeMirror_Action) error {

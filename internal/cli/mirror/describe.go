@@ -77,10 +77,8 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 	for _, line := range mirrors.Errors(m.Topics) {
 		t.Line("  %s", line)
 	}
-	for _, topic := range m.Topics {
-		if slices.ContainsFunc(topic.Partitions, func(p mirrors.Partition) bool { return p.Unaudited }) {
-			t.Line("  topic %s: the first copy may have keys that the source has deleted, until it has been audited", topic.Name)
-		}
+	for _, line := range unaudited(m.Topics) {
+		t.Line("  %s", line)
 	}
 	for _, n := range m.Notes {
 		t.Line("  %s: %s", n.Kind, n.String())
@@ -112,6 +110,16 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 		}
 	}
 	abortedTable(t, m.Topics)
+}
+
+// unaudited returns a line for each topic whose first copy may have missed tombstones.
+func unaudited(topics []mirrors.Topic) (lines []string) {
+	for _, topic := range topics {
+		if slices.ContainsFunc(topic.Partitions, func(p mirrors.Partition) bool { return p.Unaudited }) {
+			lines = append(lines, fmt.Sprintf("topic %s: the first copy is not audited yet, and may have keys that the source has deleted", topic.Name))
+		}
+	}
+	return lines
 }
 
 func offset(o *int64) string {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -71,11 +72,10 @@ func (f *Fetcher) fetchOnce(
 	if readCommitted {
 		req.IsolationLevel = 1
 	}
-	response, err := cl.Broker(int(leader)).RetriableRequest(ctx, req)
+	resp, err := fetchFromLeader(ctx, cl.Broker(int(leader)), req)
 	if err != nil {
 		return nil, err
 	}
-	resp := response.(*kmsg.FetchResponse)
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the fetch response lacks the partition"))
 	}
@@ -85,6 +85,34 @@ func (f *Fetcher) fetchOnce(
 		result.Aborted = append(result.Aborted, &adminv1.ReadSourceResponse_Aborted{ProducerId: a.ProducerID, FirstOffset: a.FirstOffset})
 	}
 	return result, kerr.ErrorForCode(p.ErrorCode)
+}
+
+// leaderFetch is a fetch in the last version that a leader cannot redirect to a follower (KIP-392).
+type leaderFetch struct{ *kmsg.FetchRequest }
+
+func (leaderFetch) MaxVersion() int16 { return 10 }
+
+// fetchFromLeader repeats a fetch of one partition until the leader serves it. Kafka omits the partition if the response
+// would exceed a quota, and omits its records if it prefers a follower.
+func fetchFromLeader(ctx context.Context, leader *kgo.Broker, fetch *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	for req := kmsg.Request(fetch); ; {
+		response, err := leader.RetriableRequest(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		switch resp := response.(*kmsg.FetchResponse); {
+		case len(resp.Topics) == 0 && resp.ThrottleMillis > 0: // the client waits for the throttle time
+			fetch.MaxBytes = max(fetch.MaxBytes/4, 1)
+		case len(resp.Topics) == 1 && req == fetch && slices.ContainsFunc(resp.Topics[0].Partitions, redirected):
+			req = leaderFetch{fetch}
+		default:
+			return resp, nil
+		}
+	}
+}
+
+func redirected(p kmsg.FetchResponseTopicPartition) bool {
+	return p.ErrorCode == 0 && p.PreferredReadReplica >= 0
 }
 
 // metadata returns a response of at most the given age.

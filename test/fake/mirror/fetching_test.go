@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -11,10 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -38,6 +41,24 @@ func TestThrottledResponsesAndOutdatedWatermarksAreNoErrors(t *testing.T) {
 				time.Sleep(40 * time.Millisecond)
 			}
 			src.edit(func() { src.throttles, log.garble = false, nil })
+		}
+	})
+}
+
+func TestVerificationsReadAThrottlingOrRedirectingSource(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		log := src.create("t", batch(0, 5, "a"))
+		dst.mirrorAll()
+		dst.awaitLog("t", 0, log.batches...)
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		time.Sleep(time.Second)
+		for _, throttles := range []bool{true, false} {
+			src.edit(func() { src.fetches, src.throttles, src.redirects = 1, throttles, !throttles })
+			resp, err := mirrors.Read(dst.Ctx, dst.Kafka, &adminv1.ReadSourceRequest{Mirror: mirrorName, Topic: "t"})
+			if err != nil || !bytes.Equal(resp.GetBatches(), log.batches[0]) {
+				t.Errorf("throttled %t: got %v and the error %v, want the source's batch", throttles, resp, err)
+			}
 		}
 	})
 }

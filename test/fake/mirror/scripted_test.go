@@ -28,6 +28,7 @@ type scripted struct {
 
 	fetches   int  // requests so far
 	throttles bool // every other fetch exceeds a quota
+	redirects bool // to a follower, in the versions of Fetch that can
 	slow      bool // the link carries 10 KB per second
 }
 
@@ -180,6 +181,9 @@ func (s *scripted) respond(req kmsg.Request) kmsg.Response {
 		first := true
 		for _, t := range req.(*kmsg.FetchRequest).Topics {
 			p := s.fetch(t, first)
+			if s.redirects && resp.Version >= 11 {
+				p.RecordBatches, p.PreferredReadReplica = nil, 2
+			}
 			first = first && len(p.RecordBatches) == 0
 			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}})
 		}
@@ -240,7 +244,7 @@ func (s *scripted) fetch(t kmsg.FetchRequestTopic, first bool) kmsg.FetchRespons
 	switch {
 	case l == nil:
 		resp.ErrorCode = kerr.UnknownTopicOrPartition.Code
-	case asked.CurrentLeaderEpoch != l.epoch:
+	case asked.CurrentLeaderEpoch != l.epoch && asked.CurrentLeaderEpoch != -1:
 		resp.ErrorCode = kerr.FencedLeaderEpoch.Code
 	case asked.FetchOffset < l.start || asked.FetchOffset > l.end():
 		resp.ErrorCode = kerr.OffsetOutOfRange.Code
