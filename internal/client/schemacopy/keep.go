@@ -11,7 +11,7 @@ import (
 
 // keepChanges adopts the deletions and the settings of the destination, so that a repeated copy does not undo them.
 func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client, to *snapshot) error {
-	var repeated bool
+	copied, referenced := map[string]bool{}, map[string]bool{} // subjects
 	for _, v := range s.ordered() {
 		if _, retired := to.retired[v.ID]; retired {
 			same, err := destination.IsRetired(ctx, v.Version)
@@ -19,18 +19,23 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 				return fmt.Errorf("cannot compare %v with the permanently deleted ID %d: %w", keyOf(v), v.ID, err)
 			}
 			if same {
-				repeated = true
+				copied[v.Subject] = true
 				s.purge(v)
 			}
 		} else if existing := to.versions[keyOf(v)]; existing.ID == v.ID {
-			repeated = true
+			copied[v.Subject] = true
 			if existing.Deleted && !v.Deleted {
 				s.warnf("%v stays soft-deleted in the destination", keyOf(v))
 				v.Deleted = true
 				s.replace(v)
 			}
+		} else {
+			for _, r := range v.References {
+				referenced[r.Subject] = true
+			}
 		}
 	}
+	repeated := len(copied) > 0
 	for _, name := range append([]string{subjects.Global}, s.names...) {
 		existing := to.subjects[name]
 		if name == subjects.Global && !repeated { // a registry reports a global level even if none was set
@@ -38,6 +43,12 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 			delete(existing.config, "compatibility")
 		}
 		s.keepSettings(name, existing)
+		// An interrupted copy leaves the mode IMPORT on each subject whose settings it has not written.
+		interrupted := name != subjects.Global && existing.mode == subjects.Import
+		onlySettings := len(s.subjects[name].versions) == 0 && !referenced[name] // a new version may need an alias
+		if !interrupted && (copied[name] || repeated && onlySettings) {
+			s.keepRemovals(name, existing)
+		}
 	}
 	return nil
 }
@@ -65,6 +76,23 @@ func (s *snapshot) keepSettings(name string, existing subject) {
 	hasMode := existing.mode != "" && existing.mode != subjects.Import // which an interrupted copy leaves behind
 	if name != subjects.Global && hasMode && one.mode != "" && one.mode != existing.mode {
 		s.warnf("keeping the mode %s of %s; the topic has %s", existing.mode, describe(name), one.mode)
+		one.mode = ""
+	}
+	s.subjects[name] = one
+}
+
+// keepRemovals drops the settings that the destination lacks although an earlier copy has included their subject. The
+// destination does not record whether they were removed there, or were added to the topic later.
+func (s *snapshot) keepRemovals(name string, existing subject) {
+	one := s.subjects[name]
+	for _, setting := range slices.Sorted(maps.Keys(one.config)) {
+		if _, isSet := existing.config[setting]; !isSet {
+			s.warnf("not repeating the copy of %s=%v for %s; if you need it, set it with 'schema config'", setting, one.config[setting], describe(name))
+			delete(one.config, setting)
+		}
+	}
+	if name != subjects.Global && one.mode != "" && existing.mode == "" {
+		s.warnf("not repeating the copy of the mode %s for %s; if you need it, set it with 'schema config'", one.mode, describe(name))
 		one.mode = ""
 	}
 	s.subjects[name] = one

@@ -200,8 +200,8 @@ const Inherited = "inherited"
 // finalMode returns the mode that a subject has after the copy, or "" if it has none.
 func (p *Plan) finalMode(name string) string {
 	mode, global := p.from.subjects[name].mode, p.from.subjects[subjects.Global].mode
-	// Karapace reports its global mode for each subject, and every registry reports an override.
-	if mode != "" && (mode != global || mode != subjects.ReadWrite && mode != subjects.ReadOnlyOverride) {
+	// A running Karapace reports its global mode for each subject, and every registry reports an override.
+	if mode != "" && (p.from.fromTopic || mode != global || mode != subjects.ReadWrite && mode != subjects.ReadOnlyOverride) {
 		return mode
 	}
 	if mode = p.to.subjects[name].mode; mode != subjects.Import { // which an interrupted copy leaves behind

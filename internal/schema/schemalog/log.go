@@ -165,7 +165,8 @@ func (l *Log) applySchema(key recordKey, r Record) error {
 		l.schemas[content.ID] = content
 		l.bytes += content.size
 	} else if content.Type != value.Type || !schema.SameText(content.Text, value.Text) {
-		return fmt.Errorf("version %d of %q has ID %d, which belongs to another schema", key.Version, key.Subject, value.ID)
+		return fmt.Errorf("version %d of %q has ID %d, which belongs to another schema, so its records decode with that schema",
+			key.Version, key.Subject, value.ID)
 	}
 	content.uses++
 	l.remove(key.Subject, key.Version)
