@@ -75,6 +75,23 @@ func TestAvroEncoding(t *testing.T) {
 	}
 }
 
+func TestProtobufEncodingRejectsDoubtfulInput(t *testing.T) {
+	encode, err := protobufEncoding(`syntax = "proto3"; message A { repeated Names names = 1; } message B { int32 other = 1; }
+		message Names { int32 a = 1 [json_name = "b"]; int32 b = 2 [json_name = "c"]; }`, nil, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for document, problem := range map[string]string{
+		`{"names":[{"a":1,"c":2}]}`: "",
+		`{"names":[{"b":2}]}`:       `"b" is ambiguous`,
+		`{"other":1}`:               `"@type": "B"`,
+	} {
+		if _, err := encode(nil, []byte(document)); (err != nil) != (problem != "") || err != nil && !strings.Contains(err.Error(), problem) {
+			t.Errorf("%s: got %v, want %q", document, err, problem)
+		}
+	}
+}
+
 func TestEncoder(t *testing.T) {
 	registry := srfake.New()
 	defer registry.Close()

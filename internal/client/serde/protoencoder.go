@@ -6,9 +6,11 @@ import (
 
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/input"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
@@ -23,9 +25,14 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 		return nil, client.Invalidf("the schema has no message %s", cmp.Or(message, "type"))
 	}
 	reader := protoReader{file, linker.ResolverFromFile(file.Result)}
+	contested := map[string]bool{}
+	addContestedNames(contested, map[protoreflect.FullName]bool{}, file.RecordTypes()...)
 	return func(to, document []byte) ([]byte, error) {
 		m, err := reader.read(document, descriptor)
 		if err != nil {
+			return nil, reader.suggestMessage(document, err)
+		}
+		if err := rejectMembers(document, contested); err != nil {
 			return nil, err
 		}
 		if message != "" && m.Descriptor() != descriptor {
@@ -38,4 +45,55 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 		// Equal keys must have equal bytes, or they would go to different partitions.
 		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(file.AppendIndexes(to, m.Descriptor()), m)
 	}, nil
+}
+
+// suggestMessage extends the error for a document that fits another message of the file.
+func (r protoReader) suggestMessage(document []byte, problem error) error {
+	for _, other := range r.file.RecordTypes() {
+		if _, err := r.readStandard(document, other); err == nil {
+			return fmt.Errorf("%w; the value fits %s, so select that message, or add the member %q: %q",
+				problem, other.FullName(), typeMember, other.FullName())
+		}
+	}
+	return problem
+}
+
+// addContestedNames adds the names that belong to one field and are the JSON name of another, in all messages that some messages
+// can contain. The decoder writes the former, and the JSON mapping prefers the latter.
+func addContestedNames(names map[string]bool, seen map[protoreflect.FullName]bool, messages ...protoreflect.MessageDescriptor) {
+	for _, m := range messages {
+		if m == nil || seen[m.FullName()] {
+			continue
+		}
+		seen[m.FullName()] = true
+		for i := range m.Fields().Len() {
+			field := m.Fields().Get(i)
+			if other := m.Fields().ByJSONName(field.TextName()); other != nil && other != field {
+				names[field.TextName()] = true
+			}
+			addContestedNames(names, seen, field.Message())
+		}
+	}
+}
+
+// rejectMembers returns an error if an object in a document has a contested name.
+func rejectMembers(document []byte, contested map[string]bool) error {
+	if len(contested) == 0 {
+		return nil
+	}
+	root, err := input.ParseJSON(document)
+	if err != nil {
+		return err
+	}
+	for pending := []*input.Value{root}; len(pending) > 0; pending = pending[1:] {
+		pending = append(pending, pending[0].Items()...)
+		for _, m := range pending[0].Members() {
+			if contested[m.Name] {
+				return fmt.Errorf("%q is ambiguous, because it is the name of one field and the JSON name of another; "+
+					"give one of them another json_name", m.Name)
+			}
+			pending = append(pending, m.Value)
+		}
+	}
+	return nil
 }
