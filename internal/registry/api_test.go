@@ -330,7 +330,15 @@ func TestConfig(t *testing.T) {
 		`PUT /config {"compatibility":"full"}`, `{}`,
 		`PUT /config {"compatibility":"MOST"}`, 42203,
 		"GET /config/a?defaultToGlobal=true", `{"compatibilityLevel":"FULL"}`,
-		`PUT /config/a {"compatibility":"NONE","unknown":1}`, `{"compatibility":"NONE"}`,
+		`PUT /config/a {"compatibility":"NONE","unknown":1}`, 422,
+		`PUT /config/a {"compatibility":"NONE","Normalize":true}`, 422,
+		`PUT /config/a {"defaultMetadata":{"propertes":{"a":"b"}}}`, 422,
+		`PUT /config/a {"defaultRuleSet":{"domainRules":[{"name":"r","type":"CEL","exp":"true"}]}}`, 422,
+		`PUT /mode/a {"mode":"IMPORT","force":true}`, 422,
+		"GET /chronik/configured-subjects", `[]`,
+		`PUT /config/a {"compatibility":"NONE","unknown":null}`, `{"compatibility":"NONE"}`,
+		`PUT /config/b {"defaultRuleSet":{"domainRules":[],"empty":true}}`, `{}`,
+		"DELETE /config/b", `{}`,
 		`PUT /config/a {"normalize":true}`, `{}`,
 		"GET /config/a", `{"compatibilityLevel":"NONE","normalize":true}`,
 		`PUT /config/a {"normalize":null}`, `{}`,
@@ -417,5 +425,16 @@ func TestPaging(t *testing.T) {
 		"GET /schemas/ids/1/subjects?limit=2", `["a","b"]`,
 		"GET /schemas?offset=1&limit=2", `[{"subject":"a","version":2},{"subject":"b","version":1}]`,
 		"GET /schemas?latestOnly=true&subjectPrefix=a", `[{"version":2}]`,
+	)
+}
+
+func TestLookupsIgnoreTheNotationOfJSONNumbers(t *testing.T) {
+	const typeJSON = `"schemaType":"JSON"`
+	script(t,
+		register("a", `{"title":"1e2","minimum":1E-7,"maximum":1.5E+300,"const":0.0}`, typeJSON), `{"id":1}`,
+		"POST /subjects/a "+body(`{"title":"1e2","minimum":0.0000001,"maximum":1.5e300,"const":-0.0}`, typeJSON), `{"id":1}`,
+		"POST /subjects/a "+body(`{"title":"1E2","minimum":1E-7,"maximum":1.5E+300,"const":0.0}`, typeJSON), 40403,
+		"POST /subjects/a "+body(`{"title":"1e2","minimum":1E-8,"maximum":1.5E+300,"const":0.0}`, typeJSON), 40403,
+		"POST /subjects/a "+body(`{"title":"1e2","minimum":1E-7,"maximum":1.5E+300,"const":0}`, typeJSON), 40403,
 	)
 }

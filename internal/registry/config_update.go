@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -39,23 +40,18 @@ func (u *configUpdate) setters(c *state.Config) map[string]func() {
 	}
 }
 
-// laterSettings are those that Confluent has added after version 8.1.
-var laterSettings = []string{"aliasForDeks", "validateNewSchemas"}
-
 func unsupportedSetting(name, why string) error {
 	return state.Errorf(http.StatusUnprocessableEntity, "The setting %.60q is not supported%s.", name, why)
 }
 
-// checkUpdate rejects the settings that would have no effect. Clients may add other members to valid settings.
+// checkUpdate rejects the settings that would have no effect.
 func (c *call) checkUpdate(subject string, u *configUpdate, named map[string]json.RawMessage) error {
 	names, setters := slices.Sorted(maps.Keys(named)), u.setters(nil)
 	if len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return setters[name] != nil }) {
 		return unsupportedSetting(names[0], "; check its spelling")
 	}
-	for _, name := range laterSettings {
-		if value, present := named[name]; present && string(value) != "null" {
-			return unsupportedSetting(name, "; remove it")
-		}
+	if err := c.rejectUnknown(reflect.TypeFor[configUpdate]()); err != nil {
+		return err
 	}
 	switch {
 	case u.ValidateRules != nil && *u.ValidateRules:

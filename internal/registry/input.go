@@ -19,7 +19,7 @@ import (
 // maxValues bounds the elements and members of a body. Decoded, each can take 50 times its size.
 const maxValues = 20_000
 
-// decode reads the body, a JSON object, into each target. Unknown fields are ignored.
+// decode reads the body, a JSON object, into each target. It ignores unknown fields.
 func (c *call) decode(targets ...any) error {
 	if err := c.takeTurn(); err != nil {
 		return err

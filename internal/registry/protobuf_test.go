@@ -43,6 +43,42 @@ func TestProtobufIndexesAfterAMap(t *testing.T) {
 	)
 }
 
+// printedByGo returns what Go's serializer sends for orderSource, wherever that has its map. The fields follow the map.
+func printedByGo(fields ...string) string {
+	members := strings.Join(append([]string{"map<string, string> labels = 1;"}, fields...), "\n\n  ")
+	return "syntax = \"proto3\";\n\npackage shop;\n\nmessage Order {\n  " + members + "\n\n" + printedEvents + "}\n"
+}
+
+func TestGosSerializerGetsOnlyAKnownOrder(t *testing.T) {
+	const mapLast = `syntax = "proto3"; package shop; message Order { ` + orderEvents + ` map<string, string> labels = 1; }`
+	script(t,
+		register("a", printedByGo(), typeProtobuf), 42201,
+		register("a", mapLast, typeProtobuf), `{"id":1}`,
+		register("a", printedByGo(), typeProtobuf), `{"id":1}`,
+		"POST /subjects/a/versions?normalize=true "+body(printedByGo(), typeProtobuf), `{"id":1}`,
+		register("a", printedByGo("map<int32, int32> counts = 2;"), typeProtobuf), 42201,
+		// The writer may have been compiled from either version.
+		register("a", orderSource, typeProtobuf), `{"id":2}`,
+		register("a", printedByGo(), typeProtobuf), 42201,
+		lookUpProtobuf("a", printedByGo()), 40403,
+		"DELETE /subjects/a/versions/1", `1`,
+		register("a", printedByGo(), typeProtobuf), `{"id":2}`,
+		register("order.proto", printedByGo(), typeProtobuf), `{"id":3}`,
+	)
+}
+
+func TestGosSerializerRegistersNestedTypesOfFields(t *testing.T) {
+	sent := printedByGo("Paid paid = 2;", "Refunded refunded = 3;")
+	script(t,
+		register("a", sent, typeProtobuf), `{"id":1}`,
+		register("a", sent, typeProtobuf), `{"id":1,"version":1}`,
+		lookUpProtobuf("a", sent), `{"id":1}`,
+		register("a", sent+"// the file", typeProtobuf), `{"id":2}`,
+		register("a", sent, typeProtobuf), `{"id":2}`,
+		lookUpProtobuf("a", sent), `{"id":2}`,
+	)
+}
+
 func TestImportedProtobufIDsKeepTheirIndexes(t *testing.T) {
 	script(t,
 		`PUT /mode {"mode":"IMPORT"}`, `{}`,

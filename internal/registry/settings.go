@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/json"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -92,6 +93,9 @@ func (c *call) setMode() (any, error) {
 	var body modeBody
 	var named map[string]json.RawMessage
 	if err := c.decode(&body, &named); err != nil {
+		return nil, err
+	}
+	if err := c.rejectUnknown(reflect.TypeFor[modeBody]()); err != nil {
 		return nil, err
 	}
 	if string(named["mode"]) == "null" {

@@ -107,7 +107,7 @@ func (s *Schema) Normalized() string { return s.parsed.Normalized() }
 // that lack level 2 of the registry's feature cannot parse such a schema.
 func (s *Schema) Irregular() bool { return s.parsed.Irregular() }
 
-// AvroIdentity returns avro.Schema.Identity, or "" for the other formats, which Confluent compares by their text.
+// AvroIdentity returns avro.Schema.Identity, or "" for the other formats.
 func (s *Schema) AvroIdentity(inline bool) string {
 	if p, ok := s.parsed.(*avro.Schema); ok {
 		return p.Identity(inline)

@@ -2,8 +2,11 @@ package schema
 
 import (
 	"bytes"
+	"regexp"
+	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/schema/avro"
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
@@ -19,4 +22,27 @@ func SameText(a, b string) bool {
 		return bytes.Equal(valueA.Append(nil, true), valueB.Append(nil, true))
 	}
 	return strings.Join(strings.Fields(a), " ") == strings.Join(strings.Fields(b), " ")
+}
+
+// stringOrNumber matches a JSON string, or the sign, the whole part, the fraction and the exponent of a number.
+var stringOrNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?`)
+
+// EqualJSON reports whether the canonical texts of two JSON schemas differ at most in the notation of numbers. Confluent
+// prints them as Java's BigDecimal does, so it stores 1e-7 and 0.0000001 as 1E-7, but tells 1.0 from 1.
+func EqualJSON(a, b string) bool {
+	return avro.MayBeIdentical(a, b) && stringOrNumber.ReplaceAllStringFunc(a, unifyNumber) == stringOrNumber.ReplaceAllStringFunc(b, unifyNumber)
+}
+
+// unifyNumber writes a number as its digits and an exponent. It leaves a string as it is.
+func unifyNumber(token string) string {
+	if token[0] == '"' {
+		return token
+	}
+	parts := stringOrNumber.FindStringSubmatch(token)
+	sign, digits := parts[1], strings.TrimLeft(parts[2]+parts[3], "0")
+	exponent, _ := strconv.Atoi(parts[4]) // 0 if there is none
+	if digits == "" {
+		sign = ""
+	}
+	return sign + digits + "e" + strconv.Itoa(exponent-len(parts[3]))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
 // schemaFile has the flags that describe the schema in a file.
@@ -65,6 +66,9 @@ func (f *schemaFile) read(ctx context.Context, env *command.Env, registry *subje
 		}
 	}
 	s.Type = strings.ToUpper(kind)
+	if kind == "protobuf" {
+		s.Text = protobuf.MarkAsFile(s.Text)
+	}
 	for _, value := range f.references {
 		reference, err := resolveReference(ctx, registry, value)
 		if err != nil {

@@ -44,7 +44,8 @@ type candidate struct {
 	normalized bool
 	// loose makes the candidate match every schema with its normal form. That requires parsing each of them.
 	loose bool
-	// identity makes an Avro candidate match the schemas that Confluent considers equal. It is empty for an exact search.
+	// equal makes an Avro or JSON candidate match the schemas that Confluent considers equal. For Avro, they have its identity.
+	equal    bool
 	identity string
 	// rewritten means that Text differs from the canonical text, to keep the message indexes of Protobuf.
 	rewritten bool
@@ -152,16 +153,16 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 	return v, err
 }
 
-// find returns the version that has the text of a candidate, or else one with an equal Avro schema. The text comes first,
+// find returns the version that has the text of a candidate, or else one with an equal schema. The text comes first,
 // because equal schemas can have different IDs, and each client must keep finding its own.
 func (s *State) find(ctx context.Context, versions []*Version, wanted string, candidates ...*candidate) (*Version, error) {
 	v, err := s.findFirst(ctx, versions, wanted, candidates)
-	if v != nil || err != nil || candidates[0].Type != schema.Avro {
+	if v != nil || err != nil || candidates[0].Type == schema.Protobuf {
 		return v, err
 	}
 	equal, identity := make([]*candidate, len(candidates)), candidates[0].parsed.AvroIdentity(false)
 	for i, c := range candidates {
-		equal[i] = &candidate{Content: c.Content, identity: identity}
+		equal[i] = &candidate{Content: c.Content, equal: true, identity: identity}
 	}
 	return s.findFirst(ctx, versions, wanted, equal)
 }
@@ -194,7 +195,10 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 	if c.search != nil {
 		return c.search.matches(c, stored)
 	}
-	if c.identity != "" {
+	if c.equal && c.Type == schema.JSON {
+		return stored.Type == schema.JSON && slices.Equal(c.References, stored.References) && schema.EqualJSON(c.Text, stored.Text)
+	}
+	if c.equal {
 		return s.equalAvro(c, stored)
 	}
 	if stored.Unparsed && c.Type == stored.Type && slices.Equal(c.References, stored.References) {

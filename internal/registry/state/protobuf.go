@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
@@ -15,6 +16,11 @@ type protobufSearch struct {
 	printed string // the submission's canonical text, which may be ambiguous
 	fits    map[fitKey]protobuf.Fit
 	equal   map[[2]int32]bool // the results of sameDeclarations
+
+	// For a writer that hides the order of its maps, ordered is a live version with its declarations and a known order. It is
+	// nil if there is none, or if several have different orders, which sets contested.
+	ordered   *protobuf.Schema
+	contested bool
 }
 
 type fitKey struct {
@@ -45,7 +51,14 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 	} else {
 		writer := protobuf.NewWriter(parsed, sub.Text, sub.Normalize)
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
-		if parsed.Ambiguous() && !sub.FirstLevel {
+		if writer.HidesOrder() {
+			c.search.findOrder(sub.Subject, c.normalized)
+		}
+		switch {
+		case !parsed.Ambiguous() || sub.FirstLevel:
+		case c.search.ordered != nil:
+			c.Text = c.search.ordered.Text()
+		default:
 			c.Text, err = writer.Text(s.latestProtobuf(sub.Subject), c.normalized)
 		}
 	}
@@ -60,6 +73,40 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		c.Text, c.rewritten = c.parsed.Text(), true
 	}
 	return nil
+}
+
+// findOrder sets ordered and contested. References do not affect the indexes.
+func (p *protobufSearch) findOrder(subject string, normalized bool) {
+	for _, v := range p.state.Versions(subject, Live) {
+		stored := p.state.SchemaOf(v)
+		if stored.Type != schema.Protobuf || p.compare(stored, normalized) != protobuf.Resolves {
+			continue
+		}
+		parsed := p.state.parseProtobuf(stored, normalized)
+		if p.ordered != nil && !p.ordered.SameIndexes(parsed) {
+			p.ordered, p.contested = nil, true
+			return
+		}
+		p.ordered = parsed
+	}
+}
+
+// checkOrder rejects a new version from Go's serializer if it is likely to have records with unknown indexes. Other files get
+// a guarded text, as do imports, which serializers register under their paths.
+func (c *candidate) checkOrder(subject string) error {
+	if c.search == nil || !c.search.writer.HidesOrder() || c.search.ordered != nil || !c.rewritten || strings.HasSuffix(subject, ".proto") {
+		return nil
+	}
+	name := c.search.writer.AmbiguousRecordType()
+	if name == "" || c.parsed.Protobuf().Ambiguous() {
+		return nil
+	}
+	remedy := "register the .proto file first, with 'chronik-server schema register'. If this text is the file, add a comment to it."
+	if c.search.contested {
+		remedy = "the subject has versions that differ only in those places, so soft-delete the outdated ones."
+	}
+	return invalidSchema("records of %s could decode as another type, because their message indexes depend on the places of map fields, "+
+		"which Go's serializer does not send; %s", name, remedy)
 }
 
 func (s *State) latestProtobuf(subject string) *protobuf.Schema {
@@ -113,7 +160,7 @@ func withLoose(candidates []*candidate) []*candidate {
 // supersedes reports whether a candidate deserves a new version although v has its declarations, because not all readers of v
 // resolve its indexes. It never does for an earlier version, which would become the latest.
 func (s *State) supersedes(c *candidate, v *Version) bool {
-	if c.search == nil || c.parsed.Protobuf().Ambiguous() {
+	if c.search == nil || c.parsed.Protobuf().Ambiguous() || c.search.writer.HidesOrder() {
 		return false
 	}
 	isLatest := v == last(s.Versions(v.Subject, Live))
@@ -146,7 +193,19 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 	return p.fit(stored, c.loose) == protobuf.Doubtful
 }
 
+// fit is the result of compare, except that it accepts a guarded text only if no version has a reliable order.
 func (p *protobufSearch) fit(stored *Schema, normalized bool) protobuf.Fit {
+	switch fit := p.compare(stored, normalized); {
+	case fit == protobuf.Guarded && p.ordered == nil:
+		return protobuf.Resolves
+	case fit == protobuf.Guarded, fit == protobuf.Resolves && p.contested:
+		return protobuf.Unfit
+	default:
+		return fit
+	}
+}
+
+func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 	key := fitKey{stored.ID, normalized}
 	fit, known := p.fits[key]
 	if !known && (stored.Unparsed || p.writer.MayFit(stored.Text)) {

@@ -52,6 +52,9 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	if mode := s.Mode(sub.Subject); mode != ReadWrite {
 		return nil, wrongMode(sub.Subject, mode, ReadWrite)
 	}
+	if err := c.checkOrder(sub.Subject); err != nil {
+		return nil, err
+	}
 	next, err := s.nextVersion(sub.Subject)
 	if err != nil {
 		return nil, err

@@ -144,18 +144,22 @@ func (o *order) types(parent protoreflect.SourcePath, messageList int32, message
 // that precedes one of those must precede the field to keep its index.
 func (o *order) message(path protoreflect.SourcePath, m protoreflect.MessageDescriptor) {
 	fields, nested := m.Fields(), m.Messages()
-	implicit := map[protoreflect.MessageDescriptor]bool{}
+	implicit, hasGroup := map[protoreflect.MessageDescriptor]bool{}, map[protoreflect.OneofDescriptor]bool{}
 	for i := range fields.Len() {
 		if f := fields.Get(i); declaresMessage(f) {
 			implicit[f.Message()] = true
+			hasGroup[f.ContainingOneof()] = f.ContainingOneof() != nil
 		}
 	}
 	next := 0
 	for _, i := range o.fieldOrder(fields) {
-		if declaresMessage(fields.Get(i)) {
+		f := fields.Get(i)
+		if declaresMessage(f) || hasGroup[f.ContainingOneof()] { // a oneof is printed at its first member
 			for ; next < nested.Len() && !implicit[nested.Get(next)]; next++ {
 				o.place(path, messageNested, next)
 			}
+		}
+		if declaresMessage(f) {
 			next++
 		}
 		o.place(path, messageFields, i)

@@ -59,6 +59,9 @@ func (f *File) Find(x Indexes) (usual, other protoreflect.MessageDescriptor, _ e
 	}
 	usual, other = x.follow(f, !f.skipsEntries), x.follow(f, f.skipsEntries)
 	switch {
+	case usual == nil && other == nil && hasGuards(f.Messages()):
+		return nil, nil, fmt.Errorf("the message at index %s is unknown, because Go's serializer has registered the schema; "+
+			`follow "Go's serializer" in docs/applications/protobuf.md`, x.String())
 	case usual == nil && other == nil:
 		return nil, nil, fmt.Errorf("the schema has no message at index %s", x.String())
 	case usual == nil || usual == other:
@@ -112,7 +115,7 @@ func position(m protoreflect.Descriptor, countMapEntries bool) int {
 	index := m.Index()
 	if parent, nested := m.Parent().(message); nested && !countMapEntries {
 		for i := range m.Index() {
-			if parent.Messages().Get(i).IsMapEntry() {
+			if isImplicit(parent.Messages().Get(i)) {
 				index--
 			}
 		}
@@ -125,7 +128,7 @@ func (x Indexes) follow(file protoreflect.FileDescriptor, countMapEntries bool) 
 	for index, size := binary.Varint(x); size > 0; index, size = binary.Varint(x) {
 		i := int(index)
 		for j := 0; !countMapEntries && m != nil && j <= i && i < list.Len(); j++ {
-			if list.Get(j).IsMapEntry() {
+			if isImplicit(list.Get(j)) {
 				i++
 			}
 		}

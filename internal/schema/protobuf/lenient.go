@@ -29,6 +29,7 @@ var tolerated = []string{
 	"extension ranges are not allowed in proto3", "extend blocks in proto3",
 	"extension fields cannot be 'required'", "extension with tag", "oneof must contain at least one field",
 	"can specify a jstype", "option can only be used", "optimize_for=LITE_RUNTIME",
+	"may only be used with editions",
 }
 
 // handler returns an error handler for one stage of the compiler. Check the result of that stage with fatal.
@@ -55,7 +56,13 @@ func (c *compiler) linkLeniently(parsed parser.Result, imports linker.Files) (li
 	if linked == nil || fatal(err) {
 		return nil, c.blameMissingImport(file, err)
 	}
+	// The interpreter rejects features outside of editions, but leaves an unknown option alone.
+	const hiddenFeatures = "features?"
+	if file.Edition == nil {
+		renameOptions(file, "features", hiddenFeatures)
+	}
 	_, err = options.InterpretOptionsLenient(linked)
+	renameOptions(file, hiddenFeatures, "features")
 	if err == nil {
 		err = checkUninterpreted(file)
 	}
@@ -67,6 +74,14 @@ func (c *compiler) linkLeniently(parsed parser.Result, imports linker.Files) (li
 	}
 	eachPart(file, sortUninterpreted)
 	return linked, nil
+}
+
+func renameOptions(file *descriptorpb.FileDescriptorProto, from, to string) {
+	eachPart(file, func(option *descriptorpb.UninterpretedOption) {
+		if optionName(option) == from {
+			option.Name[0].NamePart = &to
+		}
+	})
 }
 
 func (c *compiler) blameMissingImport(file *descriptorpb.FileDescriptorProto, err error) error {

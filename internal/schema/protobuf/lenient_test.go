@@ -68,6 +68,12 @@ var irregularTexts = map[string]string{
 	proto3 + `message M { oneof a { int32 a = 1; } oneof empty {} }`:                                        `oneof a`,
 	proto3 + importsDescriptor + `message M { google.protobuf.FieldDescriptorProto.Type t = 1; }`:           `.Type t`,
 	proto3 + `package my-db.shop; /* a-b */ message M { my-db.shop.M m = 1 [json_name = "a-b"]; M n = 2; }`: `.my-db.shop.M n`,
+
+	// Only Confluent's grammar has these.
+	proto3 + `option (a) = [1, 2]; message M { string a = 1 [(t) = ["x", { a: [1] b: c.D }], (u) = []]; }`: `(t) = ["x", { a: [1], b: c.D }]`,
+	proto3 + `message M { string a = 1 [(t) = foo.Bar.BAZ, (u) = a-b, (v) = .a.B, (w) = -.5]; }`:           "(t) = foo.Bar.BAZ,\n    (u) = a-b,\n    (v) = .a.B",
+	proto3 + `option features.field_presence = EXPLICIT; message M { int32 a = 1; }`:                       `EXPLICIT`,
+	proto3 + `package a.1b; import c.proto; message M { .a.1b.M m = 08; }`:                                 `.a.1b.M m = 8`,
 }
 
 func TestIrregularTextsAreAccepted(t *testing.T) {
@@ -132,5 +138,22 @@ func TestEnumValuesMayRepeatAcrossFiles(t *testing.T) {
 	s := mustParse(t, proto2+`import "color.proto"; enum Size { UNKNOWN = 5; } message M { optional Size a = 1 [default = UNKNOWN]; }`, color)
 	if value := s.File().Messages().Get(0).Fields().Get(0).DefaultEnumValue(); value.Number() != 5 || value.Name() != "UNKNOWN" {
 		t.Errorf("the default is %s = %d", value.Name(), value.Number())
+	}
+}
+
+func TestConfluentsGrammarIsTranslated(t *testing.T) {
+	for text, want := range map[string]string{
+		`option java_package = "^\d\.\\d\n";`:                    `option java_package = "^d.\\d\n";`,
+		"option java_package = 'a\nb';":                          `option java_package = "a\nb";`,
+		`message M { reserved 2, "b", "c", 5 to 7; }`:            `message M { reserved 2, 5 to 7; reserved "b", "c"; }`,
+		`package a; message M { int32 package = 1; } package b;`: `package b; message M { int32 package = 1; }`,
+	} {
+		if got := mustParse(t, proto3+text); got.Text() != mustParse(t, proto3+want).Text() {
+			t.Errorf("%s becomes %s", text, got.Text())
+		}
+	}
+	_, err := Parse(proto3+"option a = 'x;\nmessage M { ' }", nil)
+	if !strings.Contains(fmt.Sprint(err), "default:1:") {
+		t.Errorf("the error has lost its place: %v", err)
 	}
 }

@@ -17,6 +17,8 @@ import (
 //
 // Declaring the entry would satisfy Java, but Go's deserializer rejects such a text. So the registry declares an empty
 // placeholder at the entry's index, and prints the map field after the nested messages. All clients agree on that text.
+//
+// A group of proto2 also declares a nested message implicitly, and is treated like a map entry.
 const (
 	placeholderPrefix = "MapEntryPlaceholder"
 	// skipsEntriesComment starts the stored text of a schema whose writers give map entries no index.
@@ -35,6 +37,21 @@ func isRecordType(m message) bool {
 	return !placeholder && !m.IsMapEntry()
 }
 
+// isImplicit reports whether a map or a group declares a message.
+func isImplicit(m message) bool {
+	parent, nested := m.Parent().(message)
+	if !nested || m.IsMapEntry() || m.Syntax() != protoreflect.Proto2 {
+		return m.IsMapEntry()
+	}
+	fields := parent.Fields()
+	for i := range fields.Len() {
+		if f := fields.Get(i); f.Kind() == protoreflect.GroupKind && f.Message() == m {
+			return true
+		}
+	}
+	return false
+}
+
 // numbering has the index of each record type among its siblings.
 type numbering map[protoreflect.FullName]int
 
@@ -48,11 +65,12 @@ func (n numbering) add(messages protoreflect.MessageDescriptors, countMapEntries
 	index := 0
 	for i := range messages.Len() {
 		m := messages.Get(i)
-		if isRecordType(m) {
+		implicit := isImplicit(m)
+		if isRecordType(m) && !implicit {
 			n[m.FullName()] = index
 			n.add(m.Messages(), countMapEntries)
 		}
-		if countMapEntries || !m.IsMapEntry() {
+		if countMapEntries || !implicit {
 			index++
 		}
 	}
@@ -63,75 +81,68 @@ func (s *Schema) Ambiguous() bool { return !maps.Equal(s.numbering(true), s.numb
 
 // moveEntriesLast gives the other nested messages the indexes that they have if entries do not count.
 func moveEntriesLast(m *descriptorpb.DescriptorProto) {
-	entries, declared := splitEntries(m.NestedType)
-	m.NestedType = slices.Concat(declared, entries)
+	implicit, declared := splitImplicit(m)
+	m.NestedType = slices.Concat(declared, implicit)
 }
 
-func splitEntries(nested []*descriptorpb.DescriptorProto) (entries, declared []*descriptorpb.DescriptorProto) {
-	for _, m := range nested {
-		if isEntry(m) {
-			entries = append(entries, m)
-		} else {
-			declared = append(declared, m)
+// implicitNames returns the names of the nested messages that the maps and groups of a message declare.
+func implicitNames(m *descriptorpb.DescriptorProto) map[string]bool {
+	names := map[string]bool{}
+	for _, nested := range m.NestedType {
+		if isEntry(nested) {
+			names[nested.GetName()] = true
 		}
 	}
-	return entries, declared
+	for _, f := range m.Field {
+		if f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP {
+			names[string(protoreflect.FullName(f.GetTypeName()).Name())] = true
+		}
+	}
+	return names
+}
+
+func splitImplicit(m *descriptorpb.DescriptorProto) (implicit, declared []*descriptorpb.DescriptorProto) {
+	names := implicitNames(m)
+	for _, nested := range m.NestedType {
+		if names[nested.GetName()] {
+			implicit = append(implicit, nested)
+		} else {
+			declared = append(declared, nested)
+		}
+	}
+	return implicit, declared
 }
 
 // addPlaceholders moves the entries last, and keeps the indexes of the other nested messages.
 func addPlaceholders(m *descriptorpb.DescriptorProto) {
-	taken, lastDeclared := map[string]bool{}, 0
+	implicit, taken, lastDeclared := implicitNames(m), nestedNames(m), 0
 	for i, nested := range m.NestedType {
-		taken[nested.GetName()] = true
-		if !isEntry(nested) {
+		if !implicit[nested.GetName()] {
 			lastDeclared = i
 		}
 	}
 	for i := range lastDeclared {
-		if entry := m.NestedType[i]; isEntry(entry) {
-			name := placeholderPrefix + strconv.Itoa(i)
-			for taken[name] {
-				name += "_"
-			}
-			m.NestedType[i] = &descriptorpb.DescriptorProto{Name: &name}
+		if entry := m.NestedType[i]; implicit[entry.GetName()] {
+			m.NestedType[i] = newPlaceholder(placeholderPrefix, i, taken)
 			m.NestedType = append(m.NestedType, entry)
 		}
 	}
 }
 
-// inheritOrder restores the places of the map entries in messages that have them first, from the same messages of an earlier version.
-func inheritOrder(messages, earlier []*descriptorpb.DescriptorProto) {
-	indexes := indexesByName(earlier)
-	for _, m := range messages {
-		i, existed := indexes[m.GetName()]
-		if !existed {
-			continue
-		}
-		before := earlier[i].GetNestedType()
-		inheritOrder(m.NestedType, before)
-		earlierEntries, _ := splitEntries(before)
-		if !slices.ContainsFunc(before[:len(earlierEntries)], func(m *descriptorpb.DescriptorProto) bool { return !isPlaceholder(m) && !isEntry(m) }) {
-			continue // no map has followed a nested message
-		}
-		entries, declared := splitEntries(m.NestedType)
-		wanted := indexesByName(before)
-		m.NestedType = nil
-		for _, nested := range declared {
-			for len(entries) > 0 && len(m.NestedType) < wanted[nested.GetName()] {
-				m.NestedType, entries = append(m.NestedType, entries[0]), entries[1:]
-			}
-			m.NestedType = append(m.NestedType, nested)
-		}
-		m.NestedType = append(m.NestedType, entries...)
+func nestedNames(m *descriptorpb.DescriptorProto) map[string]bool {
+	names := map[string]bool{}
+	for _, nested := range m.NestedType {
+		names[nested.GetName()] = true
 	}
+	return names
 }
 
-func indexesByName(messages []*descriptorpb.DescriptorProto) map[string]int {
-	indexes := map[string]int{}
-	for i, m := range messages {
-		indexes[m.GetName()] = i
+func newPlaceholder(prefix string, index int, taken map[string]bool) *descriptorpb.DescriptorProto {
+	name := prefix + strconv.Itoa(index)
+	for taken[name] {
+		name += "_"
 	}
-	return indexes
+	return &descriptorpb.DescriptorProto{Name: &name}
 }
 
 // rearranged returns the canonical text of a copy of the descriptor, after a change to the nested messages of each message.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/parser"
-	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -20,13 +19,7 @@ func (c *compiler) parse(name, source string) (parser.Result, error) {
 	if serialized, ok := asDescriptor(source); ok {
 		return parseDescriptor(name, serialized)
 	}
-	if err := checkText(source); err != nil {
-		return nil, err
-	}
-	if c.lenient {
-		source = escapeHyphens(source)
-	}
-	tree, err := parser.Parse(name, strings.NewReader(source), reporter.NewHandler(nil))
+	tree, err := c.parseText(name, source)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +54,7 @@ func (c *compiler) parse(name, source string) (parser.Result, error) {
 		}
 	})
 	if c.lenient {
-		if err := restoreHyphens(file); err != nil {
+		if err := restoreEscapes(file); err != nil {
 			return nil, err
 		}
 	}

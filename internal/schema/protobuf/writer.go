@@ -25,18 +25,29 @@ const (
 
 var (
 	declaresEntry = regexp.MustCompile(`\boption\s+map_entry\s*=`)
-	// Go's serializer prints no comments, and an empty line between any two statements.
-	notPrintedByGo = regexp.MustCompile(`;\r?\n?[ \t]*[^\s}]|(?m)^\s*/[/*]`)
+	// adjacent finds the first word of a statement that follows another without an empty line.
+	adjacent = regexp.MustCompile(`;\r?\n?[ \t]*([^\s}]\w*)`)
 )
 
+// formOf recognizes Go's serializer by its layout: it prints no comments, and an empty line before each statement, except
+// before the further values of a repeated option.
 func formOf(sent string) form {
-	_, isDescriptor := asDescriptor(sent)
-	switch {
-	case isDescriptor:
+	if _, isDescriptor := asDescriptor(sent); isDescriptor {
 		return descriptorForm
-	case declaresEntry.MatchString(sent):
+	}
+	hasComment := false
+	code := tokens.ReplaceAllStringFunc(sent, func(token string) string {
+		hasComment = hasComment || isComment(token)
+		if isString(token) || isComment(token) {
+			return `""`
+		}
+		return token
+	})
+	isNoOption := func(match []string) bool { return match[1] != "option" }
+	switch {
+	case declaresEntry.MatchString(code):
 		return declaredText
-	case notPrintedByGo.MatchString(sent):
+	case hasComment || slices.ContainsFunc(adjacent.FindAllStringSubmatch(code, -1), isNoOption):
 		return sourceText
 	}
 	return goText
@@ -94,22 +105,14 @@ func (w *Writer) Text(latest *Schema, normalized bool) (string, error) {
 		return s.text, nil
 	case !w.countsEntries:
 		return s.rearranged(s.descriptor(), moveEntriesLast, w.form == declaredText)
-	case w.sendsMapFields() && latest != nil && latest.Ambiguous():
+	case latest != nil && latest.Ambiguous() && (w.form == sourceText || w.form == goText && s.SameIndexes(latest)):
 		return format(&File{Result: s.file.Result, skipsEntries: latest.file.skipsEntries}, false)
 	case w.form == sourceText && normalized:
 		return s.text, nil
+	case w.HidesOrder():
+		return s.rearranged(s.descriptor(), addGuards, false)
 	}
-	file := s.descriptor()
-	if w.HidesOrder() && latest != nil && !latest.file.skipsEntries && latest.file.Package() == s.file.Package() {
-		inheritOrder(file.MessageType, latest.file.FileDescriptorProto().GetMessageType())
-	}
-	return s.rearranged(file, addPlaceholders, false)
-}
-
-// HidesOrder reports whether the writer may have moved map fields before nested messages. Only a stored schema can then have
-// the order that its indexes follow.
-func (w *Writer) HidesOrder() bool {
-	return w.form == goText && w.countsEntries && w.schema.Ambiguous()
+	return s.rearranged(s.descriptor(), addPlaceholders, false)
 }
 
 // Fit is how well a stored schema serves a writer. A higher value is better.
@@ -120,6 +123,8 @@ const (
 	Unfit Fit = iota
 	// Doubtful means that the stored text is ambiguous, and that Writer.Text would serve more readers.
 	Doubtful
+	// Guarded means that the stored text was made for a writer that hides its order, as this one does.
+	Guarded
 	// Resolves means that all readers resolve the writer's indexes.
 	Resolves
 	// AsSent means that the stored text is ambiguous, but is what this writer has always used.
@@ -152,6 +157,8 @@ func (w *Writer) Fit(stored *Schema) Fit {
 		return AsSent
 	case ambiguous:
 		return Doubtful
+	case w.HidesOrder() && hasGuards(stored.file.Messages()):
+		return Guarded
 	case maps.Equal(w.indexes, counted):
 		return Resolves
 	case w.HidesOrder() && !stored.file.skipsEntries:
@@ -179,17 +186,12 @@ func declarations(file *descriptorpb.FileDescriptorProto) []byte {
 	file.Dependency, file.PublicDependency = append(plain, public...), nil
 	eachPart(file, func(m *descriptorpb.DescriptorProto) {
 		m.NestedType = slices.DeleteFunc(m.NestedType, isPlaceholder)
-		slices.SortStableFunc(m.NestedType, func(a, b *descriptorpb.DescriptorProto) int { return cmp.Compare(entryRank(a), entryRank(b)) })
+		implicit, declared := splitImplicit(m)
+		slices.SortFunc(implicit, func(a, b *descriptorpb.DescriptorProto) int { return cmp.Compare(a.GetName(), b.GetName()) })
+		m.NestedType = slices.Concat(declared, implicit)
 		slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(oneofRank(a), oneofRank(b)) })
 	})
 	return marshal(file)
-}
-
-func entryRank(m *descriptorpb.DescriptorProto) string {
-	if !isEntry(m) {
-		return ""
-	}
-	return m.GetName()
 }
 
 func oneofRank(f *descriptorpb.FieldDescriptorProto) int32 {

@@ -18,6 +18,10 @@ const (
 		"  message Paid {\n    int64 paid = 1;\n  }\n\n  message Refunded {\n    int64 refunded = 1;\n  }\n}\n"
 
 	mapLast = proto3 + `message Order { ` + events + ` map<string, string> labels = 1; }`
+	twoMaps = proto3 + `message Order { map<string, string> labels = 1; map<int32, int32> counts = 2; ` + events + ` }`
+
+	withGroup    = proto2 + `message Order { optional group Extra = 1 {} message Paid {} }`
+	groupInOneof = proto2 + `message Order { oneof o { int32 a = 2; group Extra = 1 {} } message Paid {} }`
 )
 
 // indexesOfPaid returns the index at which each kind of reader finds Order.Paid in a stored text.
@@ -43,10 +47,11 @@ func indexesOfPaid(t *testing.T, text string) string {
 }
 
 const (
-	allCount      = "Java 1, Go 1, descriptor 1, produce [0 1]"
-	allSkip       = "Java 0, Go 0, descriptor 0, produce [0 0]"
-	asInConfluent = "Java 0, Go 1, descriptor 0, produce [0 0]"
-	onlyJavaSkips = "Java 0, Go 1, descriptor 1, produce [0 1]"
+	allCount       = "Java 1, Go 1, descriptor 1, produce [0 1]"
+	allAfterGuards = "Java 3, Go 3, descriptor 3, produce [0 3]"
+	allSkip        = "Java 0, Go 0, descriptor 0, produce [0 0]"
+	asInConfluent  = "Java 0, Go 1, descriptor 0, produce [0 0]"
+	onlyJavaSkips  = "Java 0, Go 1, descriptor 1, produce [0 1]"
 )
 
 func textToStore(t *testing.T, sent string, normalizes bool, latest *Schema) string {
@@ -74,17 +79,24 @@ func TestReadersResolveTheIndexesOfWriters(t *testing.T) {
 		"a file":                                {textToStore(t, asSource, false, nil), allCount},
 		"Java":                                  {textToStore(t, asJava, false, nil), allCount},
 		"Python":                                {textToStore(t, asPython, false, nil), allCount},
-		"Go":                                    {textToStore(t, asGo, false, nil), allCount},
+		"Go":                                    {textToStore(t, asGo, false, nil), allAfterGuards},
 		"Java normalizes":                       {textToStore(t, asJava, true, nil), allSkip},
 		"Python normalizes":                     {textToStore(t, asPython, true, nil), allCount},
-		"Go normalizes":                         {textToStore(t, asGo, true, nil), allCount},
+		"Go normalizes":                         {textToStore(t, asGo, true, nil), allAfterGuards},
 		"a normalized file":                     {textToStore(t, asSource, true, nil), onlyJavaSkips},
 		"the map is last":                       {textToStore(t, mapLast, false, nil), allSkip},
 		"a stored text, printed again":          {textToStore(t, reprinted, false, nil), allCount},
 		"Go after an ambiguous version":         {textToStore(t, asGo, false, ambiguous), onlyJavaSkips},
 		"Go after an import":                    {textToStore(t, asGo, false, mustParse(t, importedText(t, asGo))), asInConfluent},
-		"Go after a version with the map last":  {textToStore(t, asGo, false, mustParse(t, mapLast)), allSkip},
-		"Go after a version with the map first": {textToStore(t, asGo, false, mustParse(t, textToStore(t, asJava, false, nil))), allCount},
+		"Go after a version with the map last":  {textToStore(t, asGo, false, mustParse(t, mapLast)), allAfterGuards},
+		"Go after a version with the map first": {textToStore(t, asGo, false, mustParse(t, textToStore(t, asJava, false, nil))), allAfterGuards},
+		"Go with a semicolon in an option":      {textToStore(t, asGo+"\noption go_package = \"a/b;b\";\n", false, nil), allAfterGuards},
+		"Go with a repeated option":             {textToStore(t, asGo+"\noption (a) = 1;\noption (a) = 2;\n", false, nil), allAfterGuards},
+		"a file with the layout of Go":          {textToStore(t, MarkAsFile(asGo), false, nil), allCount},
+		"Go adds a map to an ambiguous version": {textToStore(t, asGo, false, mustParse(t, twoMaps)), allAfterGuards},
+		"a group":                               {textToStore(t, withGroup, false, nil), allCount},
+		"a group from Python":                   {textToStore(t, mustParse(t, withGroup).Serialized(), false, nil), allCount},
+		"a group in a oneof":                    {textToStore(t, groupInOneof, false, nil), allCount},
 		"Java after an ambiguous version":       {textToStore(t, asJava, false, ambiguous), allCount},
 		"imported with an entry":                {importedText(t, asJava), allCount},
 		"imported with a map":                   {importedText(t, asSource), asInConfluent},
@@ -128,6 +140,8 @@ func TestFit(t *testing.T) {
 		"Java would skip the placeholder":          {asJava, true, counted, Unfit},
 		"Java would count a skipped entry":         {asJava, false, skipped, Unfit},
 		"Go would count a skipped entry":           {asGo, false, skipped, Unfit},
+		"Go finds its own text":                    {asGo, false, textToStore(t, asGo, false, nil), Guarded},
+		"Java would select a guard":                {asJava, false, textToStore(t, asGo, false, nil), Unfit},
 		"Go has moved the map":                     {asGo, false, mapLast, Resolves},
 		"the author has moved the map":             {asSource, false, mapLast, Unfit},
 		"Java finds an ambiguous text":             {asJava, false, asSource, Doubtful},
@@ -143,5 +157,18 @@ func TestFit(t *testing.T) {
 		if got := w.Fit(stored); got != c.want || got != Unfit && !w.MayFit(stored.Text()) {
 			t.Errorf("%s: got %d and MayFit %v, want %d", name, got, w.MayFit(stored.Text()), c.want)
 		}
+	}
+}
+
+// Go's serializer sends asGo for each place of the map, and so may give Paid the index 0 or 1, and Refunded 1 or 2.
+func TestTheIndexesOfGoSelectNoOtherMessage(t *testing.T) {
+	stored := mustParse(t, textToStore(t, asGo, false, nil))
+	for index := range byte(3) {
+		if name, err := stored.MessageName(Indexes{0, 2 * index}); !strings.Contains(fmt.Sprint(err), "Go's serializer") {
+			t.Errorf("index %d selects %s, %v", index, name, err)
+		}
+	}
+	if name, err := stored.MessageName(nil); name != "Order" {
+		t.Errorf("the first message is %s, %v", name, err)
 	}
 }

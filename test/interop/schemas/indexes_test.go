@@ -107,7 +107,12 @@ func (c *cluster) writeFiles(t *testing.T, writer indexProgram, r indexRequest, 
 	t.Helper()
 	for _, r.protoFile = range files {
 		// Go's serializer sends all fields before the nested messages, so only the file itself tells the registry their order.
-		if !r.Register || writer.name == "go" && !r.mapsFirst {
+		if r.Register && writer.name == "go" {
+			if _, err := writer.do(r); !strings.Contains(fmt.Sprint(err), "register the .proto file first") {
+				t.Errorf("%s, %s: got %v before the file was registered", r.Topic, r.Name, err)
+			}
+		}
+		if !r.Register || writer.name == "go" {
 			c.registerFile(t, r)
 		}
 		got, err := writer.do(r)
