@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
@@ -53,9 +54,11 @@ func TestVerificationsReadAThrottlingOrRedirectingSource(t *testing.T) {
 		dst.awaitLog("t", 0, log.batches...)
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
 		time.Sleep(time.Second)
+		patient := dst.Client("verifier", kgo.RequestTimeoutOverhead(time.Minute))
+		defer patient.Close()
 		for _, throttles := range []bool{true, false} {
 			src.edit(func() { src.fetches, src.throttles, src.redirects = 1, throttles, !throttles })
-			resp, err := mirrors.Read(dst.Ctx, dst.Kafka, &adminv1.ReadSourceRequest{Mirror: mirrorName, Topic: "t"})
+			resp, err := mirrors.Read(dst.Ctx, patient, &adminv1.ReadSourceRequest{Mirror: mirrorName, Topic: "t"})
 			if err != nil || !bytes.Equal(resp.GetBatches(), log.batches[0]) {
 				t.Errorf("throttled %t: got %v and the error %v, want the source's batch", throttles, resp, err)
 			}
