@@ -114,15 +114,6 @@ func (d *decision) deleteMirror(c *clusterv1.DeleteMirror) (*clusterv1.Answer, *
 	return d.ok(), nil
 }
 
-// checkMirrorConfigs rejects tiered storage for a mirrored topic until its cutover has made it writable.
-// Uploads assume that the leader starts its own epoch in the log, but a mirrored log has the source's epochs.
-func (d *decision) checkMirrorConfigs(topic string, after map[string]string) *metadata.Error {
-	if t := d.img.TopicByName(topic); t != nil && t.ReadOnly() && metadata.Tiered(after) {
-		return metadata.Errorf(metadata.CodeInvalidConfig, "the mirrored topic %q cannot be tiered; set remote.storage.enable after its cutover", topic)
-	}
-	return nil
-}
-
 // checkMirroredProperties rejects a client's change of a topic property that the mirror copies from the source.
 // The mirror would revert the change, but in the meantime a value such as a shorter retention could delete
 // records.

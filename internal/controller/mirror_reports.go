@@ -36,12 +36,13 @@ func (d *decision) reportMirror(c *clusterv1.ReportMirror) (*clusterv1.Answer, *
 
 // confirmTruncation records that a broker has truncated its log for a reversed mirror, and starts the copying
 // phase once all replicas have confirmed. It does not wait for replicas that were removed after the truncation
-// started, nor for replicas added since then, which have only the leader's records.
+// started, nor for replicas added since then, which have only the leader's records. It does wait until the
+// leader has cut the records in the object store.
 func (d *decision) confirmTruncation(topic metadata.ID, p *metadata.Partition, broker int32) {
 	state := proto.CloneOf(p.Mirror())
 	state.Unconfirmed = without(state.GetUnconfirmed(), func(b int32) bool { return b == broker || !slices.Contains(p.Replicas, b) })
 	switch {
-	case len(state.GetUnconfirmed()) == 0:
+	case len(state.GetUnconfirmed()) == 0 && !p.CutsTier():
 		d.emitAndApply(d.phaseRecords(topic, p, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING}, 0)...)
 	case !proto.Equal(state, p.Mirror()):
 		d.emitAndApply(metadata.MirrorPartitionRecord(topic, p.Index, state))

@@ -87,7 +87,7 @@ func (d *decision) checkSourceTopic(from *clusterv1.MirrorSourceTopic) *metadata
 func (d *decision) createMirrorTopic(
 	m *clusterv1.Mirror, from *clusterv1.MirrorSourceTopic, request *clusterv1.CreateTopics_Topic, local map[string]string,
 ) *metadata.Error {
-	configs, err := AlteredConfigs(local, sourceConfigs(from))
+	configs, err := AlteredConfigs(local, d.sourceConfigs(from, local))
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,12 @@ func (d *decision) createMirrorTopic(
 	for name, value := range configs {
 		request.Configs = append(request.Configs, &clusterv1.ConfigEntry{Name: name, Value: value})
 	}
-	if err := d.createTopic(request, false, false, &clusterv1.CreateTopicsAnswer_Topic{}); err != nil {
+	sourceID, _ := toID(from.GetSourceTopicId())
+	var id metadata.ID
+	if CanKeepTopicID(d.img, sourceID, from.GetName(), len(from.GetLeaderEpochs())) {
+		id = sourceID
+	}
+	if err := d.createTopic(request, id, false, false, &clusterv1.CreateTopicsAnswer_Topic{}); err != nil {
 		return err
 	}
 	t := d.img.TopicByName(from.GetName())
@@ -103,7 +108,11 @@ func (d *decision) createMirrorTopic(
 		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(from.GetSourceTopicId()),
 		State: mirroring, SinceMs: d.img.NowMillis(),
 	}))
-	d.startCopying(t.ID, 0, from)
+	if retired := d.img.Retired(t.ID); retired != nil {
+		d.continueRetired(retired, from)
+	} else {
+		d.startCopying(t.ID, 0, from)
+	}
 	return d.checkMirrorConfigs(t.Name, configs)
 }
 
@@ -119,7 +128,7 @@ func (d *decision) replaceMirrorTopic(m *clusterv1.Mirror, t *metadata.Topic, c 
 }
 
 func (d *decision) updateMirrorTopic(t *metadata.Topic, from *clusterv1.MirrorSourceTopic) *metadata.Error {
-	changed, err := d.alterResource(sourceConfigs(from))
+	changed, err := d.alterResource(d.sourceConfigs(from, t.Configs))
 	if err != nil {
 		return err
 	}
@@ -145,7 +154,8 @@ func (d *decision) updateMirrorTopic(t *metadata.Topic, from *clusterv1.MirrorSo
 	return nil
 }
 
-func sourceConfigs(from *clusterv1.MirrorSourceTopic) *clusterv1.AlterConfigs_Resource {
+// sourceConfigs returns the changes that give a topic with the properties in local those of its source.
+func (d *decision) sourceConfigs(from *clusterv1.MirrorSourceTopic, local map[string]string) *clusterv1.AlterConfigs_Resource {
 	r := &clusterv1.AlterConfigs_Resource{Type: int32(config.KindTopic), Name: from.GetName()}
 	for _, e := range from.GetConfigs() {
 		change := &clusterv1.AlterConfigs_Change{Name: e.GetName(), Op: clusterv1.ConfigOp_CONFIG_OP_SET, Value: e.GetValue()}
@@ -154,6 +164,7 @@ func sourceConfigs(from *clusterv1.MirrorSourceTopic) *clusterv1.AlterConfigs_Re
 		}
 		r.Changes = append(r.Changes, change)
 	}
+	d.fitLocalRetention(r, local)
 	return r
 }
 
@@ -194,8 +205,8 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 		return d.ok(), nil
 	case t.ReadOnly() || t.Restore.Active() || d.img.IsInternalTopic(t.Name):
 		return nil, metadata.Errorf(metadata.CodePolicyViolation, "topic %q is internal, mirrored or being restored, so it cannot be reversed", t.Name)
-	case t.Tiered():
-		return nil, metadata.Errorf(metadata.CodePolicyViolation, "the tiered topic %q cannot be reversed; delete it, and the mirror copies it again", t.Name)
+	case t.Tiered() && RequireTieredMirrors(d.img) != nil:
+		return nil, RequireTieredMirrors(d.img)
 	case len(c.GetPoints()) > len(t.Partitions) || slices.ContainsFunc(c.GetPoints(), func(p *clusterv1.MirrorPoint) bool { return p.GetOffset() < 0 }):
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the cutover points do not fit topic %q", t.Name)
 	}
@@ -214,6 +225,11 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 			point = knownPoint(c.GetPoints()[i])
 		}
 		state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING, Point: point, Unconfirmed: p.Replicas}
+		stable := point.GetOffset()
+		if i < len(c.GetStableOffsets()) {
+			stable = min(stable, max(c.GetStableOffsets()[i], 0))
+		}
+		d.limitTier(id, p, state, stable)
 		d.emit(d.phaseRecords(id, p, state, 0)...)
 	}
 	return d.ok(), nil

@@ -37,7 +37,7 @@ func (d *decision) restoreTopic(c *clusterv1.RestoreTopic) (*clusterv1.Answer, *
 		request.Configs = append(request.Configs, &clusterv1.ConfigEntry{Name: e.GetName(), Value: e.GetValue()})
 	}
 	result := &clusterv1.CreateTopicsAnswer_Topic{Name: c.GetName()}
-	if err := d.createTopic(request, false, false, result); err != nil {
+	if err := d.createTopic(request, metadata.ID{}, false, false, result); err != nil {
 		return nil, err
 	}
 	t := d.img.TopicByName(c.GetName())

@@ -23,17 +23,20 @@ func (d *decision) checkTiering(topic string, before, after map[string]string) *
 	if d.img.IsInternalTopic(topic) {
 		return metadata.Errorf(metadata.CodeInvalidConfig, "the internal topic %s cannot be tiered; remove remote.storage.enable", topic)
 	}
-	defaults := d.env.TopicDefaults
-	if defaults == nil {
-		defaults = config.DefaultTopic
-	}
-	if err := config.CheckTiering(defaults(), before, after); err != nil {
+	if err := config.CheckTiering(d.topicDefaults(), before, after); err != nil {
 		return metadata.Errorf(metadata.CodeInvalidConfig, "%s", err)
 	}
 	if metadata.Tiered(before) {
 		return nil
 	}
 	return d.img.RequireTiering()
+}
+
+func (d *decision) topicDefaults() config.Topic {
+	if d.env.TopicDefaults == nil {
+		return config.DefaultTopic()
+	}
+	return d.env.TopicDefaults()
 }
 
 // dropDisabledTier clears the tier pointers of a topic's partitions if the decision has just disabled tiered
@@ -81,7 +84,7 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the tier pointer has version %d, not %d", old.Version, c.GetVersion())
 	case next.Adoption != d.img.StoreOwner().Adoption:
 		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the object store was adopted during the upload")
-	case next.End < old.End && !next.Empty() && !old.Adopting:
+	case next.End < old.End && !next.Empty() && !old.Adopting && !p.CutsTier():
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the tiered end offset cannot fall from %d to %d", old.End, next.End)
 	}
 	next.Start = max(next.Start, old.Start)

@@ -60,7 +60,7 @@ func (d *decision) createTopics(c *clusterv1.CreateTopics) (*clusterv1.Answer, *
 			names[t.GetName()] = -1
 			result.Code, result.Message = int32(metadata.CodeInvalidRequest), "duplicate topic in the request"
 		default:
-			if err := d.createTopic(t, c.GetValidateOnly(), len(c.GetTopics()) == 1, result); err != nil {
+			if err := d.createTopic(t, metadata.ID{}, c.GetValidateOnly(), len(c.GetTopics()) == 1, result); err != nil {
 				result.Code, result.Message = int32(err.Code), err.Message
 			}
 		}
@@ -85,8 +85,11 @@ func tooManyPartitions(asked, limit int) *metadata.Error {
 }
 
 // createTopic creates a topic and fills in result. alone means that the command has no other topic. The topic
-// is then not applied to d.img, because the rest of the decision does not need to see it.
-func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, alone bool, result *clusterv1.CreateTopicsAnswer_Topic) *metadata.Error {
+// is then not applied to d.img, because the rest of the decision does not need to see it. A zero id selects a
+// random ID.
+func (d *decision) createTopic(
+	t *clusterv1.CreateTopics_Topic, id metadata.ID, validateOnly, alone bool, result *clusterv1.CreateTopicsAnswer_Topic,
+) *metadata.Error {
 	if err := d.checkNewName(t.GetName()); err != nil {
 		return err
 	}
@@ -111,7 +114,12 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 		return err
 	}
 	result.NumPartitions, result.ReplicationFactor = int32(len(replicas)), int32(len(replicas[0]))
-	id := d.newTopicID()
+	var retired *metadata.RetiredTopic
+	if id == (metadata.ID{}) {
+		id = d.newTopicID()
+	} else {
+		retired = d.img.Retired(id)
+	}
 	recs := []*metadatav1.Record{metadata.TopicRecord(id, t.GetName())}
 	if r := metadata.ConfigRecord(t.GetName(), configs); r != nil {
 		recs = append(recs, r)
@@ -122,6 +130,9 @@ func (d *decision) createTopic(t *clusterv1.CreateTopics_Topic, validateOnly, al
 			return err
 		}
 		p.Pinned = len(t.GetAssignments()) > 0 && d.img.HasMembership()
+		if retired != nil { // fences the delayed requests of the deleted topic
+			p.LeaderEpoch, p.PartitionEpoch = retired.LeaderEpoch+1, retired.PartitionEpoch+1
+		}
 		recs = append(recs, metadata.PartitionRecord(id, p))
 	}
 	if err := d.countMutations(len(replicas)); err != nil {

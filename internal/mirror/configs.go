@@ -35,7 +35,7 @@ var (
 	}
 	// localFeatures stay local, but the operator must know that the source has enabled them.
 	localFeatures = []string{
-		"remote.storage.enable", "confluent.key.schema.validation", "confluent.value.schema.validation", "schema.payload.validation",
+		"confluent.key.schema.validation", "confluent.value.schema.validation", "schema.payload.validation",
 	}
 )
 

@@ -23,7 +23,7 @@ func TestConfigs(t *testing.T) {
 			"min.insync.replicas": {"3", OriginTopic}, "unclean.leader.election.enable": {"true", OriginTopic}, "write.caching": {"true", OriginTopic},
 			"flush.ms": {"100", OriginTopic}, "local.retention.ms": {"1", OriginTopic}, "leader.replication.throttled.replicas": {"*", OriginTopic},
 		}, "", ""},
-		{"tiering", map[string]Setting{"remote.storage.enable": {"true", OriginTopic}}, "", "set it after the cutover"},
+		{"tiering", map[string]Setting{"remote.storage.enable": {"true", OriginTopic}}, "", ""},
 		{"validation", map[string]Setting{"confluent.value.schema.validation": {"true", OriginTopic}}, "", "set it after the cutover"},
 		{"small segments", map[string]Setting{"segment.bytes": {"100", OriginTopic}}, "segment.bytes=1048576", "segment.bytes=100 is copied as 1048576"},
 		{"negative retention", map[string]Setting{"retention.bytes": {"-5", OriginTopic}}, "retention.bytes=-1", "is copied as -1"},

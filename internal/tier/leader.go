@@ -104,6 +104,9 @@ func (l *leader) runStep() (pause time.Duration, more bool) {
 
 // step performs a bounded amount of work, and reports whether there was any.
 func (l *leader) step(ctx context.Context) (worked bool, err error) {
+	if worked, err := l.cutForFailback(ctx); worked || err != nil {
+		return worked, err
+	}
 	if worked, err := l.replaceSweptRoot(ctx); worked || err != nil {
 		return worked, err
 	}

@@ -116,7 +116,10 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // OnImage implements metadata.Subscriber.
-func (m *Manager) OnImage(_ *metadata.Image, d *metadata.Delta) {
+func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
+	if startsCut(img, d) {
+		chans.Signal(m.scheduleNow)
+	}
 	if d.Cluster || len(d.Brokers()) > 0 {
 		chans.Signal(m.checkNow)
 	}

@@ -17,8 +17,8 @@ var mirrorRecordMutants = []mutant{
 		Tests: tests{"test/fake/mirror": "TestFailbackTruncatesEveryReplicaFirst"},
 		Edits: []edit{{
 			File: "internal/controller/mirror_reports.go",
-			Old:  `case len(state.GetUnconfirmed()) == 0:`,
-			New:  `case len(state.GetUnconfirmed()) == 0 || MUTATED && len(state.GetUnconfirmed()) == 1:`,
+			Old:  `case len(state.GetUnconfirmed()) == 0 && !p.CutsTier():`,
+			New:  `case len(state.GetUnconfirmed()) == 0 && !p.CutsTier() || MUTATED && len(state.GetUnconfirmed()) == 1:`,
 		}},
 	},
 	{

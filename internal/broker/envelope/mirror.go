@@ -42,6 +42,12 @@ func (s *Server) createMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 		return nil, err
 	}
 	result.Topics, result.Conflicts = slices.DeleteFunc(result.Topics, c.hidesTopic), slices.DeleteFunc(result.Conflicts, c.hidesTopic)
+	maps.DeleteFunc(result.GetSpace().GetTopicBytes(), func(topic string, _ int64) bool { return c.hidesTopic(topic) })
+	result.Risks = slices.DeleteFunc(result.Risks, func(risk *adminv1.MirrorRisk) bool {
+		named := len(risk.GetTopics())
+		risk.Topics = slices.DeleteFunc(risk.Topics, c.hidesTopic)
+		return named > 0 && len(risk.GetTopics()) == 0
+	})
 	return &adminv1.Response{Result: &adminv1.Response_CreateMirror{CreateMirror: result}}, nil
 }
 

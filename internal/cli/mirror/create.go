@@ -21,6 +21,8 @@ type creation struct {
 	Topics          []string `json:"topics"`
 	Conflicts       []string `json:"conflicts"`
 	UncheckedNodes  []int32  `json:"uncheckedNodes"`
+	Space           *space   `json:"space"` // nil if the sizes are unknown
+	Risks           []risk   `json:"risks"`
 }
 
 func (c *connection) create() *cobra.Command {
@@ -39,7 +41,7 @@ func (c *connection) create() *cobra.Command {
 	}
 	settings, req := addSettingsFlags(cmd), &adminv1.CreateMirrorRequest{}
 	cmd.Flags().BoolVar(&req.ProducersRestarted, "producers-restarted", false, "confirm that no running producer has an old producer ID, as after an import")
-	cmd.Flags().BoolVar(&req.ValidateOnly, "dry-run", false, "check the source and show the selected topics, without creating the mirror")
+	cmd.Flags().BoolVar(&req.ValidateOnly, "dry-run", false, "show the selected topics, their sizes and their risks, without creating the mirror")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		req.Mirror = &clusterv1.Mirror{Name: args[0], Topics: []string{".*"}, Groups: []string{".*"}}
 		if err := settings.apply(req.Mirror); err != nil {
@@ -86,6 +88,7 @@ func (c *connection) createMirror(ctx context.Context, req *adminv1.CreateMirror
 	r := creation{
 		Name: req.GetMirror().GetName(), SourceClusterID: resp.GetSourceClusterId(), Created: !req.GetValidateOnly(),
 		Topics: client.NonNil(resp.GetTopics()), Conflicts: client.NonNil(resp.GetConflicts()), UncheckedNodes: client.NonNil(resp.GetUncheckedNodes()),
+		Space: spaceOf(resp.GetSpace()), Risks: risksOf(resp.GetRisks()),
 	}
 	if len(r.UncheckedNodes) > 0 {
 		c.Warn(fmt.Sprintf("node %s is down; check that it has the source's properties file", client.IDs(r.UncheckedNodes)))
@@ -112,12 +115,13 @@ func (c *connection) createMirror(ctx context.Context, req *adminv1.CreateMirror
 		default: // a dry run is for checking the selection
 			t.Line("%s to copy:", count)
 			for _, name := range r.Topics {
-				t.Line("  %s", name)
+				t.Line("  %s%s", name, r.Space.sizeOf(name))
 			}
 		}
 		for _, name := range r.Conflicts {
 			t.Line("conflict: the name of topic %s is in use here; exclude it, or delete it here if you do not need its records", name)
 		}
+		forecastLines(t, r.Space, r.Risks)
 	}})
 }
 

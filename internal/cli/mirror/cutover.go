@@ -211,5 +211,6 @@ func cutoverTable(t *command.Table, m mirrors.Mirror) {
 	if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.FailedOver }) {
 		t.Line("Writes that the source accepted within the lag time before the failover may be missing, even if the lag is 0.")
 	}
+	newIDLine(t, m.Topics)
 	abortedTable(t, m.Topics)
 }

@@ -99,6 +99,7 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 	for _, topic := range m.Topics {
 		t.Row(topic.Name, topic.State, formatTime(topic.Since), len(topic.Partitions), topic.RecordsText(), topic.TimeText())
 	}
+	newIDLine(t, m.Topics)
 	if !partitions {
 		return
 	}
@@ -120,6 +121,13 @@ func unaudited(topics []mirrors.Topic) (lines []string) {
 		}
 	}
 	return lines
+}
+
+func newIDLine(t *command.Table, topics []mirrors.Topic) {
+	renumbered := slices.DeleteFunc(slices.Clone(topics), func(topic mirrors.Topic) bool { return !topic.NewTopicID })
+	if len(renumbered) > 0 {
+		t.Line("The topic ID of %s differs from the source's, so franz-go clients must restart after the cutover.", client.Some(topicNames(renumbered)))
+	}
 }
 
 func offset(o *int64) string {

@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -58,6 +59,7 @@ type Topic struct {
 	Since         time.Time `json:"since"`
 	Reason        string    `json:"reason,omitempty"` // why it has stopped
 	SourceTopicID []byte    `json:"-"`                // empty if the source has no topic IDs
+	NewTopicID    bool      `json:"newTopicId"`       // the topic's ID differs from the source's
 	health.MirrorLag
 	AbortedTransactions int32       `json:"abortedTransactions"` // by a failover, counted in each partition
 	Partitions          []Partition `json:"partitions"`
@@ -176,6 +178,7 @@ func topicOf(m *clusterv1.Mirror, t *adminv1.MirroredTopic) Topic {
 		Name: t.GetName(), State: StateName(StateOf(m, t)), Since: time.UnixMilli(origin.GetSinceMs()).UTC(), Reason: origin.GetReason(),
 		SourceTopicID: origin.GetSourceTopicId(), MirrorLag: health.MirrorLagOf(t.GetPartitions()...),
 	}
+	topic.NewTopicID = len(origin.GetSourceTopicId()) > 0 && !bytes.Equal(origin.GetSourceTopicId(), t.GetTopicId())
 	for i, p := range t.GetPartitions() {
 		switch phase := p.GetState().GetPhase(); {
 		case phase == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING && topic.State == Mirroring:

@@ -19,13 +19,14 @@ import (
 // earliest is the timestamp with which ListOffsets returns the log start offset.
 const earliest = -2
 
-// errDiskFull has its own remedy, because neither local retention nor DeleteRecords applies to a mirrored topic.
+// errDiskFull has its own remedy, because neither retention nor DeleteRecords applies to a mirrored topic.
 var errDiskFull = errors.New("the local disk is full; add space, or lower the retention at the source, which the copy follows")
 
 // fetch requests the records after the ends of the copies, and appends them.
 func (w *worker) fetch(connects uint64) error {
 	req := newFetchRequest(idleWait)
-	w.size = min(w.size, w.sizeLimit())
+	room := max(w.l.m.o.Replicas.Directory().CopyRoom(), smallestFetch) // a paused copy still follows the log starts
+	w.size = int(min(int64(min(w.size, w.sizeLimit())), room))
 	req.MaxBytes = int32(w.size)
 	var asked []*partition
 	for _, p := range w.partitions {
@@ -134,9 +135,14 @@ func (p *partition) append(batches []record.Batch) error {
 	if len(batches) == 0 {
 		return nil
 	}
-	if _, err := p.copy.Append(batches); vfs.OutOfSpace(err) {
+	batches = mirror.Fitting(batches, p.copy.Room())
+	_, err := p.copy.Append(batches)
+	switch noRoom, paused := errors.AsType[mirror.NoRoomError](err); {
+	case paused:
+		return noRoom
+	case vfs.OutOfSpace(err):
 		return errDiskFull
-	} else if err != nil {
+	case err != nil:
 		return fmt.Errorf("cannot append to the local log: %w", err)
 	}
 	size := 0

@@ -117,6 +117,8 @@ type sourceConfig struct {
 	values map[string]*string
 	notes  []string
 	err    error
+	// settings are the untranslated properties.
+	settings map[string]mirror.Setting
 }
 
 // readConfigs returns an entry for each name.
@@ -159,6 +161,7 @@ func translateConfig(r kmsg.DescribeConfigsResponseResource) (c sourceConfig) {
 		}
 	}
 	c.values, c.notes = mirror.Configs(settings)
+	c.settings = settings
 	return c
 }
 
@@ -174,8 +177,18 @@ func (s *sourceTopic) message(name string, configs map[string]*string) *clusterv
 	return m
 }
 
-// DescribeTopic returns a source topic as a mirror would create it.
+// DescribeTopic returns a source topic with the properties that a mirror keeps copying.
 func DescribeTopic(ctx context.Context, client *source.Client, name string) (*clusterv1.MirrorSourceTopic, error) {
+	return describeTopic(ctx, client, name, func(c sourceConfig) map[string]*string { return c.values })
+}
+
+// DescribeNewTopic returns a source topic as a mirror would create it in a cluster.
+func DescribeNewTopic(ctx context.Context, client *source.Client, img *metadata.Image, name string) (*clusterv1.MirrorSourceTopic, error) {
+	return describeTopic(ctx, client, name, func(c sourceConfig) map[string]*string { return c.initialValues(img) })
+}
+
+func describeTopic(ctx context.Context, client *source.Client, name string, values func(sourceConfig) map[string]*string,
+) (*clusterv1.MirrorSourceTopic, error) {
 	topics, _, err := listTopics(ctx, client, name)
 	if err != nil {
 		return nil, err
@@ -191,7 +204,7 @@ func DescribeTopic(ctx context.Context, client *source.Client, name string) (*cl
 	if err := configs[name].err; err != nil {
 		return nil, fmt.Errorf("cannot read the configuration of the source's topic %q: %w", name, err)
 	}
-	return t.message(name, configs[name].values), nil
+	return t.message(name, values(configs[name])), nil
 }
 
 // sourceEnds are the ends of a source topic's partitions.

@@ -34,7 +34,7 @@ func (p *pass) syncTopics(ctx context.Context) error {
 	var topics []*clusterv1.MirrorSourceTopic
 	for _, name := range missing {
 		if c := configs[name]; p.accept(name, c, failed) { // with the local defaults, the copy could lose records
-			topics = append(topics, listed[name].message(name, c.values))
+			topics = append(topics, listed[name].message(name, c.initialValues(p.img.Load())))
 		}
 	}
 	p.storeTopics(ctx, topics, failed)
@@ -126,7 +126,7 @@ func (p *pass) accept(topic string, c sourceConfig, failed map[string]error) boo
 		failed[topic] = fmt.Errorf("cannot read the topic's configuration: %w", c.err)
 		return false
 	}
-	p.configNotes[topic] = c.notes
+	p.configNotes[topic] = slices.Concat(c.notes, c.tieringNotes(p.img.Load(), topic))
 	return true
 }
 

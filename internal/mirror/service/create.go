@@ -54,6 +54,7 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 			result.Topics = append(result.Topics, topic)
 		}
 	}
+	result.Space, result.Risks = s.forecast(ctx, client, img, m, result.GetTopics())
 	return createCommand(m), result, nil
 }
 

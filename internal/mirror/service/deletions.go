@@ -84,7 +84,7 @@ func (s *Service) planRevival(ctx context.Context, m *clusterv1.Mirror, name str
 	if err != nil {
 		return nil, err
 	}
-	described, err := metasync.DescribeTopic(ctx, client, name)
+	described, err := metasync.DescribeNewTopic(ctx, client, s.o.Cluster.Image(), name)
 	if err != nil {
 		return nil, sourceError(m.GetName(), err)
 	}

@@ -50,7 +50,7 @@ func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *a
 		cause := strings.TrimPrefix(err.Error(), fmt.Sprintf("node %d: ", s.o.NodeID)) // nodes with the same cause share a message
 		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}
 	}
-	return &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id)}
+	return &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id), RoomBytes: s.o.Room()}
 }
 
 func (s *Service) probeNode(ctx context.Context, node int32, req *adminv1.ProbeSourceRequest) *adminv1.ProbeSourceResponse {
@@ -70,7 +70,19 @@ func (s *Service) probeAll(ctx context.Context, img *metadata.Image, mirror stri
 	if err := controller.CheckMirrorName(mirror); err != nil {
 		return "", nil, err
 	}
-	nodes := []int32{s.o.NodeID}
+	nodes, results, unchecked := s.probeNodes(ctx, img, mirror)
+	clusterID, err = agreedSource(mirror, nodes, results)
+	if err == nil && clusterID == img.ClusterID() {
+		err = invalidf("the source of mirror %s is this cluster (%s); a cluster cannot mirror itself, so correct bootstrap.servers in its properties file",
+			mirror, clusterID)
+	}
+	return clusterID, unchecked, err
+}
+
+// probeNodes returns the running nodes with their responses, and the nodes that are down.
+func (s *Service) probeNodes(ctx context.Context, img *metadata.Image, mirror string,
+) (nodes []int32, results []*adminv1.ProbeSourceResponse, unchecked []int32) {
+	nodes = []int32{s.o.NodeID}
 	for _, b := range img.Brokers() {
 		switch {
 		case b.ID == s.o.NodeID:
@@ -81,18 +93,13 @@ func (s *Service) probeAll(ctx context.Context, img *metadata.Image, mirror stri
 		}
 	}
 	req := &adminv1.ProbeSourceRequest{Mirror: mirror, TimeoutMs: client.MillisLeft(ctx)}
-	results := make([]*adminv1.ProbeSourceResponse, len(nodes))
+	results = make([]*adminv1.ProbeSourceResponse, len(nodes))
 	var all sync.WaitGroup
 	for i, node := range nodes {
 		all.Go(func() { results[i] = s.probeNode(ctx, node, req) })
 	}
 	all.Wait()
-	clusterID, err = agreedSource(mirror, nodes, results)
-	if err == nil && clusterID == img.ClusterID() {
-		err = invalidf("the source of mirror %s is this cluster (%s); a cluster cannot mirror itself, so correct bootstrap.servers in its properties file",
-			mirror, clusterID)
-	}
-	return clusterID, unchecked, err
+	return nodes, results, unchecked
 }
 
 func agreedSource(mirror string, nodes []int32, results []*adminv1.ProbeSourceResponse) (string, error) {

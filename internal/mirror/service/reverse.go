@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
@@ -183,6 +184,7 @@ func divergence(local *metadata.Topic, cutover []*adminv1.MirroredPartition, oth
 func reverseCommand(mirror string, local *metadata.Topic, shown *adminv1.ReverseMirrorResponse_Topic, now int64) *clusterv1.Command {
 	return &clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{
 		Mirror: mirror, TopicId: local.ID[:], SourceTopicId: shown.GetSourceTopicId(), Points: shown.GetPoints(), NowMs: now,
+		StableOffsets: shown.GetTransactionStarts(),
 	}}}
 }
 
@@ -237,8 +239,8 @@ func obstacle(img *metadata.Image, local *metadata.Topic, remote *adminv1.Mirror
 }
 
 func tieringObstacle(img *metadata.Image, local *metadata.Topic) string {
-	if local.Tiered() {
-		return "it uses tiered storage; delete it to copy it from the start"
+	if err := controller.RequireTieredMirrors(img); err != nil && local.Tiered() {
+		return err.Message
 	}
 	return ""
 }

@@ -35,6 +35,10 @@ type Options struct {
 	Sources *source.Sources
 	// Resolve returns the effective settings of a topic with these properties.
 	Resolve func(configs map[string]string) config.Topic
+	// Room returns the free bytes of this node's disk that copies may use, or nil if they are unknown.
+	Room func() *int64
+	// DefaultFactor is default.replication.factor, or 0 if that is unset.
+	DefaultFactor int32
 	// Local returns what this node knows of a mirror, without blocking.
 	Local func(mirror string) *mirrorv1.StatusResponse
 	// Gather merges what all nodes know of a mirror.

@@ -16,7 +16,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -108,12 +107,8 @@ func startSurvivors(c *cluster) *survivors {
 	producer, n := c.client(kgo.DefaultProduceTopic(events)), 0
 	var failure atomic.Pointer[error]
 	repeat(c.t, func() {
-		if err := failure.Load(); err != nil && c.ctx.Err() == nil {
-			if !forgetOldTopic(producer, *err) {
-				c.t.Errorf("franz-go's producer: %v", *err)
-			}
-			_ = producer.Flush(c.ctx) // so that no error of the old topic arrives later
-			failure.Store(nil)
+		if err := failure.Swap(nil); err != nil && c.ctx.Err() == nil {
+			c.t.Errorf("franz-go's producer: %v", *err)
 		}
 		n++
 		fmt.Fprintf(lines, "librdkafka %0200d\n", n) // long, to fill kcat's buffer
@@ -141,23 +136,11 @@ func (s *survivors) startFranzConsumer(c *cluster, protocol string) {
 	k := c.client(opts...)
 	repeat(c.t, func() {
 		fetches := k.PollFetches(c.ctx)
-		if err := fetches.Err(); forgetOldTopic(k, err) {
-			k.AddConsumeTopics(events)
-		} else if err != nil && c.ctx.Err() == nil {
+		if err := fetches.Err(); err != nil && c.ctx.Err() == nil {
 			c.t.Logf("%s: %v", group, err) // the library reports data loss and lost sessions, and continues
 		}
 		fetches.EachRecord(func(r *kgo.Record) { s.add(group + " " + string(r.Value)) })
 	})
-}
-
-// forgetOldTopic does what the manual requires of franz-go applications. Unlike the other clients, franz-go does not
-// accept a new ID for a topic that it knows.
-func forgetOldTopic(k *kgo.Client, err error) bool {
-	if !errors.Is(err, kerr.UnknownTopicID) {
-		return false
-	}
-	k.PurgeTopicsFromClient(events)
-	return true
 }
 
 func (s *survivors) add(consumed string) {

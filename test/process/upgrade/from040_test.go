@@ -21,9 +21,9 @@ import (
 )
 
 // TestRollingUpgradeFrom040 upgrades a cluster that tiers, backs up, serves schemas and mirrors another cluster
-// throughout. Unless the test is short, each node also dies while the versions are mixed, and the whole cluster is
-// rolled back after crashes. In the end, this version restores points of the earlier, the mixed and the upgraded
-// cluster.
+// throughout. Mirrored topics keep their IDs, and only those created after "cluster upgrade" get their source's.
+// Unless the test is short, each node also dies while the versions are mixed, and the whole cluster is rolled back
+// after crashes. In the end, this version restores points of the earlier, the mixed and the upgraded cluster.
 func TestRollingUpgradeFrom040(t *testing.T) {
 	t.Parallel()
 	u := startServices(t, v040)
@@ -43,7 +43,9 @@ func TestRollingUpgradeFrom040(t *testing.T) {
 				points = append(points, createPoint(t, u.connect))
 			}
 		}
+		u.mirrorNewTopic("before-the-upgrade", false) // a rollback is still possible
 		u.done("cluster", "upgrade")
+		u.mirrorNewTopic("after-the-upgrade", true)
 		if !testing.Short() {
 			u.restart(u.source.Node, u.latest)
 			u.killInTurn()
@@ -56,6 +58,7 @@ func TestRollingUpgradeFrom040(t *testing.T) {
 	stopFeeding()
 	awaitCopy(t, u.source.clients, u.connect)
 	u.compareMirror()
+	u.compareTopicIDs()
 	u.Kill()
 	for _, point := range points {
 		u.restore(point)
@@ -67,9 +70,10 @@ type serviceUpgrade struct {
 	*rolling
 	workload   *history.Workload
 	source     *mirrorSource
-	store      string            // a directory
-	registries map[string]string // the addresses, by node name
-	schemas    []string          // as the earlier release returned them
+	store      string                  // a directory
+	registries map[string]string       // the addresses, by node name
+	schemas    []string                // as the earlier release returned them
+	topicIDs   map[string]kadm.TopicID // of the mirrored topics, when they were created
 
 	lastSchemaID int // that awaitRegistration has seen
 }
@@ -90,6 +94,7 @@ func startServices(t *testing.T, from release) *serviceUpgrade {
 	})
 	u.run(proctest.Config{Nodes: len(places), Places: places, Args: args}, 3)
 	u.done(createMirror...)
+	u.topicIDs = map[string]kadm.TopicID{mirrored: awaitTopicID(t, u.connect, mirrored)}
 	client := registryClient(t, "http://"+u.registries["node-1"])
 	fillRegistry(t, client)
 	u.schemas, u.lastSchemaID = viewSchemas(t, client), highestSchemaID
@@ -126,6 +131,7 @@ func (u *serviceUpgrade) settle() {
 	u.awaitRegistration()
 	produce(t, u.source.clients, mirrored, "after a restart")
 	awaitCopy(t, u.source.clients, u.connect)
+	u.compareTopicIDs()
 	awaitEviction(t, u.connect, tieredTopic)
 }
 
@@ -183,6 +189,44 @@ func (u *serviceUpgrade) compareMirror() {
 	want := recordsOf(t, awaitView(t, u.source.clients), mirrored)
 	compare(t, "the mirror", want, recordsOf(t, copied.lines, mirrored))
 	t.Logf("compared %d mirrored records", len(want))
+}
+
+// mirrorNewTopic adds a topic to the source and to the mirror, and checks whether its copy has the source's ID.
+func (u *serviceUpgrade) mirrorNewTopic(suffix string, wantSameID bool) {
+	t, topic := u.t, mirrored+"-"+suffix
+	k := u.source.clients()
+	defer k.Close()
+	created, err := kadm.NewClient(k).CreateTopic(u.ctx, 1, 1, nil, topic)
+	must(t, err)
+	u.done("mirror", "alter", mirrored, "--topics", mirrored+".*")
+	u.topicIDs[topic] = awaitTopicID(t, u.connect, topic)
+	if same := u.topicIDs[topic] == created.ID; same != wantSameID {
+		t.Errorf("the copy of %s has the ID %v, and its source %v", topic, u.topicIDs[topic], created.ID)
+	}
+}
+
+// compareTopicIDs checks that no mirrored topic has changed its ID, which its readers in this cluster rely on.
+func (u *serviceUpgrade) compareTopicIDs() {
+	for topic, want := range u.topicIDs {
+		if got := awaitTopicID(u.t, u.connect, topic); got != want {
+			u.t.Errorf("the ID of %s has changed from %v to %v", topic, want, got)
+		}
+	}
+}
+
+func awaitTopicID(t *testing.T, connect clients, topic string) (id kadm.TopicID) {
+	t.Helper()
+	wait.For(t, "the ID of "+topic, func() error {
+		k := connect() // a client caches the metadata
+		defer k.Close()
+		listed, err := kadm.NewClient(k).ListTopics(t.Context(), topic)
+		id = listed[topic].ID
+		if err == nil && id == (kadm.TopicID{}) {
+			return fmt.Errorf("the topic has no ID: %v", listed[topic].Err)
+		}
+		return err
+	})
+	return id
 }
 
 // restore restores a point onto one node of this version, and compares it with the history of the workload.

@@ -1,0 +1,26 @@
+package metasync
+
+import (
+	"context"
+
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+)
+
+// TopicConfig is the configuration of a source topic.
+type TopicConfig struct {
+	Settings map[string]mirror.Setting
+	// Notes describe what would differ in a copy.
+	Notes []string
+	Err   error
+}
+
+// ReadConfigs returns the configuration of each named topic of the source.
+func ReadConfigs(ctx context.Context, client *source.Client, names []string) (map[string]TopicConfig, error) {
+	read, err := readConfigs(ctx, client, names)
+	configs := make(map[string]TopicConfig, len(read))
+	for name, c := range read {
+		configs[name] = TopicConfig{Settings: c.settings, Notes: c.notes, Err: c.err}
+	}
+	return configs, err
+}

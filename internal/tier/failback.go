@@ -1,0 +1,69 @@
+package tier
+
+import (
+	"context"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// cutForFailback drops the objects that a failback invalidates. The replicas have emptied their logs. They continue
+// at the new tiered end, and the mirror copies the records from there on again.
+func (l *leader) cutForFailback(ctx context.Context) (worked bool, err error) {
+	state := l.m.o.Cluster.Image().Partition(l.id.Topic, l.id.Index)
+	if state == nil || !state.CutsTier() {
+		return false, nil
+	}
+	v, _, err := l.pointerView()
+	if err != nil {
+		return false, err
+	}
+	v.adoption = v.owner.Adoption // the other cluster decides the history, whatever an adopted store has
+	root, err := v.manifestBelow(ctx, state.Mirror().GetTierLimit(), state.Mirror().GetPoint().GetLeaderEpoch())
+	if isFault(err) {
+		l.m.o.Logger.Warn("cannot read the manifest for a failback; copying the partition from the start",
+			"topic", l.topic, "partition", l.id.Index, "error", err)
+	} else if err != nil {
+		return false, err
+	}
+	if err != nil || root.Extent().End <= v.pointer.Start {
+		return true, v.replacePointer(ctx, v.pointer.Cleared(v.pointer.Start))
+	}
+	return true, v.commit(ctx, root)
+}
+
+// manifestBelow returns the manifest without the objects that end above an offset, or have a later leader epoch.
+func (v *view) manifestBelow(ctx context.Context, end int64, lastEpoch int32) (*manifest.Root, error) {
+	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range root.Epochs {
+		if e.Epoch > lastEpoch {
+			end = min(end, e.Start)
+		}
+	}
+	pages := v.m.pages(ctx, v.id)
+	if err := root.Cut(end, pages); err != nil {
+		return nil, err
+	}
+	// The producer state is known only at the old end. The footers have the outcomes of the remaining transactions.
+	root.Producers, root.Aborted = producers.New().Encode(), nil
+	return root, root.Cut(root.Extent().End, pages) // drops the epochs that start after the last object
+}
+
+// startsCut reports whether an image has a new failback that waits for cutForFailback.
+func startsCut(img *metadata.Image, d *metadata.Delta) bool {
+	if len(img.Mirrors()) == 0 {
+		return false
+	}
+	for _, td := range d.Topics() {
+		for p := range td.Partitions(img.TopicByID(td.ID)) {
+			if p.CutsTier() {
+				return true
+			}
+		}
+	}
+	return false
+}
