@@ -33,7 +33,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const mirrorName, topicName = "legacy", "orders"
 
-var topicID = metadata.ID{1}
+// topicID is the ID of the copy: the source's, or a generated one if the source has none.
+var topicID = metadata.ID{7}
 
 // broker is broker 1, with real replicas and logs, a real client of the source, and the real controller.
 type broker struct {

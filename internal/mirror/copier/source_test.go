@@ -61,7 +61,7 @@ type sourceLog struct {
 
 func newFakeSource(t *testing.T) *fakeSource {
 	return &fakeSource{t: t, state: sourceState{
-		cluster: sourceCluster, topicID: metadata.ID{7}, epoch: 5, fetchVersion: 13, brokers: 1, leader: 1, configs: map[string]string{},
+		cluster: sourceCluster, topicID: topicID, epoch: 5, fetchVersion: 13, brokers: 1, leader: 1, configs: map[string]string{},
 	}}
 }
 
