@@ -43,6 +43,19 @@ func TestProtobufIndexesAfterAMap(t *testing.T) {
 	)
 }
 
+func TestNormalizationLeavesNoRecordTypeAmbiguous(t *testing.T) {
+	script(t,
+		"POST /subjects/a/versions?normalize=true "+body(orderSource, typeProtobuf), `{"id":1}`,
+		"POST /subjects/a/versions?normalize=true "+body(orderSource, typeProtobuf), `{"id":1,"version":1}`,
+		lookUpProtobuf("a?normalize=true", orderOfJava), `{"id":1}`,
+		lookUpProtobuf("a", orderOfJava), 40403,
+		`PUT /config/b {"normalize":true}`, `{}`,
+		register("b", orderSource, typeProtobuf), body(resolvedOrder, `"id":2`),
+		lookUpProtobuf("b", orderOfJava), `{"id":2}`,
+		lookUpProtobuf("b", printedByGo()), `{"id":2}`,
+	)
+}
+
 // printedByGo returns what Go's serializer sends for orderSource, wherever that has its map. The fields follow the map.
 func printedByGo(fields ...string) string {
 	members := strings.Join(append([]string{"map<string, string> labels = 1;"}, fields...), "\n\n  ")

@@ -101,7 +101,8 @@ func (c *candidate) checkOrder(subject string) error {
 	if name == "" || c.parsed.Protobuf().Ambiguous() {
 		return nil
 	}
-	remedy := "register the .proto file first, with 'chronik-server schema register'. If this text is the file, add a comment to it."
+	remedy := "register the .proto file first, with 'chronik-server schema register' and without --normalize. " +
+		"If this text is the file, add a comment to it."
 	if c.search.contested {
 		remedy = "the subject has versions that differ only in those places, so soft-delete the outdated ones."
 	}

@@ -69,6 +69,7 @@ func (s *Schema) ImportedText(sent string) (string, error) {
 type Writer struct {
 	schema        *Schema
 	form          form
+	normalizes    bool
 	countsEntries bool
 	indexes       numbering
 	statements    int
@@ -79,7 +80,7 @@ type Writer struct {
 // NewWriter describes the client that has sent a text. s is the result of parsing it, and of normalizing it if that applies.
 // normalizes means that the client itself has requested normalization.
 func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
-	w := &Writer{schema: s, form: formOf(sent), statements: countStatements(s.text)}
+	w := &Writer{schema: s, form: formOf(sent), normalizes: normalizes, statements: countStatements(s.text)}
 	// A tool that prints a stored text again may move its map fields, but keeps the placeholders.
 	reprinted := w.sendsMapFields() && strings.Contains(s.text, "message "+placeholderPrefix)
 	w.countsEntries = !reprinted && !s.file.skipsEntries && (w.form != declaredText || !normalizes)
@@ -97,7 +98,8 @@ func (w *Writer) sendsMapFields() bool { return w.form == sourceText || w.form =
 
 // Text returns the text to store, in which all clients resolve the writer's indexes. A text with map<> fields does not prove
 // how its writers count. It stays ambiguous if it follows an ambiguous version, whose writers and readers must have agreed, or
-// if Java serializers that normalize are likely to look it up. latest is nil for a new subject.
+// if Java serializers that normalize are likely to look it up and its records are probably of top-level
+// messages. latest is nil for a new subject.
 func (w *Writer) Text(latest *Schema, normalized bool) (string, error) {
 	s := w.schema
 	switch {
@@ -107,8 +109,10 @@ func (w *Writer) Text(latest *Schema, normalized bool) (string, error) {
 		return s.rearranged(s.descriptor(), moveEntriesLast, w.form == declaredText)
 	case latest != nil && latest.Ambiguous() && (w.form == sourceText || w.form == goText && s.SameIndexes(latest)):
 		return format(&File{Result: s.file.Result, skipsEntries: latest.file.skipsEntries}, false)
-	case w.form == sourceText && normalized:
+	case w.form == sourceText && normalized && w.AmbiguousRecordType() == "":
 		return s.text, nil
+	case w.form == sourceText && w.normalizes:
+		return s.rearranged(s.descriptor(), moveEntriesLast, true)
 	case w.HidesOrder():
 		return s.rearranged(s.descriptor(), addGuards, false)
 	}

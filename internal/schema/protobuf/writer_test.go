@@ -20,6 +20,8 @@ const (
 	mapLast = proto3 + `message Order { ` + events + ` map<string, string> labels = 1; }`
 	twoMaps = proto3 + `message Order { map<string, string> labels = 1; map<int32, int32> counts = 2; ` + events + ` }`
 
+	typesOfFields = proto3 + `message Order { map<string, string> labels = 1; Paid p = 2; Refunded r = 3; ` + events + ` }`
+
 	withGroup    = proto2 + `message Order { optional group Extra = 1 {} message Paid {} }`
 	groupInOneof = proto2 + `message Order { oneof o { int32 a = 2; group Extra = 1 {} } message Paid {} }`
 )
@@ -76,32 +78,33 @@ func TestReadersResolveTheIndexesOfWriters(t *testing.T) {
 	asPython, ambiguous := mustParse(t, asSource).Serialized(), mustParse(t, asSource)
 	const reprinted = proto3 + `message Order { map<string, string> labels = 1; message MapEntryPlaceholder0 {} ` + events + ` }`
 	for name, c := range map[string]struct{ stored, want string }{
-		"a file":                                {textToStore(t, asSource, false, nil), allCount},
-		"Java":                                  {textToStore(t, asJava, false, nil), allCount},
-		"Python":                                {textToStore(t, asPython, false, nil), allCount},
-		"Go":                                    {textToStore(t, asGo, false, nil), allAfterGuards},
-		"Java normalizes":                       {textToStore(t, asJava, true, nil), allSkip},
-		"Python normalizes":                     {textToStore(t, asPython, true, nil), allCount},
-		"Go normalizes":                         {textToStore(t, asGo, true, nil), allAfterGuards},
-		"a normalized file":                     {textToStore(t, asSource, true, nil), onlyJavaSkips},
-		"the map is last":                       {textToStore(t, mapLast, false, nil), allSkip},
-		"a stored text, printed again":          {textToStore(t, reprinted, false, nil), allCount},
-		"Go after an ambiguous version":         {textToStore(t, asGo, false, ambiguous), onlyJavaSkips},
-		"Go after an import":                    {textToStore(t, asGo, false, mustParse(t, importedText(t, asGo))), asInConfluent},
-		"Go after a version with the map last":  {textToStore(t, asGo, false, mustParse(t, mapLast)), allAfterGuards},
-		"Go after a version with the map first": {textToStore(t, asGo, false, mustParse(t, textToStore(t, asJava, false, nil))), allAfterGuards},
-		"Go with a semicolon in an option":      {textToStore(t, asGo+"\noption go_package = \"a/b;b\";\n", false, nil), allAfterGuards},
-		"Go with a repeated option":             {textToStore(t, asGo+"\noption (a) = 1;\noption (a) = 2;\n", false, nil), allAfterGuards},
-		"a file with the layout of Go":          {textToStore(t, MarkAsFile(asGo), false, nil), allCount},
-		"Go adds a map to an ambiguous version": {textToStore(t, asGo, false, mustParse(t, twoMaps)), allAfterGuards},
-		"a group":                               {textToStore(t, withGroup, false, nil), allCount},
-		"a group from Python":                   {textToStore(t, mustParse(t, withGroup).Serialized(), false, nil), allCount},
-		"a group in a oneof":                    {textToStore(t, groupInOneof, false, nil), allCount},
-		"Java after an ambiguous version":       {textToStore(t, asJava, false, ambiguous), allCount},
-		"imported with an entry":                {importedText(t, asJava), allCount},
-		"imported with a map":                   {importedText(t, asSource), asInConfluent},
-		"imported twice":                        {importedText(t, importedText(t, asSource)), asInConfluent},
-		"imported from Chronik":                 {importedText(t, ambiguous.Text()), onlyJavaSkips},
+		"a file":                                 {textToStore(t, asSource, false, nil), allCount},
+		"Java":                                   {textToStore(t, asJava, false, nil), allCount},
+		"Python":                                 {textToStore(t, asPython, false, nil), allCount},
+		"Go":                                     {textToStore(t, asGo, false, nil), allAfterGuards},
+		"Java normalizes":                        {textToStore(t, asJava, true, nil), allSkip},
+		"Python normalizes":                      {textToStore(t, asPython, true, nil), allCount},
+		"Go normalizes":                          {textToStore(t, asGo, true, nil), allAfterGuards},
+		"a normalized file":                      {textToStore(t, asSource, true, nil), allSkip},
+		"a normalized file with types of fields": {textToStore(t, typesOfFields, true, nil), onlyJavaSkips},
+		"the map is last":                        {textToStore(t, mapLast, false, nil), allSkip},
+		"a stored text, printed again":           {textToStore(t, reprinted, false, nil), allCount},
+		"Go after an ambiguous version":          {textToStore(t, asGo, false, ambiguous), onlyJavaSkips},
+		"Go after an import":                     {textToStore(t, asGo, false, mustParse(t, importedText(t, asGo))), asInConfluent},
+		"Go after a version with the map last":   {textToStore(t, asGo, false, mustParse(t, mapLast)), allAfterGuards},
+		"Go after a version with the map first":  {textToStore(t, asGo, false, mustParse(t, textToStore(t, asJava, false, nil))), allAfterGuards},
+		"Go with a semicolon in an option":       {textToStore(t, asGo+"\noption go_package = \"a/b;b\";\n", false, nil), allAfterGuards},
+		"Go with a repeated option":              {textToStore(t, asGo+"\noption (a) = 1;\noption (a) = 2;\n", false, nil), allAfterGuards},
+		"a file with the layout of Go":           {textToStore(t, MarkAsFile(asGo), false, nil), allCount},
+		"Go adds a map to an ambiguous version":  {textToStore(t, asGo, false, mustParse(t, twoMaps)), allAfterGuards},
+		"a group":                                {textToStore(t, withGroup, false, nil), allCount},
+		"a group from Python":                    {textToStore(t, mustParse(t, withGroup).Serialized(), false, nil), allCount},
+		"a group in a oneof":                     {textToStore(t, groupInOneof, false, nil), allCount},
+		"Java after an ambiguous version":        {textToStore(t, asJava, false, ambiguous), allCount},
+		"imported with an entry":                 {importedText(t, asJava), allCount},
+		"imported with a map":                    {importedText(t, asSource), asInConfluent},
+		"imported twice":                         {importedText(t, importedText(t, asSource)), asInConfluent},
+		"imported from Chronik":                  {importedText(t, ambiguous.Text()), onlyJavaSkips},
 	} {
 		if got := indexesOfPaid(t, c.stored); got != c.want {
 			t.Errorf("%s: got %s, want %s in\n%s", name, got, c.want, c.stored)
