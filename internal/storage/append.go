@@ -25,7 +25,7 @@ type Append struct {
 	Rules producers.Rules
 
 	BaseOffset    int64 // assigned to the batch; for a duplicate, the offset of the original
-	LogStart      int64 // the log's local start at the time of the append
+	LogStart      int64 // the log start offset at the time of the append
 	LogAppendTime int64 // record.NoTimestamp unless the topic has LogAppendTime
 	Duplicate     bool  // the batch was already in the log, so nothing was appended
 	Err           error // why this batch was rejected
@@ -114,7 +114,7 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 	next := begin
 	for i := range batches {
 		a := &batches[i]
-		a.LogStart, a.LogAppendTime = l.offsets.start.Load(), record.NoTimestamp
+		a.LogStart, a.LogAppendTime = l.Start(), record.NoTimestamp
 		if !l.decideLocked(a, o, next) {
 			continue
 		}

@@ -215,6 +215,24 @@ func TestRetentionOfCleanedSegments(t *testing.T) {
 	}
 }
 
+func TestZeroRetentionLimitsTheAgeOfMergedSegments(t *testing.T) {
+	for retention, want := range map[int64]int{-1: 2, RetainNothing: 6} {
+		l := newCleanable(t, LogOptions{SegmentBytes: 1 << 20, SegmentMillis: 1000, RetentionMillis: retention}, CleanerOptions{})
+		for i := range 5 {
+			l.put(fmt.Sprintf("k%d=1", i), "a=1")
+			l.clock.Add(time.Hour)
+		}
+		l.put("a=2")
+		mustFlush(t, l.dir)
+		l.dir.checkpoints.pass(t.Context())
+		l.SetRetentionBound(l.Flushed())
+		l.dir.cleaner.cleanAll(t.Context())
+		if got := l.Segments(); l.CleanPoint() == 0 || got != want {
+			t.Errorf("retention %d: %d segments below the clean point %d, want %d", retention, got, l.CleanPoint(), want)
+		}
+	}
+}
+
 // A segment that is as large as an index allows must not grow: its tombstones get their horizon in a pass that has room for it.
 func TestAFullSegmentIsCleaned(t *testing.T) {
 	l := newCleanable(t, LogOptions{SegmentBytes: math.MaxInt32}, CleanerOptions{})

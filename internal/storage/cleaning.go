@@ -239,11 +239,11 @@ func grown(size int64) int64 { return size / 2 * 3 }
 // would never expire.
 func (r *cleaning) outlives(first, i int) bool {
 	p := r.plan
-	o := &p.options
-	if o.RetentionMillis < 0 {
+	keep := retained(p.options.RetentionMillis)
+	if keep < 0 {
 		return false
 	}
-	return p.segments[i].newest(p.now, math.MaxInt64)-p.segments[first].begun(p.now) > max(o.SegmentMillis, o.RetentionMillis/4)
+	return p.segments[i].newest(p.now, math.MaxInt64)-p.segments[first].begun(p.now) > max(p.options.SegmentMillis, keep/4)
 }
 
 // writeGroup compacts segment i, and the following segments that fit, into one new, synced file. It returns how

@@ -29,7 +29,8 @@ type Snapshot struct {
 	// BaseProducers is the producer state before the first segment, and EndProducers the state at End, both in
 	// the format of a .snapshot file.
 	BaseProducers, EndProducers []byte
-	// Gaps reports that compaction may have removed offsets between batches. A copy then needs a clean point.
+	// Gaps reports that compaction, here or in Kafka before an import, may have removed offsets between batches. A
+	// copy then needs a clean point.
 	Gaps bool
 	// PurgeOffset is the result of Log.PurgeOffset when the snapshot was taken.
 	PurgeOffset int64
@@ -104,7 +105,7 @@ func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments 
 	if from, below = max(from, start), min(below, committed); from > below {
 		return nil, &OutOfRangeError{Offset: from, Start: start, End: below}
 	}
-	snap := &Snapshot{Gaps: l.cleaning.point.Load() >= 0, PurgeOffset: l.PurgeOffset()}
+	snap := &Snapshot{Gaps: l.cleaning.point.Load() >= 0 || l.hasImported(), PurgeOffset: l.PurgeOffset()}
 	segments := *l.segments.Load()
 	if err := capture(snap, segments[findSegment(segments, from):], from, below, committed); err != nil {
 		snap.Release()

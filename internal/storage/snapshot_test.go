@@ -157,6 +157,34 @@ func sameState(snap *Snapshot, l *Log) error {
 	return nil
 }
 
+func TestASnapshotAcceptsTheGapsOfImportedSegments(t *testing.T) {
+	var content []byte
+	for _, offset := range []int64{0, 5} {
+		b := makeBatch(batchSpec{valueSize: 1})
+		b.SetBaseOffset(offset)
+		content = append(content, b...)
+	}
+	mem := vfstest.NewMem()
+	err := errors.Join(mem.MkdirAll(dataDir+"/a-0"),
+		vfs.ReplaceFile(mem, dataDir+"/a-0/"+partitionName, encodePartitionMetadata([16]byte{1})),
+		vfs.ReplaceFile(mem, dataDir+"/a-0/"+offsetName(0, logSuffix), content),
+		vfs.ReplaceFile(mem, dataDir+"/"+importedEndsName, encodeOffsets(map[string]int64{"a-0": 6})))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := memDirectory(t, mem).Log("a", 0)
+	l.cleaning.point.Store(-1) // an import records none
+	l.SetRetentionBound(l.End())
+	snap := mustSnapshot(t, l, 0, l.End())
+	batches := snap.Verify(snap.Segments[0])
+	defer batches.Close()
+	for _, want := range []int64{0, 5} {
+		if b, err := batches.Next(); err != nil || b.Header.BaseOffset() != want {
+			t.Fatalf("the batch at offset %d: %v", want, err)
+		}
+	}
+}
+
 func TestSnapshotRanges(t *testing.T) {
 	l := newCleanable(t, LogOptions{SegmentBytes: 300}, CleanerOptions{})
 	if snap := mustSnapshot(t, l.Log, 0, 10); openSnapshot(t, snap).End() != 0 {

@@ -72,6 +72,18 @@ func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
 	wantStarts(t, l, 6, 6)
 }
 
+func TestAnAppendReportsTheStartOfTheRemoteRecords(t *testing.T) {
+	d, l := tieredLog(t, vfstest.NewMem(), 1)
+	l.SetTiered(2, 6)
+	d.retain(t.Context(), d.clock.NowMillis())
+	evict(t, l)
+	wantStarts(t, l, 2, 6)
+	appends := []Append{{Batch: makeBatch(batchSpec{valueSize: 1, pid: 11})}}
+	if err := errors.Join(l.Append(9, appends), appends[0].Err); err != nil || appends[0].LogStart != 2 {
+		t.Errorf("the append returned the log start offset %d and %v, want 2", appends[0].LogStart, err)
+	}
+}
+
 func TestFutureTimestampsDoNotDelayLocalRetention(t *testing.T) {
 	const minute = 60_000
 	for tiered, wantLocalStart := range map[bool]int64{true: 1, false: 0} {
