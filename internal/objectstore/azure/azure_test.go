@@ -20,13 +20,16 @@ import (
 
 const secret = "hunter2hunter2"
 
-// serveIdentities mocks Microsoft Entra and the managed identity endpoint of App Service.
+// serveIdentities mocks Microsoft Entra and the managed identity endpoint of App Service. Entra fails its first request.
 func serveIdentities(mux *http.ServeMux) {
 	mux.HandleFunc("/tenant/v2.0/.well-known/openid-configuration", func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"token_endpoint":"%[1]s/token","authorization_endpoint":"%[1]s/authorize","issuer":"%[1]s/v2.0"}`, "https://"+r.Host+"/tenant")
 	})
+	var throttled atomic.Bool
 	mux.HandleFunc("POST /tenant/token", func(w http.ResponseWriter, r *http.Request) {
 		switch {
+		case !throttled.Swap(true):
+			w.WriteHeader(http.StatusServiceUnavailable)
 		case r.FormValue("client_id") != "broker":
 			http.Error(w, `{"error":"invalid_client"}`, http.StatusUnauthorized)
 		case r.FormValue("client_assertion") == "jwt":

@@ -18,7 +18,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 )
 
-const tokenTimeout = 10 * time.Second
+const (
+	tokenTimeout = 10 * time.Second
+	tokenRetries = 4
+	tokenPause   = 100 * time.Millisecond // before the first retry
+)
 
 // newClient returns the client of a container, and names the source of its credentials.
 func newClient(name string, o objectstore.Options, transport http.RoundTripper) (*container.Client, string, error) {
@@ -63,6 +67,8 @@ type identity struct {
 // selectIdentity returns the first identity that is configured. Unlike DefaultAzureCredential, it neither tries the
 // next identity when one is incomplete, nor runs developer tools.
 func selectIdentity(options azcore.ClientOptions) (id identity) {
+	// The errors of an identity do not show whether they are transient, so the SDK retries these requests itself.
+	options.Retry = policy.RetryOptions{MaxRetries: tokenRetries, RetryDelay: tokenPause}
 	// Instance discovery would contact the public cloud to validate the authority that the operator has configured.
 	switch {
 	case os.Getenv("AZURE_FEDERATED_TOKEN_FILE") != "":

@@ -38,6 +38,9 @@ func requestGoogleToken(client *http.Client, address string) (token string, life
 		return "", 0, err
 	}
 	defer response.Body.Close()
+	if httpstore.IsTransient(response.StatusCode) {
+		return "", 0, fmt.Errorf("it responded with %s", response.Status)
+	}
 	if response.StatusCode != http.StatusOK {
 		return "", 0, fmt.Errorf("it responded with %s, so the workload may have no service account", response.Status)
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -14,6 +16,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/objectstore/httpstore"
 )
 
 const (
@@ -25,10 +28,10 @@ const (
 // identity caches the credentials of a source. Requests call refresh first, and the client only reads the cache,
 // because it would retrieve credentials under a mutex and without a deadline.
 type identity struct {
-	source   source
-	client   *http.Client
-	renewals singleflight.Group
-	current  atomic.Pointer[lease]
+	source    source
+	transport http.RoundTripper
+	renewals  singleflight.Group
+	current   atomic.Pointer[lease]
 }
 
 type lease struct {
@@ -37,7 +40,7 @@ type lease struct {
 }
 
 func newIdentity(s source, transport http.RoundTripper) *identity {
-	id := &identity{source: s, client: &http.Client{Transport: transport, Timeout: retrieveTimeout}}
+	id := &identity{source: s, transport: transport}
 	id.current.Store(new(lease))
 	return id
 }
@@ -59,14 +62,39 @@ func (id *identity) refresh(ctx context.Context) error {
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
-	if err != nil {
-		return fmt.Errorf("cannot get credentials from %s: %w; fix that, or set remote.storage.access.key.id and remote.storage.secret.key", id.source.name, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	_, transient := errors.AsType[*objectstore.TransientError](err)
+	err = fmt.Errorf("cannot get credentials from %s: %w; fix that, or set remote.storage.access.key.id and remote.storage.secret.key", id.source.name, err)
+	if transient {
+		return objectstore.Transient(err)
+	}
+	return err
+}
+
+// issuer is the transport of one renewal. It detects a service that is briefly unavailable, which the client's errors
+// do not reveal. A service that cannot be reached at all is usually absent, so that is reported immediately.
+type issuer struct {
+	next        http.RoundTripper
+	unavailable atomic.Bool
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *issuer) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(r)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || err == nil && httpstore.IsTransient(response.StatusCode) {
+		t.unavailable.Store(true)
+	}
+	return response, err
 }
 
 func (id *identity) renew() error {
-	value, err := id.source.retrieve(&credentials.CredContext{Client: id.client})
+	service := &issuer{next: id.transport}
+	value, err := id.source.retrieve(&credentials.CredContext{Client: &http.Client{Transport: service, Timeout: retrieveTimeout}})
+	if err != nil && service.unavailable.Load() {
+		err = objectstore.Transient(err)
+	}
 	isBearerToken := value.SignerType.IsAnonymous() && value.SessionToken != ""
 	if err == nil && !isBearerToken && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
 		err = errors.New("the access key ID or its secret is missing")

@@ -205,6 +205,20 @@ role_arn = broker
 	}
 }
 
+func TestAnOverloadedSourceOfCredentialsIsRetried(t *testing.T) {
+	for status, want := range map[int]bool{http.StatusServiceUnavailable: true, http.StatusTooManyRequests: true, http.StatusForbidden: false} {
+		// The mock passes all requests below /bucket/ to the handler.
+		s := open(t, objectstore.Options{}, "CONTAINER_CREDENTIALS_FULL_URI=MOCK/bucket/pod", func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+		})
+		err := objectstore.PutBytes(t.Context(), s, "a", []byte("x"))
+		transient, retried := errors.AsType[*objectstore.TransientError](err)
+		if err == nil || retried != want || retried && !strings.Contains(transient.Error(), "cannot get credentials") {
+			t.Errorf("status %d: error %v, retried %t", status, err, retried)
+		}
+	}
+}
+
 func TestGoogleIdentity(t *testing.T) {
 	for address, failure := range map[string]string{"MOCK": "", "MOCK/absent": "the Google metadata server: it responded with 404"} {
 		s := open(t, objectstore.Options{MetadataURL: address}, "ACCESS_KEY_ID=ENV", func(_ http.ResponseWriter, r *http.Request) {
