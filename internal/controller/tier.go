@@ -9,11 +9,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// adoptionLeap is the gap in leader epochs when a partition adopts records that another cluster uploaded. The
-// new leader epoch is adoptionLeap above the greater of the partition's leader epoch and the epoch of the last
-// adopted record. The gap skips the epochs that the other cluster may have used after its last upload.
-const adoptionLeap = 1000
-
 // checkTiering rejects settings that break a rule of tiered storage, or enable it in a cluster that cannot
 // provide it.
 func (d *decision) checkTiering(topic string, before, after map[string]string) *metadata.Error {
@@ -76,7 +71,7 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 	}
 	old, next := p.Tier(), metadata.TierPointerOf(c.GetPointer())
 	switch {
-	case next.Check() != nil || next.Version <= c.GetVersion() || next.LastEpoch > math.MaxInt32-adoptionLeap:
+	case next.Check() != nil || next.Version <= c.GetVersion() || next.LastEpoch > math.MaxInt32-metadata.AdoptionLeap:
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "invalid tier pointer %+v", next)
 	case !old.Empty() && old.Manifest == next.Manifest && old.Version == next.Version: // a retry of a commit that has succeeded
 		return d.ok(), nil
@@ -98,7 +93,7 @@ func (d *decision) commitTier(c *clusterv1.CommitTier) (*clusterv1.Answer, *meta
 		// because the followers may have to discard committed records, as after an unclean election.
 		n := *p
 		n.ISR, n.ELR, n.LastKnownELR, n.Recovering, n.Durable = []int32{n.Leader}, nil, nil, true, false
-		n.LeaderEpoch = max(p.LeaderEpoch, next.LastEpoch) + adoptionLeap
+		n.LeaderEpoch = max(p.LeaderEpoch, next.LastEpoch) + metadata.AdoptionLeap
 		n.PartitionEpoch++
 		d.emit(d.changeRecord(topic, p, n))
 	}

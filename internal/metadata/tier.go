@@ -14,6 +14,11 @@ import (
 // stores of brokers.
 const TieredVersion = "chronik.tiered.version"
 
+// AdoptionLeap is the gap in leader epochs when a partition adopts records that another cluster uploaded. The
+// new leader epoch is AdoptionLeap above the greater of the partition's leader epoch and the epoch of the last
+// adopted record. The gap skips the epochs that the other cluster may have used after its last upload.
+const AdoptionLeap = 1000
+
 // ObjectName identifies an immutable object of a partition in the object store.
 type ObjectName struct {
 	// Cluster is the id of the cluster that wrote the object. A fork refers to objects of its original.

@@ -89,6 +89,9 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 		f := &list[i]
 		f.Batches = f.Batches[:ofEpoch(f.Batches, f.LeaderEpoch)]
 		log := f.begin()
+		if f.Err == nil && f.Leader.Prefix != nil {
+			f.Err = f.Partition.checkRestart(log, f.Leader.Prefix.End)
+		}
 		if f.Err != nil {
 			continue
 		}

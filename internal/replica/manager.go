@@ -74,7 +74,8 @@ type Manager struct {
 	dir     *storage.Directory
 	metrics *metrics
 
-	tier Tier // nil without an object store
+	tier     Tier     // nil without an object store
+	retained sync.Map // has the logs of removed replicas as its keys; see discard.go
 
 	img  atomic.Pointer[metadata.Image] // the newest image passed to OnImage
 	busy atomic.Bool                    // true while the field done is not nil, so that Busy needs no lock

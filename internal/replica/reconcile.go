@@ -46,11 +46,13 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.alignLogs(ctx) })
 	var again retry
 	defer again.stop()
+	var release <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-m.wake:
+		case <-release:
 		case <-again.due:
 			again.due = nil
 			m.tryUnopened()
@@ -58,6 +60,10 @@ func (m *Manager) Run(ctx context.Context) error {
 		for m.pass(ctx) && ctx.Err() == nil {
 		}
 		again.arm(len(m.unopened) > 0)
+		release = nil
+		if m.releaseRetained() {
+			release = time.After(releaseInterval)
+		}
 	}
 }
 
@@ -83,6 +89,7 @@ func (m *Manager) pass(ctx context.Context) bool {
 		m.hurry()
 		m.delete(p)
 	}
+	m.releaseRetained() // a recreated topic needs their names
 	var there, missing []*Partition
 	for _, p := range closed {
 		if p.LocalLog() == nil && m.dir.Log(p.Topic, p.Index) != nil {
@@ -151,12 +158,19 @@ func (m *Manager) delete(p *Partition) {
 		}
 	}
 	m.forget(log)
+	if !m.retain(m.img.Load(), log) {
+		m.deleteLog(log)
+	}
+}
+
+func (m *Manager) deleteLog(log *storage.Log) {
+	id := log.ID()
 	if err := m.dir.Delete(log); err != nil {
-		m.opts.Logger.Error("cannot delete partition log", "topic", p.Topic, "partition", p.Index, "error", err)
+		m.opts.Logger.Error("cannot delete partition log", "topic", id.Topic, "partition", id.Partition, "error", err)
 		return
 	}
 	m.metrics.deleted.Inc()
-	m.opts.Logger.Info("deleted partition log", "topic", p.Topic, "partition", p.Index)
+	m.opts.Logger.Info("deleted partition log", "topic", id.Topic, "partition", id.Partition)
 }
 
 // reconcile brings one partition to its state in the newest image.
@@ -398,7 +412,8 @@ func (m *Manager) lost(p *Partition, w *want) error {
 // SetStraysAside sets aside the logs that img does not assign to this broker, such as those of topics that were
 // deleted while it was down. img must be at least as new as this broker's registration. Three kinds of logs stay
 // in place: a log without a topic id, an operator's copy of a log under another name, and a log with the wrong
-// topic id whose name is that of a replica that this broker has created (see created).
+// topic id whose name is that of a replica that this broker has created (see created). A log with
+// uploaded records is deleted later; see discard.go.
 func (m *Manager) SetStraysAside(img *metadata.Image) error {
 	for _, log := range m.dir.Logs() {
 		id := log.ID()
@@ -409,11 +424,8 @@ func (m *Manager) SetStraysAside(img *metadata.Image) error {
 			m.opts.Logger.Warn("ignoring log that is a copy of another topic's log", "log", id.String(), "topic", t.Name)
 			continue
 		}
-		part := img.Partition(id.TopicID, id.Partition)
-		if part != nil {
-			if _, here := part.Directory(m.opts.NodeID); here {
-				continue
-			}
+		if m.assigned(img, id) || m.retain(img, log) {
+			continue
 		}
 		if t := img.TopicByName(id.Topic); t != nil {
 			if namesake := img.Partition(t.ID, id.Partition); namesake != nil {

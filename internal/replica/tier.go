@@ -19,6 +19,11 @@ type Tier interface {
 	RaiseStart(ctx context.Context, p *Partition, leaderEpoch int32, offset int64) error
 	// EndState reads the partition's TieredState from the object store.
 	EndState(ctx context.Context, p *Partition) (TieredState, error)
+	// CheckDiscard returns nil if the store was just found to have the log's uploaded records. Otherwise it starts
+	// to verify them, and continues while the calls are repeated. It does not block.
+	CheckDiscard(log *storage.Log) error
+	// Rescue uploads the records of a new leader's log that the store has lost, before that log is discarded.
+	Rescue(ctx context.Context, log *storage.Log) error
 }
 
 // TieredState is the state of a log at its tiered end, which is the offset after its last uploaded record.

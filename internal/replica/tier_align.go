@@ -147,6 +147,11 @@ func (p *Partition) align(ctx context.Context, log *storage.Log, w *want) error 
 		return err
 	}
 	if end := log.End(); lacksTiered(log, w) {
+		if !w.state.Tier().Empty() {
+			if err := p.manager.tier.Rescue(ctx, log); err != nil {
+				return err
+			}
+		}
 		prefix := &storage.Prefix{End: state.End, Epochs: state.Epochs, Producers: state.Producers}
 		cut := []storage.Truncation{{Log: log, Prefix: prefix, LeaderEpoch: w.epoch}}
 		p.manager.dir.TruncateTo(cut)

@@ -33,6 +33,7 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 		if err := m.recordPlace(); err != nil {
 			return false, fmt.Errorf("cannot record the location of the object store: %w", err)
 		}
+		m.located.Store(true)
 		defer chans.Signal(m.checkNow)
 		err = m.claim(ctx, 0)
 	}

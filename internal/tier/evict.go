@@ -142,6 +142,11 @@ func (m *Manager) verifyForEviction(ctx context.Context, id manifest.Partition, 
 	if m.ledger.knows(id, key) {
 		return fmt.Errorf("object %s is missing or corrupt", key)
 	}
+	return m.readBack(ctx, key, o)
+}
+
+// readBack returns nil if the store has a data object, as far as remote.storage.verify.records.enable requires.
+func (m *Manager) readBack(ctx context.Context, key string, o manifest.Object) error {
 	stored := storedObject{ctx, m, key}
 	if m.o.Settings().VerifyRecords {
 		return stored.verify(o)

@@ -7,10 +7,13 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -130,6 +133,45 @@ func TestAnEmptyStoreInAnotherPlaceNeedsAnAdoption(t *testing.T) {
 		}
 		if adopted, err := m.Adopt(t.Context(), "", false, m.o.Cluster.Submit); !adopted || err != nil {
 			t.Errorf("%s: the adoption returned %t, %v", name, adopted, err)
+		}
+		must(t, m.claim(t.Context(), 0))
+	}
+}
+
+func TestABrokerThatStartsAcceptsAnEmptyStoreOnlyWithEvidence(t *testing.T) {
+	for name, test := range map[string]struct {
+		location         string
+		recorded, denied bool
+		remaining        string // the key of an object that the store still has
+	}{
+		"an upgrade from 0.4.0":       {location: "file:///share", denied: true},
+		"a new broker's own endpoint": {location: "s3://bucket", denied: true},
+		"an invisible mount":          {location: "file:///share", recorded: true, denied: true},
+		"an emptied bucket":           {location: "s3://bucket", recorded: true},
+		"lost owner objects":          {location: "file:///share", remaining: "c/brokers/1"},
+	} {
+		l := newLeader(storetest.NewMem())
+		l.m.o.Location, l.m.o.Logger = test.location, slog.New(slog.DiscardHandler)
+		must(t, l.m.claim(t.Context(), 0))
+		must(t, commitObjects(t.Context(), viewOf(l), 1))
+
+		o := l.m.o
+		o.Store, o.Registerer = storetest.NewMem(), prometheus.NewRegistry()
+		if !test.recorded {
+			o.FS = vfstest.NewMem()
+		}
+		m := New(o)
+		if test.remaining != "" {
+			must(t, m.put(t.Context(), test.remaining, nil))
+		}
+		if test.denied {
+			err := m.claim(t.Context(), 0)
+			if keys, _ := m.list(t.Context(), ""); !errors.Is(err, errOtherPlace) || len(keys) > 0 {
+				t.Errorf("%s: the claim returned %v, and wrote %q", name, err, keys)
+			}
+			if adopted, err := m.Adopt(t.Context(), "", false, m.o.Cluster.Submit); !adopted || err != nil {
+				t.Errorf("%s: the adoption returned %t, %v", name, adopted, err)
+			}
 		}
 		must(t, m.claim(t.Context(), 0))
 	}

@@ -79,8 +79,13 @@ type Manager struct {
 	disputed atomic.Bool                                    // the last owner check found the dispute object
 	marked   atomic.Bool                                    // the store had this broker's marker at the last check
 	auditAll atomic.Bool                                    // the store may have lost any object
+	located  atomic.Bool                                    // a claim of this process has succeeded, or the operator has confirmed the store
 
-	scheduleNow, checkNow, evictNow, auditNow chan struct{} // capacity 1
+	ownerObjects atomic.Int64    // their number at the last owner check
+	lastImage    *metadata.Image // only OnImage uses it
+	discards     discards
+
+	scheduleNow, checkNow, evictNow, auditNow, discardNow, renewNow chan struct{} // capacity 1
 	// claiming has capacity 1. It is a lock that a canceled caller stops waiting for.
 	claiming                                               chan struct{}
 	ownerFailure, sweepFailure, evictFailure, auditFailure failure
@@ -91,6 +96,7 @@ func New(o Options) *Manager {
 	m := &Manager{
 		o: o, ledger: newLedger(), scheduleNow: make(chan struct{}, 1), checkNow: make(chan struct{}, 1),
 		evictNow: make(chan struct{}, 1), auditNow: make(chan struct{}, 1), claiming: make(chan struct{}, 1),
+		discardNow: make(chan struct{}, 1), renewNow: make(chan struct{}, 1), lastImage: metadata.Empty(),
 	}
 	m.leaders.Store(&map[manifest.Partition]*leader{})
 	m.metrics = newMetrics(m)
@@ -105,10 +111,12 @@ func (m *Manager) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	if m.o.Location != "" { // without an owner check, nothing is written
 		wg.Go(func() { m.runOwnerChecks(ctx) })
+		wg.Go(func() { m.runRenewals(ctx) })
 	}
 	wg.Go(func() { m.runRetention(ctx) })
 	wg.Go(func() { m.runSweeps(ctx) })
 	wg.Go(func() { m.runEvictions(ctx) })
+	wg.Go(func() { m.runDiscards(ctx) })
 	wg.Go(func() { m.runAudits(ctx) })
 	m.schedule(ctx)
 	wg.Wait()
@@ -123,6 +131,10 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if d.Cluster || len(d.Brokers()) > 0 {
 		chans.Signal(m.checkNow)
 	}
+	if img.StoreOwner().Sweeper == m.o.NodeID && hasCommit(m.lastImage, img, d) {
+		chans.Signal(m.renewNow)
+	}
+	m.lastImage = img
 }
 
 // OnEviction is the callback for storage.Directory.OnEviction.

@@ -185,6 +185,7 @@ func (m *Manager) claim(ctx context.Context, after int64) error {
 			break
 		}
 	}
+	m.located.Store(true)
 	if err := m.recordPlace(); err != nil { // a full disk needs the store to free space
 		m.o.Logger.Warn("cannot record the location of the object store", "file", m.o.PlacePath, "error", err)
 	}
@@ -218,6 +219,7 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 	}
 	disputed := slices.Contains(keys, disputeKey(img))
 	m.disputed.Store(disputed)
+	m.ownerObjects.Store(int64(len(keys)))
 	newest, err := newestOwner(img, keys)
 	if err != nil {
 		m.owned.Store(false)
@@ -232,7 +234,7 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 		return false, err
 	}
 	if newest == "" {
-		if err := m.checkPlace(img); err != nil {
+		if err := m.checkPlace(ctx, img); err != nil {
 			return false, err
 		}
 	}

@@ -98,10 +98,13 @@ func (m *Manager) uploadSpares(ctx context.Context, r replicaLog, start, end int
 		}
 		err := withObject(r.log, start, below, func(info object.Info, content io.ReaderAt) error {
 			name := metadata.ObjectName{Cluster: r.cluster, Version: r.pointer.Version + 1, Epoch: r.leaderEpoch, Nonce: rand.Uint64()}
+			key := r.id.Key(name, manifest.KindData)
 			start = info.End
-			return m.putData(ctx, info.Size, func(ctx context.Context) error {
-				return m.o.Store.Put(ctx, r.id.Key(name, manifest.KindData), content, info.Size)
-			})
+			err := m.putData(ctx, info.Size, func(ctx context.Context) error { return m.o.Store.Put(ctx, key, content, info.Size) })
+			if err != nil {
+				return err
+			}
+			return m.readBack(ctx, key, manifest.Object{Extent: manifest.Extent{End: info.End}, Size: info.Size, IndexSize: info.FooterSize})
 		})
 		if err != nil {
 			return err

@@ -201,7 +201,7 @@ func TestABrokerNeedsTheMarkersOfMostBrokers(t *testing.T) {
 			c.img, _ = c.img.Apply(c.img.Index()+1, []*metadata.Record{metadata.BrokerRecord(b)})
 		}
 		for _, id := range test.marked {
-			must(t, objectstore.PutBytes(t.Context(), store, markerKey(c.img, id), nil))
+			must(t, objectstore.PutBytes(t.Context(), store, markerKey(c.img, id, 0), nil))
 		}
 		for range 2 {
 			if err := m.checkShared(t.Context()); (err == nil) != test.shared || m.Owned() != test.shared {
@@ -210,6 +210,40 @@ func TestABrokerNeedsTheMarkersOfMostBrokers(t *testing.T) {
 		}
 		if puts := store.Count(storetest.Put) - int64(len(test.marked)); puts != 1 {
 			t.Errorf("%s: the broker has written its marker %d times", name, puts)
+		}
+	}
+}
+
+func TestACopyOfTheMarkersIsNoSharedStore(t *testing.T) {
+	for name, restarted := range map[string][]int32{"this broker has moved": {1}, "the others have moved": {2, 3}} {
+		store := storetest.NewMem()
+		m := newLeader(store).m
+		c := m.o.Cluster.(*localCluster)
+		register := func(id int32) {
+			epoch := c.img.Index() + 1
+			b := &metadata.Broker{ID: id, Epoch: int64(epoch), Listeners: c.img.Broker(1).Listeners, Features: metadata.SupportedFeatures()}
+			c.img, _ = c.img.Apply(epoch, []*metadata.Record{metadata.BrokerRecord(b)})
+		}
+		markOthers := func() {
+			for _, id := range []int32{2, 3} {
+				must(t, objectstore.PutBytes(t.Context(), store, markerKey(c.img, id, currentGeneration(c.img)), nil))
+			}
+		}
+		for id := range int32(3) {
+			register(id + 1)
+		}
+		markOthers()
+		must(t, m.checkShared(t.Context()))
+		for _, id := range restarted {
+			register(id)
+		}
+		if err := m.checkShared(t.Context()); !errors.Is(err, errUnshared) {
+			t.Errorf("%s: the check returned %v", name, err)
+		}
+		markOthers()
+		must(t, m.checkShared(t.Context()))
+		if keys, err := m.list(t.Context(), markerPrefix(c.img)); len(parseMarkers(c.img, keys)[1]) != 1 {
+			t.Errorf("%s: the markers are %q, and the error is %v", name, keys, err)
 		}
 	}
 }

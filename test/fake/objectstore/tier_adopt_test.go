@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/client/health"
 	raftcluster "github.com/chronik-stream/chronik/internal/cluster"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 func TestARevertedClusterResumesAfterAdoption(t *testing.T) {
@@ -64,6 +66,30 @@ func TestARevertedClusterResumesAfterAdoption(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The snapshot has the owner token of the running cluster, and no sweep renews that token before the revert.
+func TestARevertToASnapshotOfARunningClusterIsDetected(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false", "remote.storage.sweep.interval.ms=3600000")
+		l := newLedgerTopic(w.cluster, 1)
+		l.append(1)
+		l.awaitUploaded()
+		time.Sleep(5 * time.Second)
+		revert := w.Nodes[0].Backup()
+		l.append(1)
+		l.awaitUploaded()
+		time.Sleep(time.Second)
+		w.Nodes[0].Kill()
+
+		revert()
+		w.Nodes[0].Start()
+		w.awaitProblem(1, "adopt-store", true)
+		_, err := health.AdoptStore(w.Ctx, w.Kafka, health.Adoption{})
+		w.Must(err)
+		l.awaitUploaded()
+		w.wantKeys(ledgerTopic, 0, l.keys...)
+	})
 }
 
 func TestAdoptionNeedsNoPreferenceIfOneHistoryContinuesTheOther(t *testing.T) {

@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// The object store may have lost records of which a replica has the last copy. So a follower that must restart
+// at the leader's local start, and a replica that a reassignment has removed, keep their logs until tiered
+// storage has found their uploaded records in the store.
+
+// releaseInterval is the interval between the attempts to delete the logs of removed replicas.
+const releaseInterval = time.Second
+
+var errPointerUnknown = errors.New("this broker's metadata does not have the uploads of the leader yet")
+
+// checkDiscard returns nil if a log may be discarded. Otherwise the caller must try again later. It does not block.
+func (m *Manager) checkDiscard(img *metadata.Image, log *storage.Log) error {
+	state := img.Partition(log.ID().TopicID, log.ID().Partition)
+	if state == nil || log.Err() != nil {
+		return nil
+	}
+	pointer := state.Tier()
+	hasUploaded := max(pointer.Start, log.LocalStart()) < min(pointer.End, log.End())
+	switch {
+	case !hasUploaded || pointer.Manifest.Cluster != img.ClusterID(): // no replica repairs another cluster's objects
+		return nil
+	case m.tier == nil:
+		return errNoStore
+	}
+	return m.tier.CheckDiscard(log)
+}
+
+// checkRestart is checkDiscard for a follower that its leader has told to continue at an offset.
+func (p *Partition) checkRestart(log *storage.Log, offset int64) error {
+	if log.LocalStart() < log.End() && p.TierPointer().End < min(log.End(), offset) {
+		return errPointerUnknown
+	}
+	return p.manager.checkDiscard(p.manager.img.Load(), log)
+}
+
+// retain reports whether the log of a removed replica must remain for now. If so, Run deletes it later.
+func (m *Manager) retain(img *metadata.Image, log *storage.Log) bool {
+	if m.checkDiscard(img, log) == nil {
+		return false
+	}
+	m.opts.Logger.Info("keeping the log of a removed replica until its records are verified in the object store", "log", log.ID().String())
+	m.retained.Store(log, nil)
+	chans.Signal(m.wake)
+	return true
+}
+
+// releaseRetained deletes the logs of removed replicas that are no longer needed, and reports whether any remain.
+func (m *Manager) releaseRetained() (remain bool) {
+	img := m.img.Load()
+	for key := range m.retained.Range {
+		log := key.(*storage.Log)
+		switch {
+		case m.assigned(img, log.ID()): // the replica has returned, and continues with this log
+			m.retained.Delete(log)
+		case m.checkDiscard(img, log) == nil:
+			m.retained.Delete(log)
+			m.deleteLog(log)
+		default:
+			remain = true
+		}
+	}
+	return remain
+}
+
+// assigned reports whether an image has a replica of a log on this broker.
+func (m *Manager) assigned(img *metadata.Image, id storage.LogID) bool {
+	state := img.Partition(id.TopicID, id.Partition)
+	if state == nil {
+		return false
+	}
+	_, here := state.Directory(m.opts.NodeID)
+	return here
+}
