@@ -17,6 +17,8 @@ type catalog struct {
 	state metadata.BackupState // the committed one
 	next  int64                // the sequence number of the next commit
 	logs  entries
+	// started is when the first upload started, or unknownTime if the catalog was loaded from the store.
+	started int64
 
 	base   *point.Base
 	listed int // the extents that indexes have listed since the base was written
@@ -35,6 +37,7 @@ type entry struct {
 	point.Log
 	compactedBytes int64 // the size on the leader's disk, if the log is compacted
 	cleanPoint     int64 // of the leader's log
+	oldLeader      bool  // the leader runs release 0.4.0, and does not report its clean point
 
 	turnsLeft int  // until a due rewrite starts
 	trimming  bool // the current turn rewrites the first extent
@@ -42,7 +45,7 @@ type entry struct {
 }
 
 func newCatalog(state metadata.BackupState, x *point.Index, base *point.Base) *catalog {
-	c := &catalog{state: state, next: state.Sequence + 1, logs: entries{}, base: base, saved: time.Now()}
+	c := &catalog{state: state, next: state.Sequence + 1, logs: entries{}, started: unknownTime, base: base, saved: time.Now()}
 	for _, l := range x.Logs {
 		c.logs[manifest.Partition{Topic: l.Topic, Index: l.Index}] = &entry{Log: *l}
 	}
@@ -75,11 +78,11 @@ func (c *catalog) extend(e *entry, chain *point.Chain, r *backupv1.Result) {
 	if r.GetRestarted() {
 		invariant.Sometimes(len(chain.Extents) > 0 && r.GetPosition().GetStart() < chain.End, "a log is uploaded again, because it does not continue its backup")
 		e.Outdated = e.Outdated || chain == e.current()
-		e.Next = &point.Chain{}
+		e.Next = &point.Chain{Tracked: r.CleanPoint != nil}
 		chain = e.Next
 	}
 	chain.Position = point.PositionOf(r.GetPosition())
-	e.compactedBytes, e.cleanPoint = r.GetCompactedBytes(), r.GetCleanPoint()
+	e.compactedBytes, e.cleanPoint, e.oldLeader = r.GetCompactedBytes(), r.GetCleanPoint(), r.CleanPoint == nil
 	for _, extent := range r.GetExtents() {
 		chain.Extents, c.dirty = append(chain.Extents, point.ExtentOf(extent)), true
 	}
@@ -89,7 +92,8 @@ func (c *catalog) extend(e *entry, chain *point.Chain, r *backupv1.Result) {
 func (e *entry) advance(to *point.Log) {
 	if !to.Excluded {
 		if to.Chain = *e.current(); e.rewriting() {
-			to.Next = e.Next
+			to.Next = new(*e.Next) // the catalog's entry keeps its chain until the commit
+			to.Next.Trim(to.Floor())
 		}
 		to.Chain.Trim(to.Floor())
 	}

@@ -67,7 +67,7 @@ func TestWhenRemovedRecordsAreRewritten(t *testing.T) {
 		{"a part of a compacted log", func(e *entry) { e.Start, e.Chain.Purged = 1, 5 }, &rewrite{}},
 	} {
 		e := &entry{Log: point.Log{End: 20, Chain: point.Chain{
-			Position: point.Position{End: 20}, Extents: []point.Extent{{Size: 1, End: 10}, {Size: 1, Start: 10, End: 20}},
+			Position: point.Position{End: 20}, Extents: []point.Extent{{Size: 1, End: 10}, {Size: 1, Start: 10, End: 20}}, Tracked: true,
 		}}}
 		c.remove(e)
 		for _, now := range []int64{removedAt, 2 * removedAt} {

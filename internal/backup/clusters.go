@@ -37,6 +37,7 @@ func (m *Manager) DeleteCluster(ctx context.Context, req *adminv1.DeleteClusterB
 	plan, err := purge.New(ctx, purge.Options{
 		Store: m.store, Cluster: cluster, Caller: img.ClusterID(), Now: m.o.Clock.NowMillis(),
 		InactiveFor: time.Duration(req.GetInactiveMs()) * time.Millisecond, DeleteKept: req.GetDeleteKept(),
+		IgnoredReaders: req.GetIgnoredReaders(),
 	})
 	if err != nil {
 		return nil, storeError(err)

@@ -39,6 +39,7 @@ func (c *coordinator) loadCatalog(ctx context.Context, state metadata.BackupStat
 		return err
 	}
 	cat := newCatalog(state, &point.Index{}, &point.Base{})
+	cat.started = c.o.Clock.NowMillis()
 	if state.Nonce != 0 {
 		switch x, base, err := a.LoadIndex(ctx, point.Name{Sequence: state.Sequence, Nonce: state.Nonce}); {
 		case archive.IsFault(err):
@@ -86,11 +87,16 @@ func (c *coordinator) commitPoint(ctx context.Context, cut *cut) (p metadata.Bac
 		e := *cat.logs[p.id]
 		switch excluded := c.excluded(p.topic); {
 		case cut.held[p.id] != nil:
+			checked := cat.lastCheck(&e)
 			e.advance(cut.log(p, excluded))
-			e.recordRemovals(cmp.Or(cat.state.Complete.Time, cut.time))
+			e.recordRemovals(checked)
 		case excluded: // only its end offset is out of date, so the point can be complete
 			end := max(e.End, p.Tier().End)
 			e.advance(&point.Log{Topic: e.Topic, Index: e.Index, Start: end, End: end, LastEpoch: p.LeaderEpoch, Stale: true, Excluded: true})
+		case c.tierIsAhead(p, &e):
+			l := &point.Log{Topic: e.Topic, Index: e.Index, End: p.Tier().End, LastEpoch: p.LeaderEpoch, Tier: p.Tier(), Stale: true}
+			l.Start, l.Borrows = l.Tier.Start, l.Tier.Borrows(cut.img.ClusterID())
+			e.advance(l)
 		default:
 			e.Stale = true
 		}
@@ -114,11 +120,18 @@ func (c *coordinator) commitPoint(ctx context.Context, cut *cut) (p metadata.Bac
 	return p, nil
 }
 
+// tierIsAhead reports whether the intact tiered records of a partition are a later state than its entry. That happens if
+// the partition was tiered while no points were written.
+func (c *coordinator) tierIsAhead(p partition, e *entry) bool {
+	pointer := p.Tier()
+	return !pointer.Empty() && !pointer.Adopting && pointer.End > e.End && c.auditor.fault(p.id) == nil
+}
+
 // ownerCondition returns the sequence number that the store's owner must have at the commit of a cut, or nil. The
 // sweeper does not know of the cut until then, and deletes tiered objects that two sweeps have found unreferenced.
 func ownerCondition(cut *cut, now *metadata.Image) (sequence *int64) {
 	for p := range partitions(cut.img) {
-		if cut.held[p.id] == nil || p.Tier().Empty() {
+		if p.Tier().Empty() {
 			continue
 		}
 		if current := now.Partition(p.id.Topic, p.Index); current == nil || current.Tier() != p.Tier() {
@@ -139,7 +152,7 @@ func (c *coordinator) putIndex(ctx context.Context, x *point.Index) (point.Name,
 		base := point.NewBase(newName(cat.next), x)
 		content, err := base.Encode()
 		if err == nil {
-			err = c.putBytes(ctx, base.Name.Key(cat.state.Cluster, point.KindBase), content)
+			err = c.putWithCopy(ctx, base.Name, point.KindBase, content)
 		}
 		if err != nil {
 			return point.Name{}, err
@@ -152,7 +165,17 @@ func (c *coordinator) putIndex(ctx context.Context, x *point.Index) (point.Name,
 	}
 	cat.listed += listed
 	name := newName(cat.next)
-	return name, c.putBytes(ctx, name.Key(cat.state.Cluster, point.KindIndex), content)
+	return name, c.putWithCopy(ctx, name, point.KindIndex, content)
+}
+
+// putWithCopy writes an index or a base. It omits the copy while release 0.4.0 may return, which would never delete it.
+func (c *coordinator) putWithCopy(ctx context.Context, name point.Name, kind point.Kind, content []byte) error {
+	cluster := c.catalog.state.Cluster
+	err := c.putBytes(ctx, name.Key(cluster, kind), content)
+	if err != nil || c.o.Cluster.Image().FeatureLevel(metadata.BackupVersion) < metadata.LevelKeptPoints {
+		return err
+	}
+	return c.putBytes(ctx, name.Key(cluster, kind.Copy()), content)
 }
 
 // commit replaces the catalog's state. If the outcome is unknown, the next attempt finds it in the metadata.
@@ -186,6 +209,10 @@ func (m *Manager) putMarker(ctx context.Context, cluster string) error {
 	return m.putBytes(ctx, key, nil)
 }
 
+func (m *Manager) writer() *point.Writer {
+	return &point.Writer{Origin: point.OriginOf(m.o.Cluster.Image()), Scheduled: m.Enabled()}
+}
+
 // publishPending writes the root of the newest point, if the store lacks it. That must precede the next commit: the
 // sweeper knows earlier points only by their roots.
 func (c *coordinator) publishPending(ctx context.Context) error {
@@ -200,7 +227,7 @@ func (c *coordinator) publishPending(ctx context.Context) error {
 		cat.marked = true
 	}
 	if cat.unpublished.Writer == nil { // a retry must have the same content
-		cat.unpublished.Writer = &point.Writer{Origin: point.OriginOf(c.o.Cluster.Image()), Scheduled: c.Enabled()}
+		cat.unpublished.Writer = c.writer()
 	}
 	content, err := cat.unpublished.Encode()
 	if err == nil {

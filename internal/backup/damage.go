@@ -82,7 +82,7 @@ func (m *Manager) scrub(ctx context.Context, p metadata.BackupPoint) {
 		}
 		return err == nil || archive.IsFault(err)
 	}
-	a := archive.New(m.store, p.Cluster)
+	a := archive.New(m.store, p.Cluster).Strict()
 	if _, err := a.Root(ctx, p); errors.Is(err, point.ErrCorrupt) { // a new point has no root yet
 		record(err)
 	}

@@ -18,7 +18,7 @@
 //  4. The coordinator finds the objects in the store, writes the index, commits its name, and writes the root
 //     (backup/audit.go, backup/commit.go, controller/backup.go).
 //  5. Between points, leaders upload parts of their logs again, to merge small extents and to drop removed
-//     records (backup/rewrite.go).
+//     records (backup/rewrite.go, backup/erasure.go).
 //  6. The sweeper deletes expired roots, and then the objects that no point needs (backup/sweep.go,
 //     tier/sweep.go).
 package backup

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 
@@ -48,6 +49,39 @@ func (m *Manager) Release(ctx context.Context, id int64) error {
 	return nil
 }
 
+// replaceKeptRoots writes the lost roots of kept points again. The marker has the name of the root, and the index its
+// content. If the index is lost too, the sweep reports that.
+func (m *Manager) replaceKeptRoots(ctx context.Context, kept point.Kept, listed []metadata.BackupPoint) error {
+	for p, markers := range kept {
+		if slices.Contains(listed, p) {
+			continue
+		}
+		err := m.find(ctx, markers[0]) // the operator may have released and deleted the point during the listing
+		if err == nil {
+			err = m.replaceRoot(ctx, p)
+		}
+		if err != nil && !archive.IsFault(err) {
+			return fmt.Errorf("cannot replace the lost root of kept restore point %d: %w", p.ID, err)
+		}
+	}
+	return nil
+}
+
+func (m *Manager) replaceRoot(ctx context.Context, p metadata.BackupPoint) error {
+	x, err := archive.New(m.store, p.Cluster).Load(ctx, p)
+	if err != nil {
+		return err
+	}
+	root := x.Root(p)
+	root.Writer = m.writer()
+	content, err := root.Encode()
+	if err != nil {
+		return err
+	}
+	m.o.Logger.Warn("replacing the lost root of a kept restore point", "point", p.ID)
+	return m.putBytes(ctx, point.RootKey(p), content)
+}
+
 // foundPoint is a point that the operator wants to change, with all of the cluster's points.
 type foundPoint struct {
 	metadata.BackupPoint
@@ -68,13 +102,14 @@ func (m *Manager) findPoint(ctx context.Context, action string, id int64) (found
 	if found.kept, err = a.Kept(ctx); err != nil {
 		return found, storeError(err)
 	}
-	i := slices.IndexFunc(found.all, func(p metadata.BackupPoint) bool { return p.ID == id })
+	known := found.kept.With(found.all)
+	i := slices.IndexFunc(known, func(p metadata.BackupPoint) bool { return p.ID == id })
 	if i < 0 {
 		return found, metadata.Errorf(metadata.CodeResourceNotFound, "restore point %d does not exist; 'chronik-server backup list' shows the points", id)
 	}
 	if !m.o.Owner.Owned() {
 		return found, metadata.Errorf(metadata.CodeInvalidRequest, "cannot %s restore point %d: %v", action, id, errNotOwned)
 	}
-	found.BackupPoint = found.all[i]
+	found.BackupPoint = known[i]
 	return found, nil
 }

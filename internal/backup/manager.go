@@ -80,7 +80,7 @@ type Manager struct {
 	damage     damage
 
 	budget      memory.Budget // of the catalog
-	erasedUntil atomic.Int64  // see catalog.erasedUntil; 0 without a catalog or a complete point
+	erasedUntil atomic.Int64  // see catalog.erasedUntil; 0 if it is unknown
 
 	// independent is set once no point refers to the source of the cluster's restore. No later point does.
 	independent atomic.Bool

@@ -71,6 +71,7 @@ func (m *Manager) List(ctx context.Context, req *adminv1.ListBackupsRequest) (*a
 	if err != nil {
 		return nil, storeError(err)
 	}
+	points = kept.With(points)
 	list.Total = int32(len(points))
 	if limit := int(req.GetLimit()); limit > 0 {
 		points = points[max(len(points)-limit, 0):]

@@ -27,6 +27,8 @@ const (
 	compactedSlack = 1 << 20
 	// minErasureIntervals keeps a short retention from causing a request per partition and point.
 	minErasureIntervals = 10
+	// unknownTime stands for the time of a removal that may be arbitrarily old. Its rewrite is due immediately.
+	unknownTime = 1
 )
 
 // rewritePolicy decides which rewrites are due.
@@ -179,40 +181,6 @@ func (c *catalog) replaceHead(e *entry, r *backupv1.Result) {
 		return
 	}
 	e.Next.Extents = append(e.Next.Extents, e.Chain.Extents[1:]...)
-	e.Next.Position, e.Next.CompactedAt = e.Chain.Position, e.Chain.CompactedAt
+	e.Next.Position, e.Next.CompactedAt, e.Next.Tracked = e.Chain.Position, e.Chain.CompactedAt, e.Chain.Tracked
 	e.Next.Start = reached.Start
-}
-
-// recordRemovals starts the erasure delay if the chain has records that the log no longer has. since is the
-// earliest time at which they can have been removed.
-func (e *entry) recordRemovals(since int64) {
-	chain := &e.Chain
-	if len(chain.Extents) == 0 {
-		chain.CompactedAt, chain.TrimmedAt = 0, 0
-		return
-	}
-	if chain.CompactedAt == 0 && e.cleanPoint > chain.Cleaned {
-		chain.CompactedAt = since
-	}
-	if chain.TrimmedAt == 0 && chain.Extents[0].Start < e.Floor() {
-		chain.TrimmedAt = since
-	}
-}
-
-// erasedUntil returns a time such that the chains refer to no record that was removed before it. Only a point detects
-// removals, so checked is the time of the newest complete one.
-func (c *catalog) erasedUntil(checked int64) int64 {
-	until := checked
-	for _, e := range c.logs {
-		var packedAt int64
-		if i := slices.IndexFunc(e.Chain.Extents, isPacked); i >= 0 {
-			packedAt = e.Chain.Extents[i].PackedAt
-		}
-		for _, since := range [...]int64{e.Chain.CompactedAt, e.Chain.TrimmedAt, packedAt} {
-			if since != 0 {
-				until = min(until, since)
-			}
-		}
-	}
-	return until
 }

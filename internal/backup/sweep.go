@@ -54,8 +54,11 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	}
 	slices.SortFunc(points, point.Compare)
 	pinned := append(img.RestoreSources(), state.Latest, state.Complete)
+	kept := point.KeptAmong(cluster, keys)
+	if err := m.replaceKeptRoots(ctx, kept, points); err != nil {
+		return nil, err
+	}
 	if m.o.Replicas.Directory().ClockReliable() {
-		kept := point.KeptAmong(cluster, keys)
 		for _, p := range point.Expired(points, m.o.Clock.NowMillis(), m.o.Settings().Retention) {
 			if !slices.Contains(pinned, p) && !kept.Has(p) {
 				garbage = append(garbage, point.RootKey(p))
@@ -65,7 +68,7 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 
 	// An expired point keeps its objects until its root is gone, so that every listed point can be restored.
 	indexes := map[point.Name]bool{}
-	for _, p := range slices.Concat(points, pinned) {
+	for _, p := range slices.Concat(kept.With(points), pinned) {
 		if p.Cluster == cluster {
 			indexes[point.IndexOf(p)] = true
 		}

@@ -190,7 +190,7 @@ func (j *job) finish() *backupv1.Result {
 		return &backupv1.Result{Error: strings.ToValidUTF8(j.err.Error(), "?")}
 	}
 	r := &backupv1.Result{
-		Restarted: j.restarted, Position: j.position.Message(), Backlog: j.pending, CleanPoint: j.cleaned, TieredLoss: j.tieredLoss,
+		Restarted: j.restarted, Position: j.position.Message(), Backlog: j.pending, CleanPoint: new(j.cleaned), TieredLoss: j.tieredLoss,
 	}
 	for _, e := range j.extents {
 		r.Extents = append(r.Extents, e.Message())

@@ -20,7 +20,8 @@ func restoreProperties() []Property {
 		{
 			Name: "restore.point", Type: String, Unset: true, Own: true,
 			Doc: "The restore point: an ID, or a time such as 2026-03-01T12:00:00Z, which selects the last point up to that time. " +
-				"If unset: the newest complete point.",
+				"If unset: the newest complete point. If later points are partial only because tiered records are lost, the node exits " +
+				"until you set restore.allow.partial, or select a point by its ID.",
 			field: func(s *Settings) any { return &s.Restore.Point },
 		},
 		{

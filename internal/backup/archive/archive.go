@@ -72,11 +72,17 @@ type Archive struct {
 	store   objectstore.Store
 	cluster string
 	base    atomic.Pointer[point.Base] // the last one loaded, which neighboring points share
+	strict  bool
 }
 
 // New returns the archive of a cluster.
 func New(store objectstore.Store, cluster string) *Archive {
 	return &Archive{store: store, cluster: cluster}
+}
+
+// Strict returns an archive that reports a missing or corrupt index or base, instead of reading its copy.
+func (a *Archive) Strict() *Archive {
+	return &Archive{store: a.store, cluster: a.cluster, strict: true}
 }
 
 // Points returns all points, the oldest first.
@@ -99,6 +105,20 @@ func load[T any](ctx context.Context, store objectstore.Store, key string, decod
 		value, err = decode(content)
 	}
 	return value, objectError(key, err)
+}
+
+// loadEither reads an index or a base, or else its copy. If both have faults, the error names the original.
+func loadEither[T any](ctx context.Context, a *Archive, name point.Name, kind point.Kind, decode func([]byte) (T, error)) (T, error) {
+	key := name.Key(a.cluster, kind)
+	value, err := load(ctx, a.store, key, decode)
+	if bad, named := errors.AsType[*ObjectError](err); a.strict || !named || bad.Key != key || !IsFault(err) {
+		return value, err
+	}
+	value, copyErr := load(ctx, a.store, name.Key(a.cluster, kind.Copy()), decode)
+	if IsFault(copyErr) {
+		return value, err
+	}
+	return value, copyErr
 }
 
 // Root returns the summary of a point.
@@ -143,7 +163,7 @@ func (a *Archive) Load(ctx context.Context, p metadata.BackupPoint) (*point.Inde
 
 // LoadIndex returns an index and the base that it refers to.
 func (a *Archive) LoadIndex(ctx context.Context, name point.Name) (x *point.Index, base *point.Base, err error) {
-	x, err = load(ctx, a.store, name.Key(a.cluster, point.KindIndex), func(content []byte) (x *point.Index, err error) {
+	x, err = loadEither(ctx, a, name, point.KindIndex, func(content []byte) (x *point.Index, err error) {
 		x, base, err = point.DecodeIndex(content, func(name point.Name) (*point.Base, error) { return a.loadBase(ctx, name) })
 		return x, err
 	})
@@ -154,7 +174,7 @@ func (a *Archive) loadBase(ctx context.Context, name point.Name) (*point.Base, e
 	if base := a.base.Load(); base != nil && base.Name == name {
 		return base, nil
 	}
-	base, err := load(ctx, a.store, name.Key(a.cluster, point.KindBase), func(content []byte) (*point.Base, error) {
+	base, err := loadEither(ctx, a, name, point.KindBase, func(content []byte) (*point.Base, error) {
 		return point.DecodeBase(name, content)
 	})
 	if err == nil {

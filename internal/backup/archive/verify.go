@@ -30,6 +30,8 @@ type Fault struct {
 	*ObjectError
 	// Partitions lists those that cannot be restored without the object. It is empty if that applies to all.
 	Partitions []Partition
+	// HasCopy means that a restore reads an intact copy of the object instead.
+	HasCopy bool
 }
 
 // Report is the result of a verification.
@@ -55,7 +57,7 @@ func (a *Archive) Verify(ctx context.Context, p metadata.BackupPoint, progress f
 	if err := v.record(err); err != nil {
 		return Report{}, err
 	}
-	x, err := a.Load(ctx, p)
+	x, err := v.load(ctx, a, p)
 	if err != nil {
 		err = v.record(err)
 		return v.finish(), err
@@ -102,6 +104,20 @@ type verification struct {
 	objects map[string]bool
 }
 
+// load returns the index of a point, and records a fault that a copy makes up for.
+func (v *verification) load(ctx context.Context, a *Archive, p metadata.BackupPoint) (*point.Index, error) {
+	x, err := a.Strict().Load(ctx, p)
+	bad, named := errors.AsType[*ObjectError](err)
+	if !named || !IsFault(err) {
+		return x, err
+	}
+	x, err = a.Load(ctx, p)
+	if err == nil {
+		v.faults[bad.Key] = &Fault{ObjectError: bad, HasCopy: true}
+	}
+	return x, err
+}
+
 func (v *verification) read(ctx context.Context, a *Archive, r Range, of Partition) error {
 	for _, err := range a.Read(ctx, []Range{r}, 0, math.MaxInt64) {
 		if err := v.record(err, of); err != nil {
@@ -140,7 +156,7 @@ func (v *verification) finish() Report {
 	for _, key := range slices.Sorted(maps.Keys(v.faults)) {
 		f := v.faults[key]
 		slices.SortFunc(f.Partitions, byName)
-		r.Faults = append(r.Faults, Fault{f.ObjectError, slices.Compact(f.Partitions)})
+		r.Faults = append(r.Faults, Fault{f.ObjectError, slices.Compact(f.Partitions), f.HasCopy})
 	}
 	slices.SortFunc(r.Stale, byName)
 	return r

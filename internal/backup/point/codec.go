@@ -142,7 +142,8 @@ func (x *Index) Encode(base *Base) (p []byte, listed int, err error) {
 }
 
 func (c *Chain) message(known []Extent) *backupv1.Chain {
-	m, rest := &backupv1.Chain{Position: c.Message(), CompactedAt: c.CompactedAt, TrimmedAt: c.TrimmedAt}, c.Extents
+	m := &backupv1.Chain{Position: c.Message(), CompactedAt: c.CompactedAt, TrimmedAt: c.TrimmedAt, Tracked: c.Tracked}
+	rest := c.Extents
 	if len(rest) > 0 {
 		common := above(known, rest[0].Start)
 		m.Skipped = uint32(len(known) - len(common))
@@ -223,7 +224,7 @@ func chainOf(m *backupv1.Chain, known []Extent) (Chain, error) {
 	if to > int64(len(known)) {
 		return Chain{}, errors.New("the base lacks its extents")
 	}
-	c := Chain{Position: PositionOf(m.GetPosition()), CompactedAt: m.GetCompactedAt(), TrimmedAt: m.GetTrimmedAt()}
+	c := Chain{Position: PositionOf(m.GetPosition()), CompactedAt: m.GetCompactedAt(), TrimmedAt: m.GetTrimmedAt(), Tracked: m.GetTracked()}
 	if to > from {
 		c.Extents = slices.Clip(known[from:to])
 	}

@@ -2,6 +2,8 @@ package point
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -41,3 +43,10 @@ func KeptAmong(cluster string, keys []string) Kept {
 
 // Has reports whether a point is kept.
 func (k Kept) Has(p metadata.BackupPoint) bool { return len(k[p]) > 0 }
+
+// With returns points and the kept points that are not among them, because their roots are lost. The result is sorted.
+func (k Kept) With(points []metadata.BackupPoint) []metadata.BackupPoint {
+	all := slices.AppendSeq(slices.Clone(points), maps.Keys(k))
+	slices.SortFunc(all, Compare)
+	return slices.Compact(all)
+}

@@ -2,6 +2,7 @@ package point
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,6 +19,12 @@ const (
 	KindIndex Kind = "index"
 	KindBase  Kind = "base"
 )
+
+// Copy returns the kind of the second copy of an index or a base. Data objects do not name their partitions, so a point
+// would otherwise be lost entirely with one object.
+func (k Kind) Copy() Kind { return k + "-copy" }
+
+var kinds = []Kind{KindData, KindIndex, KindBase, KindIndex.Copy(), KindBase.Copy()}
 
 // ClustersPrefix has an empty object for each cluster that has written points, so that they can be found without
 // listing the whole store. No cluster's prefix contains a dot.
@@ -46,7 +53,7 @@ func ParseKey(cluster, key string) (n Name, kind Kind, ok bool) {
 	base, extension, _ := strings.Cut(strings.TrimPrefix(key, objectsPrefix(cluster)), ".")
 	sequence, nonce, _ := strings.Cut(base, "-")
 	n, kind = Name{parseNumber(sequence), parseNonce(nonce)}, Kind(extension)
-	return n, kind, (kind == KindData || kind == KindIndex || kind == KindBase) && n.Key(cluster, kind) == key
+	return n, kind, slices.Contains(kinds, kind) && n.Key(cluster, kind) == key
 }
 
 // RootsPrefix returns the prefix of a cluster's roots.

@@ -73,9 +73,11 @@ type Position struct {
 type Chain struct {
 	Position
 	Extents []Extent
-	// CompactedAt is the time of the last complete point before the log's clean point was found above Cleaned. TrimmedAt is
-	// the same for records below the floor in the first extent. Each is 0 until then.
+	// CompactedAt is the time of the last check before the log's clean point was found above Cleaned. TrimmedAt is the
+	// same for records below the floor in the first extent. Each is 0 until then.
 	CompactedAt, TrimmedAt int64
+	// Tracked means that the last point has checked the chain for removed records. Release 0.4.0 does not check.
+	Tracked bool
 }
 
 // Extent is a run of batches with a footer, in the format of a tiered data object.

@@ -62,9 +62,17 @@ func (p *Plan) checkReader(ctx context.Context, other string) error {
 		return nil
 	}
 	activity, err := tier.LastActivity(ctx, p.o.Store, other)
-	if activity.Borrows {
-		p.obstruct("cluster %s was copying another cluster's records %v ago; wait until it has finished and has run a sweep, "+
-			"or delete it first", other, p.since(activity.Time))
+	ignored := slices.Contains(p.o.IgnoredReaders, other)
+	switch age := p.since(activity.Time); {
+	case ignored && errors.Is(err, tier.ErrCorruptOwner):
+		return nil
+	case !activity.Borrows:
+	case !ignored:
+		p.obstruct("cluster %s was copying another cluster's records %v ago; wait until it has finished and has run a sweep; "+
+			"if it is permanently stopped, add --ignore-reader %s", other, age, other)
+	case age < p.o.InactiveFor:
+		p.obstruct("cluster %s was copying another cluster's records %v ago, and may still be running; wait, or lower --inactive-for",
+			other, age)
 	}
 	return err
 }
@@ -110,7 +118,10 @@ func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, summary archive
 			continue
 		}
 		history, err := a.TieredKeys(ctx, l, nil)
-		if archive.IsFault(err) { // the lender is in another store, or this log is lost already
+		if archive.IsFault(err) { // the lender is in another store, or a restore would rebuild the manifest from its objects
+			if p.mayHaveLent(l, summary) {
+				return true, nil
+			}
 			continue
 		}
 		if err != nil {
@@ -123,4 +134,9 @@ func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, summary archive
 		}
 	}
 	return false, nil
+}
+
+// mayHaveLent reports whether the cluster is a known source of a log whose manifest is unreadable.
+func (p *Plan) mayHaveLent(l *point.Log, summary archive.Summary) bool {
+	return l.Tier.Manifest.Cluster == p.o.Cluster || summary.Writer != nil && summary.Writer.Origin.Cluster == p.o.Cluster
 }

@@ -30,7 +30,9 @@ type Options struct {
 	// InactiveFor is how long Cluster must have written nothing. 0 skips the check.
 	InactiveFor time.Duration
 	DeleteKept  bool
-	Now         int64 // in milliseconds
+	// IgnoredReaders are clusters that will never continue their copies. InactiveFor applies to them too.
+	IgnoredReaders []string
+	Now            int64 // in milliseconds
 }
 
 // Usage is the number and size of some objects.

@@ -59,6 +59,9 @@ func TestObstacles(t *testing.T) {
 	recent.ID, recent.Time = 2, now-hour
 	borrows := func(age int64) string { return fmt.Sprintf(`{"time":%d,"borrows":true}`, now-age) }
 	day := Options{InactiveFor: 24 * time.Hour}
+	ignoring := func(reader string) Options {
+		return Options{InactiveFor: day.InactiveFor, IgnoredReaders: []string{reader}}
+	}
 	for name, test := range map[string]struct {
 		key, content string
 		options      Options
@@ -72,6 +75,10 @@ func TestObstacles(t *testing.T) {
 		"a kept point on request": {point.KeepKey(deadPoint, 1), "", Options{DeleteKept: true}, ""},
 		"a reader without points": {ownerKey("reader", 1), borrows(hour), Options{}, "cluster reader was copying"},
 		"a stopped reader":        {ownerKey("reader", 1), borrows(900 * hour), day, "cluster reader was copying"},
+		"an ignored reader":       {ownerKey("reader", 1), borrows(900 * hour), ignoring("reader"), ""},
+		"an ignored corrupt one":  {ownerKey("reader", 1), "{", ignoring("reader"), ""},
+		"an ignored recent one":   {ownerKey("reader", 1), borrows(hour), ignoring("reader"), "may still be running"},
+		"another ignored reader":  {ownerKey("reader", 1), borrows(900 * hour), ignoring("other"), "--ignore-reader reader"},
 		"the caller's old state":  {ownerKey("caller", 1), borrows(hour), day, ""},
 	} {
 		got := plan(t, storeWith(t, map[string]string{test.key: test.content}), test.options).Obstacles
@@ -121,5 +128,25 @@ func TestACorruptOwnerObjectProtectsWhatItsClusterMayRead(t *testing.T) {
 	}
 	if got := plan(t, storeWith(t, map[string]string{ownerKey("dead", 2): "{"}), Options{}).Obstacles; len(got) > 0 {
 		t.Errorf("the cluster's own corrupt object causes the obstacles %q", got)
+	}
+}
+
+// A restore rebuilds a lost manifest from the data objects.
+func TestAPointWithALostManifestStillNeedsTheTieredObjects(t *testing.T) {
+	p := metadata.BackupPoint{Cluster: "restored", ID: 1, Time: now, Nonce: 1}
+	for lender, obstacles := range map[string]int{"dead": 1, "another": 0} {
+		pointer := metadata.TierPointer{Version: 1, End: 10, Bytes: 1, Manifest: metadata.ObjectName{Cluster: lender, Version: 1, Nonce: 1}}
+		x := &point.Index{Logs: []*point.Log{{End: 10, Tier: pointer, Borrows: true}}}
+		index, _, indexErr := x.Encode(&point.Base{})
+		root, rootErr := x.Root(p).Encode()
+		if err := errors.Join(indexErr, rootErr); err != nil {
+			t.Fatal(err)
+		}
+		store := storeWith(t, map[string]string{
+			point.ClusterKey(p.Cluster): "", point.RootKey(p): string(root), point.IndexOf(p).Key(p.Cluster, point.KindIndex): string(index),
+		})
+		if got := plan(t, store, Options{}).Obstacles; len(got) != obstacles {
+			t.Errorf("with a manifest of cluster %s, the obstacles are %q", lender, got)
+		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 // consents has the lost ranges that the operator has accepted, by the partition that is being restored.
 //
 // They are not in the metadata. Their effect is durable in the partition's log or manifest, and a restored cluster has
-// the feature levels of its point, which may be too low for a new record.
+// the feature levels of its point, which may be too low for a new record. Every broker gets them instead, because any may
+// become the leader.
 type consents struct {
 	mu       sync.Mutex
 	accepted map[manifest.Partition][]lostRange
@@ -55,11 +56,11 @@ func (m *Manager) Consents(id manifest.Partition, start, end int64) bool {
 	return m.consents.cover(id, lostRange{start: start, end: end})
 }
 
-// SkipLost lets the restore of a partition that this broker leads continue without lost ranges. Records in these
+// SkipLost lets the restore of a partition continue without lost ranges whenever this broker leads it. Records in these
 // ranges are still restored if they turn out to be readable.
 func (m *Manager) SkipLost(t *metadata.Topic, partition int32, ranges []*adminv1.LostRange) error {
-	if p := m.o.Cluster.Image().Partition(t.ID, partition); p == nil || p.Leader != m.o.NodeID {
-		return metadata.Errorf(metadata.CodeNotLeaderOrFollower, "broker %d does not lead %s-%d; run the command again", m.o.NodeID, t.Name, partition)
+	if m.o.Cluster.Image().Partition(t.ID, partition) == nil {
+		return metadata.Errorf(metadata.CodeUnknownTopicOrPartition, "topic %s has no partition %d", t.Name, partition)
 	}
 	var accepted []lostRange
 	for _, r := range ranges {

@@ -130,7 +130,7 @@ func (d *download) closeGap() error {
 		d.queue(marker)
 	}
 	d.extendTo(end)
-	d.gap, d.open, d.job.skipped = nil, nil, true
+	d.gap, d.open, d.job.mayHaveGap = nil, nil, true
 	return nil
 }
 

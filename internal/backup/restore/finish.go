@@ -80,7 +80,7 @@ func (j *job) corrections(ctx context.Context, c *contents, topic string, l *poi
 		return nil, nil
 	case topic == group.Topic && len(c.staleTopics()) > 0: // in a complete point, they are excluded topics
 		return j.loweredOffsets(ctx, c, l)
-	case topic == txn.Topic && (l.Stale || j.skipped):
+	case topic == txn.Topic && (l.Stale || j.mayHaveGap):
 		return j.outdatedProducers(ctx, l)
 	}
 	return nil, nil

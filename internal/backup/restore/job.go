@@ -49,7 +49,7 @@ type job struct {
 	conditions map[archive.Range]condition
 	offsets    *replay[*offsets]
 	rebuilt    bool // a part of the tier manifest is unreadable
-	skipped    bool // the log has a gap of lost records
+	mayHaveGap bool // of lost records, which this job or an earlier leader has skipped
 
 	mu       sync.Mutex
 	progress progress
@@ -135,6 +135,7 @@ func (j *job) fill(ctx context.Context) (*replica.Copy, error) {
 	if err != nil {
 		return nil, err
 	}
+	j.mayHaveGap = j.mayHaveGap || to.End() > start.End
 	end, err := j.download(ctx, to, ranges, l.End)
 	if err != nil {
 		return nil, j.explain(ctx, err, ranges, to.End(), l.End)

@@ -66,8 +66,8 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 	if err := checkDescendants(ctx, o, candidates[0]); err != nil {
 		return nil, err
 	}
+	withPartial, _ := selector.Candidates(points, true) // they include candidates
 	if !o.AllowPartial {
-		withPartial, _ := selector.Candidates(points, true) // they include candidates
 		if err := checkSkipped(ctx, a, candidates[0], withPartial); err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 	}
 	p.enableBackups = p.enableBackups && !o.BackupsConfigured
 	p.log.Info("selected restore point", "store", p.store, "source_cluster_id", cluster, "point", p.name.ID, "time", point.FormatTime(p.name), "partial", p.name.Partial)
-	if newest := points[len(points)-1]; o.Point == "" && newest != p.name {
+	if newest := withPartial[0]; newest != p.name {
 		p.log.Warn("skipped newer partial restore points", "newest_point", newest.ID, "time", point.FormatTime(newest),
 			"advice", "to use them, restore again on empty nodes with restore.allow.partial=true")
 	}

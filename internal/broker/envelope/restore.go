@@ -20,7 +20,7 @@ type Restores interface {
 	Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*clusterv1.RestoreTopic, *adminv1.RestoreTopicResponse, error)
 	// Describe returns the state of a topic that has a metadata.Restore.
 	Describe(t *metadata.Topic) *adminv1.TopicRestore
-	// SkipLost lets the restore of a partition that this broker leads continue without lost ranges.
+	// SkipLost lets the restore of a partition continue without lost ranges whenever this broker leads it.
 	SkipLost(t *metadata.Topic, partition int32, ranges []*adminv1.LostRange) error
 }
 

@@ -125,7 +125,8 @@ func (c *connection) topicTruncate() *cobra.Command {
 			return err
 		}
 		return c.Run(cmd, true, func(ctx context.Context) error { // a person may think about the answer
-			if stalled := c.stalledBelow(ctx, names, partitions, spec); len(stalled) > 0 {
+			stalled, lookupErr := c.stalledBelow(ctx, names, partitions, spec)
+			if len(stalled) > 0 {
 				if dryRun {
 					return c.Print(truncationResult(stalledTruncations(stalled, spec.N), "would be deleted"))
 				}
@@ -134,6 +135,9 @@ func (c *connection) topicTruncate() *cobra.Command {
 				}
 			}
 			plan, err := c.planTruncation(ctx, names, partitions, spec)
+			if err != nil && lookupErr != nil {
+				c.Warn("cannot check whether a restore has stopped at lost records: " + client.ErrorText(lookupErr, ""))
+			}
 			if err != nil {
 				return err
 			}

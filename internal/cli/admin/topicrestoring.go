@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/restores"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -16,20 +18,28 @@ import (
 // A partition whose restore has stopped at lost records is closed, so it cannot be truncated. If the truncation gives
 // up all of them anyway, topic truncate first lets the restore finish without them.
 
-// stalledBelow returns the closed partitions among the selected ones that have lost only records below an offset.
-func (c *connection) stalledBelow(ctx context.Context, names []string, partitions []int32, spec client.OffsetSpec) []restores.Stalled {
+// stalledBelow returns the closed partitions among the selected ones that have lost only records below an offset. An
+// error means that there may be more. It must not prevent the truncation of open partitions.
+func (c *connection) stalledBelow(ctx context.Context, names []string, partitions []int32, spec client.OffsetSpec) ([]restores.Stalled, error) {
 	if spec.Kind != client.AtOffset {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	topics, _ := restores.Describe(ctx, c.Kafka) // the broker may be Kafka, or the user may lack DESCRIBE on the cluster
+	topics, err := restores.Describe(ctx, c.Kafka)
+	if errors.Is(err, client.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) { // such a broker restores nothing
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	topics = slices.DeleteFunc(topics, func(t *adminv1.TopicRestore) bool { return !slices.Contains(names, t.GetTopic()) })
 	kept := func(r *adminv1.LostRange) bool { return r.GetTopic() != "" || r.GetEnd() > spec.N }
 	return slices.DeleteFunc(restores.StalledIn(topics...), func(s restores.Stalled) bool {
-		selected := slices.Contains(names, s.Topic.GetTopic()) && (len(partitions) == 0 || slices.Contains(partitions, s.GetPartition()))
+		selected := len(partitions) == 0 || slices.Contains(partitions, s.GetPartition())
 		closed := slices.Contains(s.Topic.GetPending(), s.PartitionRestore)
 		return !selected || !closed || spec.N > s.GetEnd() || slices.ContainsFunc(s.GetLost(), kept)
-	})
+	}), restores.Unreported(topics...)
 }
 
 func stalledTruncations(stalled []restores.Stalled, before int64) (plan []client.Truncation) {

@@ -38,6 +38,7 @@ type purged struct {
 func (c *connection) deleteCluster() *cobra.Command {
 	var dryRun, yes, deleteKept bool
 	var inactiveFor time.Duration
+	var ignoredReaders []string
 	cmd := &cobra.Command{
 		Use:   "delete-cluster CLUSTER-ID",
 		Short: "Delete the restore points and tiered objects of a dead cluster",
@@ -52,12 +53,15 @@ func (c *connection) deleteCluster() *cobra.Command {
 	flags.BoolVar(&dryRun, "dry-run", false, "show what would be deleted, and change nothing")
 	flags.DurationVar(&inactiveFor, "inactive-for", 24*time.Hour, "require that the cluster has written nothing for this `duration`; 0 skips the check")
 	flags.BoolVar(&deleteKept, "delete-kept", false, "also delete the points that are exempt from expiry")
+	flags.StringSliceVar(&ignoredReaders, "ignore-reader", nil, "ignore the unfinished restore or fork of this permanently stopped `cluster-id`; repeatable")
 	flags.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if inactiveFor < 0 {
 			return command.Usagef("--inactive-for %v: must not be negative", inactiveFor)
 		}
-		req := &adminv1.DeleteClusterBackupsRequest{ClusterId: args[0], InactiveMs: inactiveFor.Milliseconds(), DeleteKept: deleteKept, DryRun: true}
+		req := &adminv1.DeleteClusterBackupsRequest{
+			ClusterId: args[0], InactiveMs: inactiveFor.Milliseconds(), DeleteKept: deleteKept, IgnoredReaders: ignoredReaders, DryRun: true,
+		}
 		preview, err := c.purge(cmd, req)
 		if err != nil {
 			return err

@@ -102,7 +102,15 @@ func (c *connection) findStalled(ctx context.Context, names []string) ([]restore
 		}
 	}
 	unnamed := func(t *adminv1.TopicRestore) bool { return len(names) > 0 && !slices.Contains(names, t.GetTopic()) }
-	return restores.StalledIn(slices.DeleteFunc(topics, unnamed)...), nil
+	topics = slices.DeleteFunc(topics, unnamed)
+	stalled, unreported := restores.StalledIn(topics...), restores.Unreported(topics...)
+	if unreported != nil && len(stalled) == 0 {
+		return nil, fmt.Errorf("cannot tell whether a restore has stopped: %w", unreported)
+	}
+	if unreported != nil {
+		c.Warn(unreported.Error())
+	}
+	return stalled, nil
 }
 
 func (c *connection) confirmSkip(ctx context.Context, lost []lostRange) error {

@@ -30,7 +30,8 @@ type verification struct {
 type fault struct {
 	Object     string   `json:"object"`
 	Error      string   `json:"error"`
-	Partitions []string `json:"partitions"` // empty if the whole point depends on the object
+	Partitions []string `json:"partitions"`        // empty if the whole point depends on the object
+	HasCopy    bool     `json:"hasCopy,omitempty"` // which a restore reads instead
 }
 
 func (c *connection) verify() *cobra.Command {
@@ -88,7 +89,7 @@ func (c *connection) verifyPoint(ctx context.Context, s storedPoints, selector p
 	}
 	result := command.Result{Value: &v, Table: v.table}
 	for _, f := range report.Faults {
-		v.Faults = append(v.Faults, fault{f.Key, f.Error(), partitionNames(f.Partitions)})
+		v.Faults = append(v.Faults, fault{f.Key, f.Error(), partitionNames(f.Partitions), f.HasCopy})
 		result.Names = append(result.Names, f.Key)
 	}
 	if err := c.Print(result); err != nil || v.Intact {
@@ -113,6 +114,10 @@ func (v *verification) table(t *command.Table) {
 		t.Line("%s has %s:", name, client.Plural(len(v.Faults), "missing or corrupt object"))
 	}
 	for _, f := range v.Faults {
+		if f.HasCopy {
+			t.Line("  %s; a restore reads its copy", f.Error)
+			continue
+		}
 		affected := client.Some(f.Partitions)
 		if affected == "" {
 			affected = "the whole point"

@@ -26,6 +26,8 @@ const (
 	pollEvery = 250 * time.Millisecond
 	// deletedAfter is how many polls in a row must miss a topic, because a node may not know a new topic yet.
 	deletedAfter = 20
+
+	noResponse = "the leader does not respond, so the progress is unknown; check 'chronik-server cluster status'"
 )
 
 // Start creates the topic of a restore. It does not wait for the records.
@@ -35,8 +37,8 @@ func Start(ctx context.Context, cl *kgo.Client, req *adminv1.RestoreTopicRequest
 	return resp.GetRestoreTopic(), err
 }
 
-// Describe returns the topics that are being restored or copied, or whose retention is still paused. The progress
-// of a partition is missing if its leader does not respond.
+// Describe returns the topics that are being restored or copied, or whose retention is still paused. A partition
+// whose leader does not respond has an error instead of its progress.
 func Describe(ctx context.Context, cl *kgo.Client) ([]*adminv1.TopicRestore, error) {
 	req := &adminv1.Request{Operation: &adminv1.Request_DescribeRestores{DescribeRestores: &adminv1.DescribeRestoresRequest{}}}
 	resp, err := client.Call(ctx, cl, req)
@@ -65,7 +67,12 @@ func Describe(ctx context.Context, cl *kgo.Client) ([]*adminv1.TopicRestore, err
 	var requests sync.WaitGroup
 	for leader, entries := range led {
 		requests.Go(func() {
-			resp, _ := client.Call(ctx, cl.Broker(int(leader)), req)
+			resp, err := client.Call(ctx, cl.Broker(int(leader)), req)
+			if err != nil {
+				for _, entry := range entries {
+					(*entry).Error = cmp.Or((*entry).GetError(), noResponse)
+				}
+			}
 			for _, t := range resp.GetDescribeRestores().GetTopics() {
 				for _, p := range slices.Concat(t.GetPending(), t.GetCopying()) {
 					if entry := entries[partition{string(t.GetTopicId()), p.GetPartition()}]; entry != nil {

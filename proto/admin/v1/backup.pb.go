@@ -906,10 +906,12 @@ type DeleteClusterBackupsRequest struct {
 	// Requests the response without deleting anything. Obstacles are then no error.
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// How long the cluster must have written nothing. 0 skips the check.
-	InactiveMs    int64 `protobuf:"varint,4,opt,name=inactive_ms,json=inactiveMs,proto3" json:"inactive_ms,omitempty"`
-	DeleteKept    bool  `protobuf:"varint,5,opt,name=delete_kept,json=deleteKept,proto3" json:"delete_kept,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	InactiveMs int64 `protobuf:"varint,4,opt,name=inactive_ms,json=inactiveMs,proto3" json:"inactive_ms,omitempty"`
+	DeleteKept bool  `protobuf:"varint,5,opt,name=delete_kept,json=deleteKept,proto3" json:"delete_kept,omitempty"`
+	// Clusters that have stopped permanently, so that their unfinished copies are no obstacle.
+	IgnoredReaders []string `protobuf:"bytes,6,rep,name=ignored_readers,json=ignoredReaders,proto3" json:"ignored_readers,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DeleteClusterBackupsRequest) Reset() {
@@ -975,6 +977,13 @@ func (x *DeleteClusterBackupsRequest) GetDeleteKept() bool {
 		return x.DeleteKept
 	}
 	return false
+}
+
+func (x *DeleteClusterBackupsRequest) GetIgnoredReaders() []string {
+	if x != nil {
+		return x.IgnoredReaders
+	}
+	return nil
 }
 
 type DeleteClusterBackupsResponse struct {
@@ -1224,7 +1233,7 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\x11KeepBackupRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\"&\n" +
 	"\x14ReleaseBackupRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x03R\x02id\"\xb6\x01\n" +
+	"\x02id\x18\x01 \x01(\x03R\x02id\"\xdf\x01\n" +
 	"\x1bDeleteClusterBackupsRequest\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\x12\x1d\n" +
@@ -1234,7 +1243,8 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\vinactive_ms\x18\x04 \x01(\x03R\n" +
 	"inactiveMs\x12\x1f\n" +
 	"\vdelete_kept\x18\x05 \x01(\bR\n" +
-	"deleteKept\"\xcb\x02\n" +
+	"deleteKept\x12'\n" +
+	"\x0fignored_readers\x18\x06 \x03(\tR\x0eignoredReaders\"\xcb\x02\n" +
 	"\x1cDeleteClusterBackupsResponse\x129\n" +
 	"\acluster\x18\x01 \x01(\v2\x1f.chronik.admin.v1.BackupClusterR\acluster\x12\x1f\n" +
 	"\vkept_points\x18\x02 \x01(\x05R\n" +

@@ -520,8 +520,8 @@ type Result struct {
 	Backlog int64 `protobuf:"varint,5,opt,name=backlog,proto3" json:"backlog,omitempty"`
 	// The size of a compacted log on disk, and 0 for other logs.
 	CompactedBytes int64 `protobuf:"varint,6,opt,name=compacted_bytes,json=compactedBytes,proto3" json:"compacted_bytes,omitempty"`
-	// The offset up to which the log is compacted.
-	CleanPoint int64 `protobuf:"varint,7,opt,name=clean_point,json=cleanPoint,proto3" json:"clean_point,omitempty"`
+	// The offset up to which the log is compacted. Version 0.4.0 omits it.
+	CleanPoint *int64 `protobuf:"varint,7,opt,name=clean_point,json=cleanPoint,proto3,oneof" json:"clean_point,omitempty"`
 	// Names the tiered records that neither the store nor the leader has.
 	TieredLoss    string `protobuf:"bytes,15,opt,name=tiered_loss,json=tieredLoss,proto3" json:"tiered_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -601,8 +601,8 @@ func (x *Result) GetCompactedBytes() int64 {
 }
 
 func (x *Result) GetCleanPoint() int64 {
-	if x != nil {
-		return x.CleanPoint
+	if x != nil && x.CleanPoint != nil {
+		return *x.CleanPoint
 	}
 	return 0
 }
@@ -776,18 +776,19 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\x05until\x18\t \x01(\x03R\x05until\x12!\n" +
 	"\fcheck_tiered\x18\x0f \x01(\bR\vcheckTiered\"E\n" +
 	"\x0eUploadResponse\x123\n" +
-	"\aresults\x18\x01 \x03(\v2\x19.chronik.backup.v1.ResultR\aresults\"\xaf\x02\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.chronik.backup.v1.ResultR\aresults\"\xc4\x02\n" +
 	"\x06Result\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x1c\n" +
 	"\trestarted\x18\x02 \x01(\bR\trestarted\x127\n" +
 	"\bposition\x18\x03 \x01(\v2\x1b.chronik.backup.v1.PositionR\bposition\x123\n" +
 	"\aextents\x18\x04 \x03(\v2\x19.chronik.backup.v1.ExtentR\aextents\x12\x18\n" +
 	"\abacklog\x18\x05 \x01(\x03R\abacklog\x12'\n" +
-	"\x0fcompacted_bytes\x18\x06 \x01(\x03R\x0ecompactedBytes\x12\x1f\n" +
-	"\vclean_point\x18\a \x01(\x03R\n" +
-	"cleanPoint\x12\x1f\n" +
+	"\x0fcompacted_bytes\x18\x06 \x01(\x03R\x0ecompactedBytes\x12$\n" +
+	"\vclean_point\x18\a \x01(\x03H\x00R\n" +
+	"cleanPoint\x88\x01\x01\x12\x1f\n" +
 	"\vtiered_loss\x18\x0f \x01(\tR\n" +
-	"tieredLoss\"\x0f\n" +
+	"tieredLossB\x0e\n" +
+	"\f_clean_point\"\x0f\n" +
 	"\rCreateRequest\"\x0f\n" +
 	"\rStatusRequest\"K\n" +
 	"\x0eStatusResponse\x12#\n" +
@@ -861,6 +862,7 @@ func file_chronik_backup_v1_backup_proto_init() {
 		return
 	}
 	file_chronik_backup_v1_point_proto_init()
+	file_chronik_backup_v1_backup_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -541,6 +541,7 @@ type Chain struct {
 	Extents       []*Extent `protobuf:"bytes,4,rep,name=extents,proto3" json:"extents,omitempty"`
 	CompactedAt   int64     `protobuf:"varint,5,opt,name=compacted_at,json=compactedAt,proto3" json:"compacted_at,omitempty"`
 	TrimmedAt     int64     `protobuf:"varint,6,opt,name=trimmed_at,json=trimmedAt,proto3" json:"trimmed_at,omitempty"`
+	Tracked       bool      `protobuf:"varint,7,opt,name=tracked,proto3" json:"tracked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -615,6 +616,13 @@ func (x *Chain) GetTrimmedAt() int64 {
 		return x.TrimmedAt
 	}
 	return 0
+}
+
+func (x *Chain) GetTracked() bool {
+	if x != nil {
+		return x.Tracked
+	}
+	return false
 }
 
 // Extent is a run of batches in a data object.
@@ -777,7 +785,7 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"last_epoch\x18\x03 \x01(\x05R\tlastEpoch\x12\x16\n" +
 	"\x06purged\x18\x04 \x01(\x03R\x06purged\x12!\n" +
 	"\fpurged_epoch\x18\x05 \x01(\x05R\vpurgedEpoch\x12\x18\n" +
-	"\acleaned\x18\x06 \x01(\x03R\acleaned\"\xef\x01\n" +
+	"\acleaned\x18\x06 \x01(\x03R\acleaned\"\x89\x02\n" +
 	"\x05Chain\x127\n" +
 	"\bposition\x18\x01 \x01(\v2\x1b.chronik.backup.v1.PositionR\bposition\x12\x18\n" +
 	"\askipped\x18\x02 \x01(\rR\askipped\x12\x1c\n" +
@@ -785,7 +793,8 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"\aextents\x18\x04 \x03(\v2\x19.chronik.backup.v1.ExtentR\aextents\x12!\n" +
 	"\fcompacted_at\x18\x05 \x01(\x03R\vcompactedAt\x12\x1d\n" +
 	"\n" +
-	"trimmed_at\x18\x06 \x01(\x03R\ttrimmedAt\"\xe5\x01\n" +
+	"trimmed_at\x18\x06 \x01(\x03R\ttrimmedAt\x12\x18\n" +
+	"\atracked\x18\a \x01(\bR\atracked\"\xe5\x01\n" +
 	"\x06Extent\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12\x14\n" +
 	"\x05nonce\x18\x02 \x01(\x06R\x05nonce\x12\x10\n" +

@@ -50,6 +50,37 @@ func TestAKeptPointOutlastsTheRetention(t *testing.T) {
 	})
 }
 
+func TestAKeptPointSurvivesTheLossOfItsRoot(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false")
+		w.CreateTopic("orders", 1, 1)
+		w.Produce("orders", 0, "a")
+		w.Must(backups.Keep(w.Ctx, w.Kafka, w.backUp().GetId()))
+		kept := w.points()[0]
+		_, err := w.Admin.DeleteTopics(w.Ctx, "orders")
+		w.Must(err)
+		w.backUp()
+		w.store.remove(t, point.RootKey(kept))
+		w.awaitStored(".complete", 2)
+		if faults := w.faults(kept); faults != nil {
+			t.Fatalf("the kept point has lost %q", faults)
+		}
+
+		// Without its index, it keeps its records until the operator releases it.
+		index := point.IndexOf(kept)
+		for _, key := range []string{index.Key(kept.Cluster, point.KindIndex), index.Key(kept.Cluster, point.KindIndex.Copy()), point.RootKey(kept)} {
+			w.store.remove(t, key)
+		}
+		listing, err := backups.List(w.Ctx, w.Kafka, "", 0)
+		w.Must(err)
+		if len(listing.Points) != 2 || !strings.Contains(listing.Points[0].Error, "is missing") {
+			t.Errorf("the points are %+v", listing.Points)
+		}
+		w.Must(backups.Release(w.Ctx, w.Kafka, kept.ID))
+		w.awaitStored(".data", 0)
+	})
+}
+
 // The metadata names a point before its root is in the store.
 func TestOnlyStoredPointsAreReported(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {

@@ -202,6 +202,23 @@ func TestAnOfflinePartitionKeepsItsPreviousStateInPartialPoints(t *testing.T) {
 	})
 }
 
+func TestAPartialPointHasTheTieredRecordsOfAnOfflinePartition(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 3, "backup.enable=false")
+		w.CreateTopic("online", 1, 3)
+		keys := w.createTiered("history", 1) // offsets 0 and 1 are tiered
+		w.Node(w.Image().TopicByName("history").Partitions[0].Leader).Kill()
+		w.AwaitImage("no leader", func(img *metadata.Image) bool { return img.TopicByName("history").Partitions[0].Leader < 0 })
+		w.set("backup.enable", "true")
+		w.nextPoint(true)
+		w.Kill()
+
+		restored := start(t, setup{from: w.store, Options: testcluster.Options{Properties: map[string]string{"restore.allow.partial": "true"}}})
+		restored.Produce("history", 0, "new")
+		restored.wantKeys("history", 0, keys[0], keys[1], "new")
+	})
+}
+
 func TestAnOfflineExcludedPartitionLeavesPointsComplete(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		w := startWriter(t, 3, "backup.enable=false")
@@ -387,7 +404,7 @@ func TestPointsKeepDeletedTopicsUntilTheyExpire(t *testing.T) {
 
 		w.set("backup.enable", "false")
 		w.set("backup.retention.ms", "1")
-		for suffix, want := range map[string]int{".complete": 1, ".index": 1, ".data": 0, ".manifest": 0} {
+		for suffix, want := range map[string]int{".complete": 1, ".index": 1, ".index-copy": 1, ".data": 0, ".manifest": 0} {
 			w.awaitStored(suffix, want)
 		}
 	})
@@ -447,6 +464,7 @@ func TestLaterPointsRecoverWhileAnEarlierOneIsUnreadable(t *testing.T) {
 		w.Kill()
 		testcluster.Must(t, w.store.Delete(w.Ctx, w.archive.Ranges(w.log(p, "orders", 0), 0)[0].Key))
 		testcluster.Must(t, w.store.Delete(w.Ctx, point.IndexOf(p).Key(p.Cluster, point.KindIndex)))
+		testcluster.Must(t, w.store.Delete(w.Ctx, point.IndexOf(p).Key(p.Cluster, point.KindIndex.Copy())))
 		w.StartAll()
 		wait.For(t, "an intact point", func() error {
 			if faults := w.faults(w.nextPoint(false)); faults != nil {

@@ -72,6 +72,7 @@ func TestARejectedRestoreChangesNothing(t *testing.T) {
 		c.rejects(map[string]string{"restore.cluster.id": "unknown"}, "one of "+complete.Cluster)
 		c.rejects(map[string]string{"cluster.id": complete.Cluster}, "needs a new ID")
 
+		testcluster.Must(t, backups.Delete(t.Context(), point.IndexOf(complete).Key(complete.Cluster, point.KindIndex.Copy())))
 		for _, key := range []string{point.RootKey(complete), point.IndexOf(complete).Key(complete.Cluster, point.KindIndex)} {
 			intact, err := objectstore.ReadAll(t.Context(), backups, key, point.MaxSize)
 			testcluster.Must(t, err)

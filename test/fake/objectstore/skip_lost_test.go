@@ -282,3 +282,90 @@ func TestAnOpenPartitionRebuildsTheManifestOfItsSource(t *testing.T) {
 		}
 	})
 }
+
+func TestARestoreReadsTheCopyOfALostIndex(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups := newStore("backups")
+		source := start(t, setup{store: backups})
+		source.CreateTopic("t", 1, 1)
+		source.Produce("t", 0, "a")
+		s := source.stop(backups)
+		p := s.image.Backup().Complete
+		key := point.IndexOf(p).Key(s.cluster, point.KindIndex)
+		s.remove(key)
+		report, err := s.archive.Verify(t.Context(), p, func(_, _ int64) {})
+		if err != nil || len(report.Faults) != 1 || report.Faults[0].Key != key || !report.Faults[0].HasCopy || report.Objects != 1 {
+			t.Errorf("the verification reports %+v, %v", report, err)
+		}
+		s.restoreCluster().wantKeys("t", 0, "a")
+	})
+}
+
+func TestANewLeaderKnowsTheConsent(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 3, "backup.enable=false")
+		w.CreateTopic("t", 1, 3)
+		for _, key := range []string{"lost", "intact"} {
+			w.Produce("t", 0, key)
+			w.backUp()
+		}
+		ranges := w.archive.Ranges(w.log(w.points()[1], "t", 0), 0)
+		w.store.remove(t, ranges[0].Key)
+		w.startRestore(&restoreRequest{Topic: "t", NewName: "new"})
+		var stalled []restores.Stalled
+		w.Await("the loss", func() bool {
+			topics, _ := restores.Describe(w.Ctx, w.Kafka)
+			stalled = restores.StalledIn(topics...)
+			return len(stalled) == 1
+		})
+		heal := w.store.Inject(storetest.Rule{Ops: storetest.Get, Key: ranges[1].Key, Mode: storetest.Fail})
+		w.Must(restores.SkipLost(w.Ctx, w.Kafka, stalled))
+		w.Node(stalled[0].GetLeader()).Kill()
+		topics, err := restores.Describe(w.Ctx, w.Kafka)
+		if err != nil || restores.Unreported(topics...) == nil {
+			t.Errorf("without the leader, the restores are %v, %v", topics, err)
+		}
+		heal()
+		w.wantKeys("new", 0, "intact")
+	})
+}
+
+// The leader that completes a partition of __transaction_state has not skipped its gap itself.
+func TestAnEarlierLeadersGapOutdatesProducers(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups := newStore("backups")
+		source := start(t, setup{store: backups, Options: testcluster.Options{
+			Properties: map[string]string{"transaction.state.log.num.partitions": "1"},
+		}})
+		for _, id := range []string{"id", "id", "other", "other"} {
+			_, _, err := source.begin(id).ProducerID(source.Ctx)
+			source.Must(err)
+			source.backUp()
+		}
+		s := source.stop(backups)
+		ranges := s.archive.Ranges(s.log(metadata.TransactionStateTopic, 0), 0)
+		s.corrupt(ranges[1])
+		undo := s.corrupt(ranges[3])
+
+		c := s.restoreCluster()
+		var stalled []restores.Stalled
+		awaitLosses := func(n int) {
+			c.Await("the lost ranges", func() bool {
+				topics, _ := restores.Describe(c.Ctx, c.Kafka)
+				stalled = restores.StalledIn(topics...)
+				return len(stalled) == 1 && len(stalled[0].GetLost()) == n && (n == 2 || stalled[0].GetPosition() == ranges[3].Start)
+			})
+		}
+		awaitLosses(2)
+		stalled[0].Lost = stalled[0].GetLost()[:1]
+		c.Must(restores.SkipLost(c.Ctx, c.Kafka, stalled))
+		awaitLosses(1)
+		c.Node(1).Stop()
+		undo()
+		c.StartAll()
+		c.awaitRestored()
+		if id, _, err := c.begin("id").ProducerID(c.Ctx); err != nil || id < s.image.NextProducerID() {
+			t.Errorf("the producer continues with ID %d, whose latest epoch is lost: %v", id, err)
+		}
+	})
+}

@@ -398,6 +398,7 @@ func TestARejectedTopicRestoreChangesNothing(t *testing.T) {
 		rejects(&restoreRequest{Topic: "t", NewName: metadata.OffsetsTopic}, "reserved")
 
 		newest := c.Image().Backup().Complete
+		testcluster.Must(t, backups.Delete(t.Context(), point.IndexOf(newest).Key(newest.Cluster, point.KindIndex.Copy())))
 		for _, key := range []string{point.RootKey(newest), point.IndexOf(newest).Key(newest.Cluster, point.KindIndex)} {
 			intact, err := objectstore.ReadAll(t.Context(), backups, key, point.MaxSize)
 			testcluster.Must(t, err)
