@@ -37,11 +37,13 @@ func (s *source) committedOffsets(ctx context.Context, c *contents, topic string
 			})
 		}
 	}
-	slices.SortFunc(list, func(a, b *adminv1.RestoreTopicResponse_Offset) int {
-		return cmp.Or(bytes.Compare(a.GetGroup(), b.GetGroup()), cmp.Compare(a.GetPartition(), b.GetPartition()))
-	})
+	slices.SortFunc(list, compareOffsets)
 	lost.ranges, lost.causes = append(lost.ranges, undecided.ranges...), append(lost.causes, undecided.causes...)
 	return list, lost, nil
+}
+
+func compareOffsets(a, b *adminv1.RestoreTopicResponse_Offset) int {
+	return cmp.Or(bytes.Compare(a.GetGroup(), b.GetGroup()), cmp.Compare(a.GetPartition(), b.GetPartition()))
 }
 
 // settle ends the transactions that are open at the end of a log of group.Topic. If it aborts one, it returns the

@@ -69,6 +69,10 @@ func addOffsets(ctx context.Context, resp *adminv1.RestoreTopicResponse, s *sour
 		return err
 	}
 	resp.Offsets = offsets
+	resp.ShareOffsets, err = s.shareOffsets(ctx, c, req.GetTopic(), lost)
+	if err != nil {
+		return err
+	}
 	if len(lost.ranges) == 0 {
 		return nil
 	}

@@ -59,13 +59,15 @@ func (s *Server) restoreTopic(c *call, req *adminv1.Request) (*adminv1.Response,
 
 func omitDeniedGroups(c *call, result *adminv1.RestoreTopicResponse) {
 	denied := map[string]bool{}
-	result.Offsets = slices.DeleteFunc(result.Offsets, func(o *adminv1.RestoreTopicResponse_Offset) bool {
+	isDenied := func(o *adminv1.RestoreTopicResponse_Offset) bool {
 		group := string(o.GetGroup())
 		if !c.Allowed(acl.Read, acl.Group, group) {
 			denied[group] = true
 		}
 		return denied[group]
-	})
+	}
+	result.Offsets = slices.DeleteFunc(result.Offsets, isDenied)
+	result.ShareOffsets = slices.DeleteFunc(result.ShareOffsets, isDenied)
 	result.DeniedGroups = int32(len(denied))
 }
 

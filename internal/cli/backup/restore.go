@@ -58,7 +58,7 @@ func (c *connection) restore() *cobra.Command {
 	command.TextVar(flags, &req.NewName, "as", "", "name", "the name of the new topic (default TOPIC)")
 	command.TextVar(flags, &req.Point, "point", "", "id|time", "the point, or the last one up to a time (default: the last complete point that has the topic)")
 	command.TextVar(flags, &req.Cluster, "from", "", "cluster-id", "the cluster that wrote the point, in this cluster's store (default: this cluster)")
-	flags.BoolVar(&req.Offsets, "offsets", false, "also restore the committed offsets of groups that have no members")
+	flags.BoolVar(&req.Offsets, "offsets", false, "also restore the offsets of consumer groups and share groups that have no members")
 	flags.BoolVar(&req.AllowLostOffsets, "allow-lost-offsets", false, "with --offsets, use the last intact offsets if objects of the coordinators are missing or corrupt")
 	flags.BoolVar(&req.AllowPartial, "allow-partial", false, "permit a partial point, which has an earlier state of some partitions")
 	flags.BoolVar(&noWait, "no-wait", false, "return as soon as the topic is created")

@@ -1,6 +1,7 @@
 package restores
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -20,20 +22,17 @@ type Group struct {
 	Name    string
 	Offsets []*adminv1.RestoreTopicResponse_Offset
 	Err     error
+
+	share bool
 }
 
 // ErrActiveGroup means that a group keeps its offsets, because it has members.
 var ErrActiveGroup = errors.New("the group has members")
 
-// CommitOffsets commits the offsets that Start has returned, and returns the groups in the order of their names.
-func CommitOffsets(ctx context.Context, cl *kgo.Client, started *adminv1.RestoreTopicResponse) (groups []*Group) {
-	for _, o := range started.GetOffsets() {
-		if len(groups) == 0 || groups[len(groups)-1].Name != string(o.GetGroup()) {
-			groups = append(groups, &Group{Name: string(o.GetGroup())})
-		}
-		g := groups[len(groups)-1]
-		g.Offsets = append(g.Offsets, o)
-	}
+// CommitOffsets commits the offsets that Start has returned, and returns the consumer groups and then the share groups,
+// each in the order of their names.
+func CommitOffsets(ctx context.Context, cl *kgo.Client, started *adminv1.RestoreTopicResponse) []*Group {
+	groups := append(groupsOf(started.GetOffsets(), false), groupsOf(started.GetShareOffsets(), true)...)
 	var commits errgroup.Group
 	commits.SetLimit(parallelCommits)
 	for _, g := range groups {
@@ -49,7 +48,21 @@ func CommitOffsets(ctx context.Context, cl *kgo.Client, started *adminv1.Restore
 	return groups
 }
 
+func groupsOf(offsets []*adminv1.RestoreTopicResponse_Offset, share bool) (groups []*Group) {
+	for _, o := range offsets {
+		if len(groups) == 0 || groups[len(groups)-1].Name != string(o.GetGroup()) {
+			groups = append(groups, &Group{Name: string(o.GetGroup()), share: share})
+		}
+		g := groups[len(groups)-1]
+		g.Offsets = append(g.Offsets, o)
+	}
+	return groups
+}
+
 func (g *Group) commit(ctx context.Context, cl *kgo.Client, t *adminv1.TopicRestore) error {
+	if g.share {
+		return g.alterShareOffsets(ctx, cl, t.GetTopic())
+	}
 	topic := kmsg.OffsetCommitRequestTopic{Topic: t.GetTopic()}
 	copy(topic.TopicID[:], t.GetTopicId())
 	for _, o := range g.Offsets {
@@ -74,4 +87,29 @@ func (g *Group) commit(ctx context.Context, cl *kgo.Client, t *adminv1.TopicRest
 		}
 	}
 	return nil
+}
+
+func (g *Group) alterShareOffsets(ctx context.Context, cl *kgo.Client, name string) error {
+	topic := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: name}
+	for _, o := range g.Offsets {
+		topic.Partitions = append(topic.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{
+			Partition: o.GetPartition(), StartOffset: o.GetOffset(),
+		})
+	}
+	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	req.GroupID, req.Topics = g.Name, []kmsg.AlterShareGroupOffsetsRequestTopic{topic}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	err = client.KafkaError(resp.ErrorCode, resp.ErrorMessage)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, client.KafkaError(p.ErrorCode, p.ErrorMessage))
+		}
+	}
+	if errors.Is(err, kerr.NonEmptyGroup) {
+		return ErrActiveGroup
+	}
+	return err
 }

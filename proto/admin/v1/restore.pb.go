@@ -143,7 +143,9 @@ type RestoreTopicResponse struct {
 	// The number of groups whose offsets are omitted, because the client lacks READ on them.
 	DeniedGroups int32 `protobuf:"varint,6,opt,name=denied_groups,json=deniedGroups,proto3" json:"denied_groups,omitempty"`
 	// Reasons why the topic may lack records that the operator expects.
-	Warnings      []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The start offsets of share groups, sorted like offsets.
+	ShareOffsets  []*RestoreTopicResponse_Offset `protobuf:"bytes,8,rep,name=share_offsets,json=shareOffsets,proto3" json:"share_offsets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -223,6 +225,13 @@ func (x *RestoreTopicResponse) GetDeniedGroups() int32 {
 func (x *RestoreTopicResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *RestoreTopicResponse) GetShareOffsets() []*RestoreTopicResponse_Offset {
+	if x != nil {
+		return x.ShareOffsets
 	}
 	return nil
 }
@@ -810,7 +819,7 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\acluster\x18\x05 \x01(\tR\acluster\x12#\n" +
 	"\rallow_partial\x18\x06 \x01(\bR\fallowPartial\x12\x18\n" +
 	"\aoffsets\x18\a \x01(\bR\aoffsets\x12,\n" +
-	"\x12allow_lost_offsets\x18\b \x01(\bR\x10allowLostOffsets\"\xf7\x03\n" +
+	"\x12allow_lost_offsets\x18\b \x01(\bR\x10allowLostOffsets\"\xcb\x04\n" +
 	"\x14RestoreTopicResponse\x128\n" +
 	"\arestore\x18\x01 \x01(\v2\x1e.chronik.admin.v1.TopicRestoreR\arestore\x12-\n" +
 	"\x12replication_factor\x18\x02 \x01(\x05R\x11replicationFactor\x12:\n" +
@@ -818,7 +827,8 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\bexcluded\x18\x04 \x01(\bR\bexcluded\x12G\n" +
 	"\aoffsets\x18\x05 \x03(\v2-.chronik.admin.v1.RestoreTopicResponse.OffsetR\aoffsets\x12#\n" +
 	"\rdenied_groups\x18\x06 \x01(\x05R\fdeniedGroups\x12\x1a\n" +
-	"\bwarnings\x18\a \x03(\tR\bwarnings\x1a\x93\x01\n" +
+	"\bwarnings\x18\a \x03(\tR\bwarnings\x12R\n" +
+	"\rshare_offsets\x18\b \x03(\v2-.chronik.admin.v1.RestoreTopicResponse.OffsetR\fshareOffsets\x1a\x93\x01\n" +
 	"\x06Offset\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\fR\x05group\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -895,17 +905,18 @@ var file_chronik_admin_v1_restore_proto_goTypes = []any{
 var file_chronik_admin_v1_restore_proto_depIdxs = []int32{
 	4, // 0: chronik.admin.v1.RestoreTopicResponse.restore:type_name -> chronik.admin.v1.TopicRestore
 	8, // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
-	4, // 2: chronik.admin.v1.DescribeRestoresResponse.topics:type_name -> chronik.admin.v1.TopicRestore
-	5, // 3: chronik.admin.v1.TopicRestore.pending:type_name -> chronik.admin.v1.PartitionRestore
-	5, // 4: chronik.admin.v1.TopicRestore.copying:type_name -> chronik.admin.v1.PartitionRestore
-	6, // 5: chronik.admin.v1.PartitionRestore.lost:type_name -> chronik.admin.v1.LostRange
-	9, // 6: chronik.admin.v1.SkipLostRequest.partitions:type_name -> chronik.admin.v1.SkipLostRequest.Partition
-	6, // 7: chronik.admin.v1.SkipLostRequest.Partition.ranges:type_name -> chronik.admin.v1.LostRange
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	8, // 2: chronik.admin.v1.RestoreTopicResponse.share_offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
+	4, // 3: chronik.admin.v1.DescribeRestoresResponse.topics:type_name -> chronik.admin.v1.TopicRestore
+	5, // 4: chronik.admin.v1.TopicRestore.pending:type_name -> chronik.admin.v1.PartitionRestore
+	5, // 5: chronik.admin.v1.TopicRestore.copying:type_name -> chronik.admin.v1.PartitionRestore
+	6, // 6: chronik.admin.v1.PartitionRestore.lost:type_name -> chronik.admin.v1.LostRange
+	9, // 7: chronik.admin.v1.SkipLostRequest.partitions:type_name -> chronik.admin.v1.SkipLostRequest.Partition
+	6, // 8: chronik.admin.v1.SkipLostRequest.Partition.ranges:type_name -> chronik.admin.v1.LostRange
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_restore_proto_init() }
