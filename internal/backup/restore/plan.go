@@ -53,7 +53,7 @@ func (m *Manager) Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*
 		}
 	}
 	resp := &adminv1.RestoreTopicResponse{SourceReplicationFactor: cmd.ReplicationFactor, Excluded: logs[0].Excluded}
-	resp.Warnings = append(warnings, staleWarnings(logs)...)
+	resp.Warnings = slices.Concat(warnings, staleWarnings(logs), schemaWarnings(c.image, img))
 	if req.GetOffsets() {
 		if err := addOffsets(ctx, resp, s, c, req); err != nil {
 			return nil, nil, clientError(err)

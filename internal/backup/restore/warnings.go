@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// The functions in this file explain why a restored topic may lack records that the operator expects. They ignore
+// The functions in this file explain why a restored topic may not have the records that the operator expects. They ignore
 // unreadable points, which must not prevent a restore from an intact one. Lists of points have the newest first.
 
 // namesakeGap is the number of points before a topic's first point that are searched for an earlier topic of that name.
@@ -49,6 +49,17 @@ func (s *source) topicID(ctx context.Context, topic string) metadata.ID {
 		return metadata.ID{}
 	}
 	return c.image.TopicByName(topic).ID
+}
+
+// schemaWarnings reports that the point has another schema registry than the cluster. A restored cluster keeps the topic
+// ID of its source's registry, and reuses none of its schema IDs.
+func schemaWarnings(source, cluster *metadata.Image) []string {
+	theirs, ours := source.TopicByName(metadata.SchemaRegistryTopic), cluster.TopicByName(metadata.SchemaRegistryTopic)
+	if theirs == nil || ours != nil && ours.ID == theirs.ID {
+		return nil
+	}
+	return []string{"the point has another schema registry than this cluster, so schema IDs in the records may be unknown here, or name " +
+		"other schemas; before consumers start, restore the point on a temporary node, and run 'chronik-server schema copy' from there"}
 }
 
 // staleWarnings reports the partitions that were offline at a partial point.
