@@ -322,8 +322,10 @@ func TestANewLeaderKnowsTheConsent(t *testing.T) {
 		w.Must(restores.SkipLost(w.Ctx, w.Kafka, stalled))
 		w.Node(stalled[0].GetLeader()).Kill()
 		topics, err := restores.Describe(w.Ctx, w.Kafka)
-		if err != nil || restores.Unreported(topics...) == nil {
-			t.Errorf("without the leader, the restores are %v, %v", topics, err)
+		w.Must(err)
+		// The failover may be faster than the request.
+		if topics[0].GetPending()[0].GetLeader() == stalled[0].GetLeader() && restores.Unreported(topics...) == nil {
+			t.Errorf("without the leader, the restores are %v", topics)
 		}
 		heal()
 		w.wantKeys("new", 0, "intact")
