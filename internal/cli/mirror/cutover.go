@@ -96,7 +96,7 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 			t.Row(topic.Name, topic.State, topic.RecordsText(), topic.TimeText())
 		}
 	}
-	for _, note := range m.Unmirrored() {
+	for _, note := range slices.Concat(m.Unmirrored(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
 	for _, line := range unaudited(m.Topics) {
@@ -107,8 +107,14 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, action clusterv1.ChangeMirror_Action) error {
 	c.Alters = true
 	return c.run(cmd, true, func(ctx context.Context) error {
-		if _, err := c.start(ctx, name, action, topics); err != nil {
+		before, err := c.start(ctx, name, action, topics)
+		if err != nil {
 			return err
+		}
+		if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
+			for _, note := range before.OffsetsAhead() { // these notes end with the failover
+				c.Warn(text.Printable(note.String()))
+			}
 		}
 		ctx, cancel := c.Limit(ctx, cmd)
 		defer cancel()

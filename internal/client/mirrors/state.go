@@ -263,6 +263,11 @@ func (m Mirror) Unmirrored() (notes []Note) {
 	return notes
 }
 
+// OffsetsAhead returns a note for each topic whose copy may lack results of the input that groups have committed.
+func (m Mirror) OffsetsAhead() []Note {
+	return slices.DeleteFunc(slices.Clone(m.Notes), func(n Note) bool { return !n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_AHEAD) })
+}
+
 // Deleted reports whether a topic was deleted here after its cutover, and the mirror does not copy it again.
 func (m Mirror) Deleted(topic string) bool {
 	return slices.ContainsFunc(m.Notes, func(n Note) bool { return n.Topic == topic && n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) })

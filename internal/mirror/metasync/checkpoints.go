@@ -62,10 +62,9 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure
 		r.local = p.readLocal(ctx)
 		obstacles = p.obstacles(current, r)
 	}
-	p.noteExempt(r)
 	if len(obstacles) == 0 {
 		p.held = nil
-		return p.copyOffsets(ctx, r)
+		return p.copyCheckpoint(ctx, current, r)
 	}
 	held := p.held
 	p.held = current
@@ -79,12 +78,24 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure
 	p.settle(ctx, held, r)
 	switch earlier := p.obstacles(held, r); {
 	case len(earlier) == 0:
-		return p.copyOffsets(ctx, &reading{groups: held.groups, local: r.local, listed: r.listed})
+		return p.copyCheckpoint(ctx, held, r)
 	case !unreachable(earlier) && !shrunk:
 		p.held, obstacles = held, earlier
 	}
 	p.noteHeld(obstacles)
 	return nil
+}
+
+// copyCheckpoint copies the offsets of a checkpoint that has no obstacles.
+func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []copyFailure {
+	ahead := p.exemptTopics(r)
+	for id, why := range p.ahead {
+		if c.ends[id] == nil { // it was still stopped when the checkpoint was read
+			ahead[id] = why
+		}
+	}
+	p.ahead = ahead
+	return p.copyOffsets(ctx, &reading{groups: c.groups, local: r.local, listed: r.listed})
 }
 
 // readAllEnds returns the source's ends of all topics that are or may be copied further.
@@ -200,21 +211,33 @@ func (p *pass) noteHeld(obstacles []obstacle) {
 	}
 }
 
-// noteExempt notes the topics for which offsets do not wait.
-func (p *pass) noteExempt(r *reading) {
-	add := func(t *metadata.Topic, why string) {
-		p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "the offsets of groups do not wait for this topic, because " + why +
-			"; after a failover, an application that writes to it can skip input"})
-	}
+// exemptTopics returns the topics for which offsets do not wait, with the reasons.
+func (p *pass) exemptTopics(r *reading) map[metadata.ID]string {
+	exempt := map[metadata.ID]string{}
 	for _, t := range p.topics(stateStopped) {
-		add(t, "it has stopped")
+		exempt[t.ID] = "it had stopped"
 	}
 	for _, t := range p.topics(stateMirroring, statePromoting, statePaused) {
 		for i, partition := range t.Partitions {
 			if inFirstCopy(partition, r.status(t, i)) {
-				add(t, "its first copy has not finished")
-				break
+				exempt[t.ID] = "its first copy had not finished"
 			}
+		}
+	}
+	return exempt
+}
+
+// noteAhead notes the topics for which the stored offsets have not waited. It needs no source, because the note
+// matters most before a failover.
+func (p *pass) noteAhead() {
+	ahead := p.ahead
+	if ahead == nil && p.listed == nil && len(p.mirror.GetGroups()) > 0 { // an earlier controller may have stored offsets
+		ahead = p.exemptTopics(&reading{})
+	}
+	for _, t := range p.topics(stateMirroring, statePromoting, statePaused, stateStopped) {
+		if why := ahead[t.ID]; why != "" {
+			p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "the offsets of groups have not waited for this topic, because " +
+				why + "; after a failover, an application that writes to it can skip input"})
 		}
 	}
 }

@@ -105,10 +105,10 @@ func TestOffsetsWaitForATopicThatMayBeCopiedFurther(t *testing.T) {
 
 func TestOffsetsDoNotWaitForExemptTopics(t *testing.T) {
 	for want, exempt := range map[string]func(*pipeline){
-		"its first copy has not finished": func(p *pipeline) {
+		"its first copy had not finished": func(p *pipeline) {
 			p.output = func(s *mirrorv1.PartitionStatus) { s.HighWatermark, s.LastStable, s.SyncedMs = 0, 0, 0 }
 		},
-		"it has stopped": func(p *pipeline) {
+		"it had stopped": func(p *pipeline) {
 			p.copyOutputUpTo(1)
 			out := p.image().TopicByName("out")
 			origin := proto.CloneOf(out.Mirror)
@@ -120,8 +120,23 @@ func TestOffsetsDoNotWaitForExemptTopics(t *testing.T) {
 			onPipeline(t, func(p *pipeline) {
 				p.process()
 				exempt(p)
-				p.wantNote(p.pass(), "OFFSETS_AHEAD out: the offsets of groups do not wait for this topic, because "+want)
+				ahead := "OFFSETS_AHEAD out: the offsets of groups have not waited for this topic, because " + want
+				p.wantNote(p.pass(), ahead)
 				p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+
+				p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+				p.wantNote(p.pass(), ahead)
+				p.w.ahead = nil // as on a new controller
+				p.wantNote(p.pass(), ahead)
+
+				// The exemption has ended, but the stored offsets are ahead until the topic has reached them.
+				p.change(clusterv1.ChangeMirror_ACTION_RESUME)
+				p.output = func(s *mirrorv1.PartitionStatus) { s.SyncedMs = 0 }
+				p.pass()
+				p.copyOutputUpTo(1)
+				p.wantNote(p.passes(), "OFFSETS_AHEAD out")
+				p.copyOutputUpTo(2)
+				p.want(p.pass(), "")
 			})
 		})
 	}

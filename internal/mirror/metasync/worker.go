@@ -49,7 +49,8 @@ type worker struct {
 	lateWrites  map[metadata.ID]int64
 	users       sourceUsers
 	denials     groupDenials
-	held        *checkpoint // the oldest one that the topics have not reached, or nil
+	held        *checkpoint            // the oldest one that the topics have not reached, or nil
+	ahead       map[metadata.ID]string // the topics that were exempt in the last copy of offsets, with the reasons
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 }
@@ -152,6 +153,7 @@ func (p *pass) run(ctx context.Context) {
 	p.noteLateWrites()
 	p.noteDeletedTopics()
 	p.noteRestored()
+	p.noteAhead()
 }
 
 func (p *pass) connect(ctx context.Context) (err error) {
