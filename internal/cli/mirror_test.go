@@ -47,6 +47,25 @@ func (m mirroring) await(code int, pattern, line string) {
 	})
 }
 
+func TestMirrorReportsDeletions(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders sessions")
+	a.expect(0, "", "produce orders one two")
+	a.expect(0, "", "consume orders -g billing -n 1")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, "1 group.*no differences", "mirror verify dr")
+	b.expect(0, "^two\n$", "consume orders -g billing")
+	b.expect(0, "", "mirror failover dr sessions --yes")
+	b.expect(0, "", "topic delete sessions -y")
+
+	b.await(0, "(?s)group billing: the group has consumed in this cluster.*topic sessions: it was deleted here.*no differences", "mirror verify dr")
+	b.expect(0, "^topic sessions was deleted after its cutover; --accept copies", "mirror resync dr sessions")
+	b.expect(0, "^topic sessions is being copied again\n$", "mirror resync dr sessions --accept")
+	b.await(0, "sessions +mirroring", "mirror describe dr sessions")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
