@@ -188,14 +188,7 @@ func metadataRecord(rec *metadata.Record) item {
 	case *metadatav1.Record_PartitionChange:
 		i.kind, i.fields = "partition-change", changeFields(k.PartitionChange)
 	case *metadatav1.Record_Config:
-		i.kind, i.fields = "config", []field{{"type", strings.ToLower(strings.TrimPrefix(k.Config.GetType().String(), "CONFIG_TYPE_"))}, {"of", k.Config.GetName()}}
-		for _, e := range k.Config.GetEntries() {
-			value := e.Value
-			if p := config.Kind(k.Config.GetType()).Lookup(e.GetName()); p != nil && p.Sensitive() && e.GetValue() != "" { // earlier versions have kept secrets
-				value = new("***")
-			}
-			i.fields = append(i.fields, field{e.GetName(), value})
-		}
+		i.kind, i.fields = "config", configFields(k.Config)
 	case *metadatav1.Record_ClientQuota:
 		i.kind, i.fields = "client-quota", quotaFields(k.ClientQuota)
 	case *metadatav1.Record_ScramCredential: // without what a password could be guessed with
@@ -232,6 +225,18 @@ func metadataRecord(rec *metadata.Record) item {
 		i.kind, i.fields = "unknown", []field{{"type", fmt.Sprintf("%T", k)}}
 	}
 	return i
+}
+
+func configFields(r *metadatav1.Config) []field {
+	fields := []field{{"type", strings.ToLower(strings.TrimPrefix(r.GetType().String(), "CONFIG_TYPE_"))}, {"of", r.GetName()}}
+	for _, e := range r.GetEntries() {
+		value := e.Value
+		if p := config.Kind(r.GetType()).Lookup(e.GetName()); p != nil && p.Sensitive() && e.GetValue() != "" { // earlier versions have kept secrets
+			value = new("***")
+		}
+		fields = append(fields, field{e.GetName(), value})
+	}
+	return fields
 }
 
 // aclFields shows an ACL with Kafka's names.
