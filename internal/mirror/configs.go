@@ -26,18 +26,12 @@ type Setting struct {
 	Origin Origin
 }
 
-var (
-	// tuningProperties are copied if the source's topic or broker sets them. The others, except config.MirroredProperties, stay local.
-	tuningProperties = []string{
-		"segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "preallocate",
-		"file.delete.delay.ms", "min.cleanable.dirty.ratio", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
-		"max.decompressed.message.bytes", "produce.validation", "errors.deadletterqueue.group.enable",
-	}
-	// localFeatures stay local, but the operator must know that the source has enabled them.
-	localFeatures = []string{
-		"confluent.key.schema.validation", "confluent.value.schema.validation", "schema.payload.validation",
-	}
-)
+// tuningProperties are copied if the source's topic or broker sets them. The others, except config.MirroredProperties, stay local.
+var tuningProperties = []string{
+	"segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "preallocate",
+	"file.delete.delay.ms", "min.cleanable.dirty.ratio", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
+	"max.decompressed.message.bytes", "produce.validation", "errors.deadletterqueue.group.enable",
+}
 
 const (
 	timestampBefore = "message.timestamp.before.max.ms"
@@ -56,7 +50,7 @@ func Configs(source map[string]Setting) (values map[string]*string, notes []stri
 	values = map[string]*string{}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		s := source[name]
-		switch tuning := slices.Contains(tuningProperties, name); {
+		switch tuning := slices.Contains(tuningProperties, name) || IsValidationProperty(name); {
 		case tuning && s.Origin == OriginDefault:
 			values[name] = nil
 		case tuning || slices.Contains(config.MirroredProperties, name):
@@ -68,8 +62,6 @@ func Configs(source map[string]Setting) (values map[string]*string, notes []stri
 			if values[name] = &value; value != s.Value {
 				notes = append(notes, fmt.Sprintf("%s=%s is copied as %s", name, s.Value, value))
 			}
-		case slices.Contains(localFeatures, name) && s.Value == "true":
-			notes = append(notes, fmt.Sprintf("%s=true is not copied; set it after the cutover if the topic needs it", name))
 		case s.Origin == OriginTopic && name != timestampDifference && config.TopicProperty(name) == nil:
 			notes = append(notes, fmt.Sprintf("%s is not copied, because Chronik has no such property", name))
 		}

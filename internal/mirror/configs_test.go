@@ -24,7 +24,7 @@ func TestConfigs(t *testing.T) {
 			"flush.ms": {"100", OriginTopic}, "local.retention.ms": {"1", OriginTopic}, "leader.replication.throttled.replicas": {"*", OriginTopic},
 		}, "", ""},
 		{"tiering", map[string]Setting{"remote.storage.enable": {"true", OriginTopic}}, "", ""},
-		{"validation", map[string]Setting{"confluent.value.schema.validation": {"true", OriginTopic}}, "", "set it after the cutover"},
+		{"validation", map[string]Setting{"confluent.value.schema.validation": {"true", OriginTopic}}, "confluent.value.schema.validation=true", ""},
 		{"small segments", map[string]Setting{"segment.bytes": {"100", OriginTopic}}, "segment.bytes=1048576", "segment.bytes=100 is copied as 1048576"},
 		{"negative retention", map[string]Setting{"retention.bytes": {"-5", OriginTopic}}, "retention.bytes=-1", "is copied as -1"},
 		{"permanent tombstones", map[string]Setting{"delete.retention.ms": {"-1", OriginDefault}}, "delete.retention.ms=3153600000000", "is copied as"},
@@ -53,7 +53,7 @@ func TestConfigs(t *testing.T) {
 }
 
 func TestCopiedPropertiesExist(t *testing.T) {
-	for _, name := range slices.Concat(config.MirroredProperties, tuningProperties, localFeatures) {
+	for _, name := range slices.Concat(config.MirroredProperties, tuningProperties, validationProperties) {
 		if config.TopicProperty(name) == nil {
 			t.Errorf("%s is no topic property", name)
 		}

@@ -2,7 +2,8 @@
 // cluster report.
 //
 // Package source is the client, package fetch copies the records, package metasync copies the metadata and checks
-// promotions, and package service has the operator's requests. The controller changes the states.
+// promotions, and package service has the operator's requests. The controller changes the states. The
+// registry's leader copies the schemas (package schemasource, registry/follower).
 //
 // # Mirror path
 //

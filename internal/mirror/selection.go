@@ -44,13 +44,11 @@ func NewSelection(m *clusterv1.Mirror) (s Selection, err error) {
 // Topic reports whether a topic is selected. The internal topics of brokers never are.
 func (s Selection) Topic(name string) bool {
 	_, reserved := metadata.ReservedBy(name)
-	return !reserved && s.MatchesTopic(name) && !brokerTopics.MatchString(name)
+	return !reserved && s.topics.match(name) && !s.excludeTopics.match(name) && !brokerTopics.MatchString(name)
 }
 
-// MatchesTopic is Topic without the exception for internal topics.
-func (s Selection) MatchesTopic(name string) bool {
-	return s.topics.match(name) && !s.excludeTopics.match(name)
-}
+// Schemas reports whether the schemas are selected. The records of any topic may need them, so only an exclusion applies.
+func (s Selection) Schemas() bool { return !s.excludeTopics.match(metadata.SchemaRegistryTopic) }
 
 // Group reports whether a group is selected.
 func (s Selection) Group(name string) bool {

@@ -61,6 +61,7 @@ func (n *Node) buildMirrorSync() {
 	n.mirrors.nodes = mirrorrpc.New(n.cfg.NodeID, n.cluster, mirrorrpc.Local{
 		Partitions:  func(mirror string) []*mirrorv1.PartitionStatus { return n.mirrors.records.Status(mirror) },
 		Sync:        func(mirror string) *mirrorv1.SyncStatus { return n.mirrors.metadata.Status(mirror) },
+		Schemas:     n.registry.follower.Status,
 		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
 	})
 	n.mirrors.metadata = metasync.New(metasync.Options{

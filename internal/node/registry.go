@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/registry"
 	"github.com/chronik-stream/chronik/internal/registry/external"
+	"github.com/chronik-stream/chronik/internal/registry/follower"
 	"github.com/chronik-stream/chronik/internal/registry/rpc"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/registry/validation"
@@ -35,6 +36,7 @@ const registrySegmentBytes = 16 << 20
 type schemaRegistry struct {
 	schemas   *registry.Schemas
 	external  *external.Guard
+	follower  *follower.Follower
 	validator *validation.Validator
 
 	listeners []net.Listener // in the order of the configuration
@@ -88,9 +90,10 @@ func (n *Node) buildRegistry() {
 		Topic: c.RegistryExternalTopic, MaxBytes: c.RegistryMaxBytes, Listens: listens,
 		Served: n.registry.schemas.Served, Source: leaderReads{n}, Logger: o.Logger,
 	})
+	n.registry.follower = n.newSchemaFollower()
 	api = registry.NewAPI(registry.APIOptions{
 		Store: n.registry.schemas, ClusterID: n.cluster.ClusterID, Version: n.env.Version, Audit: n.audit,
-		Admit: n.registry.external.Admit, RequireLevel: n.requireRegistryLevel,
+		Admit: n.admitSchema, Writable: n.registry.follower.Writable, RequireLevel: n.requireRegistryLevel,
 		ACLs: func() *acl.Set { return n.cluster.Image().ACLs() },
 		Denied: func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
 			n.broker.Rejected(who, op, on, name, rule)
@@ -129,6 +132,7 @@ func (r *schemaRegistry) components() []component {
 	list := []component{
 		{name: "schemas", stage: recovered, run: r.schemas.Run, images: r.schemas, problems: r.schemas.Problems},
 		{name: "external schemas", stage: recovered, run: r.external.Run, images: r.external, problems: r.external.Problems},
+		{name: "mirrored schemas", stage: unfenced, run: r.follower.Run, images: r.follower},
 		{name: "schema validation", stage: recovered, run: r.validator.Run},
 	}
 	if r.tokens != nil {

@@ -42,6 +42,7 @@ func resourceOf(subject string) (acl.ResourceType, string) {
 	if subject == state.Global {
 		return acl.Cluster, acl.ClusterName
 	}
+	subject = state.Undisplaced(subject)
 	for _, suffix := range []string{"-key", "-value"} {
 		if topic, found := strings.CutSuffix(subject, suffix); found && topic != "" {
 			return acl.Topic, topic

@@ -35,6 +35,8 @@ type APIOptions struct {
 	RequireLevel func(what string) error
 	// Admit precedes a new version that is no import. It returns an ID that the ID of a new schema must exceed.
 	Admit func(ctx context.Context, state *state.State, subject string) (floor int32, _ error)
+	// Writable returns an error if a subject accepts no changes, because a mirror copies it.
+	Writable func(state *state.State, subject string) error
 	// Denied records a missing permission.
 	Denied func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string)
 }
@@ -119,6 +121,9 @@ func (c *call) giveTurn() {
 // returned an error, so its results are valid only without one.
 func (c *call) update(action, subject string, change state.Change, details ...string) error {
 	c.giveTurn()
+	if err := c.o.Writable(c.state, subject); err != nil {
+		return err
+	}
 	on := "subject " + subject
 	if subject == state.Global {
 		on = "schema registry"

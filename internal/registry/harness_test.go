@@ -94,7 +94,8 @@ func newRig(t testing.TB) *rig {
 			}
 			return nil
 		},
-		Admit: func(context.Context, *state.State, string) (int32, error) { return 0, nil },
+		Admit:    func(context.Context, *state.State, string) (int32, error) { return 0, nil },
+		Writable: func(*state.State, string) error { return nil },
 		Denied: func(who audit.Who, op acl.Operation, _ acl.ResourceType, name, rule string) {
 			log.Refused(who, op.String(), name, rule)
 		},

@@ -144,6 +144,9 @@ func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
 		}
 		return true
 	})
+	if d.Schemas != nil && c.hidesTopic(metadata.SchemaRegistryTopic) {
+		d.Schemas = withoutSubjects(d.Schemas)
+	}
 	if d.Sync == nil {
 		return
 	}
@@ -160,6 +163,20 @@ func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
 		visible.Notes = append(visible.Notes, n)
 	}
 	d.Sync = visible
+}
+
+// withoutSubjects returns a copy of a status whose findings name no subject.
+func withoutSubjects(s *mirrorv1.SchemaStatus) *mirrorv1.SchemaStatus {
+	hide := func(findings [][]byte) [][]byte {
+		if len(findings) == 0 {
+			return nil
+		}
+		return [][]byte{[]byte("the details require DESCRIBE permission on topic " + metadata.SchemaRegistryTopic)}
+	}
+	return &mirrorv1.SchemaStatus{
+		State: s.GetState(), Topic: s.GetTopic(), LagMs: s.GetLagMs(), Subjects: s.GetSubjects(), Versions: s.GetVersions(),
+		Reason: s.GetReason(), Conflicts: hide(s.GetConflicts()), Notes: hide(s.GetNotes()),
+	}
 }
 
 func (s *Server) describeCutovers(c *call, req *adminv1.Request) (*adminv1.Response, error) {

@@ -218,5 +218,8 @@ func cutoverTable(t *command.Table, m mirrors.Mirror) {
 		t.Line("Writes that the source accepted within the lag time before the failover may be missing, even if the lag is 0.")
 	}
 	newIDLine(t, m.Topics)
+	if m.Schemas.Exist() {
+		schemaLines(t, m.Schemas)
+	}
 	abortedTable(t, m.Topics)
 }

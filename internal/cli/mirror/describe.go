@@ -95,6 +95,7 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 	} else if m.ReadOnlyTopics > 0 {
 		t.Line("metadata and group offsets: no complete copy is known")
 	}
+	schemaLines(t, m.Schemas)
 	t.Head("TOPIC", "STATE", "SINCE", "PARTITIONS", "LAG", "LAG TIME")
 	for _, topic := range m.Topics {
 		t.Row(topic.Name, topic.State, formatTime(topic.Since), len(topic.Partitions), topic.RecordsText(), topic.TimeText())
@@ -127,6 +128,19 @@ func newIDLine(t *command.Table, topics []mirrors.Topic) {
 	renumbered := slices.DeleteFunc(slices.Clone(topics), func(topic mirrors.Topic) bool { return !topic.NewTopicID })
 	if len(renumbered) > 0 {
 		t.Line("The topic ID of %s differs from the source's, so franz-go clients must restart after the cutover.", client.Some(topicNames(renumbered)))
+	}
+}
+
+func schemaLines(t *command.Table, s *mirrors.Schemas) {
+	if s == nil {
+		return
+	}
+	t.Line("schemas: %s", s.Summary())
+	for _, conflict := range s.Conflicts {
+		t.Line("  conflict: %s", conflict)
+	}
+	for _, note := range s.Notes {
+		t.Line("  note: %s", note)
 	}
 }
 

@@ -21,8 +21,8 @@ func (c *connection) verify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify NAME [TOPIC...]",
 		Short: "Compare a mirror with its source",
-		Long: "Compares topics, partitions, offset ranges, configurations, consumer group offsets, and every batch. Compacted\n" +
-			"topics are compared by their live records. The brokers read the source, so the command needs none of its\n" +
+		Long: "Compares topics, partitions, offset ranges, configurations, consumer group offsets, schemas, and every batch.\n" +
+			"Compacted topics are compared by their live records. The brokers read the source, so the command needs none of its\n" +
 			"credentials; it downloads the records of both sides.\n\n" +
 			"Lag is reported, and is not a difference. After a cutover, only the mirrored records are compared.\n" +
 			"--timeout applies to each request. The exit code is 3 if there is a difference.",

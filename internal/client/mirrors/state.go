@@ -12,7 +12,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -36,6 +35,7 @@ type Mirror struct {
 	Settings             Settings   `json:"settings"`
 	Topics               []Topic    `json:"topics"`
 	MetadataCopied       *time.Time `json:"metadataCopied"` // when the last complete pass started; nil if unknown
+	Schemas              *Schemas   `json:"schemas"`        // nil if unknown
 	Notes                []Note     `json:"notes"`
 	UnreachableNodes     []int32    `json:"unreachableNodes"`
 	HiddenReadOnlyTopics int32      `json:"hiddenReadOnlyTopics"`
@@ -149,7 +149,7 @@ func SettingsOf(m *clusterv1.Mirror) Settings {
 func Of(d *adminv1.MirrorDescription) Mirror {
 	m := Mirror{
 		Mirror: health.MirrorOf(d), Settings: SettingsOf(d.GetMirror()), Topics: []Topic{}, Notes: []Note{},
-		UnreachableNodes: client.NonNil(d.GetUnreachableNodes()), HiddenReadOnlyTopics: d.GetHiddenReadOnly(),
+		UnreachableNodes: client.NonNil(d.GetUnreachableNodes()), HiddenReadOnlyTopics: d.GetHiddenReadOnly(), Schemas: schemasOf(d.GetSchemas()),
 	}
 	for _, t := range d.GetTopics() {
 		m.Topics = append(m.Topics, topicOf(d.GetMirror(), t))
@@ -246,12 +246,12 @@ func Errors(topics []Topic) (lines []string) {
 
 // Healthy reports whether nothing is stopped, failing, in conflict or written to at the source after its cutover.
 func (m Mirror) Healthy() bool {
-	return len(Errors(m.Topics)) == 0 && !slices.ContainsFunc(m.Notes, Note.Serious)
+	return len(Errors(m.Topics)) == 0 && !slices.ContainsFunc(m.Notes, Note.Serious) && len(m.Schemas.Failures()) == 0
 }
 
 // Unmirrored returns a note for each selected topic of the source that has no copy.
 func (m Mirror) Unmirrored() (notes []Note) {
-	seen := map[string]bool{"": true, metadata.SchemaRegistryTopic: true} // "schema copy" copies that
+	seen := map[string]bool{"": true}
 	for _, t := range m.Topics {
 		seen[t.Name] = true
 	}

@@ -59,7 +59,7 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure
 	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r), readAt: time.Now()}
 	obstacles := p.obstacles(current, r)
 	if len(obstacles) > 0 && !unreachable(obstacles) && clock.Sleep(ctx, catchUpPause) == nil {
-		r.local = p.readLocal(ctx)
+		r.local, r.schemas = p.readLocal(ctx)
 		obstacles = p.obstacles(current, r)
 	}
 	if len(obstacles) == 0 {

@@ -87,7 +87,7 @@ func TestATopicIsNotCreatedWithoutItsConfiguration(t *testing.T) {
 
 func TestInternalTopicsAreNotMirrored(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
-		r.wantNote(r.pass(), "NOT_COPIED __schema_registry: schemas are not mirrored; copy them with 'chronik-server schema copy'")
+		r.want(strings.Contains(r.pass(), metadata.SchemaRegistryTopic), "false")
 		r.want(names(r.w.topics(stateMirroring)), "[_schemas]")
 	}, kfake.SeedTopics(1, "_schemas", metadata.SchemaRegistryTopic, metadata.TransactionStateTopic))
 }

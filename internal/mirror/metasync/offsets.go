@@ -26,15 +26,16 @@ const (
 // reading is the state of some topics on both sides. Its parts are read in the order of the fields, so the local logs
 // have had time to reach the offsets, and listed vouches for the groups.
 type reading struct {
-	topics []*metadata.Topic
-	groups *sourceGroups
-	local  map[metadata.ID][]*mirrorv1.PartitionStatus // nil where the leader has not reported
-	listed map[string]*sourceTopic
+	topics  []*metadata.Topic
+	groups  *sourceGroups
+	local   map[metadata.ID][]*mirrorv1.PartitionStatus // nil where the leader has not reported
+	schemas *mirrorv1.SchemaStatus
+	listed  map[string]*sourceTopic
 }
 
 func (p *pass) read(ctx context.Context, topics []*metadata.Topic, stable bool) (r *reading, err error) {
 	r = &reading{topics: topics, groups: p.readGroups(ctx, topics, stable)}
-	r.local = p.readLocal(ctx)
+	r.local, r.schemas = p.readLocal(ctx)
 	if r.listed, err = p.listTopics(ctx); err != nil {
 		return nil, err
 	}
@@ -44,8 +45,8 @@ func (p *pass) read(ctx context.Context, topics []*metadata.Topic, stable bool) 
 	return r, nil
 }
 
-// readLocal returns the status of the mirror's partitions, by topic and index.
-func (p *pass) readLocal(ctx context.Context) map[metadata.ID][]*mirrorv1.PartitionStatus {
+// readLocal returns the status of the mirror's partitions, by topic and index, and the status of its schemas.
+func (p *pass) readLocal(ctx context.Context) (map[metadata.ID][]*mirrorv1.PartitionStatus, *mirrorv1.SchemaStatus) {
 	img, local := p.img.Load(), map[metadata.ID][]*mirrorv1.PartitionStatus{}
 	for t := range img.MirrorTopics(p.name) {
 		local[t.ID] = make([]*mirrorv1.PartitionStatus, len(t.Partitions))
@@ -58,7 +59,7 @@ func (p *pass) readLocal(ctx context.Context) map[metadata.ID][]*mirrorv1.Partit
 			partitions[s.GetIndex()] = s
 		}
 	}
-	return local
+	return local, status.GetSchemas()
 }
 
 // status returns nil if the partition's leader has not reported.

@@ -134,7 +134,7 @@ func (r *reading) incomplete(t *metadata.Topic, ends *sourceEnds) error {
 	case len(r.groups.errs) > 0:
 		return r.groups.errs[0]
 	}
-	return r.groups.topicErrs[t.Name]
+	return cmp.Or(r.groups.topicErrs[t.Name], mirror.SchemasBehind(r.schemas))
 }
 
 var digestSeed = maphash.MakeSeed()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -71,11 +72,6 @@ func (p *pass) missingTopics(listed map[string]*sourceTopic) (missing []string) 
 	img := p.img.Load()
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
 		switch s, t := listed[name], img.TopicByName(name); {
-		case name == metadata.SchemaRegistryTopic && p.selection.MatchesTopic(name):
-			p.notes.add(note{
-				kind: kindNotCopied, topic: name,
-				message: "schemas are not mirrored; copy them with 'chronik-server schema copy', or exclude this topic if they are not needed",
-			})
 		case s.internal || !p.selection.Topic(name):
 		case img.DeletedAfterCutover(p.name, name, s.id[:]):
 		case t == nil && p.mirror.GetClosed():
@@ -126,7 +122,8 @@ func (p *pass) accept(topic string, c sourceConfig, failed map[string]error) boo
 		failed[topic] = fmt.Errorf("cannot read the topic's configuration: %w", c.err)
 		return false
 	}
-	p.configNotes[topic] = slices.Concat(c.notes, c.tieringNotes(p.img.Load(), topic))
+	img := p.img.Load()
+	p.configNotes[topic] = slices.Concat(c.notes, c.tieringNotes(img, topic), mirror.AdaptValidation(c.values, img.ServesRegistry()))
 	return true
 }
 

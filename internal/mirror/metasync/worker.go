@@ -204,6 +204,9 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := mirror.SchemaFailure(r.schemas); err != nil {
+		p.notes.fail(err)
+	}
 	for _, err := range r.groups.errs {
 		p.notes.fail(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/schemasource"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
@@ -25,6 +26,8 @@ type Local struct {
 	Partitions func(mirror string) []*mirrorv1.PartitionStatus
 	// Sync returns nil unless the node copies the mirror's metadata.
 	Sync func(mirror string) *mirrorv1.SyncStatus
+	// Schemas returns nil unless the node copies the mirror's schemas.
+	Schemas func(mirror string) *mirrorv1.SchemaStatus
 	// CopyOffsets stores offsets in the groups that the node coordinates.
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
@@ -54,11 +57,12 @@ func New(self int32, network Network, local Local) *Gatherer {
 	return &Gatherer{self: self, network: network, local: s}
 }
 
-// Status merges what the controller and the leaders of a mirror's partitions report. The response lacks the parts of
-// the unreachable nodes.
+// Status merges what the controller, the schema registry and the leaders of a mirror's partitions report. The
+// response lacks the parts of the unreachable nodes.
 func (g *Gatherer) Status(ctx context.Context, img *metadata.Image, mirror string) (_ *mirrorv1.StatusResponse, unreachable []int32) {
 	controller, _ := img.Controller()
-	involved := map[int32]bool{controller: true}
+	registry := schemasource.Node(img)
+	involved := map[int32]bool{controller: true, registry: true}
 	for t := range img.MirrorTopics(mirror) {
 		if t.ReadOnly() {
 			for _, p := range t.Partitions {
@@ -86,6 +90,9 @@ func (g *Gatherer) Status(ctx context.Context, img *metadata.Image, mirror strin
 		if node == controller {
 			merged.Sync = responses[i].GetSync()
 		}
+		if node == registry {
+			merged.Schemas = responses[i].GetSchemas()
+		}
 		for _, s := range responses[i].GetPartitions() {
 			var topic metadata.ID
 			copy(topic[:], s.GetTopicId())
@@ -93,6 +100,9 @@ func (g *Gatherer) Status(ctx context.Context, img *metadata.Image, mirror strin
 				merged.Partitions = append(merged.Partitions, s)
 			}
 		}
+	}
+	if merged.Schemas == nil && img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby {
+		merged.Schemas = &mirrorv1.SchemaStatus{State: mirrorv1.SchemaStatus_STATE_COPYING, LagMs: -1} // so that promotions wait
 	}
 	return merged, unreachable
 }
@@ -188,7 +198,8 @@ type server struct {
 
 // Status implements mirrorv1.MirrorsServer.
 func (s *server) Status(_ context.Context, req *mirrorv1.StatusRequest) (*mirrorv1.StatusResponse, error) {
-	return &mirrorv1.StatusResponse{Partitions: s.local.Partitions(req.GetMirror()), Sync: s.local.Sync(req.GetMirror())}, nil
+	name := req.GetMirror()
+	return &mirrorv1.StatusResponse{Partitions: s.local.Partitions(name), Sync: s.local.Sync(name), Schemas: s.local.Schemas(name)}, nil
 }
 
 // Copy implements mirrorv1.OffsetsServer.

@@ -115,6 +115,9 @@ func (s *Service) PlanResync(ctx context.Context, req *adminv1.ResyncMirrorReque
 	if err != nil {
 		return nil, invalidf("cannot describe topic %s at the source, so its copy is kept: %v", t.Name, source.Explain(err))
 	}
+	described.Configs = slices.DeleteFunc(described.Configs, func(c *clusterv1.MirrorSourceTopic_Config) bool {
+		return mirror.IsValidationProperty(c.GetName()) // the next pass copies those that this cluster accepts
+	})
 	replace := &clusterv1.SyncMirrorTopic{Mirror: m.GetName(), Topic: described, ReplaceTopicId: t.ID[:]}
 	return &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: replace}}, nil
 }

@@ -74,7 +74,7 @@ func describe(img *metadata.Image, m *clusterv1.Mirror, status *mirrorv1.StatusR
 	for _, p := range status.GetPartitions() {
 		reported[partitionKey{string(p.GetTopicId()), p.GetIndex()}] = p
 	}
-	d := &adminv1.MirrorDescription{Mirror: m, Sync: status.GetSync()}
+	d := &adminv1.MirrorDescription{Mirror: m, Sync: status.GetSync(), Schemas: status.GetSchemas()}
 	for t := range img.MirrorTopics(m.GetName()) {
 		topic := mirroredTopic(t)
 		for i, p := range topic.Partitions {

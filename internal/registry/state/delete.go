@@ -72,8 +72,7 @@ func (s *State) purge(versions []*Version) (records []coordinator.Record, _ erro
 	for _, v := range versions {
 		records = append(records, v.recordKey().tombstone())
 		if !seen[v.ID] && !s.usedOutside(v.ID, removed, All) {
-			old := s.SchemaOf(v)
-			records = append(records, (&Schema{ID: old.ID, GUID: old.GUID, Retired: old.digest}).record())
+			records = append(records, s.SchemaOf(v).retired().record())
 		}
 		seen[v.ID] = true
 	}

@@ -25,6 +25,9 @@ const (
 	KindVersion Kind = "version"
 	KindConfig  Kind = "config"
 	KindMode    Kind = "mode"
+	// KindSource and KindCopy require metadata.LevelStandby.
+	KindSource Kind = "source"
+	KindCopy   Kind = "copy"
 )
 
 // Key is the key of a record. Its text is kind/number/subject.
@@ -32,7 +35,7 @@ type Key struct {
 	Kind Kind
 	// Number is the ID of a schema or the number of a version, and otherwise 0.
 	Number int32
-	// Subject is Global for the counter, schemas and global settings.
+	// Subject is Global for the counter, schemas and global settings. For KindSource, it is a cluster ID.
 	Subject string
 }
 
@@ -50,7 +53,7 @@ func ParseKey(data []byte) (k Key, known bool, err error) {
 		valid = n > 0 && subject == Global
 	case KindVersion:
 		valid = n > 0 && subject != Global
-	case KindConfig, KindMode:
+	case KindConfig, KindMode, KindSource, KindCopy:
 		valid = n == 0
 	default:
 		return Key{}, false, nil
@@ -87,6 +90,9 @@ type Schema struct {
 	digest string
 	size   int // of the record's value
 }
+
+// retired returns what remains of a schema that no version uses.
+func (s *Schema) retired() *Schema { return &Schema{ID: s.ID, GUID: s.GUID, Retired: s.digest} }
 
 func (s *Schema) record() coordinator.Record { return Key{Kind: KindSchema, Number: s.ID}.record(s) }
 

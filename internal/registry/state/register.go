@@ -176,7 +176,7 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 		if stored := first(s.digests.under(wanted.digest)); stored != nil {
 			return stored, nil, nil
 		}
-		lastID := max(s.lastID, s.idFloor, floor)
+		lastID := max(s.lastID, s.idFloor, s.sourceFloor(), floor)
 		if lastID == math.MaxInt32 {
 			return nil, nil, Errorf(CodeNotPermitted, "All schema IDs up to %d are assigned; only imports with unused IDs are possible.", lastID)
 		}

@@ -14,12 +14,14 @@ import (
 type State struct {
 	// One record each.
 	lastID   int32
-	idFloor  int32            // see Options.IDFloor
-	level    schema.Level     // see Options.Level
-	schemas  tree[*Schema]    // by ID
-	versions tree[*Version]   // by subject and number
-	configs  tree[*Config]    // by subject
-	modes    tree[*modeValue] // by subject
+	idFloor  int32              // see Options.IDFloor
+	level    schema.Level       // see Options.Level
+	schemas  tree[*Schema]      // by ID
+	versions tree[*Version]     // by subject and number
+	configs  tree[*Config]      // by subject
+	modes    tree[*modeValue]   // by subject
+	sources  tree[*sourceValue] // by cluster ID
+	copies   tree[*copyValue]   // by subject
 
 	// Indexes. Each entry follows from one record or is a count, so the order of keys in the log does not matter.
 	subjects  tree[*subject] // by name
@@ -87,6 +89,10 @@ func (s *State) apply(key Key, value []byte) error {
 		return s.applyVersion(key, value)
 	case KindConfig:
 		return s.applyConfig(key, value)
+	case KindSource:
+		return s.applySource(key, value)
+	case KindCopy:
+		return s.applyCopy(key, value)
 	}
 	return s.applyMode(key, value)
 }

@@ -102,6 +102,7 @@ func Run(ctx context.Context, cl *kgo.Client, m mirrors.Mirror, o Options) (*Rep
 	if o.AllTopics {
 		v.findMissingTopics(m, listing.GetTopics())
 	}
+	v.schemas(m.Schemas)
 	for _, t := range m.Topics {
 		if err := v.topic(ctx, t); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", t.Name, err)

@@ -1,0 +1,151 @@
+package schemasource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+// location identifies one history of the source's topic. Its topic is empty if there is nothing to read.
+type location struct {
+	topic       string
+	id          metadata.ID
+	leaderEpoch int32
+	skipped     string // why a topic is not read
+}
+
+// relocate checks where the schemas are, and restarts the reader if that has changed.
+func (r *Reader) relocate(ctx context.Context) error {
+	shared, err := r.o.Client()
+	if err != nil {
+		return err
+	}
+	if shared != r.shared {
+		r.Close()
+		r.shared = shared
+	}
+	if time.Since(r.locatedAt) < locateInterval {
+		return nil
+	}
+	began := time.Now()
+	found, err := r.locate(ctx)
+	if err != nil {
+		return source.Explain(err)
+	}
+	if found != r.location {
+		r.location, r.readAt = found, time.Time{}
+	}
+	r.locatedAt = began
+	return nil
+}
+
+func (r *Reader) locate(ctx context.Context) (location, error) {
+	if err := r.identify(ctx); err != nil {
+		return location{}, err
+	}
+	if r.isChronik {
+		t, err := r.describe(ctx, metadata.SchemaRegistryTopic)
+		if err != nil {
+			return location{}, err
+		}
+		if t != nil {
+			return r.locationOf(t)
+		}
+	}
+	if r.o.ExternalTopic == "" {
+		return location{}, nil
+	}
+	t, err := r.describe(ctx, r.o.ExternalTopic)
+	switch {
+	case t == nil || isDenied(t) && r.isChronik:
+		return location{}, err
+	case isDenied(t): // a source denies a topic whether it exists or not, and many have no such topic
+		return location{skipped: "if the source has the topic " + r.o.ExternalTopic + ", grant the mirror's user READ on it"}, nil
+	case !r.o.ServesRegistry(): // the operator runs that registry here too
+		return location{skipped: "the source has the topic " + r.o.ExternalTopic + ", but no broker here has registry.listeners"}, nil
+	}
+	return r.locationOf(t)
+}
+
+// identify finds out whether the source has Chronik's registry. An upgrade can add it, and nothing removes it.
+func (r *Reader) identify(ctx context.Context) error {
+	if r.isChronik || time.Since(r.identifiedAt) < recheckInterval {
+		return nil
+	}
+	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, r.shared)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
+	r.identifiedAt = time.Now()
+	r.isChronik = slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.Name == metadata.RegistryVersion && f.MaxVersionLevel > 0
+	})
+	return nil
+}
+
+// describe returns nil for a topic that the source reports as unknown.
+func (r *Reader) describe(ctx context.Context, topic string) (*kmsg.MetadataResponseTopic, error) {
+	if time.Since(r.deniedAt[topic]) < recheckInterval {
+		return &kmsg.MetadataResponseTopic{Topic: &topic, ErrorCode: kerr.TopicAuthorizationFailed.Code}, nil
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, false
+	resp, err := req.RequestWith(ctx, r.shared)
+	switch {
+	case err != nil:
+		return nil, err
+	case resp.ClusterID == nil || *resp.ClusterID != r.o.ClusterID:
+		return nil, fmt.Errorf("the source's addresses no longer lead to cluster %s; check its bootstrap.servers", r.o.ClusterID)
+	case len(resp.Topics) != 1:
+		return nil, fmt.Errorf("the source's metadata response lacks the topic %s", topic)
+	}
+	t := &resp.Topics[0]
+	if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return nil, nil
+	}
+	if isDenied(t) {
+		r.deniedAt[topic] = time.Now()
+	}
+	t.Topic = &topic
+	return t, nil
+}
+
+func isDenied(t *kmsg.MetadataResponseTopic) bool {
+	return t.ErrorCode == kerr.TopicAuthorizationFailed.Code
+}
+
+func (r *Reader) locationOf(t *kmsg.MetadataResponseTopic) (location, error) {
+	err := kerr.ErrorForCode(t.ErrorCode)
+	switch {
+	case isDenied(t):
+		chunk, err := r.denied(*t.Topic)
+		return location{skipped: chunk.Skipped}, err
+	case err != nil:
+		return location{}, fmt.Errorf("cannot describe the source's %s: %w", *t.Topic, err)
+	case len(t.Partitions) != 1:
+		return location{skipped: fmt.Sprintf("the source's %s has %d partitions, but a registry uses one", *t.Topic, len(t.Partitions))}, nil
+	}
+	return location{topic: *t.Topic, id: t.TopicID, leaderEpoch: t.Partitions[0].LeaderEpoch}, nil
+}
+
+// denied returns the result of reading a topic without permission. That is an error only if this cluster serves schemas.
+func (r *Reader) denied(topic string) (schemalog.Chunk, error) {
+	r.readAt = time.Time{}
+	reason := "the source denies access to topic " + topic + "; grant the mirror's user READ on it"
+	if r.o.ServesRegistry() {
+		return schemalog.Chunk{}, errors.New(reason)
+	}
+	return schemalog.Chunk{Skipped: reason}, nil
+}

@@ -1,0 +1,159 @@
+// Package schemasource reads the topic in which the source of a mirror stores its schemas: __schema_registry of Chronik,
+// or else the topic of Confluent Schema Registry or Karapace. The package registry/follower applies the records.
+package schemasource
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+const (
+	readTimeout = 15 * time.Second
+	// locateInterval is how long a new topic, or an election that has truncated the topic, can go unnoticed.
+	locateInterval = time.Second
+	// recheckInterval limits the requests whose results rarely change. The source logs each request that it denies.
+	recheckInterval = 30 * time.Second
+	// maxPause is the longest interruption after which a reader continues. Later, compaction may have removed a tombstone.
+	maxPause = 10 * time.Minute
+	// maxBatchBytes bounds what a compressed batch may decompress to.
+	maxBatchBytes = 64 << 20
+)
+
+// Node returns the node that copies the schemas of all mirrors: the leader of the registry or, until the registry has
+// its topic, the controller. It may be metadata.NoLeader.
+func Node(img *metadata.Image) int32 {
+	if t := img.TopicByName(metadata.SchemaRegistryTopic); t != nil && img.HasRegistry() {
+		return t.Partitions[0].Leader
+	}
+	controller, _ := img.Controller()
+	return controller
+}
+
+// Options configure a Reader. All fields are required.
+type Options struct {
+	ClusterID string // of the source
+	// ExternalTopic is registry.external.topic. If it is empty, only a Chronik registry is read.
+	ExternalTopic string
+	// Client returns the current client of the source.
+	Client func() (*source.Client, error)
+	// ServesRegistry reports whether a node of this cluster has registry.listeners.
+	ServesRegistry func() bool
+}
+
+// Reader follows the schemas of one source. It is not safe for concurrent use.
+type Reader struct {
+	o       Options
+	shared  *source.Client
+	own     *kgo.Client // has the settings of shared, whose fetches a waiting fetch would delay
+	fetcher mirrors.Fetcher
+
+	isChronik    bool
+	identifiedAt time.Time
+	deniedAt     map[string]time.Time // by topic
+
+	location  location
+	locatedAt time.Time
+	next      int64
+	readAt    time.Time // zero if the topic must be read from its start
+}
+
+// New returns a Reader, which the caller must close.
+func New(o Options) *Reader { return &Reader{o: o, deniedAt: map[string]time.Time{}} }
+
+// Close closes the reader's connections.
+func (r *Reader) Close() {
+	if r.own != nil {
+		r.own.Close()
+		r.own = nil
+	}
+}
+
+// Read returns the next records. At the end of the topic, it waits briefly for some. It can be repeated after an error.
+func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if err := r.relocate(ctx); err != nil {
+		return schemalog.Chunk{}, err
+	}
+	if r.location.topic == "" {
+		return schemalog.Chunk{Skipped: r.location.skipped}, nil
+	}
+	chunk, err := r.fetch(ctx)
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return r.denied(r.location.topic)
+	case errors.Is(err, kerr.OffsetOutOfRange) && r.next == 0:
+		return chunk, fmt.Errorf("the source has deleted the first records of %s, which must have cleanup.policy=compact", r.location.topic)
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		r.readAt = time.Time{}
+	}
+	if err != nil {
+		return chunk, fmt.Errorf("cannot read the source's %s: %w", r.location.topic, source.Explain(err))
+	}
+	return chunk, nil
+}
+
+func (r *Reader) fetch(ctx context.Context) (chunk schemalog.Chunk, err error) {
+	if r.own == nil {
+		r.own, err = kgo.NewClient(r.shared.Opts()...)
+		if err != nil {
+			return chunk, err
+		}
+	}
+	chunk = schemalog.Chunk{Topic: r.location.topic, First: time.Since(r.readAt) > maxPause}
+	if chunk.First {
+		r.next = 0
+	}
+	log := mirrors.Log{ClusterID: r.o.ClusterID, Topic: r.location.topic, TopicID: r.location.id[:]}
+	resp, err := r.fetcher.Fetch(ctx, r.own, log, r.next, false)
+	if err != nil {
+		return chunk, err
+	}
+	records, next, err := decode(resp.GetBatches(), r.next)
+	if err != nil {
+		return chunk, err
+	}
+	r.next, r.readAt = next, time.Now()
+	chunk.Records, chunk.Last = records, next >= resp.GetHighWatermark()
+	return chunk, nil
+}
+
+// decode returns the records of a fetch response from an offset on, and the offset after its last complete batch.
+func decode(batches []byte, from int64) (records []schemalog.Record, next int64, _ error) {
+	for next = from; ; {
+		b, rest, err := record.Next(batches)
+		if errors.Is(err, io.EOF) || errors.Is(err, record.ErrIncomplete) {
+			return records, next, nil
+		}
+		if err == nil {
+			err = b.Check()
+		}
+		if err == nil && !b.IsControl() {
+			err = b.Walk(maxBatchBytes, func(one record.Record) error {
+				if offset := b.BaseOffset() + int64(one.OffsetDelta); offset >= from {
+					records = append(records, schemalog.Record{
+						Offset: offset, Millis: b.Timestamp(one), Key: bytes.Clone(one.Key), Value: bytes.Clone(one.Value),
+					})
+				}
+				return nil
+			})
+		}
+		if err != nil {
+			return nil, from, fmt.Errorf("the batch at offset %d: %w", next, err)
+		}
+		batches, next = rest, max(next, b.LastOffset()+1)
+	}
+}

@@ -1,0 +1,40 @@
+package node
+
+import (
+	"context"
+
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/schemasource"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/registry/follower"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// newSchemaFollower connects the registry to the sources of mirrors.
+func (n *Node) newSchemaFollower() *follower.Follower {
+	return follower.New(follower.Options{
+		NodeID: n.cfg.NodeID, Store: n.registry.schemas, MaxBytes: n.cfg.RegistryMaxBytes, Node: schemasource.Node,
+		Selects: func(m *clusterv1.Mirror) bool {
+			selection, err := mirror.NewSelection(m)
+			return err == nil && selection.Schemas()
+		},
+		Open: func(m *clusterv1.Mirror) follower.Reader {
+			return schemasource.New(schemasource.Options{
+				ClusterID: m.GetSourceClusterId(), ExternalTopic: n.cfg.RegistryExternalTopic,
+				Client:         func() (*source.Client, error) { return n.mirrors.sources.Client(m.GetName()) },
+				ServesRegistry: func() bool { return n.cluster.Image().ServesRegistry() },
+			})
+		},
+		Logger: n.loggers.Logger("mirror"),
+	})
+}
+
+// admitSchema implements registry.APIOptions.Admit.
+func (n *Node) admitSchema(ctx context.Context, current *state.State, subject string) (floor int32, _ error) {
+	floor, err := n.registry.external.Admit(ctx, current, subject)
+	if err != nil {
+		return 0, err
+	}
+	return n.registry.follower.IDFloor(current, floor), nil
+}

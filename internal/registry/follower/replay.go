@@ -1,0 +1,66 @@
+package follower
+
+import (
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+// replay builds the state of a source's registry from the records of its topic.
+type replay interface {
+	apply(schemalog.Record) error
+	bytes() int64
+	// result returns the same pointer until a record is applied. notes describe what it omits.
+	result(local *state.State) (_ *state.State, notes []string, _ error)
+}
+
+func newReplay(topic string) replay {
+	if topic == state.Topic {
+		return &builtInReplay{current: state.Empty("")}
+	}
+	return &externalReplay{log: schemalog.New()}
+}
+
+// builtInReplay replays the topic of a Chronik registry.
+type builtInReplay struct{ current *state.State }
+
+func (r *builtInReplay) apply(record schemalog.Record) error {
+	next, err := r.current.Apply(coordinator.Record{Key: record.Key, Value: record.Value})
+	if err == nil {
+		r.current = next
+	}
+	return err
+}
+
+func (r *builtInReplay) bytes() int64 { return r.current.Usage().Bytes }
+
+func (r *builtInReplay) result(*state.State) (*state.State, []string, error) {
+	return r.current, nil, nil
+}
+
+// externalReplay replays the topic of Confluent Schema Registry or Karapace.
+type externalReplay struct {
+	log         *schemalog.Log
+	translation state.Translation
+	current     *state.State // nil if the log has changed since
+	notes       []string
+}
+
+func (r *externalReplay) apply(record schemalog.Record) error {
+	r.log.Apply(record)
+	r.current = nil
+	return nil
+}
+
+func (r *externalReplay) bytes() int64 { return r.log.Bytes() }
+
+func (r *externalReplay) result(local *state.State) (*state.State, []string, error) {
+	if r.current == nil {
+		current, notes, err := r.translation.Update(r.log, local)
+		if err != nil {
+			return nil, nil, err
+		}
+		r.current, r.notes = current, notes
+	}
+	return r.current, r.notes, nil
+}

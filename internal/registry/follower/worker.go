@@ -1,0 +1,205 @@
+package follower
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+const (
+	// pause precedes a retry, and the next look at a source without schemas.
+	pause = time.Second
+	// tolerance is how long errors are retried before they are reported. It covers an election in either cluster.
+	tolerance = 5 * time.Second
+	// restartPause precedes another attempt to replay a topic that is invalid or too large.
+	restartPause = time.Minute
+	storeTimeout = 30 * time.Second
+)
+
+// worker copies the schemas of one source cluster.
+type worker struct {
+	*Follower
+	mirror   *clusterv1.Mirror // whose properties file it uses
+	log      *slog.Logger
+	stop     context.CancelFunc
+	stopped  bool // guarded by Follower.mu
+	progress atomic.Pointer[progress]
+
+	// The remaining fields belong to the worker's goroutine.
+	replay       replay
+	merged       inputs // of the last merge that changed nothing
+	failingSince time.Time
+}
+
+// inputs determine the result of a merge.
+type inputs struct {
+	local, source *state.State
+	changes       uint64
+}
+
+// replayError means that a reader cannot continue, because some of its records were not applied.
+type replayError struct{ error }
+
+func newWorker(f *Follower, m *clusterv1.Mirror, stop context.CancelFunc) *worker {
+	w := &worker{Follower: f, mirror: m, log: f.o.Logger.With("mirror", m.GetName()), stop: stop}
+	w.progress.Store(&progress{})
+	return w
+}
+
+func (w *worker) run(ctx context.Context) {
+	for {
+		w.follow(ctx)
+		w.replay, w.merged = nil, inputs{}
+		if clock.Sleep(ctx, restartPause) != nil {
+			return
+		}
+	}
+}
+
+// follow reads the topic from its start, until ctx is done or a record cannot be replayed.
+func (w *worker) follow(ctx context.Context) {
+	reader := w.o.Open(w.mirror)
+	defer reader.Close()
+	for {
+		idle, err := w.step(ctx, reader)
+		if ctx.Err() != nil {
+			return
+		}
+		_, fatal := errors.AsType[replayError](err)
+		w.report(err, fatal)
+		if fatal || (idle || err != nil) && clock.Sleep(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+// step reads one chunk, and merges at the end of the topic. A part of a compacted topic is not a state that the source had.
+func (w *worker) step(ctx context.Context, reader Reader) (idle bool, _ error) {
+	began := time.Now()
+	chunk, err := reader.Read(ctx)
+	if err != nil {
+		return false, err
+	}
+	if chunk.Topic == "" {
+		w.progress.Store(&progress{skipped: chunk.Skipped, syncedAt: began})
+		return true, nil
+	}
+	if err := w.apply(chunk); err != nil {
+		return false, replayError{err}
+	}
+	if !chunk.Last {
+		return len(chunk.Records) == 0, nil
+	}
+	next := *w.progress.Load()
+	if err := w.merge(ctx, &next); err != nil {
+		return false, err
+	}
+	next.syncedAt = began
+	w.progress.Store(&next)
+	return false, nil
+}
+
+func (w *worker) apply(chunk schemalog.Chunk) error {
+	if chunk.First {
+		w.replay = newReplay(chunk.Topic)
+	}
+	if old := w.progress.Load(); old.topic != chunk.Topic {
+		w.progress.Store(&progress{topic: chunk.Topic, failure: old.failure})
+	}
+	for _, record := range chunk.Records {
+		if err := w.replay.apply(record); err != nil {
+			return fmt.Errorf("the source's %s is invalid at offset %d: %w", chunk.Topic, record.Offset, err)
+		}
+	}
+	if w.replay.bytes() > w.o.MaxBytes {
+		return fmt.Errorf("the source's schemas exceed registry.max.bytes=%d; raise that limit here", w.o.MaxBytes)
+	}
+	return nil
+}
+
+// merge writes until the registry lacks nothing that can be copied, and puts the findings into p.
+func (w *worker) merge(ctx context.Context, p *progress) error {
+	if local := w.o.Store.Served(); local != nil && local == w.merged.local {
+		source, _, err := w.replay.result(local)
+		if err != nil || w.merged == (inputs{local, source, w.changes.Load()}) {
+			return err
+		}
+	}
+	for {
+		done, err := w.mergeOnce(ctx, p)
+		if done || err != nil && !errors.Is(err, state.ErrChanged) {
+			return err
+		}
+	}
+}
+
+func (w *worker) mergeOnce(ctx context.Context, p *progress) (done bool, _ error) {
+	readCtx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	local, err := w.o.Store.Read(readCtx)
+	if err != nil {
+		return false, fmt.Errorf("cannot read this cluster's registry: %w", err)
+	}
+	source, notes, err := w.replay.result(local)
+	if err != nil {
+		return false, err
+	}
+	// The image is read after the state, so it has the cutover that has permitted any registration in that state.
+	current := inputs{local, source, w.changes.Load()}
+	merge, err := local.Merge(source, relation(w.image.Load(), w.mirror.GetSourceClusterId()))
+	if err != nil {
+		return false, err
+	}
+	if len(merge.Records) > 0 {
+		return false, w.write(ctx, local, merge.Records)
+	}
+	w.merged = current
+	p.subjects, p.versions = merge.Subjects, merge.Versions
+	p.conflicts, p.notes = findings(merge.Conflicts), findings(slices.Concat(merge.Notes, notes))
+	return true, nil
+}
+
+// write returns state.ErrChanged unless the registry is still in the state base.
+func (w *worker) write(ctx context.Context, base *state.State, records []coordinator.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	_, err := w.o.Store.Update(ctx, func(newest *state.State, _ int64) ([]coordinator.Record, error) {
+		if newest != base {
+			return nil, state.ErrChanged
+		}
+		return records, nil
+	})
+	if err != nil {
+		return fmt.Errorf("cannot write to this cluster's registry: %w", err)
+	}
+	w.log.Info("copied schema changes", "records", len(records))
+	return nil
+}
+
+// report publishes a lasting error, or its end.
+func (w *worker) report(err error, fatal bool) {
+	next := *w.progress.Load()
+	switch {
+	case err == nil:
+		w.failingSince, next.failure = time.Time{}, ""
+	case fatal || !w.failingSince.IsZero() && time.Since(w.failingSince) >= tolerance:
+		if next.failure == "" {
+			w.log.Warn("cannot copy the schemas of the source", "error", err)
+		}
+		next.failure = metadata.Clip(err.Error())
+	case w.failingSince.IsZero():
+		w.failingSince = time.Now()
+	}
+	w.progress.Store(&next)
+}

@@ -1,0 +1,220 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+)
+
+// maxMergeBytes is the size at which the records of a merge continue in another batch.
+const maxMergeBytes = 1 << 20
+
+// Claim is which cluster's applications use a subject, as far as the topics show.
+type Claim int
+
+// The claims.
+const (
+	// Unclaimed subjects follow the source, unless they have a separate history here.
+	Unclaimed Claim = iota
+	// SourceClaim is for the subjects of a read-only copy of a topic. They follow the source.
+	SourceClaim
+	// SharedClaim is for subjects that both clusters may use. They only gain what the source adds.
+	SharedClaim
+	// LocalClaim is for the subjects of a writable topic. They only gain versions that the source's schemas reference.
+	LocalClaim
+)
+
+// Follows reports whether a subject that is marked as a copy is still read-only.
+func (c Claim) Follows() bool { return c == Unclaimed || c == SourceClaim }
+
+// MergeOptions describe the relation between two registries.
+type MergeOptions struct {
+	Pair
+	Claim func(subject string) Claim
+	// Failback means that the source has taken over from this cluster, so the subjects that it has copied from here are its own.
+	Failback bool
+}
+
+// Merge has the records that bring a registry closer to its source. No ID changes its meaning, and none becomes unreadable
+// unless the source has deleted it permanently.
+type Merge struct {
+	Records []coordinator.Record
+	// More means that another merge must follow, and that the fields below are incomplete.
+	More bool
+	// Subjects and Versions count what follows the source.
+	Subjects, Versions int
+	// Conflicts describe the source's IDs that cannot be read here, and Notes the other differences.
+	Conflicts, Notes []string
+}
+
+type merger struct {
+	Merge
+	MergeOptions
+	local, from *State // local includes Records
+	follows     map[string]bool
+	bytes       int
+	err         error
+}
+
+// Merge compares the registry with a source's. It may take long, and its records apply only to s.
+func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
+	if from.verify() != nil {
+		return nil, fmt.Errorf("the source's %s has lost records; run 'chronik-server cluster status' there", Topic)
+	}
+	m := &merger{MergeOptions: o, local: s, from: from, follows: map[string]bool{}}
+	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{IDFloor: s.floorFor(o.Pair, from)})...)
+	subjects := m.subjects()
+	for _, subject := range subjects {
+		m.mark(subject, m.shouldFollow(subject))
+	}
+	m.removeVersions()
+	m.addVersions()
+	for _, subject := range subjects {
+		m.mergeSettings(s, subject)
+		m.review(subject)
+	}
+	m.noteDisplaced()
+	return &m.Merge, m.err
+}
+
+// write adds records that belong into one batch, unless the batch is full.
+func (m *merger) write(records ...coordinator.Record) {
+	if len(records) == 0 || m.err != nil {
+		return
+	}
+	if m.bytes >= maxMergeBytes {
+		m.More = true
+		return
+	}
+	next, err := m.local.Apply(records...)
+	if err != nil {
+		m.err = err
+		return
+	}
+	m.local, m.Records = next, append(m.Records, records...)
+	for _, r := range records {
+		m.bytes += len(r.Key) + len(r.Value)
+	}
+}
+
+// replace returns the record that changes the value of a key, if any. Both values are pointers, which are nil for no value.
+func (k Key) replace(old, wanted any) []coordinator.Record {
+	switch record := k.record(wanted); {
+	case bytes.Equal(record.Value, k.record(old).Value):
+		return nil
+	case string(record.Value) == "null":
+		return []coordinator.Record{k.tombstone()}
+	default:
+		return []coordinator.Record{record}
+	}
+}
+
+// subjects returns the subjects that the source has or had, and Global.
+func (m *merger) subjects() []string {
+	names := slices.AppendSeq(append(m.from.ConfiguredSubjects(), Global), m.from.Subjects("", All))
+	for mark := range m.local.copies.under("") {
+		if mark.Source == m.Source {
+			names = append(names, mark.subject)
+		}
+	}
+	return sortedSet(names)
+}
+
+func (s *State) has(subject string) bool {
+	return subject == Global || s.subjects.get(subject) != nil || s.configs.get(subject) != nil || s.modes.get(subject) != nil
+}
+
+// shouldFollow reports whether the source decides the versions and the settings of a subject.
+func (m *merger) shouldFollow(subject string) bool {
+	claim, origin := m.Claim(subject), m.local.CopiedFrom(subject)
+	returned := m.from.CopiedFrom(subject) == m.Cluster
+	switch {
+	case !claim.Follows() || slices.ContainsFunc(m.from.Versions(subject, All), m.hasTwoMeanings):
+		return false
+	case claim == SourceClaim || returned && m.Failback:
+		return true
+	case returned: // the clusters mirror each other, and one of them must accept changes
+		return origin == m.Source && m.Cluster < m.Source
+	case origin != "":
+		return origin == m.Source
+	}
+	return m.isEarlierCopy(subject)
+}
+
+// isEarlierCopy reports whether following the source would replace nothing that was registered or configured here.
+func (m *merger) isEarlierCopy(subject string) bool {
+	if subject == Global {
+		for name := range m.local.Subjects("", All) {
+			if !m.from.has(Undisplaced(name)) {
+				return false
+			}
+		}
+	}
+	return !m.diverges(subject) && (m.local.configs.get(subject) == nil || m.sameConfig(subject))
+}
+
+func (m *merger) mark(subject string, follows bool) {
+	m.follows[subject] = follows
+	key, origin := Key{Kind: KindCopy, Subject: subject}, m.local.CopiedFrom(subject)
+	switch {
+	case follows && origin != m.Source:
+		m.write(key.record(copyValue{Source: m.Source}))
+	case !follows && origin == m.Source && m.Claim(subject).Follows():
+		m.write(key.tombstone())
+	}
+}
+
+func (m *merger) sameConfig(subject string) bool {
+	ours, _ := m.local.OwnConfig(subject)
+	theirs, _ := m.from.OwnConfig(subject)
+	// A level that neither sets is that of each cluster's configuration, which the records do not show.
+	unset := &Config{}
+	if cmp.Or(m.local.configs.get(subject), unset).Level == cmp.Or(m.from.configs.get(subject), unset).Level {
+		ours.Level = theirs.Level
+	}
+	return len(Key{}.replace(ours, theirs)) == 0
+}
+
+// mergeSettings copies the settings of a subject. The global mode stays local, because operators set it to freeze the source.
+func (m *merger) mergeSettings(before *State, subject string) {
+	lost := !m.from.has(subject) && m.local.subjects.get(subject) != nil
+	isNew := !before.has(subject) && m.Claim(subject) == SharedClaim && m.local.subjects.get(subject) != nil
+	if lost || !m.follows[subject] && !isNew {
+		return
+	}
+	m.write(Key{Kind: KindConfig, Subject: subject}.replace(m.local.configs.get(subject), m.from.configs.get(subject))...)
+	if subject != Global {
+		m.write(Key{Kind: KindMode, Subject: subject}.replace(m.local.modes.get(subject), m.from.modes.get(subject))...)
+	}
+}
+
+// review counts a subject or notes how it differs, and releases it if the source no longer has it.
+func (m *merger) review(subject string) {
+	ours, theirs := m.local.Versions(subject, All), m.from.Versions(subject, All)
+	equal := slices.EqualFunc(ours, theirs, func(a, b *Version) bool {
+		return a.Number == b.Number && a.ID == b.ID && a.Deleted == b.Deleted
+	})
+	switch {
+	case !m.from.has(subject):
+		m.mark(subject, false)
+	case m.Claim(subject) == LocalClaim:
+	case subject == Global && !m.sameConfig(Global):
+		m.Notes = append(m.Notes, "the global settings differ from the source's, and are kept")
+	case !equal || !m.sameConfig(subject):
+		m.Notes = append(m.Notes, fmt.Sprintf("subject %q differs from the source's, and keeps its local versions and settings", subject))
+	case m.follows[subject] && len(ours) > 0:
+		m.Subjects++
+		m.Versions += len(ours)
+	}
+}
+
+func (m *merger) noteDisplaced() {
+	for subject := range m.local.Subjects("", Live) {
+		if origin := Undisplaced(subject); origin != subject {
+			m.Notes = append(m.Notes, fmt.Sprintf("subject %q keeps a version of %q that only one cluster had", subject, origin))
+		}
+	}
+}

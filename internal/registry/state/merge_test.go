@@ -1,0 +1,332 @@
+package state
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+// site is the registry of one cluster.
+type site struct {
+	*State
+	t       *testing.T
+	cluster string
+	source  string // the cluster that it has mirrored last
+}
+
+func newSites(t *testing.T) (a, b *site) {
+	return &site{State: new(State), t: t, cluster: "a"}, &site{State: new(State), t: t, cluster: "b"}
+}
+
+func (s *site) write(records []coordinator.Record, err error) {
+	s.t.Helper()
+	if err == nil {
+		s.State, err = s.Apply(records...)
+	}
+	if err == nil {
+		err = s.verify()
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// recordSchema returns one of many schemas that are all compatible.
+func recordSchema(field string) string {
+	return `{"type":"record","name":"R","fields":[{"name":"` + field + `","type":"int","default":0}]}`
+}
+
+func (s *site) register(subject, field string) int32 {
+	s.t.Helper()
+	return s.submit(subject, Content{Text: recordSchema(field)})
+}
+
+func (s *site) submit(subject string, content Content) int32 {
+	s.t.Helper()
+	r, err := s.Prepare(s.t.Context(), &Submission{Subject: subject, Content: content})
+	s.write(nil, err)
+	if s.source != "" {
+		r.IDFloor = s.FloorBeside(Pair{s.cluster, s.source}, 0)
+	}
+	v, _, records, err := r.Commit(s.State, 5)
+	s.write(records, err)
+	return v.ID
+}
+
+func (s *site) remove(subject string, number int32, permanent ...bool) {
+	s.t.Helper()
+	for _, one := range permanent {
+		_, records, err := s.DeleteVersion(subject, number, one)
+		s.write(records, err)
+	}
+}
+
+func (s *site) configure(subject string, level schema.Level) {
+	s.t.Helper()
+	_, records, err := s.UpdateConfig(subject, func(c *Config) { c.Level = level })
+	s.write(records, err)
+}
+
+// mirror merges until nothing changes, and returns the last merge.
+func (s *site) mirror(from *site, claim Claim, failback bool) *Merge {
+	s.t.Helper()
+	s.source = from.cluster
+	for range 10 {
+		merge, err := s.Merge(from.State, MergeOptions{Pair: Pair{s.cluster, from.cluster}, Claim: func(string) Claim { return claim }, Failback: failback})
+		s.write(nil, err)
+		if len(merge.Records) == 0 {
+			return merge
+		}
+		s.write(merge.Records, nil)
+	}
+	s.t.Fatal("the merges do not end")
+	return nil
+}
+
+// want checks all versions, which it lists as subject/number=ID. A star marks a copy, and a minus a soft deletion.
+func (s *site) want(want string) {
+	s.t.Helper()
+	var got []string
+	for v := range s.versions.under("") {
+		text := fmt.Sprintf("%s/%d=%d", v.Subject, v.Number, v.ID)
+		if s.CopiedFrom(v.Subject) != "" {
+			text = "*" + text
+		}
+		if v.Deleted {
+			text += "-"
+		}
+		got = append(got, text)
+	}
+	if strings.Join(got, " ") != want {
+		s.t.Fatalf("cluster %s has\n%s, want\n%s", s.cluster, strings.Join(got, " "), want)
+	}
+}
+
+func wantFindings(t *testing.T, got []string, parts ...string) {
+	t.Helper()
+	if !slices.EqualFunc(got, parts, strings.Contains) {
+		t.Errorf("the findings are %q, want %q", got, parts)
+	}
+}
+
+func TestACopyFollowsItsSource(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	a.register("s", "y")
+	a.register("t", "x")
+	a.configure("t", schema.None)
+	a.configure(Global, schema.Full)
+	a.write(a.SetMode("m", ReadOnly, false))
+	merge := b.mirror(a, Unclaimed, false)
+	b.want("*s/1=1 *s/2=2 *t/1=1")
+	if merge.Subjects != 2 || merge.Versions != 3 || len(merge.Notes)+len(merge.Conflicts) > 0 {
+		t.Errorf("the merge is %+v", merge)
+	}
+	if b.Config("t").Level != schema.None || b.Config("s").Level != schema.Full || b.Mode("m") != ReadOnly {
+		t.Error("the settings are not copied")
+	}
+
+	a.remove("s", 1, false)
+	a.remove("s", 2, false, true)
+	a.remove("t", 1, false, true)
+	a.write(a.SetMode(Global, ReadOnly, false))
+	b.mirror(a, Unclaimed, false)
+	b.want("*s/1=1-")
+	if b.Schema(2) != nil || b.has("t") || b.CopiedFrom("t") != "" || b.Mode(Global) != ReadWrite {
+		t.Error("a deletion is not copied, or the global mode is")
+	}
+}
+
+func TestADrillAndAFailbackKeepEveryID(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "first")
+	b.mirror(a, Unclaimed, false)
+	b.register("s", "drill")
+	a.register("s", "second")
+	wantFindings(t, b.mirror(a, Unclaimed, false).Notes, `"s.displaced-60001" keeps a version of "s"`)
+	b.want("*s/1=1 *s/2=2 s.displaced-60001/1=60001")
+
+	a.register("s", "lost")
+	b.register("s", "failover")
+	a.mirror(b, Unclaimed, true)
+	a.want("*s/1=1 *s/2=2 *s/3=60002 s.displaced-3/1=3 *s.displaced-60001/1=60001")
+	if id := a.register("s", "failback"); id != 130_001 {
+		t.Errorf("the first ID after the failback is %d", id)
+	}
+	b.mirror(a, Unclaimed, true)
+	b.want("*s/1=1 *s/2=2 *s/3=60002 *s/4=130001 *s.displaced-3/1=3 *s.displaced-60001/1=60001")
+}
+
+func TestALossAtTheSourceKeepsTheCopy(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	earlier := a.State
+	a.register("s", "y")
+	a.register("t", "z")
+	a.configure("t", schema.None)
+	b.mirror(a, Unclaimed, false)
+	a.State = earlier
+	b.mirror(a, Unclaimed, false)
+	b.want("*s/1=1 s.displaced-2/1=2 t/1=3")
+	if b.Config("t").Level != schema.None {
+		t.Error("the lost subject has lost its settings")
+	}
+}
+
+func TestLocalSchemasSurviveAMirror(t *testing.T) {
+	a, b := newSites(t)
+	a.register("same", "x")
+	b.register("same", "x")
+	a.register("taken", "y")
+	b.register("own", "z")
+	a.configure(Global, schema.None)
+	b.source = "a"
+	b.register("both", "ours")
+	a.register("both", "theirs")
+	a.submit("user", Content{Text: `["null","R"]`, References: []Reference{{Name: "R", Subject: "both", Version: 1}}})
+
+	merge := b.mirror(a, Unclaimed, false)
+	b.want("both/1=60001 both.displaced-3/1=3 own/1=2 *same/1=1")
+	wantFindings(t, merge.Conflicts, `"taken" (ID 2) is not copied: its ID belongs to another schema`, `"user" (ID 4) is not copied: it references version 1 of subject "both"`)
+	if b.Config("own").Level != schema.Backward || !strings.Contains(b.Schema(2).Text, `"z"`) {
+		t.Error("the mirror has changed a local schema or its settings")
+	}
+
+	b.remove("both", 1, false, true)
+	wantFindings(t, b.mirror(a, Unclaimed, false).Conflicts, `"taken"`)
+	b.want("*both/1=3 both.displaced-3/1=3 own/1=2 *same/1=1 *user/1=4")
+}
+
+func TestAReferencedVersionIsNotDisplaced(t *testing.T) {
+	a, b := newSites(t)
+	b.source = "a"
+	b.register("s", "ours")
+	b.submit("user", Content{Text: `["null","R"]`, References: []Reference{{Name: "R", Subject: "s", Version: 1}}})
+	a.register("s", "theirs")
+	b.mirror(a, SourceClaim, false)
+	b.want("*s/1=60001 s.displaced-1/1=1 user/1=60002")
+}
+
+func TestAPartialCutoverKeepsLocalChanges(t *testing.T) {
+	for claim, want := range map[Claim]string{
+		SharedClaim: "*kept/1=1 *kept/2=60001 kept.displaced-3/1=3 new/1=4",
+		LocalClaim:  "*kept/1=1 *kept/2=60001",
+	} {
+		a, b := newSites(t)
+		a.register("kept", "x")
+		a.register("deleted", "x")
+		a.register("deleted", "y")
+		b.mirror(a, Unclaimed, false)
+		b.remove("deleted", 1, false, true)
+		b.remove("deleted", 2, false, true)
+		b.register("kept", "ours")
+		a.register("kept", "theirs")
+		a.register("new", "z")
+		wantFindings(t, b.mirror(a, claim, false).Conflicts)
+		b.want(want)
+	}
+}
+
+func TestClustersThatMirrorEachOther(t *testing.T) {
+	a, b := newSites(t)
+	a.source, b.source = "b", "a"
+	assigned := map[int32]bool{}
+	for i := range 6 {
+		assigned[a.register("of-a", fmt.Sprint("a", i))] = true
+		assigned[b.register("of-b", fmt.Sprint("b", i))] = true
+		for range 2 {
+			wantFindings(t, a.mirror(b, Unclaimed, false).Conflicts)
+			wantFindings(t, b.mirror(a, Unclaimed, false).Conflicts)
+		}
+	}
+	if len(assigned) != 12 || a.CopiedFrom("of-a") != "" || b.CopiedFrom("of-b") != "" || a.Usage().Versions != 12 || b.Usage().Versions != 12 {
+		t.Errorf("the IDs are %v, or a cluster has taken over the other's subject", assigned)
+	}
+	last := a.register("of-a", "last")
+	b.mirror(a, Unclaimed, false)
+	a.mirror(b, Unclaimed, false)
+	if next := a.register("of-a", "next"); next != last+1 {
+		t.Errorf("ID %d follows %d, which has returned from the other cluster", next, last)
+	}
+}
+
+func TestIDsAvoidWhatTheSourceMayHaveAssigned(t *testing.T) {
+	for highest, want := range map[int32]int32{
+		0: 60_001, 50_000: 60_001, 50_001: 160_001, 60_005: 160_001, 1_000_001: 1_060_001, math.MaxInt32 - 9: math.MaxInt32 - 8,
+	} {
+		a, b := newSites(t)
+		a.lastID = highest
+		b.mirror(a, Unclaimed, false)
+		b.source = "" // the mirror and its topics were deleted
+		if got := b.register("s", "x"); got != want {
+			t.Errorf("the first ID beside %d is %d, want %d", highest, got, want)
+		}
+	}
+
+	a, b := newSites(t)
+	b.mirror(a, Unclaimed, false)
+	c := &site{State: new(State), t: t, cluster: "c"}
+	c.mirror(b, Unclaimed, false)
+	if id := b.register("s", "lost"); c.register("s", "x") == id {
+		t.Errorf("a standby and its own standby both assign ID %d", id)
+	}
+}
+
+func TestALargeRegistryNeedsSeveralBatches(t *testing.T) {
+	a, b := newSites(t)
+	for i := range 4 {
+		a.submit(fmt.Sprint(i), Content{Text: fmt.Sprintf(`{"type":"record","name":"R%d","doc":"%s","fields":[]}`, i, strings.Repeat("x", maxMergeBytes/2))})
+	}
+	merge, err := b.Merge(a.State, MergeOptions{Pair: Pair{"b", "a"}, Claim: func(string) Claim { return Unclaimed }})
+	b.write(merge.Records, err)
+	b.want("*0/1=1 *1/1=2")
+	b.mirror(a, Unclaimed, false)
+	b.want("*0/1=1 *1/1=2 *2/1=3 *3/1=4")
+}
+
+func TestTranslationOfAnotherRegistry(t *testing.T) {
+	a, b := newSites(t)
+	log := schemalog.New()
+	var translation Translation
+	var notes []string
+	add := func(key, value string) {
+		t.Helper()
+		log.Apply(schemalog.Record{Key: []byte(key), Value: []byte(value)})
+		var err error
+		a.State, notes, err = translation.Update(log, b.State)
+		a.write(nil, err)
+		wantFindings(t, b.mirror(a, Unclaimed, false).Conflicts)
+	}
+	key := func(subject string) string {
+		return fmt.Sprintf(`{"keytype":"SCHEMA","subject":%q,"version":1}`, subject)
+	}
+	add(key("base"), fmt.Sprintf(`{"id":7,"schema":%q}`, recordSchema("x")))
+	add(key("user"), `{"id":3,"schema":"[\"null\",\"R\"]","references":[{"name":"R","subject":"base","version":1}]}`)
+	add(key("broken"), `{"id":8,"schema":"{"}`)
+	add(key("sorted"), `{"id":9,"schema":"{\"fields\":[],\"name\":\"K\",\"type\":\"record\"}"}`)
+	add(`{"keytype":"CONFIG","subject":"base"}`, `{"compatibilityLevel":"FULL"}`)
+	add(`{"keytype":"CONFIG","subject":"user"}`, `{"compatibilityLevel":"SOME"}`)
+	b.want("*base/1=7 *broken/1=8 *sorted/1=9 *user/1=3")
+	wantFindings(t, notes, `the settings of subject "user" are not copied`)
+	if b.Schema(3).Unparsed || !b.Schema(8).Unparsed || b.Config("base").Level != schema.Full {
+		t.Error("a reference, an invalid schema or a setting is not translated")
+	}
+	if _, err := b.Lookup(t.Context(), &Submission{Subject: "sorted", Content: Content{Text: `{"type":"record","name":"K","fields":[]}`}}, Live); err != nil {
+		t.Errorf("a producer does not find Karapace's schema: %v", err)
+	}
+
+	translation = Translation{} // a new leader
+	add(`{"keytype":"DELETE_SUBJECT","subject":"user"}`, `{"version":1}`)
+	add(key("broken"), "")
+	add(`{"keytype":"CONFIG","subject":"base"}`, "")
+	b.want("*base/1=7 *sorted/1=9 *user/1=3-")
+	if b.configs.get("base") != nil {
+		t.Error("the removed settings remain")
+	}
+}

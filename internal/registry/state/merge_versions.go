@@ -1,0 +1,157 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+)
+
+// sameSchema reports whether two registries mean the same by an ID. The GUID survives an import that reformats the text.
+func sameSchema(a, b *Schema) bool {
+	return a != nil && b != nil && (a.digest == b.digest || a.GUID == b.GUID)
+}
+
+// byID orders versions so that most schemas come after those that they reference.
+func byID(a, b *Version) int { return cmp.Compare(a.ID, b.ID) }
+
+// hasTwoMeanings reports whether the ID of one of the source's versions belongs to another schema here.
+func (m *merger) hasTwoMeanings(v *Version) bool {
+	ours := m.local.Assigned(v.ID)
+	return ours != nil && !sameSchema(ours, m.from.SchemaOf(v))
+}
+
+// isShared reports whether the source has a local version too.
+func (m *merger) isShared(v *Version) bool {
+	theirs := m.from.versions.get(v.key())
+	return theirs != nil && theirs.ID == v.ID && !m.hasTwoMeanings(theirs)
+}
+
+// diverges reports whether a subject has a version that the source lacks.
+func (m *merger) diverges(subject string) bool {
+	return slices.ContainsFunc(m.local.Versions(subject, All), func(v *Version) bool { return !m.isShared(v) })
+}
+
+// removeVersions removes the versions that the source lacks from the subjects that follow it.
+func (m *merger) removeVersions() {
+	extra := slices.DeleteFunc(slices.Collect(m.local.versions.under("")), func(v *Version) bool {
+		return !m.follows[v.Subject] || m.isShared(v)
+	})
+	slices.SortStableFunc(extra, byID)
+	for _, v := range slices.Backward(extra) {
+		deleted := sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID))
+		switch {
+		case m.local.isReferenced(v.Subject, v.Number): // another version in its place would change the referrer's meaning
+		case deleted:
+			m.write(m.deletion(v)...)
+		case m.from.has(v.Subject):
+			// The source never had it, or has lost it. Records and producers may still have its ID.
+			if moved := m.displace(v); moved != nil {
+				m.write(moved.record(), v.recordKey().tombstone())
+			}
+		}
+	}
+}
+
+// deletion returns the records that repeat the source's permanent deletion of a version.
+func (m *merger) deletion(v *Version) []coordinator.Record {
+	records := []coordinator.Record{v.recordKey().tombstone()}
+	if m.from.Schema(v.ID) == nil && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All) {
+		records = append(records, m.local.SchemaOf(v).retired().record())
+	}
+	return records
+}
+
+// displace returns a version as the only one of a separate subject, or nil if a user has taken that name.
+func (m *merger) displace(v *Version) *Version {
+	moved := &Version{Subject: displacedSubject(v), Number: 1, ID: v.ID, Millis: v.Millis}
+	if old := m.local.versions.get(moved.key()); old != nil && old.ID != v.ID {
+		return nil
+	}
+	return moved
+}
+
+// addVersions adds the source's versions. One that references a later one needs another round.
+func (m *merger) addVersions() {
+	diverged := map[string]bool{}
+	for subject := range m.from.Subjects("", All) {
+		diverged[subject] = !m.follows[subject] && m.diverges(subject)
+	}
+	pending := slices.SortedStableFunc(m.from.versions.under(""), byID)
+	for progress := true; progress; {
+		count := len(pending)
+		m.Conflicts = nil
+		pending = slices.DeleteFunc(pending, func(v *Version) bool {
+			conflict := m.addVersion(v, diverged[v.Subject])
+			if conflict != "" {
+				m.Conflicts = append(m.Conflicts, fmt.Sprintf("version %d of subject %q (ID %d) is not copied: %s", v.Number, v.Subject, v.ID, conflict))
+			}
+			return conflict == ""
+		})
+		progress = len(pending) < count && !m.More
+	}
+}
+
+// addVersion copies one of the source's versions, unless that is unnecessary. It returns the conflict that prevents it, or "".
+func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
+	if m.More {
+		return ""
+	}
+	if m.hasTwoMeanings(v) {
+		return "its ID belongs to another schema here, so its records decode with the wrong one"
+	}
+	old := m.local.versions.get(v.key())
+	switch {
+	case old != nil && old.ID == v.ID:
+		if m.follows[v.Subject] && old.Deleted != v.Deleted {
+			m.write(v.record())
+		}
+		return ""
+	case !m.follows[v.Subject] && !m.isWanted(v):
+		return ""
+	case old == nil && !diverged:
+		return m.insert(v)
+	case first(m.local.Uses(v.ID)) != nil:
+		return ""
+	}
+	moved := m.displace(v)
+	if moved == nil {
+		return "its version number is taken here"
+	}
+	return m.insert(moved)
+}
+
+// isWanted reports whether a subject that does not follow the source gains a version. What was deleted here stays deleted.
+func (m *merger) isWanted(v *Version) bool {
+	ours := m.local.Assigned(v.ID)
+	related := m.local.CopiedFrom(v.Subject) == m.Source || m.from.CopiedFrom(v.Subject) == m.Cluster
+	switch {
+	case ours != nil && (ours.Retired != "" || related):
+		return false
+	case m.Claim(v.Subject) == LocalClaim:
+		return m.from.isReferenced(v.Subject, v.Number)
+	}
+	return true
+}
+
+// insert writes a version, and the source's schema with its ID if that is missing.
+func (m *merger) insert(v *Version) (conflict string) {
+	if m.local.Schema(v.ID) != nil {
+		m.write(v.record())
+		return ""
+	}
+	theirs := m.from.SchemaOf(v)
+	for _, r := range theirs.References {
+		// The references of an unparsed schema may be missing, or form a cycle.
+		if ours := m.local.versions.get(r.key()); ours == nil && !theirs.Unparsed || ours != nil && !m.isShared(ours) {
+			return fmt.Sprintf("it references version %d of subject %q, which is missing or differs here", r.Version, r.Subject)
+		}
+	}
+	records := []coordinator.Record{theirs.record(), v.record()}
+	if v.ID > m.local.lastID {
+		records = append(records, Key{Kind: KindCounter}.record(counterValue{LastID: v.ID}))
+	}
+	m.write(records...)
+	return ""
+}

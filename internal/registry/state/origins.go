@@ -1,0 +1,74 @@
+package state
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// sourceValue is what the registry keeps of a cluster whose schemas it has copied.
+type sourceValue struct {
+	// IDFloor is the ID above which new schemas get theirs.
+	IDFloor int32 `json:"idFloor"`
+
+	cluster string
+}
+
+// copyValue marks a subject, or the global settings, as a copy. The mark outlasts a cutover, which may be undone.
+type copyValue struct {
+	Source string `json:"source"`
+
+	subject string
+}
+
+// CopiedFrom returns the ID of the cluster from which a mirror has copied a subject, or "".
+func (s *State) CopiedFrom(subject string) string {
+	if mark := s.copies.get(subject); mark != nil {
+		return mark.Source
+	}
+	return ""
+}
+
+func (s *State) applySource(key Key, value []byte) error {
+	v, err := decode[sourceValue](value)
+	if err != nil {
+		return err
+	}
+	if v != nil {
+		v.cluster = key.Subject
+	}
+	s.sources.set(key.Subject, v, v != nil)
+	return nil
+}
+
+func (s *State) applyCopy(key Key, value []byte) error {
+	v, err := decode[copyValue](value)
+	if err != nil {
+		return err
+	}
+	if v != nil {
+		v.subject = key.Subject
+	}
+	if existed := s.copies.get(key.Subject) != nil; existed != (v != nil) {
+		s.count(entryBytes+len(key.Subject), v != nil)
+	}
+	s.copies.set(key.Subject, v, v != nil)
+	return nil
+}
+
+var displacedSuffix = regexp.MustCompile(`\.displaced-[0-9]+$`)
+
+// displacedSubject returns the subject that keeps the ID of a version readable, if two clusters disagree about that version.
+// The name contains the ID, so it never has two meanings.
+func displacedSubject(v *Version) string {
+	suffix := fmt.Sprintf(".displaced-%d", v.ID)
+	return strings.ToValidUTF8(v.Subject[:min(len(v.Subject), maxSubjectBytes-len(suffix))], "") + suffix
+}
+
+// Undisplaced returns the subject from which a mirror has displaced the schema of a subject, or else the subject itself.
+func Undisplaced(subject string) string {
+	if at := displacedSuffix.FindStringIndex(subject); at != nil && at[0] > 0 {
+		return subject[:at[0]]
+	}
+	return subject
+}

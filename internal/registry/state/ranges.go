@@ -1,0 +1,79 @@
+package state
+
+import (
+	"cmp"
+	"math"
+)
+
+// The source of a mirror assigns IDs that this registry does not see in time, or never sees. A registry with a source
+// therefore assigns IDs only in ranges that the source does not reach. Each cycle of IDs has one range for either cluster
+// of a pair, so the two can mirror each other, or swap roles in a failback. No range is near the start of a cycle, where
+// a registry continues after an unclean election, or beside the topic of another registry.
+const (
+	idCycle = 100_000
+	// idRoom is how many more IDs a source can assign unseen.
+	idRoom          = 10_000
+	rangeLength     = 20_000
+	lowerRangeStart = 30_000
+	upperRangeStart = lowerRangeStart + rangeLength + idRoom
+)
+
+// Pair has the IDs of this cluster, and of a cluster that it mirrors.
+type Pair struct{ Cluster, Source string }
+
+func (p Pair) rangeStart() int32 {
+	if p.Cluster < p.Source {
+		return lowerRangeStart
+	}
+	return upperRangeStart
+}
+
+// inRange reports whether the ID after id is in one of this cluster's ranges.
+func (p Pair) inRange(id int32) bool {
+	position := id%idCycle - p.rangeStart()
+	return position >= 0 && position < rangeLength
+}
+
+// rangeAbove returns the start of this cluster's first range that leaves room above an ID, or the ID if there is none.
+func (p Pair) rangeAbove(id int32) int32 {
+	if id > math.MaxInt32-2*idCycle {
+		return id
+	}
+	cycles := (id + idRoom - p.rangeStart() + idCycle - 1) / idCycle
+	return cycles*idCycle + p.rangeStart()
+}
+
+// FloorBeside raises the floor for the ID of a new schema into one of this cluster's ranges. It applies even if the source
+// was never read.
+func (s *State) FloorBeside(p Pair, floor int32) int32 {
+	floor = max(floor, s.lastID, s.idFloor, s.sourceFloor())
+	if p.inRange(floor) {
+		return floor
+	}
+	return p.rangeAbove(floor)
+}
+
+// sourceFloor returns the ID up to which the sources that were read may have assigned IDs.
+func (s *State) sourceFloor() (floor int32) {
+	for source := range s.sources.under("") {
+		floor = max(floor, source.IDFloor)
+	}
+	return floor
+}
+
+// floorFor returns the floor that leaves room for the IDs of a source in the state from.
+func (s *State) floorFor(p Pair, from *State) int32 {
+	floor := cmp.Or(s.sources.get(p.Source), &sourceValue{}).IDFloor
+	// A source that mirrors this cluster has the IDs that were assigned here. Avoiding those would use a range for each.
+	returned := floor > 0 && p.inRange(from.lastID) && sameSchema(s.Assigned(from.lastID), from.Assigned(from.lastID))
+	if !returned {
+		floor = max(floor, p.rangeAbove(from.lastID))
+	}
+	// A source that has mirrored a third cluster may be about to start the same range.
+	for third := range from.sources.under("") {
+		if third.IDFloor == floor && third.cluster != p.Cluster {
+			floor = p.rangeAbove(floor)
+		}
+	}
+	return floor
+}

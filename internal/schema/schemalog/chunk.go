@@ -1,0 +1,14 @@
+package schemalog
+
+// Chunk is the result of one read of the topic in which another cluster stores its schemas.
+type Chunk struct {
+	// Topic is empty if the cluster has no such topic, or if it is skipped.
+	Topic string
+	// Skipped is why a topic that may exist is not read.
+	Skipped string
+	// First means that the records are the first of the topic, so that all earlier chunks are void.
+	First   bool
+	Records []Record
+	// Last means that the topic had no further records.
+	Last bool
+}

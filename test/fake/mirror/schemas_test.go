@@ -1,0 +1,194 @@
+package mirror_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/verify"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func withRegistry() testcluster.Options {
+	return testcluster.Options{Properties: map[string]string{"registry.listeners": testcluster.RegistryListener}}
+}
+
+// callRegistry returns the body of the registry's response, or the error.
+func (c *cluster) callRegistry(method, path, body string) string {
+	node := c.Nodes[slices.IndexFunc(c.Nodes, (*testcluster.Node).Ready)]
+	req, err := http.NewRequestWithContext(c.Ctx, method, node.RegistryURL()+path, strings.NewReader(body))
+	c.Must(err)
+	req.SetBasicAuth("ann", "secret") // for a cluster with an authorizer
+	resp, err := c.HTTPClient("client").Do(req)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	c.Must(err)
+	return string(text)
+}
+
+// schemaWith returns one of many schemas that are all compatible.
+func schemaWith(field string) string {
+	return `{"type":"record","name":"R","fields":[{"name":"` + field + `","type":"int","default":0}]}`
+}
+
+func (c *cluster) registerSchema(subject, field string) string {
+	return c.callRegistry(http.MethodPost, "/subjects/"+subject+"/versions", fmt.Sprintf(`{"schema":%q}`, schemaWith(field)))
+}
+
+// awaitSchema waits until the schema at a path has a field.
+func (c *cluster) awaitSchema(path, field string) {
+	c.T.Helper()
+	wait.For(c.T, path, func() error {
+		if got := c.callRegistry(http.MethodGet, path+"/schema", ""); got != schemaWith(field) {
+			return errors.New(got)
+		}
+		return nil
+	})
+}
+
+func (c *cluster) awaitSchemaSummary(want string) {
+	c.T.Helper()
+	wait.For(c.T, want, func() error {
+		if got := mirrors.Of(c.describe()).Schemas.Summary(); !strings.Contains(got, want) {
+			return errors.New(got)
+		}
+		return nil
+	})
+}
+
+func TestSchemasThroughAFailoverAndAFailback(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		standby := withRegistry()
+		standby.Nodes = 3
+		src, dst := startPair(t, withRegistry(), standby)
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "from before the validation")
+		_, err := src.Admin.AlterTopicConfigs(src.Ctx, []kadm.AlterConfig{{Name: "confluent.value.schema.validation", Value: new("true")}}, "orders")
+		testcluster.Must(t, err)
+		dst.mirrorAll()
+		dst.awaitSchemaSummary("the source has none")
+		wantText(t, src.registerSchema("orders-value", "first"), `"id":1,`)
+		dst.awaitSchema("/schemas/ids/1", "first")
+		awaitCopied(src, dst, "orders")
+
+		leader := dst.Node(dst.Image().TopicByName(metadata.SchemaRegistryTopic).Partitions[0].Leader)
+		leader.Kill()
+		src.registerSchema("other", "second")
+		dst.awaitSchema("/schemas/ids/2", "second")
+		dst.StartNodes(leader)
+		dst.awaitSchemaSummary("2 read-only subjects with 2 versions")
+		wantText(t, dst.registerSchema("orders-value", "first"), `"id":1,`)
+		wantText(t, dst.registerSchema("orders-value", "early"), "read-only, because mirror dr")
+		wantText(t, dst.callRegistry(http.MethodDelete, "/subjects/other", ""), "read-only, because mirror dr")
+
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		dst.awaitSchemaSummary("paused")
+		time.Sleep(time.Second) // the last fetch ends
+		wantText(t, src.registerSchema("orders-value", "lost"), `"id":3,`)
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("orders")
+		dst.awaitSchemaSummary("writable since the cutover")
+		wantText(t, dst.registerSchema("orders-value", "kept"), `0001,`)
+		wantText(t, dst.registerSchema("other", "also"), `0002,`)
+		wantText(t, dst.callRegistry(http.MethodGet, "/schemas/ids/3", ""), "not found")
+		if err := dst.Kafka.ProduceSync(dst.Ctx, &kgo.Record{Topic: "orders", Value: []byte("text")}).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
+			t.Errorf("a record without a schema: %v", err)
+		}
+		dst.Produce("orders", 0, "\x00\x00\x00\x00\x01\x00")
+
+		_, err = src.reverse(true)
+		testcluster.Must(t, err)
+		src.awaitSchema("/subjects/orders-value/versions/2", "kept")
+		src.awaitSchema("/subjects/other/versions/2", "also")
+		src.awaitSchema("/schemas/ids/3", "lost")
+		wantText(t, src.registerSchema("other", "early"), "read-only")
+		awaitCopied(dst, src, "orders")
+		report, err := verify.Run(src.Ctx, src.Kafka, mirrors.Of(src.describe()), verify.Options{SkipRecords: true, Timeout: time.Minute, Progress: func(*verify.Report) {}})
+		testcluster.Must(t, err)
+		wantText(t, report.Notes, `subject "orders-value.displaced-3" keeps a version of "orders-value"`)
+		src.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		src.awaitWritable("orders")
+		wantText(t, src.registerSchema("orders-value", "again"), `"version":3,`)
+	})
+}
+
+func TestSchemasOfAnotherRegistry(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, withRegistry())
+		src.CreateTopic("orders", 1, -1)
+		src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
+		m := everything()
+		m.Topics = []string{"orders"}
+		testcluster.Must(t, dst.tryCreate(m))
+		for i, field := range []string{"first", "second"} {
+			testcluster.Must(t, src.Kafka.ProduceSync(src.Ctx, &kgo.Record{
+				Topic: "_schemas",
+				Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":"orders-value","version":%d,"magic":1}`, i+1),
+				Value: fmt.Appendf(nil, `{"subject":"orders-value","version":%d,"id":%d,"schema":%q,"deleted":false}`, i+1, i+5, schemaWith(field)),
+			}).FirstErr())
+			dst.awaitSchema(fmt.Sprint("/schemas/ids/", i+5), field)
+		}
+		dst.awaitSchemaSummary("from the source's _schemas")
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "orders")
+		dst.awaitWritable("orders")
+		wantText(t, dst.registerSchema("orders-value", "third"), `"version":3,`)
+	})
+}
+
+func TestMissingSchemasBlockAPromotion(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		secured := withRegistry()
+		secured.Properties["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+		secured.Properties["allow.everyone.if.no.acl.found"] = "true"
+		src, dst := startPair(t, secured, withRegistry())
+		allow := func(operation kadm.ACLOperation) {
+			_, err := src.Admin.CreateACLs(src.Ctx, kadm.NewACLs().Topics(metadata.SchemaRegistryTopic).
+				Allow("User:ANONYMOUS").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
+			testcluster.Must(t, err)
+		}
+		src.CreateTopic("orders", 1, -1)
+		_, err := src.Admin.AlterUserSCRAMs(src.Ctx, nil, []kadm.UpsertSCRAM{{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
+		testcluster.Must(t, err)
+		wantText(t, src.registerSchema("orders-value", "theirs"), `"id":1,`)
+		wantText(t, dst.registerSchema("local", "ours"), `"id":1,`)
+		allow(kadm.OpDescribeConfigs) // which implies no DESCRIBE
+		dst.mirrorAll()
+		dst.awaitState("orders", clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
+		wantText(t, dst.registerSchema("local", "unseen"), `0001,`)
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		dst.awaitSyncNote("ERROR : cannot copy the schemas: the source denies access to topic __schema_registry; grant", true)
+
+		allow(kadm.OpRead)
+		dst.awaitSyncNote("PROMOTION_BLOCKED orders: the source's schemas conflict", true)
+		state := mirrors.Of(dst.describe())
+		report, err := verify.Run(dst.Ctx, dst.Kafka, state, verify.Options{SkipRecords: true, Timeout: time.Minute, Progress: func(*verify.Report) {}})
+		testcluster.Must(t, err)
+		wantText(t, report.Differences, `version 1 of subject "orders-value" (ID 1) is not copied`)
+		if state.Healthy() {
+			t.Error("the mirror is healthy")
+		}
+		dst.awaitSchema("/schemas/ids/1", "ours")
+
+		m := everything()
+		m.ExcludeTopics = []string{metadata.SchemaRegistryTopic}
+		testcluster.Must(t, mirrors.Alter(dst.Ctx, dst.Kafka, m))
+		dst.awaitWritable("orders")
+		dst.awaitSchemaSummary("not copied: the mirror excludes")
+	})
+}
