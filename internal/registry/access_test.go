@@ -223,3 +223,12 @@ func TestChangesAreAudited(t *testing.T) {
 		}
 	}
 }
+
+func TestADisplacedSubjectHasTheACLsOfItsOrigin(t *testing.T) {
+	r := newRig(t)
+	r.want(register("t-value.displaced-1", record("x")), `{"id":1}`)
+	r.actAs("bob", permission{acl.Read, "t"})
+	r.want("GET /schemas/ids/1", `{"id":1}`)
+	r.actAs("eve", permission{acl.Read, "other"})
+	r.want("GET /schemas/ids/1", 40301)
+}

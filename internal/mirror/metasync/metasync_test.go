@@ -3,6 +3,7 @@ package metasync
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -128,6 +130,29 @@ func TestSchemasThroughAFailoverAndAFailback(t *testing.T) {
 	})
 }
 
+func TestSchemasAfterAnUndoneDrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a")
+		src.registerSchema("shop.Order", "first")
+		dst.mirrorAll()
+		dst.awaitSchema("/schemas/ids/1", "first")
+		awaitCopied(src, dst, "orders")
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("orders")
+		var drill struct{ ID int }
+		testcluster.Must(t, json.Unmarshal([]byte(dst.registerSchema("shop.Order", "drill")), &drill))
+		src.registerSchema("shop.Order", "second")
+
+		_, err := mirrors.Undo(dst.Ctx, dst.Kafka, &adminv1.UndoCutoverRequest{Mirror: mirrorName, Accept: true})
+		testcluster.Must(t, err)
+		dst.awaitSchema("/subjects/shop.Order/versions/2", "second")
+		dst.awaitSchema(fmt.Sprint("/schemas/ids/", drill.ID), "drill")
+		wantText(t, dst.registerSchema("shop.Order", "late"), "read-only")
+	})
+}
+
 func TestSchemasOfAnotherRegistry(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, withRegistry())
@@ -179,7 +204,7 @@ func TestMissingSchemasBlockAPromotion(t *testing.T) {
 		state := mirrors.Of(dst.describe())
 		report, err := verify.Run(dst.Ctx, dst.Kafka, state, verify.Options{SkipRecords: true, Timeout: time.Minute, Progress: func(*verify.Report) {}})
 		testcluster.Must(t, err)
-		wantText(t, report.Differences, `version 1 of subject "orders-value" (ID 1) is not copied`)
+		wantText(t, report.Differences, `version 1 of subject "orders-value" \(ID 1\) is not copied`)
 		if state.Healthy() {
 			t.Error("the mirror is healthy")
 		}
