@@ -27,6 +27,9 @@ func (r *reversal) table(t *command.Table) {
 		for _, line := range slices.Concat(l.lossLines(), l.revivalLines()) {
 			t.Line("%s: %s", l.name(), line)
 		}
+		if l.Missing > 0 {
+			t.Line("%s: only the other cluster keeps offsets %d to %d, because this one has deleted them", l.name(), l.SourceStart, l.Start-1)
+		}
 	}
 	if len(r.AlreadyReversed) > 0 {
 		t.Line("%s: %s", already, client.Some(r.AlreadyReversed))

@@ -23,8 +23,10 @@ type Discard struct {
 	// offsets too.
 	SourceStart int64 `json:"sourceStartOffset"`
 	Deleted     int64 `json:"deletedOffsets"`
-	// Returning counts the mirrored offsets that this cluster has deleted or lost, and copies again.
+	// Returning counts the mirrored offsets that this cluster has deleted or lost, and copies again. Missing counts
+	// those that it does not copy again, because a log grows only at its end.
 	Returning int64 `json:"returningOffsets"`
+	Missing   int64 `json:"missingOffsets"`
 	// Recopied means that the log is compacted, so that all of it is replaced with the other cluster's.
 	Recopied bool `json:"recopied"`
 	// Expired means that the other cluster no longer has the records after the cut, so that the log is emptied.
@@ -86,8 +88,11 @@ func (d *Discard) count(point int64) {
 	d.Offsets = max(0, d.End-max(d.Cut, d.Start))
 	d.Deleted = max(0, min(d.SourceStart, d.Cut)-d.Start)
 	d.Returning = max(0, point-max(d.Cut, d.SourceStart))
+	deletedHere := max(0, min(d.Start, d.Cut)-d.SourceStart)
 	if d.Recopied || d.Cut <= d.Start { // the replicas empty such a log, and copy it from the other cluster's start
-		d.Returning += max(0, min(d.Start, d.Cut)-d.SourceStart)
+		d.Returning += deletedHere
+	} else {
+		d.Missing = deletedHere
 	}
 	d.Expired = !d.Recopied && d.Cut > d.Start && d.SourceStart > d.Cut
 }
