@@ -51,7 +51,9 @@ func texts(list [][]byte) []string {
 }
 
 // Exist reports whether the source is known to have schemas, or may have some that are not copied. s may be nil.
-func (s *Schemas) Exist() bool { return s != nil && (s.Topic != "" || s.State == schemasOff) }
+func (s *Schemas) Exist() bool {
+	return s != nil && (s.Topic != "" || s.Reason != "" && s.LagMillis == nil)
+}
 
 // Failures returns why schemas are missing from a running copy. s may be nil.
 func (s *Schemas) Failures() []string {
@@ -75,6 +77,8 @@ func (s *Schemas) Summary() string {
 		return "not copied: " + s.Reason
 	case s.State == schemasNone:
 		return "the source has none"
+	case s.State == schemasCutOver && s.Reason != "" && s.LagMillis == nil:
+		return "writable since the cutover, but no complete copy is known: " + s.Reason
 	case s.State == schemasCutOver:
 		return "writable since the cutover; last known lag time " + lag
 	case s.State == Paused:

@@ -2,7 +2,9 @@ package metasync
 
 import (
 	"context"
+	"slices"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 )
@@ -16,11 +18,12 @@ type TopicConfig struct {
 }
 
 // ReadConfigs returns the configuration of each named topic of the source.
-func ReadConfigs(ctx context.Context, client *source.Client, names []string) (map[string]TopicConfig, error) {
+func ReadConfigs(ctx context.Context, client *source.Client, img *metadata.Image, names []string) (map[string]TopicConfig, error) {
 	read, err := readConfigs(ctx, client, names)
 	configs := make(map[string]TopicConfig, len(read))
 	for name, c := range read {
-		configs[name] = TopicConfig{Settings: c.settings, Notes: c.notes, Err: c.err}
+		notes := slices.Concat(c.notes, mirror.AdaptValidation(c.values, img.ServesRegistry()))
+		configs[name] = TopicConfig{Settings: c.settings, Notes: notes, Err: c.err}
 	}
 	return configs, err
 }

@@ -53,7 +53,7 @@ func surveyTopics(ctx context.Context, client *source.Client, img *metadata.Imag
 	if err != nil {
 		return nil, err
 	}
-	configs, err := metasync.ReadConfigs(ctx, client, names)
+	configs, err := metasync.ReadConfigs(ctx, client, img, names)
 	if err != nil {
 		return nil, err
 	}

@@ -181,25 +181,27 @@ func TestMissingSchemasBlockAPromotion(t *testing.T) {
 		secured := withRegistry()
 		secured.Properties["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 		secured.Properties["allow.everyone.if.no.acl.found"] = "true"
-		src, dst := startPair(t, secured, withRegistry())
-		allow := func(operation kadm.ACLOperation) {
-			_, err := src.Admin.CreateACLs(src.Ctx, kadm.NewACLs().Topics(metadata.SchemaRegistryTopic).
+		src, dst := startPair(t, secured, secured)
+		allow := func(c *cluster, operation kadm.ACLOperation) {
+			_, err := c.Admin.CreateACLs(c.Ctx, kadm.NewACLs().Topics(metadata.SchemaRegistryTopic).
 				Allow("User:ANONYMOUS").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
 			testcluster.Must(t, err)
 		}
 		src.CreateTopic("orders", 1, -1)
-		_, err := src.Admin.AlterUserSCRAMs(src.Ctx, nil, []kadm.UpsertSCRAM{{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
-		testcluster.Must(t, err)
+		for _, c := range []*cluster{src, dst} {
+			_, err := c.Admin.AlterUserSCRAMs(c.Ctx, nil, []kadm.UpsertSCRAM{{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
+			testcluster.Must(t, err)
+		}
 		wantText(t, src.registerSchema("orders-value", "theirs"), `"id":1,`)
 		wantText(t, dst.registerSchema("local", "ours"), `"id":1,`)
-		allow(kadm.OpDescribeConfigs) // which implies no DESCRIBE
+		allow(src, kadm.OpDescribeConfigs) // which implies no DESCRIBE
 		dst.mirrorAll()
 		dst.awaitState("orders", clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
 		wantText(t, dst.registerSchema("local", "unseen"), `0001,`)
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
 		dst.awaitSyncNote("ERROR : cannot copy the schemas: the source denies access to topic __schema_registry; grant", true)
 
-		allow(kadm.OpRead)
+		allow(src, kadm.OpRead)
 		dst.awaitSyncNote("PROMOTION_BLOCKED orders: the source's schemas conflict", true)
 		state := mirrors.Of(dst.describe())
 		report, err := verify.Run(dst.Ctx, dst.Kafka, state, verify.Options{SkipRecords: true, Timeout: time.Minute, Progress: func(*verify.Report) {}})
@@ -209,6 +211,8 @@ func TestMissingSchemasBlockAPromotion(t *testing.T) {
 			t.Error("the mirror is healthy")
 		}
 		dst.awaitSchema("/schemas/ids/1", "ours")
+		allow(dst, kadm.OpDescribeConfigs)
+		wantText(t, mirrors.Of(dst.describe()).Schemas.Conflicts, `^\[the details require DESCRIBE permission on topic __schema_registry]$`)
 
 		m := everything()
 		m.ExcludeTopics = []string{metadata.SchemaRegistryTopic}
