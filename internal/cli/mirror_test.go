@@ -82,7 +82,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.setSource("dr", b.at["PLAINTEXT"])
 	b.expect(1, "cannot mirror itself", "mirror create dr --producers-restarted")
 	b.setSource("dr", a.at["PLAINTEXT"])
-	b.await(0, "nothing was changed\n1 topic to copy:\n  orders\nconflict: .* taken", "mirror create dr --dry-run")
+	b.await(0, "nothing was changed\n1 topic to copy:\n  orders \\(.*B\\)\nconflict: .* taken", "mirror create dr --dry-run")
 	b.expect(3, `mirror "dr" does not exist`, "mirror describe dr")
 	b.expect(0, "the source has no authorizer, so --acls copies nothing", "mirror create dr --dry-run --acls")
 	b.expect(0, "^created mirror dr", "mirror create dr")

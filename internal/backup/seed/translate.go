@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -200,7 +198,8 @@ func withReplicas(state *clusterv1.MirrorPartition, replicas []int32) *clusterv1
 	if state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
 		return state
 	}
-	state = proto.CloneOf(state)
-	state.Unconfirmed = replicas
-	return state
+	return &clusterv1.MirrorPartition{
+		Phase: state.GetPhase(), Point: state.GetPoint(), TruncatedEpoch: state.GetTruncatedEpoch(), TierLimit: state.TierLimit,
+		Unconfirmed: replicas,
+	}
 }

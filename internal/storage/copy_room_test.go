@@ -1,0 +1,35 @@
+package storage
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+func TestOnlyMirroredLogsStopAtTheReserve(t *testing.T) {
+	d, errPaused := memDirectory(t, vfstest.NewMem()), errors.New("paused")
+	copied, own := createLog(t, d, "copied", LogOptions{Mirrored: true}), createLog(t, d, "own", LogOptions{})
+	follow := func(l *Log) error {
+		b := makeBatch(batchSpec{valueSize: 40_000})
+		b.SetBaseOffset(l.End())
+		b.SetLeaderEpoch(0)
+		appends := []Replicated{{Log: l, Batches: []record.Batch{b}}}
+		d.AppendReplicated(appends, func() {})
+		return appends[0].Err
+	}
+	d.LimitCopies(1_100_000, 1_000_000, errPaused) // half of the room is for the write-ahead log
+	for i, want := range []error{nil, nil, errPaused} {
+		if err := errors.Join(follow(own), follow(copied)); !errors.Is(err, want) {
+			t.Errorf("append %d: %v, want %v", i, err, want)
+		}
+	}
+	if own.End() != 3 || copied.End() != 2 || copied.HasRoomToFollow() {
+		t.Errorf("the logs end at %d and %d; the copy has room: %t", own.End(), copied.End(), copied.HasRoomToFollow())
+	}
+	d.LimitCopies(1_000_002, 1_000_000, errPaused)
+	if err := follow(copied); err != nil {
+		t.Errorf("a batch that is larger than the room: %v", err)
+	}
+}
