@@ -46,7 +46,8 @@ func (p *pass) syncGroupConfigs(ctx context.Context, groups *sourceGroups) error
 		return p.storeEntries(ctx, "group configurations", mirror.CompareGroups(img, p.name, read, listed))
 	}
 	for _, e := range slices.SortedFunc(maps.Keys(listed), metadata.MirrorEntry.Compare) {
-		p.groupNotCopied(e.Group, fmt.Sprintf("it needs level %d of %s; finalize the upgrade", metadata.LevelStandby, metadata.MirrorVersion))
+		p.groupNotCopied(e.Group, fmt.Sprintf(
+			"it needs level %d of %s; run 'chronik-server cluster upgrade'", metadata.LevelStandby, metadata.MirrorVersion))
 	}
 	return nil
 }
