@@ -154,14 +154,18 @@ func (d *Draft) apply(r *Record) {
 	case *metadatav1.Record_MirrorOwner:
 		d.setOwner(k.MirrorOwner)
 	case *metadatav1.Record_ProducerIds:
-		d.img.nextProducerID = k.ProducerIds.GetNext()
-		if floor := k.ProducerIds.GetFloor(); floor != 0 {
-			d.img.producerFloor, d.img.noneBelowFloor = floor, k.ProducerIds.GetNoneBelowFloor()
-		}
-		d.delta.ProducerIDs = true
+		d.setProducerIDs(k.ProducerIds)
 	case *metadatav1.Record_CommandResult:
 		d.keepResult(k.CommandResult)
 	}
+}
+
+func (d *Draft) setProducerIDs(r *metadatav1.ProducerIds) {
+	d.img.nextProducerID = r.GetNext()
+	if floor := r.GetFloor(); floor != 0 {
+		d.img.producerFloor, d.img.noneBelowFloor = floor, r.GetNoneBelowFloor()
+	}
+	d.delta.ProducerIDs = true
 }
 
 func (d *Draft) formCluster(r *metadatav1.ClusterFormed) {
