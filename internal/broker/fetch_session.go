@@ -29,7 +29,7 @@ const (
 	// sweepEvery is the interval between checks for expired sessions.
 	sweepEvery = time.Minute
 	// maxSessionParts bounds the total number of partitions in all sessions. A new session that would exceed it
-	// is not created, unless an eviction makes room.
+	// is not created, unless an eviction makes room. A session that grows past it is closed.
 	maxSessionParts = 250_000
 )
 
@@ -187,15 +187,18 @@ func (c *fetchSessions) dropLocked(set *fetchSet) {
 	c.parts -= set.size
 }
 
-// resize corrects the number of partitions that the cache counts for a session.
-func (c *fetchSessions) resize(set *fetchSet) {
-	n := len(set.index)
+// resize corrects the number of partitions that the cache counts for a session. It reports false if the
+// session has grown, and all sessions together now exceed maxSessionParts.
+func (c *fetchSessions) resize(set *fetchSet) (fits bool) {
 	c.mu.Lock()
-	if c.byID[set.id] == set {
-		c.parts += n - set.size
-		set.size = n
+	defer c.mu.Unlock()
+	if c.byID[set.id] != set {
+		return true
 	}
-	c.mu.Unlock()
+	growth := len(set.index) - set.size
+	c.parts += growth
+	set.size += growth
+	return growth <= 0 || c.parts <= maxSessionParts
 }
 
 // remove closes the session with this id, if it exists.
@@ -246,7 +249,11 @@ func (c *fetchSessions) resume(s *session, q *wire.Fetch) (*fetchSet, int16) {
 	set.retryLookups()
 	set.forget(q)
 	set.update(q)
-	c.resize(set)
+	if !c.resize(set) { // the client continues with full fetch requests
+		c.remove(set.id)
+		set.idle()
+		return nil, codeFetchSessionIDNotFound
+	}
 	return set, codeNone
 }
 

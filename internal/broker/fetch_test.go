@@ -338,6 +338,30 @@ func TestSessionsAreBounded(t *testing.T) {
 	}, func(b *box) { b.set.FetchSessions = 2 })
 }
 
+func TestASessionThatGrowsPastTheLimitIsClosed(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		topic := b.topicOf("t", 3)
+		c := b.dial()
+		id := do[*kmsg.FetchResponse](c, fetchOf(topic, 0, func(q *kmsg.FetchRequest) { q.SessionEpoch = 0 }), 11).SessionID
+		const others = maxSessionParts - 2
+		sessions := &b.broker.sessions
+		sessions.mu.Lock()
+		sessions.parts += others
+		sessions.mu.Unlock()
+		add := func(partition int32) int16 {
+			return do[*kmsg.FetchResponse](c, fetchOf(topic, 0, func(q *kmsg.FetchRequest) {
+				q.SessionID, q.SessionEpoch = id, partition
+				addPart(q, topic, partition, 0)
+			}), 11).ErrorCode
+		}
+		wantEqual(t, "up to the limit", add(1), 0)
+		wantEqual(t, "past the limit", add(2), codeFetchSessionIDNotFound)
+		sessions.mu.Lock()
+		defer sessions.mu.Unlock()
+		wantEqual(t, "sessions and partitions left", []int{len(sessions.byID), sessions.parts}, []int{0, others})
+	})
+}
+
 // Where there is no room, a client with more partitions takes the place of one with fewer that has had it for long: a fetch without a session costs it more.
 func TestLargerSessionsTakeThePlaceOfSmallerOnes(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {

@@ -107,8 +107,9 @@ func (c *Cluster) divergenceError(ctx context.Context, index uint64, other int32
 	name, err := c.dumpImage(index)
 	if err != nil {
 		c.log.Error("cannot save diverged metadata image", "error", err)
+	} else {
+		d.DumpFile = name
 	}
-	d.DumpFile = name
 	return &FatalError{Reason: ReasonDiverged, Err: d}
 }
 

@@ -101,14 +101,16 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 	if d.registered, err = datadir.LoadRegistration(fs, path); err != nil {
 		return nil, err
 	}
-	if d.previousEpoch, d.clean, err = datadir.LoadCleanShutdown(fs, path); d.previousEpoch < 0 && d.registered.Stopped > 0 {
-		d.previousEpoch = d.registered.Stopped // the start after that stop has changed nothing
+	d.previousEpoch, d.clean, err = datadir.LoadCleanShutdown(fs, path)
+	if d.previousEpoch < 0 && d.registered.Stopped > 0 {
+		d.previousEpoch = d.registered.Stopped // no start has changed the directory since that clean shutdown
 	}
 	return d, err
 }
 
-// kept reports whether the logs are as the broker left them: it has stopped in order, and the directory knows its last registration. Whether that is the
-// last one in truth is for the controller to say, which takes an older directory out of all in-sync sets.
+// kept reports whether the logs are as the broker left them: it has shut down cleanly under the registration that
+// the directory records. The controller checks that this registration is the latest, and removes a broker with
+// an older directory from all ISRs.
 func (d *dataDirectory) kept() bool {
 	return d.kafkaClean || d.previousEpoch > 0 && d.previousEpoch == d.registered.Epoch
 }
