@@ -16,20 +16,21 @@ import (
 
 // This file maintains the transaction indexes of an open log; recover_aborted.go opens them.
 //
-// An append adds entries in memory. Each checkpoint writes the flushed ones to the segments' .txnindex files.
-// Less often, it syncs those files and describes them in txnindex-checkpoint. Recovery verifies the files
-// against that description, and scans the log for the rest. The recovery point has the offset after the last
-// abort marker, so even the loss of all these files is detected, and a log without aborts needs none of them.
+// An append adds entries in memory. A checkpoint writes the entries of synced markers to the segments'
+// .txnindex files. Less often, it syncs those files and stores their digests in txnindex-checkpoint. Recovery
+// verifies the files against the digests, and scans the log for the remaining markers. The recovery-point file
+// bounds the offsets of the abort markers (checkpointEntry.abortEnd), so even the loss of all these files is
+// detected, and a log without aborts needs none of them.
 
-// rebuildAgain is the pause after a transaction index could not be rebuilt.
+// rebuildAgain is how long checkpoints wait after a failed rebuild of a transaction index before they retry.
 const rebuildAgain = time.Minute
 
-// abortedFiles is the state of a log's txnindex-checkpoint. The log's maint lock guards it.
+// abortedFiles is the state of a log's txnindex-checkpoint. After recovery, it changes only under Log.maint.
 type abortedFiles struct {
 	offset    int64     // the file covers only the abort markers below this offset
 	outdated  bool      // the file may not match the segments
-	due       int64     // new entries cause a rewrite of the file once Log.mu.checkpoint.grown reaches this value
-	rebuildAt time.Time // after a failed rebuild, the earliest time for the next attempt
+	due       int64     // the value of Log.mu.checkpoint.grown from which saveAborted adds new entries to the file
+	rebuildAt time.Time // rebuildAborted does nothing before this time; set by a failed scan, cleared by a repair
 }
 
 // ReadCommitted is ReadRecords for a read_committed consumer. The argument below must be the last stable offset.
@@ -42,8 +43,9 @@ func (l *Log) ReadCommitted(from, below int64, maxBytes int, minOne bool) (Slice
 			return s, nil, err
 		}
 		aborted, err := l.collectAborted(*segments, s.from, s.Next)
-		// The aborted transactions must come from the same segments as the slice. If a client is told of a
-		// transaction whose marker compaction has purged, it drops the producer's later records too.
+		// The aborted transactions must come from the same segments as the slice. If the list had a
+		// transaction whose marker compaction has since purged, the client would drop the producer's later
+		// records too.
 		changed := l.segments.Load() != segments || s.Stale()
 		if err == nil && !changed {
 			return s, aborted, nil
@@ -86,9 +88,9 @@ func (s *logSegment) abortedIndex() *txnindex.Index {
 
 func (s *logSegment) addAborted(a producers.Aborted) { s.abortedIndex().Add(txnindex.Entry(a)) }
 
-// saveAborted writes the transaction index entries below a flushed offset. It also rewrites txnindex-checkpoint
-// if that file is outdated, if the log has grown by snapshotEvery bytes since the last rewrite, or if force is
-// set. It does nothing if the file already covers all entries. The caller holds maint.
+// saveAborted writes the transaction index entries below flushed to the index files. It also rewrites
+// txnindex-checkpoint if force is set, or if that file is outdated or due (see abortedFiles). Even with force,
+// it does nothing if the file is up to date and covers all abort markers. The caller holds maint.
 func (l *Log) saveAborted(flushed int64, force bool) error {
 	end, files := l.offsets.abortEnd.Load(), &l.maint.aborted
 	if end <= files.offset && !files.outdated {
@@ -107,12 +109,13 @@ func (l *Log) saveAborted(flushed int64, force bool) error {
 	return nil
 }
 
-// abortedUnsaved reports whether the next start would have to scan for aborted transactions.
+// abortedUnsaved reports whether txnindex-checkpoint is outdated, or may not cover all of the log's abort
+// markers.
 func (l *Log) abortedUnsaved() bool {
 	return l.maint.aborted.outdated || min(l.offsets.abortEnd.Load(), l.End()) > l.maint.aborted.offset
 }
 
-// writeAborted writes the entries below an offset to the index files.
+// writeAborted writes the entries below an offset to the files of the valid indexes. It does not sync them.
 func (l *Log) writeAborted(offset int64) error {
 	for _, s := range *l.segments.Load() {
 		if x := s.aborted.Load(); x != nil {
@@ -124,7 +127,8 @@ func (l *Log) writeAborted(offset int64) error {
 	return nil
 }
 
-// describeAborted makes the entries below an offset durable and replaces txnindex-checkpoint.
+// describeAborted writes the entries below an offset, syncs the index files, and replaces txnindex-checkpoint
+// with their digests. If an index is invalid, the new file covers only the segments before it.
 func (l *Log) describeAborted(offset int64) error {
 	files := &l.maint.aborted
 	files.outdated = true
@@ -159,9 +163,10 @@ func (l *Log) describeAborted(offset int64) error {
 	return nil
 }
 
-// cutAborted drops the transaction index entries at and above the new end of the log. The caller holds maint,
-// and syncs the log's directory before the next append. Otherwise a crash could restore the old
-// txnindex-checkpoint, which recovery would apply to the new records.
+// cutAborted drops the transaction index entries at and above the new end of the log. If txnindex-checkpoint
+// extends past that end, cutAborted rewrites it, or removes it if the rewrite fails. The caller must sync the
+// log's directory before the next append. Otherwise a crash could restore the old file, which recovery would
+// apply to the new records. Except during recovery, the caller holds maint.
 func (l *Log) cutAborted(end int64) error {
 	if x := l.active().aborted.Load(); x != nil {
 		x.Truncate(end)
@@ -177,8 +182,8 @@ func (l *Log) cutAborted(end int64) error {
 	return nil
 }
 
-// rebuildAborted rebuilds the invalid transaction indexes, unless a rebuild has failed within rebuildAgain. The
-// caller holds maint.
+// rebuildAborted rebuilds the invalid transaction indexes from the log's batches. It does nothing before
+// abortedFiles.rebuildAt. Except during recovery, the caller holds maint.
 func (l *Log) rebuildAborted() {
 	if time.Now().Before(l.maint.aborted.rebuildAt) {
 		return
@@ -206,7 +211,7 @@ func (l *Log) rebuildAborted() {
 type abortScan struct {
 	log   *Log
 	state *producers.State
-	at    int64 // the offset of state
+	at    int64 // the offset at which the previous scan ended
 }
 
 // segment returns the index entries for the abort markers of s in the offset range [from, to). If the scan

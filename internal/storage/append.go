@@ -16,22 +16,23 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
-// Append is one batch to be appended, and the result.
+// Append is one batch to be appended, and its result. If Err is set, the other result fields are meaningless.
 type Append struct {
-	// Batch must have passed record.Batch.CheckProduced. The log writes the base offset, the leader epoch and,
-	// with LogAppendTime, the timestamp into it. The caller owns it again when Append returns.
+	// Batch must be well formed: built by the broker, or checked with record.Batch.CheckProduced. The log
+	// writes the base offset, the leader epoch and, with LogAppendTime, the timestamp into it. The log keeps
+	// no reference to it after Log.Append returns.
 	Batch record.Batch
-	// Rules apply to a transactional batch or a marker.
+	// Rules select the checks for a batch that has a producer id.
 	Rules producers.Rules
 
 	BaseOffset    int64 // assigned to the batch; for a duplicate, the offset of the original
 	LogStart      int64 // the log start offset at the time of the append
 	LogAppendTime int64 // record.NoTimestamp unless the topic has LogAppendTime
 	Duplicate     bool  // the batch was already in the log, so nothing was appended
-	Err           error // why this batch was rejected
+	Err           error // why this batch was rejected or could not be written
 }
 
-// writeBuffers holds the batches of an append that are validated but not yet written.
+// writeBuffers holds the batches that stageLocked has staged for the next write.
 type writeBuffers struct {
 	bufs    [][]byte
 	metas   []appended
@@ -54,8 +55,8 @@ func (l *Log) Append(epoch int32, batches []Append) error {
 	return l.AppendQueued(epoch, batches)
 }
 
-// AppendQueued is like Append, but does not start a flush round. The caller must call Directory.StartRound,
-// once for all appends that should share a round.
+// AppendQueued is like Append, but the caller must start the flush round with Directory.StartRound. Several
+// appends can thus share one round.
 func (l *Log) AppendQueued(epoch int32, batches []Append) error {
 	if epoch > l.LatestEpoch() {
 		if err := l.BeginEpoch(epoch); err != nil {
@@ -136,9 +137,10 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 	return nil
 }
 
-// failLocked sets the results after a failed write. Batches that the append wrote before a segment roll stay
-// appended, and the unwritten batches fail with err, as do their duplicates. failLocked returns nil if any batch
-// was appended, and otherwise err.
+// failLocked sets the results of an append that failed midway. seen holds the batches that the append has
+// processed, unseen the rest, and begin is the log end before the append. Batches that were written before a
+// segment roll stay appended. Unwritten batches and their duplicates fail with err, unless they were already
+// rejected. failLocked returns nil if any batch was appended, and otherwise err.
 func (l *Log) failLocked(seen, unseen []Append, begin int64, err error) error {
 	l.abandonLocked()
 	end := l.offsets.end.Load()
@@ -154,7 +156,7 @@ func (l *Log) failLocked(seen, unseen []Append, begin int64, err error) error {
 	return err
 }
 
-// abandonLocked undoes the changes to the producer state of batches that were not written.
+// abandonLocked discards the staged batches, and undoes their changes to the producer state.
 func (l *Log) abandonLocked() {
 	w := &l.mu.write
 	for _, c := range slices.Backward(w.changes) {
@@ -163,7 +165,7 @@ func (l *Log) abandonLocked() {
 	w.reset()
 }
 
-// decideLocked reports whether a batch should be appended at offset next. If not, it sets the batch's result.
+// decideLocked reports whether a batch should be appended. If not, it sets the batch's Err or Duplicate.
 func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
 	// Control batches and batches of internal topics are exempt from the size check: they have other size
 	// limits, and the broker cannot work without them.
@@ -191,9 +193,10 @@ func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
 	return true
 }
 
-// stageLocked adds a batch, whose offsets are set, to the pending write. If the segment has no room for it, the
-// earlier batches are written and the log rolls. The producer state is updated immediately, so that the next
-// batch of the same call is checked against it. A failed write undoes that update.
+// stageLocked adds a batch, whose offsets are set, to the pending write. If the batch must start a new
+// segment, stageLocked first writes the staged batches and rolls the log. It updates the producer state
+// immediately, so that the next batch of the same append is checked against it. If the append then fails, the
+// caller must undo that update with abandonLocked.
 func (l *Log) stageLocked(b record.Batch, rules producers.Rules, o *LogOptions, now int64) error {
 	w := &l.mu.write
 	if l.mustRollLocked(b, o, now) {
@@ -214,7 +217,7 @@ func (l *Log) stageLocked(b record.Batch, rules producers.Rules, o *LogOptions, 
 	if b.Count() > 0 && !b.Dated() {
 		s.headerTimes.Or(timesMissing)
 	}
-	if misdated(b) { // the batch comes from a leader whose older release did not correct header timestamps
+	if misdated(b) { // for example, from a leader whose older release did not correct header timestamps
 		s.headerTimes.Or(timesLookedAt | timesDoubted)
 		s.headerTimes.And(^(timesIndexed | timesUnread))
 	}
@@ -243,10 +246,10 @@ func (l *Log) mustRollLocked(b record.Batch, o *LogOptions, now int64) bool {
 		l.tooOldLocked(s, b, o, now)
 }
 
-// tooOldLocked reports whether segment.ms has passed since the active segment started. It compares the wall
-// clock with the start time, so that the segment is eventually sealed and retention can delete it. It also
-// compares b's timestamp with the first batch's, so that backfilled old records do not share a segment, and thus
-// an expiry time, with much newer records.
+// tooOldLocked reports whether the active segment has reached segment.ms, less its jitter, by either of two
+// measures. The first is the wall-clock time since the segment started, so that the segment is eventually
+// sealed and retention can delete it. The second is how far b's timestamp is past the first batch's, so that
+// backfilled old records do not share a segment, and thus an expiry time, with much newer records.
 func (l *Log) tooOldLocked(s *logSegment, b record.Batch, o *LogOptions, now int64) bool {
 	most := o.SegmentMillis - int64(l.mu.active.jitter*float64(min(o.SegmentJitter, o.SegmentMillis)))
 	return now-l.begunLocked(s, now) >= most || l.mu.active.firstTime > 0 && timeOf(b)-l.mu.active.firstTime > most
@@ -275,8 +278,8 @@ func (l *Log) begunLocked(s *logSegment, now int64) int64 {
 }
 
 // writeLocked writes the staged batches and adds them to the log. If the write fails, the file is truncated to
-// its old length. Running out of space does not fence the log. Any other write error, or a failed truncation,
-// fences the log.
+// its old length. An error fences the log, unless the cause is a lack of space or file descriptors. A failed
+// truncation fences the log whatever its cause.
 func (l *Log) writeLocked(o *LogOptions) error {
 	if len(l.mu.write.bufs) == 0 {
 		return nil
@@ -294,7 +297,8 @@ func (l *Log) writeLocked(o *LogOptions) error {
 	return nil
 }
 
-// openActiveLocked returns the file of the active segment. The first append to a new log creates it.
+// openActiveLocked returns the file of the active segment, and creates the file if it does not exist yet. The
+// caller releases the handle.
 func (l *Log) openActiveLocked(s *logSegment) (*handle, error) {
 	if s.noFile {
 		f, err := l.dir.fs.Create(s.path(logSuffix))
@@ -328,7 +332,8 @@ func (l *Log) createFailedLocked(err error) error {
 	return l.fenceLocked("roll segment", err)
 }
 
-// temporaryFailure returns the error for an append that left the log unchanged and may succeed on a retry.
+// temporaryFailure wraps an error that does not fence the log, because a retry may succeed. If the disk is
+// full, it also notifies the reserve.
 func (l *Log) temporaryFailure(op string, err error) error {
 	if vfs.OutOfSpace(err) {
 		l.dir.reserve.ReportFull()
@@ -389,7 +394,7 @@ func (l *Log) acceptLocked(s *logSegment, o *LogOptions) {
 	}
 }
 
-// needsSyncLocked adds the active segment to those that the next flush syncs.
+// needsSyncLocked marks s, the active segment, as dirty and adds it to the log's unsynced segments.
 func (l *Log) needsSyncLocked(s *logSegment) {
 	s.dirty.Store(true)
 	if n := len(l.mu.flush.unsynced); n == 0 || l.mu.flush.unsynced[n-1] != s {
@@ -443,8 +448,8 @@ func retryTooManyFiles(ctx context.Context, step func() error) error {
 	}
 }
 
-// tooManyFiles reports whether the process or the system has run out of file descriptors. That is temporary,
-// and not a disk failure.
+// tooManyFiles reports whether err means that the process or the system has run out of file descriptors. That
+// is temporary, and not a disk failure.
 func tooManyFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

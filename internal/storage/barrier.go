@@ -6,11 +6,13 @@ import "github.com/chronik-stream/chronik/internal/storage/producers"
 // assigned the producer ids in those batches to new producers. Without the barrier, the log would reject the new
 // producers' batches, or drop them as duplicates.
 //
-// Recovery and replication ignore the barrier. They derive the producer state from all batches, which the index
-// of aborted transactions requires anyway. The barrier is applied before a producer's batch is checked.
+// Recovery and follower appends ignore the barrier. They derive the producer state from the copied batches
+// too, which the index of aborted transactions requires anyway. A leader applies the barrier before it checks
+// a producer's batch.
 type ProducerBarrier struct {
 	Offset int64
-	// LeaderEpoch is above the epochs of the copied batches. It locates the barrier in a log that was truncated below Offset.
+	// LeaderEpoch is above the leader epochs of the copied batches. It locates the barrier in a log that was
+	// truncated below Offset.
 	LeaderEpoch int32
 }
 
@@ -23,8 +25,9 @@ func (l *Log) SetProducerBarrier(b ProducerBarrier) {
 	l.ownProducersLocked()
 }
 
-// ownProducersLocked drops the producer state that stems from batches below the barrier, and returns the
-// rest.
+// ownProducersLocked applies the barrier, if there is one, and returns the log's producer state. The state
+// forgets the batches below the barrier, except for producers with a transaction from there that is still
+// open.
 func (l *Log) ownProducersLocked() *producers.State {
 	if b := l.mu.barrier; b.Offset > 0 {
 		if _, end := l.EpochEnd(b.LeaderEpoch - 1); end >= 0 {

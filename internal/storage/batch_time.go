@@ -7,13 +7,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// BatchTimestamp returns the greatest timestamp of the first data batch with records that ends at or above from,
-// and before the offset given as below. It skips aborted batches, and decodes only headers. found is false if
-// there is no such batch. The timestamp is negative if the batch has none. If the call skips maxSkippedBatches
-// batches, it returns -1 with found set, and the next call for the same offset continues after those batches.
+// BatchTimestamp returns the maximum timestamp in the header of the first data batch whose last offset is in
+// [from, below). It skips markers, empty batches and batches that are known to be aborted. found is false if
+// it finds no other batch. The timestamp is negative if the batch has none. After maxSkippedBatches markers
+// and aborted batches, it returns -1 with found set, and caches the skipped range so that a later call can
+// continue after it.
 //
 // Unlike ReadRecords, it is not tracked as a consumer's read (see readers), so repeated calls at one offset
-// trigger no check for corruption.
+// are not mistaken for a stuck consumer.
 func (l *Log) BatchTimestamp(from, below int64) (timestamp int64, found bool, err error) {
 	header := make(record.Batch, record.HeaderSize)
 	skipped := l.loadSkipped()
@@ -52,11 +53,11 @@ func (l *Log) isAborted(header record.Batch) bool {
 }
 
 const (
-	maxSkippedBatches = 1024 // how many batches one call of BatchTimestamp skips at most
+	maxSkippedBatches = 1024 // how many markers and aborted batches one call of BatchTimestamp skips at most
 	maxSkippedRuns    = 16   // how many skipped runs a log caches
 )
 
-// skippedRun is a half-open range of offsets that has only markers and aborted records.
+// skippedRun is a half-open range of offsets that has only markers, aborted batches and empty batches.
 type skippedRun struct{ from, to int64 }
 
 // skippedRuns caches the ranges in which BatchTimestamp reached maxSkippedBatches, newest first. It is
@@ -84,7 +85,8 @@ func (s skippedRuns) around(offset int64) skippedRun {
 	return skippedRun{offset, offset}
 }
 
-// with adds a run, which replaces the runs within it.
+// with returns a copy of s that starts with run. The copy omits the runs that lie within run, and the oldest
+// runs beyond maxSkippedRuns.
 func (s skippedRuns) with(run skippedRun) *skippedRuns {
 	runs := []skippedRun{run}
 	for _, other := range s.runs {

@@ -20,8 +20,8 @@ const checkpointName = "recovery-point"
 const (
 	checkpointTitle = "chronik recovery-point 1\n"
 	checkpointHead  = "# topic partition topic-id start recovery-point segment position index-entries time-entries producers max-timestamp max-timestamp-offset state\n"
-	// epochsState is the format of the state column for a healthy log: "ok", followed by the checksum of the
-	// leader epochs. Earlier releases read any unknown state as "ok".
+	// epochsState is the format of a healthy log's state column with a checksum of the leader epochs. Earlier
+	// releases read any unknown state as "ok".
 	epochsState   = "ok/epochs=%08x"
 	cleanedFlag   = "/cleaned"
 	abortEndField = " aborted@%d"
@@ -31,7 +31,7 @@ const (
 // checkpoint is the content of the recovery-point file. For each log, it holds the point below which the data,
 // the indexes, the epochs and the producer state are durable.
 type checkpoint struct {
-	boot    string // the machine's boot id when the file was written
+	boot    string // the machine's boot id when the file was written; empty if unknown
 	entries map[string]checkpointEntry
 }
 
@@ -45,24 +45,24 @@ type checkpointEntry struct {
 	point  point // the recovery point
 	// nOffset and nTime are the numbers of durable entries in the indexes of the point's segment.
 	nOffset, nTime int
-	// producers is an offset at or below the point at which the producer state is known. If snapshot is set,
-	// there is a snapshot file for that offset; otherwise the state was empty.
+	// producers is the offset of a known producer state, from which later states can be replayed. If snapshot
+	// is set, a snapshot file has that state; otherwise the state is taken to be empty.
 	producers int64
 	snapshot  bool
-	// max is the greatest timestamp of the point's segment, and maxAt its offset. Both are valid only after a
-	// clean shutdown.
+	// max is the greatest timestamp of the point's segment, and maxAt the last offset of the batch that has
+	// it. Both are -1 if there is none, and are valid only after a clean shutdown.
 	max   int64
 	maxAt int64
 	// abortEnd is an upper bound, exclusive, of the abort markers below the point. The file omits it while it
 	// is 0.
 	abortEnd int64
-	epochs   uint32 // checksum of the leader epochs (sumEpochs); 0 if unknown
+	epochs   uint32 // checksum of the leader epochs (sumEpochs); 0 if unknown or if there are none
 	cleaned  bool   // the log has a clean point, so it may have offset gaps
-	failed   bool   // a disk failure has fenced the log
-	corrupt  bool   // the log is corrupt and could not be recovered
+	failed   bool   // the log has failed without known corruption, or was repaired offline; recovery scans it
+	corrupt  bool   // the log is or may be corrupt; recovery scans it in strict mode (recovery.strict)
 }
 
-// line returns the entry of a log, or the zero entry if there is none. c may be nil.
+// line returns the entry that matches a log's name and topic id, or the zero entry if none does. c may be nil.
 func (c *checkpoint) line(id LogID) checkpointEntry {
 	if c == nil || c.entries[id.String()].id != id {
 		return checkpointEntry{}

@@ -13,20 +13,20 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
-// checkpointer maintains the recovery points. At most once per CheckpointInterval, it visits the logs that
-// have changed. It writes and syncs what recovery needs besides the data: the leader epochs, and the indexes
-// and producer state of sealed segments. It then raises the recovery point to the end of the synced data. No
-// acknowledgment waits for this.
+// checkpointer maintains the recovery points, in passes that are at least CheckpointInterval apart. A pass
+// visits the logs that have changed. It writes and syncs what recovery needs besides the data, such as the
+// leader epochs, and the indexes and producer state of sealed segments. It then raises each recovery point to
+// the end of the data that is synced in the segments. Appends are acknowledged without waiting for a pass.
 //
-// Each pass syncs the recovery-point file and its directory entry, so that the recovery point is never far
-// behind the flushed offset. An unreadable batch below the recovery point is corrupt; one above it may be a torn
-// write.
+// Each pass syncs the recovery-point file and its directory entry, so that the stored recovery points keep up
+// with the synced data. That matters because an unreadable batch below the recovery point is known to be
+// corrupt, whereas one above it may be a torn write.
 type checkpointer struct {
 	dir      *Directory
 	interval time.Duration
-	wake     chan struct{} // capacity 1: changed is not empty
+	wake     chan struct{} // capacity 1: enqueue has added a log to changed
 
-	volumeSync volumeSync // lets saveEpochs sync the epoch files of many logs together
+	volumeSync volumeSync // lets checkpointer.saveEpochs sync the epoch files of many logs together
 
 	writing ioMutex // held while the recovery-point file is written
 
@@ -110,9 +110,9 @@ func (c *checkpointer) checkpointLogs(ctx context.Context, logs []*Log) {
 	})
 }
 
-// save writes the file with the recovery points and start offsets of all logs. When it returns nil, the file
-// reflects every change made before the call. If durable is set, the file also survives a crash. Concurrent
-// calls share a write.
+// save writes the recovery-point file. When it returns nil, the file reflects the changes to recovery points
+// and start offsets that were made before the call. If durable is set, the file also survives a crash.
+// Concurrent calls may share a write.
 func (c *checkpointer) save(durable bool) error {
 	// Take the list of deleted logs before requesting the write. A log that is deleted after this point may
 	// still appear in the written file, so its deletion must not be forgotten below.
@@ -208,7 +208,8 @@ func (l *Log) checkpointEntry() checkpointEntry {
 	return e
 }
 
-// checkpoint writes what recovery needs besides the data, and raises the recovery point.
+// checkpoint writes what recovery needs besides the data, and then raises the recovery point in memory;
+// checkpointer.save stores it. checkpoint does nothing for a failed or closed log.
 func (l *Log) checkpoint() error {
 	l.maint.Lock()
 	defer l.maint.Unlock()
@@ -223,8 +224,8 @@ func (l *Log) checkpoint() error {
 		l.rebuildAborted()
 	}
 	l.mu.Lock()
-	// Read the durable point before saveEpochs runs, because a later flush may cover an epoch that is not
-	// saved.
+	// Read the durable point before saveEpochs runs, because a later flush may cover a leader epoch that
+	// saveEpochs has not written.
 	durable := l.mu.flush.durable
 	abortEnd := l.offsets.abortEnd.Load()
 	l.mu.Unlock()
@@ -301,7 +302,8 @@ func (l *Log) ignoreIfDeleted(err error) error {
 	return err
 }
 
-// saveSealed writes indexes and producer state of the sealed segments whose data is durable.
+// saveSealed writes the indexes and the producer snapshot of each newly sealed segment whose file is synced,
+// and releases its preallocated space.
 func (l *Log) saveSealed() error {
 	l.mu.Lock()
 	n := 0

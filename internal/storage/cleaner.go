@@ -35,14 +35,15 @@ func (o CleanerOptions) withDefaults() CleanerOptions {
 // logs, starting with the highest dirty ratio.
 //
 // A log has a clean part and, from its clean point on, a dirty part. A pass reads the dirty part and records
-// the last offset of each key, until its offset map is full. It then rewrites the segments from the log start
-// up to there without the superseded records (cleaning.go, package compaction), and replaces the old segments
-// (replace.go). It works only below the recovery point, so that recovery never mistakes an offset gap from
-// compaction for data lost in a crash.
+// the last offset of each key, until the part ends or the offset map is full. It then rewrites the segments
+// from the local start to that position without the superseded records (cleaning.go, package compaction), and
+// replaces the old segments (replace.go). It works only below the recovery point, so that recovery does not
+// mistake an offset gap from compaction for data lost in a crash.
 //
-// One file holds the clean points of all logs, and is written after the segments. A clean point that is too low
-// only costs work. One that is too high would leave old records of a key in the log, and they would reappear
-// when the key's tombstone is purged.
+// One file holds the clean points of all logs. A pass moves the clean point past the records that it has
+// compacted only after it has replaced their segments. A clean point that is too low only costs work. One that
+// is too high would leave old records of a key in the log, and they would reappear when the key's tombstone is
+// purged.
 type cleaner struct {
 	dir    *Directory
 	opts   CleanerOptions // fixed for the duration of a pass
@@ -75,7 +76,7 @@ func (c *cleaner) applyOptions() {
 	c.opts.Disabled = disabled
 }
 
-// run cleans until ctx ends.
+// run calls cleanAll after each Backoff, until ctx ends. It returns immediately if the cleaner is disabled.
 func (c *cleaner) run(ctx context.Context) {
 	if c.opts.Disabled {
 		return
@@ -115,7 +116,8 @@ func (c *cleaner) cleanAll(ctx context.Context) {
 	}
 }
 
-// seal rolls the active segments that are worth cleaning, and moves the recovery points past them.
+// seal rolls the active segments that are worth cleaning (see sealForCleaning). It then flushes and
+// checkpoints, because a pass works only below the recovery point.
 func (c *cleaner) seal(ctx context.Context) {
 	var sealed []*Log
 	for _, l := range c.dir.Logs() {
@@ -128,8 +130,8 @@ func (c *cleaner) seal(ctx context.Context) {
 	}
 }
 
-// filthiest returns the plan with the highest dirty ratio among the logs that are due for cleaning, or nil if
-// none is due.
+// filthiest returns the plan with the highest dirty ratio among the logs that are due for cleaning and not in
+// skip. It returns nil if there is no such log, or if ctx ends.
 func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPlan {
 	var best *cleaningPlan
 	most := 0.0
@@ -154,8 +156,8 @@ func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPl
 }
 
 // failed logs why a pass has ended early. A full disk, too many open files, a shutdown, a concurrent change of
-// the log and a corrupt range that awaits repair are temporary causes. Any other error would recur, so
-// compaction of the log stops until a repair or restart.
+// the log and a corrupt range that awaits repair are temporary causes. Any other error is assumed to recur, so
+// failed stops the compaction of the log until a repair or restart.
 func (c *cleaner) failed(l *Log, err error) {
 	switch {
 	case errors.Is(err, errLogChanged), errors.Is(err, ErrClosed), errors.Is(err, context.Canceled):
@@ -173,7 +175,8 @@ func (c *cleaner) failed(l *Log, err error) {
 	}
 }
 
-// Uncleanable reports whether compaction has stopped until a repair or restart.
+// Uncleanable reports whether compaction of the log has stopped, because a pass has failed with an error that
+// is assumed to recur, or because the log is compacted and has a known corrupt range.
 func (l *Log) Uncleanable() bool {
 	return l.cleaning.failed.Load() || l.options.Load().Compacted && len(l.Corruptions()) > 0
 }

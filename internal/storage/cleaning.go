@@ -15,8 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
-// errLogChanged means that the log was truncated, failed, was closed, or lost segments during a compaction pass
-// or a repair.
+// errLogChanged means that a compaction pass or a repair is outdated: the log was truncated, has failed or was
+// closed, or a segment was removed or replaced.
 var errLogChanged = errors.New("storage: the log changed during compaction")
 
 // cleaning is one pass over a log: it reads the segments and writes the records that compaction.Pass retains.
@@ -41,8 +41,9 @@ func (r *cleaning) prepare() error {
 		return r.failed(err)
 	}
 	// A follower learns where leader epochs start only from the batches. If compaction removed the first batch
-	// of an epoch, a replica that has a deposed leader's records at those offsets would not truncate them. The
-	// first batch of each epoch therefore stays, except for the epoch at the local start.
+	// of a leader epoch, a replica that has a deposed leader's records at those offsets would not truncate
+	// them. The pass therefore keeps that batch, even if empty, for each leader epoch after the one at the
+	// local start.
 	epoch := r.log.EpochAt(r.log.LocalStart())
 	r.pass = compaction.New(compaction.Options{
 		From: r.plan.from, To: r.plan.to, Now: r.plan.now, DeleteRetention: r.plan.options.DeleteRetentionMillis,
@@ -185,7 +186,8 @@ func (r *cleaning) eachBatch(s *logSegment, visit func(b record.Batch, last bool
 	}
 }
 
-// unreadable returns the error of a pass that cannot read a segment, and records a corrupt range for repair.
+// unreadable returns the error of a pass that cannot read a segment. If err names a corrupt range, it also
+// reports that range for repair.
 func (r *cleaning) unreadable(s *logSegment, err error) error {
 	if bad, ok := errors.AsType[*segment.RangeError](err); ok {
 		err = s.noteCorruption(bad, r.plan.truncations).err()
@@ -230,8 +232,9 @@ func (r *cleaning) fits(s *logSegment, last int64, first, i int) bool {
 	return s.size+next.size <= int64(p.options.SegmentBytes) && s.size+grown(last+next.size) <= math.MaxInt32 && offsets*segment.OffsetEntrySize <= limit && times*segment.TimeEntrySize <= limit
 }
 
-// grown returns the size to which batches may grow when a delete horizon lengthens the timestamp deltas of
-// their records. Even then, the positions in a segment must fit its index.
+// grown returns the size to which batches of the given size may grow when a delete horizon lengthens the
+// timestamp deltas of their records. Callers use it to keep the positions in a segment within the index's
+// int32.
 func grown(size int64) int64 { return size / 2 * 3 }
 
 // outlives reports whether segment i is so much newer than segment first that they must not be merged.
@@ -279,8 +282,8 @@ func (r *cleaning) writeGroup(i int) (s *logSegment, n int, err error) {
 	if err == nil {
 		err = f.Datasync()
 	}
-	// Records without a timestamp are dated by their segment's modification time. If the file system cannot set
-	// it, they are retained longer.
+	// Copy the modification time of the group's last segment, because retention uses it to date records
+	// without a timestamp. If that fails, such records are merely retained longer.
 	_ = l.dir.fs.SetModTime(name, time.UnixMilli(p.segments[i+n-1].written()))
 	if err != nil {
 		h.release()
@@ -337,9 +340,10 @@ func (r *cleaning) take(s, old *logSegment, b record.Batch, last bool) error {
 	return nil
 }
 
-// keepAborted copies the transaction index entry of a retained marker from old to s. Only abort markers have an
-// entry. The entry of a purged marker must not be copied: consumers would never see the end of the transaction,
-// and drop the producer's later records.
+// keepAborted copies the transaction index entry of a retained marker from old to s. Only abort markers have
+// an entry. If the index of old is invalid, keepAborted marks the index of s for a rebuild instead. It must
+// not be called for a purged marker: consumers would never see the end of the transaction, and would drop the
+// producer's later records.
 func keepAborted(s, old *logSegment, marker int64) error {
 	x := old.aborted.Load()
 	if x == nil {

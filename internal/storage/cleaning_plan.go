@@ -14,20 +14,20 @@ type cleaningPlan struct {
 	segments []*logSegment // to be rewritten: from the log's first segment to the end of the dirty part
 	bases    []int64       // base offsets of those segments, followed by the end of the dirty part
 	from, to int64         // the dirty part
-	clean    int64         // bytes below the dirty part
-	dirty    int64         // bytes in the dirty part
+	clean    int64         // bytes of the segments that lie entirely below the dirty part
+	dirty    int64         // bytes of the dirty segments
 	late     bool          // the first dirty segment started more than max.compaction.lag.ms ago
 }
 
-// ratio is the dirty share of the bytes that a pass would read.
+// ratio returns the dirty share of the plan's bytes.
 func (p *cleaningPlan) ratio() float64 { return float64(p.dirty) / float64(max(1, p.clean+p.dirty)) }
 
 // due reports whether the log is to be cleaned now.
 func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCleanableDirtyRatio }
 
-// planCleaning returns the part of the log that may be cleaned, or nil if nothing is dirty or the log is
-// failed, closed or Uncleanable. The part ends before the first segment that is active, holds the recovery
-// point, extends past the last stable offset, or is protected (see takeDirty).
+// planCleaning returns the part of the log that may be cleaned. It returns nil if nothing in that part is
+// dirty, or if the log is failed, closed or Uncleanable. The part ends before the first segment that is
+// active, holds the recovery point, extends past the last stable offset, or is protected (see takeDirty).
 func (l *Log) planCleaning(now int64) *cleaningPlan {
 	if l.Err() != nil || l.Uncleanable() {
 		return nil
@@ -71,9 +71,10 @@ func (l *Log) cleanable(now int64) *cleaningPlan {
 	return p
 }
 
-// sealForCleaning rolls the active segment if it is old (see rollIfOld), or if it has reached CompactActiveFrom
-// bytes and would make the log due for cleaning. The second reason does not apply while a sealed segment is not
-// cleanable yet, for example during an open transaction. The log would otherwise split into many small segments.
+// sealForCleaning rolls the active segment if it is old (see rollIfOld), or if it has reached
+// CompactActiveFrom bytes and would make the log due for cleaning. The second reason does not apply while a
+// dirty sealed segment is not cleanable yet, for example during an open transaction. The log would otherwise
+// split into many small segments. A failed, closed or Uncleanable log is not rolled.
 func (l *Log) sealForCleaning(now int64) (sealed bool) {
 	if l.Err() != nil || l.Uncleanable() {
 		return false

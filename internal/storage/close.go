@@ -7,10 +7,10 @@ import (
 	"sync"
 )
 
-// Close flushes all logs, and writes what the next start needs to open them without reading their data. Run
-// must have returned. After an error, or if ctx ends first, the shutdown is not clean: the caller must not
-// write the marker (datadir.WriteCleanShutdown), and the next start runs recovery. If Recover has not finished,
-// Close writes nothing and returns ErrNotRecovered.
+// Close flushes the healthy logs, and writes what the next start needs to open them without reading their
+// data. Run must have returned. If Close returns an error, for example because ctx ends first, the shutdown is
+// not clean: the caller must not call datadir.WriteCleanShutdown, so that the next start runs recovery. If
+// Recover has not finished, Close writes nothing and returns ErrNotRecovered.
 func (d *Directory) Close(ctx context.Context) error {
 	defer d.committer.volumeSync.close()
 	defer d.checkpoints.volumeSync.close()
@@ -68,7 +68,7 @@ func (l *Log) closeClean() error {
 		return nil
 	}
 	if l.mu.checkpoint.grown == 0 && l.mu.checkpoint.recovery.offset == l.offsets.end.Load() && l.mu.checkpoint.recovery.base == l.active().base && !l.mu.checkpoint.epochsCut && l.active().pendingEntries() == 0 && !l.abortedUnsaved() {
-		return l.active().release() // the log is unchanged since it was opened
+		return l.active().release() // this process has appended nothing, and nothing is left to save
 	}
 	if err := l.checkpoint(); err != nil {
 		return err

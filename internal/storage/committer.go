@@ -11,11 +11,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
 
-// A log with write caching requests a flush once cachingBytes have been appended since its last flush started,
-// or cachingMillis after the first of those appends.
+// A log with write caching requests a flush at the latest when cachingBytes have been appended since its last
+// flush started, or cachingMillis after the first of those appends.
 //
-// A follower has a higher byte limit. After a power failure, the longest log leads, so the leader's flushes
-// already bound the loss. A busy follower with the leader's limit would flush continuously.
+// A follower uses followerCachingBytes instead. After a power failure, the replica with the longest log
+// becomes the leader, so the leader's flushes already bound the loss. A busy follower with the leader's limit
+// would flush continuously.
 const (
 	cachingBytes         = 256 << 10
 	followerCachingBytes = 4 << 20
@@ -25,41 +26,42 @@ const (
 // flushEarly is how much sooner a deferred flush may run to share a round with one that is due.
 const flushEarly = 25 * time.Millisecond
 
-// flushAgain is the delay before a flush is retried after a file could not be opened.
+// flushAgain is the delay before a flush or another step is retried after running out of file descriptors.
 const flushAgain = 100 * time.Millisecond
 
-// committer makes appends durable, in rounds. A round takes all logs that have requested a flush, syncs their
-// files concurrently, publishes the flushed offsets, and calls OnFlush with the logs whose offsets have moved.
-// Appends during a round wait for the next one, so rounds batch appends without a timer.
+// committer makes appends durable, in rounds. A round takes the queued logs, syncs their new data, publishes
+// the flushed offsets, and calls OnFlush with the logs whose offsets have moved. Logs that are queued during a
+// round wait for the next one, so rounds batch appends without a timer.
 //
 // Two simpler designs measured slower: a sync in each append (a half to a fifth of the throughput), and workers
 // without rounds (more and smaller syncs). Small appends share one sync of the write-ahead log (wal_commit.go).
 // The committer never delays a round to gather more appends. A caller can gather them with AppendQueued and
 // StartRound.
 //
-// A log with write caching waits in deferred until it has enough unflushed bytes, or its time is up.
+// With write caching, a log's flush is usually deferred; see flushRequestLocked.
 type committer struct {
 	dir        *Directory
 	threads    int
 	volumeSync volumeSync
-	caching    atomic.Bool // a log has accepted an append with write caching
+	caching    atomic.Bool // a log has used write caching; never cleared; see tryInline
 	walEnabled atomic.Bool
-	wake       chan struct{} // capacity 1: a round is due, or deferred has changed
+	wake       chan struct{} // capacity 1: makes committer.run do a round and reset its timer
 
-	// round is held during a round. Rounds run in Run's goroutine, RunRound, Flush and Close.
+	// round is held during a round, which runs in committer.run, RunRound or Flush. A truncation holds it too,
+	// for syncs that must not overlap a round (writeBackCuts, syncBeside).
 	round ioMutex
 	jobs  []*flushJob // reused by each round
 	moved []*Log
 	entry []byte // the data of one WAL entry
-	quick bool   // the last round with work used only the WAL, and its commit took at most quickRound
-	timed bool   // run has set its timer for the next sync of segments with WAL entries
+	quick bool   // the last round with jobs put them all in one WAL commit, which took at most quickRound
+	timed bool   // the timer of committer.run covers the next sync of segments with WAL entries
 
 	mu       sync.Mutex
 	queue    []*Log        // logs that have requested a flush
-	waits    []*flushWait  // callers that wait for the flushes of several logs
+	waits    []*flushWait  // callers that wait for the flushes of one or more logs
 	spare    []*Log        // alternates with queue, to avoid allocations
 	deferred []*Log        // logs that join the queue at flushState.due
-	nextWake time.Duration // when run next checks deferred, relative to Directory.opened; 0 for never
+	nextWake time.Duration // committer.run checks deferred by this time, relative to Directory.opened; 0 if unset
 }
 
 // flushState is the committer's state for one log.
@@ -69,8 +71,8 @@ type flushState struct {
 	due      atomic.Int64 // when the deferred log joins the queue: nanoseconds since the directory was opened
 }
 
-// flushRequest says when the committer should flush a log after an append: flushNothing, flushNow, or a time since the
-// directory was opened, in nanoseconds.
+// flushRequest specifies when the committer should flush a log after an append: flushNothing, flushNow, or a
+// time in nanoseconds since Directory.opened.
 type flushRequest int64
 
 const (
@@ -78,10 +80,10 @@ const (
 	flushNow     flushRequest = 1
 )
 
-// flushRequestLocked returns when the log should be flushed. With write caching, the flush is deferred unless
-// the log has gathered maxBytes, has reached flush.messages, or has an unflushed transaction marker. Bytes and
-// time are measured from the start of the last flush. If the bytes of a running flush were included, every
-// append during that flush would immediately trigger another one.
+// flushRequestLocked returns when the log should be flushed, or flushNothing if no new request is needed. With
+// write caching, the flush is deferred unless the log has gathered maxBytes, has reached flush.messages, or
+// has an unflushed transaction marker. The bytes are counted from the start of the last flush. If those of a
+// running flush were included, every append during that flush would immediately trigger another one.
 func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
 	if l.mu.flush.unflushed == 0 {
 		return flushNothing
@@ -101,7 +103,7 @@ func (l *Log) flushRequestLocked(maxBytes int64) flushRequest {
 	return max(flushNow, flushRequest(time.Since(l.dir.opened)+wait))
 }
 
-// requestFlush passes a request to the committer. The caller holds no lock.
+// requestFlush queues the log for an immediate or a deferred flush, unless r is flushNothing.
 func (l *Log) requestFlush(r flushRequest) {
 	switch r {
 	case flushNothing:
@@ -131,8 +133,8 @@ func (c *committer) add(l *Log) {
 	}
 }
 
-// enqueueAt defers the log's flush until due, which is relative to Directory.opened. It replaces the time of
-// an earlier call.
+// enqueueAt schedules a flush of the log at due, which is relative to Directory.opened. If the log is already
+// deferred, due replaces its earlier deadline.
 func (c *committer) enqueueAt(l *Log, due time.Duration) {
 	l.flush.due.Store(int64(due))
 	if l.flush.deferred.Swap(true) {
@@ -312,10 +314,11 @@ func (c *committer) syncSegments(jobs []*flushJob) {
 	}
 }
 
-// syncVolume makes all jobs durable with one sync of the file system. It reports false if that is not
-// worthwhile, or if the sync fails. The caller then syncs the individual files, which after a failure shows
-// which log has lost data. The files are kept open during the sync, because the kernel reliably reports a failed
-// write only to descriptors that were open at the time.
+// syncVolume syncs the jobs with one sync of the file system; a job with files on another file system is
+// synced individually. It reports false if that is not worthwhile, or if the sync of the file system fails.
+// The caller then syncs the individual files, which after a failure shows which log has lost data. The files
+// are kept open during the sync, because the kernel reliably reports a failed write only to descriptors that
+// were open at the time.
 func (c *committer) syncVolume(jobs []*flushJob) bool {
 	began := time.Now()
 	if !c.volumeSync.worthwhile(len(jobs), began) {
@@ -337,7 +340,8 @@ func (c *committer) syncVolume(jobs []*flushJob) bool {
 	return true
 }
 
-// syncParent makes the directory entries of all new logs durable with one sync.
+// syncParent syncs the data directory once if any job belongs to a new log, so that the directory entries of
+// those logs are durable.
 func (c *committer) syncParent(jobs []*flushJob) error {
 	for i := range jobs {
 		if jobs[i].newLog {

@@ -13,21 +13,24 @@ import (
 // A mirror can fill a disk much faster than producers do, and loses nothing by waiting. So the logs with
 // LogOptions.Mirrored stop at a reserve of free space, which remains for the other logs.
 
-// minEarlyRoll is the size below which rolling a segment for an early upload frees too little to be worth an object.
+// minEarlyRoll is the smallest active segment that makeRoomForCopies rolls. A smaller one frees too little
+// space to be worth an object in the object store.
 const minEarlyRoll = 256 << 10
 
 // copyRoom is the allowance of the mirrored logs until the next call of LimitCopies.
 type copyRoom struct {
-	left atomic.Int64 // bytes; the last append may exceed them
-	used atomic.Bool  // a mirrored log has requested room
+	left atomic.Int64 // remaining bytes; negative once appends have exceeded the allowance
+	used atomic.Bool  // check was called, so a mirrored log is active
 	why  error        // the error when no bytes are left
-	// target is the free space at which copies need no more room, or 0 if they have enough.
+	// target is the free space in bytes that makeRoomForCopies aims for. It is 0 unless the free space is near
+	// or below the reserve and a mirrored log used the previous allowance.
 	target int64
 }
 
-// LimitCopies makes the mirrored logs leave reserve bytes of the disk free, which now has free bytes. Beyond that,
-// their appends fail with why, which should wrap syscall.ENOSPC. Near the reserve, the directory deletes local copies
-// of uploaded records. Call LimitCopies regularly. It does not block.
+// LimitCopies sets how much the mirrored logs may append until the next call, so that they leave reserve bytes
+// of the disk free. The argument free is the current free space. Once the allowance is used up, their appends
+// of data fail with why, which should wrap syscall.ENOSPC. If they are active near the reserve, the directory
+// also tries to free space (see makeRoomForCopies). Call LimitCopies regularly. It does no I/O.
 func (d *Directory) LimitCopies(free, reserve int64, why error) {
 	room := &copyRoom{why: why}
 	room.left.Store((free - reserve) / 2) // the write-ahead log may hold the same bytes again
@@ -42,8 +45,9 @@ func (d *Directory) LimitCopies(free, reserve int64, why error) {
 	}
 }
 
-// CopyRoom returns how many bytes the mirrored logs may append now. If that is positive, one append of any size is
-// accepted.
+// CopyRoom returns the remaining allowance of the mirrored logs in bytes, or math.MaxInt64 before the first
+// call of LimitCopies. While the allowance is positive, it admits an append of any size, so it can become
+// negative.
 func (d *Directory) CopyRoom() int64 {
 	if room := d.copyRoom.Load(); room != nil {
 		return room.left.Load()
@@ -73,11 +77,12 @@ func (r *copyRoom) charge(batches []record.Batch) {
 	}
 }
 
-// cramped reports whether mirrored logs are near the reserve. r may be nil.
+// cramped reports whether space should be freed for the mirrored logs; see copyRoom.target. r may be nil.
 func (r *copyRoom) cramped() bool { return r != nil && r.target > 0 }
 
-// makeRoomForCopies requests the eviction of uploaded segments. If those are too few, it rolls the active segments of
-// tiered copies, which could otherwise hold all the room without ever being uploaded.
+// makeRoomForCopies requests the eviction of uploaded segments, to reach copyRoom.target if that is set. If
+// those segments and the ones that await their upload are too few, it rolls the largest active segments of
+// tiered mirrored logs, which could otherwise hold all the space without ever being uploaded.
 func (d *Directory) makeRoomForCopies() {
 	room := d.copyRoom.Load()
 	_, free, err := d.fs.Usage(d.path)
