@@ -22,9 +22,9 @@ type Corruption struct {
 	segment *logSegment
 }
 
-// err returns the error for a read in the range. It is an ErrStorage, which clients retry, if the cause is an
-// I/O error, or if repairs are enabled and the range is not Lost. For corrupt or missing data, the error is or
-// wraps a CorruptionError.
+// err returns the error for a read in the range. For corrupt or missing data, the error is or wraps a
+// CorruptionError. It matches ErrStorage, which clients retry, if the cause is an I/O error, or if a repair is
+// still expected: DirectoryOptions.OnCorruption is set and the range is not Lost.
 func (c *Corruption) err() error {
 	if !segment.IsCorrupt(c.Err) && !errors.Is(c.Err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %s: %w", ErrStorage, c.segment.path(logSuffix), &c.RangeError)
@@ -36,8 +36,8 @@ func (c *Corruption) err() error {
 	return fmt.Errorf("%w: %w", ErrStorage, err)
 }
 
-// corruptions is the list of a log's known corrupt ranges. The list is not stored: reads and the scrub find the
-// ranges again after a restart.
+// corruptions is the list of a log's known corrupt ranges. The list is kept only in memory: reads and the scrub
+// find the ranges again after a restart.
 type corruptions struct {
 	mu   sync.Mutex                   // serializes updates
 	list atomic.Pointer[[]Corruption] // ascending; nil if empty
@@ -86,8 +86,9 @@ func (l *Log) Corruptions() []Corruption {
 	return slices.DeleteFunc(slices.Clone(l.health.corrupt.all()), func(c Corruption) bool { return c.To <= l.LocalStart() })
 }
 
-// noteCorruption records a corrupt range, and requests a repair if the range is new. It records nothing if the
-// range lies below the local start, or if the log's truncation count differs from truncations.
+// noteCorruption returns bad as a Corruption, and records it in the log's list. If the log is open and the
+// range overlaps no known one, it also requests a repair. It records nothing if the range lies below the local
+// start, or if the log was truncated since the caller read the count given as truncations.
 func (s *logSegment) noteCorruption(bad *segment.RangeError, truncations uint64) *Corruption {
 	l, c := s.log, &Corruption{RangeError: *bad, segment: s}
 	if l.tail.truncations.Load() != truncations || c.To <= l.LocalStart() {
@@ -129,9 +130,10 @@ func (s *logSegment) findCorruptions(from mark, to int64) (found []Corruption, e
 	return found, nil
 }
 
-// reverify reads a known range again and updates the list. It reports whether the range is unchanged.
+// reverify reads a known range again, and replaces it in the list with the ranges that are still corrupt. It
+// reports whether c is still listed, and still corrupt with the same bounds.
 func (l *Log) reverify(c *Corruption) (same bool, err error) {
-	l.maint.Lock() // excludes truncations and repairs
+	l.maint.Lock() // keeps truncations and repairs from changing the segment
 	defer l.maint.Unlock()
 	if known := l.health.corrupt.before(c.segment, c.From); known == nil || known.From != c.From {
 		return false, nil

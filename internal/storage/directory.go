@@ -36,13 +36,13 @@ type Directory struct {
 	onFail       func(*Log, error)
 	onCorruption func()
 	needed       func(LogID) bool
-	opened       time.Time // the origin of the monotonic times in flushRequest
+	opened       time.Time // the origin of times that are stored as durations, such as flushRequest
 
 	clean      bool
 	bootID     string
 	defaults   LogOptions
 	loaded     *checkpoint // the recovery points of the previous process; nil if missing or corrupt
-	pointsLost bool        // the recovery-point file is corrupt, or is missing although logs exist
+	pointsLost bool        // at startup, the recovery-point file was corrupt, or missing although logs existed
 
 	// recovered is set once Recover has finished. Until then, Close must not write the recovery points, because
 	// those of the logs that are not open yet exist only in the file.
@@ -52,7 +52,7 @@ type Directory struct {
 	flushThreads    int
 	retentionEvery  time.Duration
 	expiration      atomic.Int64 // milliseconds after which idle producers are forgotten
-	maxProducers    int64        // how many producers all logs together may track
+	maxProducers    int64        // soft limit on the producers that all logs track; see maxAllProducers
 	producers       atomic.Int64 // approximate number of producers that all logs track
 	cleanerOptions  atomic.Pointer[CleanerOptions]
 	strayDelay      time.Duration
@@ -67,7 +67,7 @@ type Directory struct {
 	clockWatch    clockWatch
 	files         fileCache
 	reserve       *datadir.Reserve
-	lack          atomic.Pointer[lackOfSpace] // nil while there is enough space
+	lack          atomic.Pointer[lackOfSpace] // set by SetSpace; nil for SpaceForAll
 	copyRoom      atomic.Pointer[copyRoom]    // nil until LimitCopies is called
 	flushed       *flushedOffsets
 	retainNow     chan struct{} // capacity 1: starts retention before its next interval
@@ -160,8 +160,8 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	return d, d.loadCheckpoint()
 }
 
-// loadCheckpoint reads the recovery points. Without them, recovery treats even a torn write as corruption, so a
-// new directory gets the file before its first log.
+// loadCheckpoint reads the recovery points. In a directory that has neither their file nor any log, it creates
+// the file, because recovery may mistake a torn write for corruption if it finds logs without that file.
 func (d *Directory) loadCheckpoint() error {
 	var err error
 	d.loaded, err = loadCheckpoint(d.fs, d.path)
@@ -202,7 +202,7 @@ func (d *Directory) loadCheckpoint() error {
 //   - cleaner: compacts logs, one after the other, and replaces their sealed segments (cleaner.go).
 //   - watermarks: stores the high watermarks of replicated logs (watermarks.go).
 //   - readChecks: rereads records that a consumer could not read (unreadable.go).
-//   - scrub: rereads all records to find corruption (scrub.go).
+//   - scrub: rereads the flushed records to find corruption (scrub.go).
 //   - aging: marks writes as no longer recent, so that reads verify them (verified_read.go).
 //   - reserve: keeps space for a full disk (datadir.Reserve).
 //   - preallocator: releases preallocated space (preallocate.go).
@@ -248,9 +248,9 @@ func (d *Directory) Path() string { return d.path }
 // Usage returns the total and the free bytes of the file system that holds the directory; zeros where unknown.
 func (d *Directory) Usage() (total, free uint64, err error) { return d.fs.Usage(d.path) }
 
-// Missing returns the logs that had data at the last checkpoint, but whose directories Recover did not find.
-// They may have been moved, or a different disk may be mounted. Such a log must not be recreated as if it had
-// always been empty.
+// Missing returns the logs that had records at the last checkpoint and were not removed, but whose directories
+// Recover did not find. They may have been moved, or a different disk may be mounted, so the caller must not
+// assume that they were empty. Create removes a log from this list.
 func (d *Directory) Missing() []LogID {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -329,7 +329,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	}
 	path := filepath.Join(d.path, id.String())
 	d.mu.Lock()
-	if _, missing := d.missing[id.String()]; missing { // the new log replaces the missing one for good
+	if _, missing := d.missing[id.String()]; missing { // the new log permanently replaces the missing one
 		delete(d.missing, id.String())
 		d.deletions++
 		d.deleted[id.String()] = d.deletions
@@ -361,7 +361,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	if err == nil {
 		err = d.fs.Mkdir(path)
 	}
-	if errors.Is(err, fs.ErrExist) { // a removed log has left its directory, because the rename failed
+	if errors.Is(err, fs.ErrExist) { // a leftover directory has the name, for example after a failed removal
 		if err = d.setNameFree(id); err == nil {
 			err = d.fs.Mkdir(path)
 		}
@@ -385,7 +385,7 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	return l, nil
 }
 
-// beginAt resets the log to one empty segment, whose file does not exist yet.
+// beginAt makes the log start and end at offset, with one empty segment whose file does not exist yet.
 func (l *Log) beginAt(offset int64) {
 	s := newSegment(l, offset)
 	s.noFile = true
@@ -399,8 +399,9 @@ func (l *Log) beginAt(offset int64) {
 	l.mu.checkpoint.noProducers = offset
 }
 
-// SyncCreated makes all logs that were created so far durable, with two syncs in total. The recovery-point file
-// has their topic ids too, so recovery can restore a lost partition.metadata from it.
+// SyncCreated makes all logs that were created so far durable, by syncing the recovery-point file and the data
+// directory. It need not sync each partition.metadata, because recovery restores a lost topic id from the
+// recovery-point file.
 func (d *Directory) SyncCreated() error {
 	if err := d.checkpoints.save(true); err != nil {
 		return fmt.Errorf("%w: sync new logs: %w", ErrStorage, err)

@@ -5,16 +5,16 @@
 // # State
 //
 // A Directory is a data directory with its logs. Each Log is a subdirectory in Kafka's layout. It holds segment
-// files of record batches as the producers sent them, an offset index and a time index per segment, the leader
-// epochs, the topic id, and producer state snapshots. docs/development/formats describes every file. Indexes,
+// files of record batches in Kafka's wire format, an offset index and a time index per segment, the leader
+// epochs, the topic id, and producer state snapshots. docs/development/formats describes the files. Indexes,
 // epochs and snapshots are derived from the data. They may be missing or wrong, so the log validates them and
 // rebuilds them if necessary.
 //
-// An append runs under the log's lock: it sets the base offset and leader epoch of the batches, checks the
-// producer sequences, and writes the bytes to the page cache with one system call per segment. Readers do not
-// wait for appends. The segment list, the epochs and the offsets are immutable values behind atomics, and a
-// Slice keeps its file open even if the log is truncated or deleted. A Snapshot does the same for a range of
-// segments.
+// An append runs under the log's lock. On a leader, it checks the producer sequences, and sets the base offset
+// and leader epoch of the batches. It then writes the bytes to the page cache, with one write per segment.
+// Fetches do not wait for appends. The segment list, the epochs and the offsets are immutable values behind
+// atomics, and a Slice keeps its file open even if the log is truncated or deleted. A Snapshot does the same
+// for a range of segments.
 //
 // A tiered log has a local start above its log start, and the records between them are in an object store
 // (tiered.go). A new replica of such a log starts from a Prefix.
@@ -30,10 +30,11 @@
 //
 // A flush syncs the segment, or copies small appends from the tail cache to the write-ahead log (WAL) that all
 // logs share (wal_commit.go). Such a segment is synced in a later round, and the recovery point waits for that.
-// Recovery first replays the WAL into the segments (wal_replay.go). So any code that changes the bytes of a
-// segment file, or reuses its name, must revoke the log's WAL entries first.
+// Recovery first replays the WAL into the segments (wal_replay.go). So code that removes appended records from
+// a segment file, replaces the file, or reuses its name must revoke the log's WAL entries first.
 //
-// One file holds the recovery points of all logs. It is written and synced once per second while logs grow.
+// One file holds the recovery points of all logs. While logs grow, the checkpointer rewrites and syncs it
+// periodically; see DirectoryOptions.CheckpointInterval.
 //
 // Recovery trusts the data below the recovery point, and reads and verifies each batch above it. The log ends
 // at the first batch that is not intact or not contiguous. Recovery treats that as a torn write, unless the
@@ -45,9 +46,9 @@
 // Those appends, and the writes that are needed to free space, use the data directory's reserve (package
 // datadir).
 //
-// A failed sync is permanent: the kernel marks the lost pages as clean, so a second sync would succeed. The log
-// is fenced in the same critical section, and other logs continue. A write that runs out of space is undone, and
-// does not fence the log.
+// A failed sync of a segment cannot be retried: the kernel marks the lost pages as clean, so a second sync
+// would succeed without writing them. The log is therefore fenced, which means that it rejects appends until it
+// is recovered. Other logs continue. A write that runs out of space is undone, and does not fence the log.
 //
 // # Corruption
 //
@@ -66,13 +67,13 @@
 //
 // The lock order is:
 //
-//  1. A log's rewriting, indexing and maint locks. They are channels because they are held across I/O. Several logs are
-//     locked in name order.
+//  1. A log's rewriting, indexing and maint locks, in that order. They may be held across I/O (see ioMutex). The
+//     maint locks of several logs are acquired in name order.
 //  2. The log's mu, which is held across the write of an append but never across a sync.
 //  3. A segment's mu, which is never held across I/O.
 //
-// The committer, the checkpointer, the remover, the WAL and the caches each have a leaf lock: no other lock
-// is acquired under it.
+// The mu fields of the committer, the checkpointer, the remover, the WAL and the caches are leaf locks: no
+// other lock is acquired under them.
 //
 // # Tests
 //

@@ -11,7 +11,7 @@ type epochFile struct {
 }
 
 // epochsToSave returns the leader epochs of the records that are synced in the segments, the newest of those
-// epochs, and the log's epochsVersion. needed reports whether leader-epoch-checkpoint must be rewritten.
+// epochs or -1, and the log's epochsVersion. needed reports whether leader-epoch-checkpoint must be rewritten.
 func (l *Log) epochsToSave() (all []Epoch, newest int32, version int64, needed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -22,7 +22,8 @@ func (l *Log) epochsToSave() (all []Epoch, newest int32, version int64, needed b
 	return all, newest, l.mu.checkpoint.epochsVersion, l.mu.checkpoint.epochsCut || newest > l.mu.checkpoint.savedEpoch
 }
 
-// replaceEpochs atomically replaces leader-epoch-checkpoint.
+// replaceEpochs atomically replaces leader-epoch-checkpoint, but does not sync the log's directory. It
+// increments epochsVersion, so that a pending epochFile does not overwrite the new content.
 func (l *Log) replaceEpochs(all []Epoch) error {
 	l.mu.Lock()
 	l.mu.checkpoint.epochsVersion++
@@ -30,7 +31,7 @@ func (l *Log) replaceEpochs(all []Epoch) error {
 	return l.dir.replaceFile(l.file(epochsName), encodeEpochs(all))
 }
 
-// saveEpochs writes the leader epochs of one log.
+// saveEpochs rewrites the log's leader-epoch-checkpoint if it is outdated. The caller holds maint.
 func (l *Log) saveEpochs() error {
 	all, newest, _, needed := l.epochsToSave()
 	if !needed {
@@ -47,8 +48,9 @@ func (l *Log) saveEpochs() error {
 }
 
 // saveEpochs writes the leader epochs of many logs with two syncs of the volume, instead of two syncs per log.
-// That helps after an election, when thousands of logs start a new epoch together. saveEpochs does nothing
-// without syncfs, or if too few logs need a write. Log.checkpoint then saves each log's epochs.
+// That helps after an election, when thousands of logs start a new epoch together. It does nothing without
+// syncfs, or if too few logs need a write. Log.checkpoint later saves the epochs that saveEpochs has skipped or
+// failed to write.
 func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 	var files []*epochFile
 	for _, l := range logs {
@@ -78,8 +80,9 @@ func (c *checkpointer) saveEpochs(ctx context.Context, logs []*Log) {
 	}
 }
 
-// writeEpochs writes a log's leader-epoch-checkpoint under a temporary name. It reports whether it wrote the
-// file and a sync of the volume will cover it.
+// writeEpochs writes a log's leader-epoch-checkpoint under a temporary name, if the file is outdated and the
+// log is neither fenced nor closed. It reports whether it wrote the file and a sync of the volume will cover
+// it.
 func (c *checkpointer) writeEpochs(f *epochFile) bool {
 	l := f.log
 	all, newest, version, needed := l.epochsToSave()
@@ -96,8 +99,8 @@ func (c *checkpointer) writeEpochs(f *epochFile) bool {
 	return file.Close() == nil && err == nil && held
 }
 
-// name renames the temporary file into place, and reports whether it did. If the write has failed, or the log's
-// epochsVersion has changed since the write, it removes the temporary file instead.
+// name renames the temporary file into place, and reports whether it did. If writeEpochs has reported false, or
+// the log's epochsVersion has changed since the write, it removes the temporary file instead.
 func (f *epochFile) name() bool {
 	l := f.log
 	l.mu.Lock()

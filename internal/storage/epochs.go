@@ -19,14 +19,15 @@ type Epoch struct {
 }
 
 // A log's leader epochs and their start offsets are strictly increasing. The last epoch may start at the log
-// end, if its leader has not written yet. leader-epoch-checkpoint holds only the epochs with records, because an
+// end, if its leader has not written yet. Such an epoch is not saved in leader-epoch-checkpoint, because an
 // epoch without records does not change where an earlier one ends. The file may lack the epochs above the
 // recovery point, because recovery reads them from the batches.
 
 // Epochs returns the leader epochs, oldest first.
 func (l *Log) Epochs() []Epoch { return slices.Clone(*l.epochs.Load()) }
 
-// Intact reports whether recovery found the log exactly as a clean shutdown left it, so that nothing was lost.
+// Intact reports whether recovery opened the log without a scan: the last shutdown was clean, and the log's
+// start and end match its recovery point. Such a log has lost no writes in a crash.
 func (l *Log) Intact() bool { return l.recovered.intact }
 
 // LatestEpoch returns the newest leader epoch of the log, -1 if there is none.
@@ -57,7 +58,7 @@ func (l *Log) EpochEnd(epoch int32) (int32, int64) {
 	}
 }
 
-// EpochAt returns the leader epoch of the record at offset, -1 if it is not known.
+// EpochAt returns the last leader epoch that starts at or below offset, or -1 if there is none.
 func (l *Log) EpochAt(offset int64) int32 { return epochAt(*l.epochs.Load(), offset) }
 
 func epochAt(all []Epoch, offset int64) int32 {
@@ -68,8 +69,9 @@ func epochAt(all []Epoch, offset int64) int32 {
 	return all[i-1].Epoch
 }
 
-// BeginEpoch records that this replica leads in epoch, which starts at the log end unless it has already
-// started. Like Follow, it fences earlier epochs. It does no I/O.
+// BeginEpoch records that this replica leads in a leader epoch, which starts at the log end unless it has
+// already started. Like Follow, it fences earlier epochs. It fails if the log is fenced, closed or already in a
+// later epoch. It does no I/O.
 func (l *Log) BeginEpoch(epoch int32) error {
 	l.mu.Lock()
 	resumed, err := l.beginLocked(epoch)
@@ -106,9 +108,9 @@ func (l *Log) Follow(epoch int32) {
 	}
 }
 
-// enterLocked moves the log into a leader epoch. It abandons a truncation for an earlier epoch that has removed
-// nothing yet, and then returns true. The caller must request a flush in that case, because the committer has
-// skipped the log during the truncation.
+// enterLocked raises the log's current leader epoch to epoch, if it is lower. If that fences a truncation that
+// has removed nothing yet, enterLocked abandons the truncation and returns true. The caller must then request a
+// flush, because the committer skips a log during a truncation.
 func (l *Log) enterLocked(epoch int32) (resumed bool) {
 	if epoch <= l.mu.leaderEpoch {
 		return false
@@ -145,11 +147,11 @@ func addEpoch(all []Epoch, epoch int32, start int64) []Epoch {
 }
 
 // epochRebuild derives the leader epochs of a log from its batch headers. The CRC does not cover a batch's
-// epoch, and one epoch that is too high would make all later batches look corrupt. An epoch that appears in only
-// one batch is therefore dropped if two later batches have a lower epoch.
+// epoch, and one epoch that is too high would make all later batches look corrupt. The newest epoch is
+// therefore dropped if only one batch has it, and two later batches have a lower epoch.
 type epochRebuild struct {
 	epochs    []Epoch
-	confirmed bool    // a second batch has the last epoch
+	confirmed bool    // the last of epochs is trusted: a second batch has it, or its successor was dropped
 	lower     []Epoch // later batches with a lower epoch than the unconfirmed last one
 	leading   corruptEpochs
 }
@@ -162,8 +164,8 @@ type corruptEpochs struct {
 	start int64
 }
 
-// adjust is called for each batch up to the first one with a valid epoch. If an earlier batch had an impossible
-// epoch, adjust lowers the returned start offset to that batch's.
+// adjust returns a batch's epoch and start offset. If an earlier batch had an impossible epoch, it lowers the
+// start offset to that of the first such batch. Callers use it only while they have found no epoch.
 func (c *corruptEpochs) adjust(batch Epoch) Epoch {
 	if batch.Epoch < record.NoLeaderEpoch && !c.found {
 		c.found, c.start = true, batch.Start
@@ -199,14 +201,15 @@ func (r *epochRebuild) add(batch Epoch) {
 	}
 }
 
-// cutEpochs returns the epochs of a log that is truncated to end. It also drops an epoch that starts at end,
+// cutEpochs returns a copy of the epochs that start below end. It drops an epoch that starts exactly at end,
 // because that epoch's leader may have been elected without records that this log has lost (KAFKA-10706).
 func cutEpochs(all []Epoch, end int64) []Epoch {
 	i := sort.Search(len(all), func(i int) bool { return all[i].Start >= end })
 	return slices.Clone(all[:i])
 }
 
-// trimEpochs returns the epochs of a log that begins at start.
+// trimEpochs drops the epochs that end at or below start, and makes the epoch that contains start begin there.
+// It does not modify all.
 func trimEpochs(all []Epoch, start int64) []Epoch {
 	i := sort.Search(len(all), func(i int) bool { return all[i].Start > start })
 	if i == 0 {

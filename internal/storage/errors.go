@@ -12,13 +12,14 @@ import (
 var (
 	// ErrOutOfRange means that an offset is below the log's local start or above its end. See OutOfRangeError.
 	ErrOutOfRange = errors.New("storage: offset out of range")
-	// ErrStorage means that a disk operation failed. The cause is wrapped. If the error is a FailedError, the
-	// log is fenced and rejects appends until it is recovered.
+	// ErrStorage means that the log could not be read or written, for example because of a disk error or a full
+	// disk. If the error is a FailedError, the log is fenced and rejects appends until it is recovered.
 	ErrStorage = errors.New("storage: disk failure")
-	// ErrCorrupt means that stored bytes are corrupt. The error is also an ErrStorage if the corruption has
-	// fenced the log, or if a repair can still be expected.
+	// ErrCorrupt means that stored bytes are corrupt or missing. The error may match ErrStorage too, for
+	// example if the corruption has fenced the log, or if a read has reached a range that awaits repair.
 	ErrCorrupt = errors.New("storage: corrupt log")
-	// ErrClosed means that the log was closed, deleted or set aside.
+	// ErrClosed means that the log or one of its segments was closed, deleted or set aside. Reads of a released
+	// Snapshot and timestamp lookups after EndSearches return it too.
 	ErrClosed = errors.New("storage: log is closed")
 	// ErrTruncating means that an append or a read overlapped a truncation of the log. Callers must not append
 	// during a truncation.
@@ -29,15 +30,15 @@ var (
 	// ErrFirstBatchMissing means that a batch is out of order, possibly because the producer's first batch was
 	// rejected and has yet to be resent.
 	ErrFirstBatchMissing = producers.ErrFirstBatchMissing
-	// ErrInvalidProducerEpoch means that a newer epoch of the producer id has fenced the producer.
+	// ErrInvalidProducerEpoch means that a batch or a transaction marker has an outdated producer epoch.
 	ErrInvalidProducerEpoch = producers.ErrInvalidProducerEpoch
-	// ErrInvalidTxnState means that a transactional batch is outside a transaction, or a plain batch is inside
-	// one.
+	// ErrInvalidTxnState means that a batch conflicts with the producer's transaction state, for example a
+	// transactional batch outside a transaction, or a plain batch inside one.
 	ErrInvalidTxnState = producers.ErrInvalidTxnState
 	// ErrCoordinatorFenced means that a newer transaction coordinator has written a marker for the producer.
 	ErrCoordinatorFenced = producers.ErrCoordinatorFenced
-	// ErrStaleGuard means that the log changed during the verification of a transaction, which must be
-	// repeated.
+	// ErrStaleGuard means that the log was truncated or reopened while a transaction was being verified. The
+	// caller must repeat the verification.
 	ErrStaleGuard = producers.ErrStaleGuard
 	// ErrFencedEpoch means that an operation has an older leader epoch than the log.
 	ErrFencedEpoch = errors.New("storage: fenced leader epoch")
@@ -47,13 +48,14 @@ var (
 	// inside a batch.
 	ErrNotContiguous = errors.New("storage: batch is not contiguous with the log")
 
-	// ErrNotRecovered means that the directory was closed before its logs were recovered. Nothing was written.
+	// ErrNotRecovered means that Close was called before Recover had finished, and therefore wrote nothing.
 	ErrNotRecovered = errors.New("storage: the logs have not been recovered")
 	// ErrExists means that a log with the same name exists.
 	ErrExists = errors.New("storage: log already exists")
 )
 
-// errDiskFull is the error for an append or a new log that is rejected because the disk is full.
+// errDiskFull is the error for an append or a new log that is rejected because the disk is out of space or
+// inodes.
 var errDiskFull = fmt.Errorf("the disk is full; writes are rejected until you delete topics or add space: %w", syscall.ENOSPC)
 
 // OutOfRangeError is the error of an offset that the log does not hold.
@@ -90,9 +92,9 @@ func (e *FailedError) Is(target error) bool { return target == ErrStorage }
 
 // CorruptionError locates corrupt bytes in a log.
 type CorruptionError struct {
-	Path     string // of the segment file
-	Position int64  // byte position in the file
-	Offset   int64  // of the first record that cannot be read
+	Path     string // the path of the segment file
+	Position int64  // the byte position of the defect in the file
+	Offset   int64  // the offset of the defect, or a lower one if the exact offset is unknown
 	Err      error  // what is wrong with the bytes
 }
 

@@ -15,15 +15,16 @@ type eviction struct {
 	reason string
 }
 
-// evictions are the open requests of a log.
+// evictions holds a log's latest eviction requests. They are not cleared: a request is complete once the local
+// start has reached its offset.
 type evictions struct {
 	expired atomic.Pointer[eviction] // requested by local retention; each run of retention replaces it
 	urgent  atomic.Pointer[eviction] // requested to free disk space, or to drop a corrupt range
-	blocked atomic.Bool              // the last attempt to evict has failed or was skipped
+	blocked atomic.Bool              // see SetEvictionBlocked
 }
 
-// OnEviction registers a function that is called when a log requests an eviction. Call OnEviction before Run. f
-// must not block.
+// OnEviction registers a function that is called when a log requests the eviction of records that it still has
+// on disk. Call OnEviction before Run. f must not block.
 func (d *Directory) OnEviction(f func()) { d.onEviction = f }
 
 func (l *Log) requestEviction(slot *atomic.Pointer[eviction], e eviction) {
@@ -50,21 +51,21 @@ func (l *Log) requestedEviction() (furthest eviction) {
 	return furthest
 }
 
-// EvictionEnd returns the offset below which the deletion of local copies is requested. There is nothing to
-// evict unless it exceeds the local start.
+// EvictionEnd returns the offset below which the deletion of local copies is requested, capped at TieredEnd.
+// There is nothing to evict unless it exceeds the local start.
 func (l *Log) EvictionEnd() int64 { return min(l.requestedEviction().start, l.TieredEnd()) }
 
-// SetEvictionBlocked records whether the last attempt at the requested eviction has failed or was skipped. While
-// the eviction is blocked and still pending, Reclaim skips this log and frees space in other logs.
+// SetEvictionBlocked records whether the last attempt at the requested eviction has failed or deleted nothing.
+// While the eviction is blocked and still pending, Reclaim skips this log and frees space in other logs.
 func (l *Log) SetEvictionBlocked(blocked bool) { l.evictions.blocked.Store(blocked) }
 
 func (l *Log) evictionBlocked() bool {
 	return l.evictions.blocked.Load() && l.EvictionEnd() > l.LocalStart()
 }
 
-// Evict performs the requested eviction, but only below the offset given as verified. The caller must have just
-// read the records below that offset back from the object store. A partial eviction ends at a segment boundary,
-// because deleting part of a segment frees no space.
+// Evict performs the requested eviction, but not past the offset given as verified, nor past the limit that
+// evictable returns. The caller must have just read the records below verified back from the object store. A
+// partial eviction ends at a segment boundary, because deleting part of a segment frees no space.
 func (l *Log) Evict(verified int64) error {
 	e := l.requestedEviction()
 	l.maint.Lock()

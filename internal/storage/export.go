@@ -20,7 +20,7 @@ type ClosedLog struct {
 	ID                                    LogID
 	Start, End, HighWatermark, CleanPoint int64
 	// Active is the base offset of the last segment. Newest is the time index entry for that segment's greatest
-	// timestamp.
+	// timestamp; its Timestamp is negative if there is none.
 	Active int64
 	Newest segment.TimeEntry
 	// Err is why the log cannot be served, or nil.
@@ -93,7 +93,9 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 	}
 	obsolete := []string{txnCheckpointName}
 	for _, s := range files {
-		// Kafka rebuilds both indexes if the offset index is missing, and otherwise trusts both.
+		// Kafka rebuilds both indexes if the offset index is missing, and otherwise trusts both. So remove the
+		// offset index of a segment that has no time entries, and create a missing one where no rebuild is
+		// needed.
 		if s.size > 0 && s.timeIndex <= 0 && s.index > 0 {
 			obsolete = append(obsolete, offsetName(s.base, indexSuffix))
 		} else if s.size <= record.HeaderSize || s.timeIndex > 0 {

@@ -24,13 +24,14 @@ func newHandle(f vfs.File, refs int32) *handle {
 
 func (h *handle) release() {
 	if h.refs.Add(-1) == 0 {
-		_ = h.Close() // the error is irrelevant: all data that matters has been synced
+		_ = h.Close() // durability depends on the flushes, not on the result of Close
 	}
 }
 
-// fileCache bounds the number of idle segment files that stay open. If their number exceeds the limit, it
-// closes the oldest file. It skips files that were used since the last check, that are pinned, or that have
-// unflushed bytes, because a flush needs the same descriptor to see a write error.
+// fileCache limits how many segments keep their files open. When a newly opened file exceeds the limit, the
+// cache evicts others, oldest first. It skips files that were used since the last check, that are pinned, or
+// that have unsynced bytes, because a sync needs the same descriptor to see a write error. The limit can
+// therefore be exceeded.
 type fileCache struct {
 	max int
 
@@ -38,8 +39,8 @@ type fileCache struct {
 	open list.List // of *logSegment; mu also guards logSegment.elem
 }
 
-// filesKeptOpen returns fileCache.max for a process's file descriptor limit, where 0 means unlimited. The cache
-// gets at most an eighth of the limit, because connections may use four fifths.
+// filesKeptOpen returns the default of fileCache.max for a process's file descriptor limit, where 0 means
+// unlimited. The cache gets at most an eighth of the limit, because connections may use four fifths.
 func filesKeptOpen(limit int) int {
 	const most = 4096
 	if limit == 0 {
@@ -75,7 +76,7 @@ func (c *fileCache) enter(s *logSegment) (victims []*logSegment) {
 	return victims
 }
 
-// remove drops a segment that is leaving its log.
+// remove drops a segment from the cache, without closing its file.
 func (c *fileCache) remove(s *logSegment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

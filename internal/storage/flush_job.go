@@ -9,7 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/tailcache"
 )
 
-// flushJob is one log's work in a round: the data that was unflushed when the round started.
+// flushJob is the data of one log that is to be made durable. A flush round fills it with beginFlush. A
+// truncation builds its own jobs, only to sync their files.
 type flushJob struct {
 	log         *Log
 	files       []flushFile
@@ -34,7 +35,7 @@ type flushFile struct {
 	segment *logSegment
 	handle  *handle
 	size    int64
-	cuts    int // logSegment.cuts at the start; the sync may not cover a later truncation
+	cuts    int // logSegment.cuts when the job was filled; if it has changed by endFlush, the segment stays dirty
 }
 
 func (j *flushJob) fail(op string, err error) {
@@ -43,8 +44,9 @@ func (j *flushJob) fail(op string, err error) {
 	}
 }
 
-// beginFlush fills the job with the unflushed data of the log. It reports false if there is nothing to flush, or
-// if the log has failed, is closed or is being truncated.
+// beginFlush fills the job with the unflushed data of the log. It reports false if the log has failed, is
+// closed or is being truncated, or if there is nothing to flush. Bytes that are durable in the WAL need a flush
+// only if writeBack is set.
 func (l *Log) beginFlush(job *flushJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,7 +80,8 @@ func (j *flushJob) addUnsyncedLocked() {
 	}
 }
 
-// open opens those of the job's files that are not open yet. After an error, it fails the job and reports false.
+// open acquires a handle for each of the job's files that has none yet, and skips retired segments. After an
+// error, it fails the job and reports false.
 func (j *flushJob) open() bool {
 	for i := range j.files {
 		f := &j.files[i]
@@ -87,7 +90,7 @@ func (j *flushJob) open() bool {
 		}
 		h, err := f.segment.acquire()
 		if errors.Is(err, ErrClosed) {
-			continue // the segment has left the log since the round began
+			continue // the segment was retired after the job was filled
 		}
 		if err != nil {
 			j.fail("open for flush", err)
@@ -113,8 +116,8 @@ func (j *flushJob) liesOn(v vfs.Volume) bool {
 	return !slices.ContainsFunc(j.files, func(f flushFile) bool { return f.handle != nil && !v.Holds(f.handle.File) })
 }
 
-// sync makes the job's bytes durable, and the directory entries of their files too: a crash that loses the
-// entry loses the bytes.
+// sync makes the job's bytes durable. If the log has new files, it also syncs the log's directory, because a
+// crash that loses a file's directory entry loses its bytes. It records any error in j.err.
 func (j *flushJob) sync() {
 	if j.err != nil || !j.open() {
 		return
@@ -154,21 +157,21 @@ func (l *Log) syncFile(name string) error {
 	return f.Datasync()
 }
 
-// endFlush publishes the result of a flush, and reports whether the flushed offset has moved. A failed flush is
-// permanent: the disk's contents are unknown, and a second sync would succeed, because the kernel marks the lost
-// pages as clean. The log is therefore fenced before the next append. A flush that ran out of file descriptors
-// has lost nothing, and is retried.
+// endFlush publishes the result of a flush, and reports whether the flushed offset has moved. A failed flush
+// fences the log: the disk's contents are unknown, and a second sync would succeed, because the kernel marks
+// the lost pages as clean. The exception is a flush that ran out of file descriptors. It has lost nothing, and
+// the caller retries it.
 func (l *Log) endFlush(j *flushJob) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	j.release()
 	if j.err != nil && !tooManyFiles(j.err) {
-		_ = l.fenceLocked(j.op, j.err) // does nothing if the log was deleted in the meantime
+		_ = l.fenceLocked(j.op, j.err) // does nothing if the log was closed in the meantime
 		return false
 	}
 	if j.err != nil || l.Err() != nil || l.tail.truncations.Load() != j.truncations {
 		l.mu.flush.writeBack = l.mu.flush.writeBack || j.writeBack
-		return false // the flush is retried, the log has failed, or a truncation has flushed it
+		return false // out of file descriptors, or the log was fenced, closed or truncated in the meantime
 	}
 	l.mu.flush.unflushed -= j.bytes
 	l.mu.flush.records -= j.records
@@ -201,7 +204,7 @@ func stillUnsynced(all []*logSegment) []*logSegment {
 	return kept
 }
 
-// raiseFlushed publishes a flushed offset, unless it is lower: only a truncation lowers it.
+// raiseFlushed raises the flushed offset, and reports false if it is already at or above the offset to.
 func (l *Log) raiseFlushed(to int64) bool {
 	if to <= l.offsets.flushed.Load() {
 		return false

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// flushWait waits until the earlier appends to several logs are durable.
+// flushWait is a caller's wait for the flushes of several logs. The committer calls done when the wait is over.
 type flushWait struct {
 	logs []awaited
 	done func()
@@ -31,9 +31,10 @@ func (w *flushWait) over() bool {
 	return len(w.logs) == 0
 }
 
-// enqueueAppends passes on the flush requests of many appends, immediate or deferred, without starting a round.
-// It reports whether any of the logs has unflushed records that an acknowledgment must wait for (see
-// awaitsFlush). If so, done is called once each such log is flushed, truncated, fenced or closed.
+// enqueueAppends queues the flush requests of many appends, immediate or deferred. The caller must start the
+// round for the immediate ones. It reports whether any of the logs has unflushed records that an acknowledgment
+// must wait for (see awaitsFlush). If so, done is called at the end of a round, once each such log is flushed,
+// truncated, fenced or closed.
 func (c *committer) enqueueAppends(appends []Replicated, done func()) (waiting bool) {
 	w := &flushWait{logs: make([]awaited, 0, len(appends)), done: done}
 	for i := range appends {

@@ -20,16 +20,16 @@ const flushedName = "flushed-offsets" + tmpSuffix
 // flushedEntrySize is the size of an entry: topic id, partition, flushed offset, and their CRC-32C.
 const flushedEntrySize = 16 + 4 + 8 + 4
 
-// flushedPage is the unit in which the file is written.
+// flushedPage is the unit in which flushedOffsets.dirtyPages tracks the changes to write.
 const flushedPage = 32 << 10
 
 // maxForgotten is how many entries of deleted logs may be removed before the file is synced.
 const maxForgotten = 10_000
 
-// flushedOffsets keeps every log's flushed offset in a file, so that recovery can distinguish a torn tail
-// from corruption. The entries are written after each flush round, but the round does not wait for the file
-// to be synced. After a process crash, the offsets are at most one round old. After a power failure they may
-// be older, but are still valid lower bounds. A decrease is synced before the log is truncated.
+// flushedOffsets keeps the logs' flushed offsets in a file, so that recovery can distinguish a torn tail from
+// corruption. A flush round writes the entries that it has changed, but does not sync the file. After a process
+// crash, the offsets are normally at most one round old. After a power failure they may be older, but are still
+// valid lower bounds. A decrease is synced before the log is truncated.
 type flushedOffsets struct {
 	mu       sync.Mutex // held across writes to the page cache
 	file     vfs.File   // nil if the file is unusable; recovery then relies on the recovery points alone
@@ -40,7 +40,7 @@ type flushedOffsets struct {
 	// removal.
 	forgotten  map[flushedKey]uint64
 	removals   uint64
-	image      []byte         // the content of the file, with changes that are not written yet
+	image      []byte         // the content of the file, including changes that are not written yet
 	dirtyPages map[int64]bool // pages of the image to write; a round changes many entries per page
 }
 
@@ -56,7 +56,8 @@ type flushedEntry struct {
 
 func (id LogID) flushedKey() flushedKey { return flushedKey{id.TopicID, id.Partition} }
 
-// openFlushed reads the file of a data directory.
+// openFlushed opens or creates the flushed offsets file of a data directory, and reads it. After an error, the
+// result is still usable, but stores nothing.
 func openFlushed(fsys vfs.FS, dir string) (*flushedOffsets, error) {
 	o := &flushedOffsets{previous: map[flushedKey]flushedEntry{}, forgotten: map[flushedKey]uint64{}, dirtyPages: map[int64]bool{}}
 	f, err := vfs.OpenOrCreate(fsys, filepath.Join(dir, flushedName))
@@ -111,7 +112,7 @@ type flushedUpTo struct {
 	offset int64
 }
 
-// writeLocked writes a log's entry.
+// writeLocked changes an entry in the image, and immediately writes that entry to the file.
 func (o *flushedOffsets) writeLocked(slot int64, key flushedKey, offset int64) error {
 	_, err := o.file.WriteAt(o.setLocked(slot, key, offset), slot*flushedEntrySize)
 	return err
@@ -143,8 +144,8 @@ func (o *flushedOffsets) changeLocked(l *Log, offset int64) {
 	o.dirtyPages[(l.flushedSlot-1)*flushedEntrySize/flushedPage] = true
 }
 
-// found returns a lower bound of the offset to which the previous process flushed a log. If the file has an
-// entry for the log, the log keeps that slot. Otherwise the result is 0.
+// found returns the flushed offset that the previous process stored for a log, and assigns that entry's slot to
+// the log. It returns 0 if there is no such entry.
 func (o *flushedOffsets) found(l *Log) int64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -169,8 +170,9 @@ func (o *flushedOffsets) begin(l *Log) error {
 	return o.sync()
 }
 
-// set records a log's flushed offset for the next write, unless the log's truncation count has changed. If the
-// write fails, the file keeps a lower offset, which is still a valid lower bound.
+// set changes a log's flushed offset in the image, for the next write. It does nothing if the log is closed, or
+// if its truncation count differs from truncations. If the write fails, the file keeps a lower offset, which is
+// still a valid lower bound.
 func (o *flushedOffsets) set(l *Log, offset int64, truncations uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -232,8 +234,8 @@ func (o *flushedOffsets) forget(l *Log) {
 	}
 }
 
-// remove frees a log's slot, and returns how many removals have not been synced. It returns 0 if the log has
-// no slot.
+// remove clears a log's entry in the file, and frees its slot unless that write fails. It returns the number of
+// logs whose removal is not synced yet, or 0 if the log has no slot.
 func (o *flushedOffsets) remove(l *Log) (unsynced int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

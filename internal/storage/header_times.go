@@ -10,17 +10,17 @@ import (
 
 // A leader corrects the maximum timestamp in a batch header before it appends the batch
 // (record.Batch.CheckTimes). Segments written by earlier versions still have the client's value, which may be
-// missing or belong to any record. Before a timestamp lookup, a sample of headers is therefore read from each
-// segment that this process did not create. If a sampled header is wrong, or a follower has since copied a batch
-// with a wrong header, the segment's time index is rebuilt once from the records. Retention rebuilds it without
-// sampling; see logSegment.newest.
+// missing or belong to any record. Unless a segment's time index is known to be correct, a timestamp lookup
+// therefore samples its headers first (indexTimesFor). If a sampled header is wrong, or a follower has copied a
+// batch with a wrong header, the lookup rebuilds the time index from the records. Retention may rebuild it
+// without sampling; see logSegment.newest.
 
 // Flags of logSegment.headerTimes.
 const (
-	timesLookedAt = 1 << iota // the headers were sampled for wrong timestamps
+	timesLookedAt = 1 << iota // the headers need no further sampling; timesDoubted holds the result
 	timesDoubted              // a header has or may have a wrong timestamp, so indexing reads the records
 	timesIndexed              // the time index is known to be correct
-	timesMissing              // there are records without a timestamp
+	timesMissing              // a batch with records has no usable timestamp
 	timesUnread               // the records could not be read for the time index
 )
 
@@ -30,13 +30,14 @@ const (
 	unpackedByteOfFile = 32 // per byte of the segment, in addition to unpackedBySearch, when an index is built
 )
 
-// headersLookedAt is how many evenly spaced headers are sampled per segment. More would slow down a lookup
-// across many large segments. A client with wrong headers that the sample misses has probably written little to
-// the segment.
+// headersLookedAt is roughly how many evenly spaced headers are sampled per segment. More would slow down a
+// lookup across many large segments. A client with wrong headers that the sample misses has probably written
+// little to the segment.
 const headersLookedAt = 256
 
-// doubtsTimes reports whether a sampled header of the segment has a wrong maximum timestamp (see misdated). The
-// result is cached, unless the segment cannot be read.
+// doubtsTimes reports whether the segment has the flag timesDoubted. Unless timesLookedAt is set, it first
+// samples the headers, and sets timesDoubted if one is misdated. If the segment cannot be read, it sets no flag
+// and reports false.
 func (s *logSegment) doubtsTimes() bool {
 	if known := s.headerTimes.Load(); known&timesLookedAt != 0 {
 		return known&timesDoubted != 0
@@ -69,9 +70,9 @@ func misdated(h record.Batch) bool { return h.Count() > 0 && !h.Dated() && !unda
 // undated reports whether a header says that no record has a timestamp.
 func undated(h record.Batch) bool { return h.BaseTimestamp() < 0 && h.MaxTimestamp() < 0 }
 
-// indexTimesFor rebuilds the time index before a lookup of ts, if a sampled header has a wrong timestamp. It
-// skips a segment that was last written more than clockTolerance before ts, which is assumed to have no
-// matching records. If the records are unreadable, the lookup uses the headers.
+// indexTimesFor calls indexTimes before a lookup of ts, if doubtsTimes reports true. It skips a segment that
+// was last written more than clockTolerance before ts, which is assumed to have no matching records. After a
+// failed rebuild, lookups use the headers and do not try again, so the only error that it returns is ErrClosed.
 func (s *logSegment) indexTimesFor(ts int64) error {
 	if s.headerTimes.Load()&(timesIndexed|timesUnread) != 0 || s.written()+clockTolerance.Milliseconds() < ts || !s.doubtsTimes() {
 		return nil
@@ -83,7 +84,7 @@ func (s *logSegment) indexTimesFor(ts int64) error {
 }
 
 // indexTimes rebuilds the time index from the records, unless the index is known to be correct. Reading the
-// records can take many seconds, during which the log may be trimmed, truncated or deleted.
+// records can take many seconds, so it does not hold maint meanwhile (see remakeIndex).
 func (s *logSegment) indexTimes() error {
 	l := s.log
 	l.indexing.Lock()
@@ -104,8 +105,9 @@ func (s *logSegment) indexTimes() error {
 	return err
 }
 
-// remakeIndex is rebuildIndex for a caller that does not hold maint. It acquires maint only after reading the
-// segment, and starts over if the log was truncated in between.
+// remakeIndex sets timesDoubted and rebuilds the segment's indexes from the records. Unlike rebuildIndex, it
+// acquires maint itself, and only after reading the segment. It starts over if the log was truncated in
+// between.
 func (s *logSegment) remakeIndex() error {
 	l := s.log
 	for {
@@ -133,9 +135,9 @@ func (s *logSegment) written() int64 {
 	return info.ModTime.UnixMilli()
 }
 
-// greatestIn returns the greatest timestamp of a batch's records. It reads the records only if the segment has
-// the flag timesDoubted. left is the remaining budget of decompressed bytes; once it is used up, the header's
-// value is returned.
+// greatestIn returns the greatest timestamp of a batch. It reads the records only if the segment has the flag
+// timesDoubted and *left, the remaining budget of decompressed bytes, is positive. If it does not read the
+// records or cannot decode them, the result comes from the header.
 func (s *logSegment) greatestIn(w *segment.Scanner, b *segment.Batch, left *int64) (int64, error) {
 	h := b.Header
 	if *left <= 0 || s.headerTimes.Load()&timesDoubted == 0 || h.Count() == 0 || h.TimestampType() == record.LogAppendTime || undated(h) {
