@@ -13,7 +13,7 @@ import (
 // This file gives package kafkadata the formats that it needs to convert Apache Kafka's logs. imported.go handles
 // such logs once they are open.
 
-// importedEndsName is the file of the offsets below which Kafka wrote the segments.
+// importedEndsName is the file that stores Log.ImportedEnd for the imported logs.
 const importedEndsName = "import-offset-checkpoint"
 
 // ParseOffsets decodes one of Kafka's offset checkpoint files. The keys are the names of log directories.
@@ -25,18 +25,19 @@ func ParseEpochs(p []byte) ([]Epoch, error) { return decodeEpochs(p) }
 // ParseTopicID decodes partition.metadata.
 func ParseTopicID(p []byte) ([16]byte, error) { return decodePartitionMetadata(p) }
 
-// ImportedLog describes a log whose segments are contiguous and sealed, and that has a producer snapshot at End.
+// ImportedLog describes a log after its conversion from Kafka. The converted log must have contiguous, sealed
+// segments that end at End, and a producer snapshot at End.
 type ImportedLog struct {
 	ID         LogID
 	Start, End int64
 	Epochs     []Epoch
 	AbortEnd   int64 // the offset after the last abort marker, or 0
 	Watermark  int64 // -1 if unknown
-	CleanPoint int64 // -1 if the log was never cleaned
+	CleanPoint int64 // -1 if Kafka has no clean point for the log
 }
 
-// Files returns, by name, the files that the log's directory needs besides its sealed segments and its producer
-// snapshot: partition.metadata, leader-epoch-checkpoint, and an empty active segment.
+// Files returns the contents of three files for the log's directory, by name: partition.metadata,
+// leader-epoch-checkpoint, and an empty active segment.
 func (l *ImportedLog) Files() map[string][]byte {
 	return map[string][]byte{
 		partitionName:                encodePartitionMetadata(l.ID.TopicID),
@@ -156,7 +157,7 @@ func (e *Extent) extend(fsys vfs.FS, dir string, s segmentFiles, from point) err
 	for w.Remaining() > 0 {
 		b, err := w.Next()
 		if segment.IsCorrupt(err) {
-			break // the log ends at a torn write
+			break // assume a torn write, and ignore the rest of this segment
 		} else if err != nil {
 			return err
 		}

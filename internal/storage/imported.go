@@ -13,11 +13,12 @@ import (
 
 // Segments that were imported from Apache Kafka differ from the others in three ways:
 //
-//   - They may have offset gaps although the log has no clean point. The import has not read them, and a Kafka follower
-//     keeps no record that its leader's log was compacted.
+//   - They may have offset gaps although the log has no clean point. The import does not read every segment,
+//     and a Kafka follower does not record that its leader's log was compacted.
 //   - Their indexes may be coarser.
-//   - They and their indexes are hard links to the originals, and must be copied before a write. The active segment is
-//     never linked, so appends, preallocation and the replay of the WAL need no check.
+//   - Their .log and index files may be hard links to Kafka's originals. A linked file must be copied before a
+//     write. A .log file is copied before its segment accepts appends, so writing batches, preallocating and
+//     replaying the WAL need no check.
 
 // imports is what a directory knows about its imported logs.
 type imports struct {
@@ -54,12 +55,12 @@ func (m *imports) load() (err error) {
 	return nil
 }
 
-// ImportedEnd returns the offset below which Kafka may have written the records. It is 0 or negative if the log
-// has no imported records.
+// ImportedEnd returns the offset below which Kafka may have written the records. It is 0 or negative if no
+// import is recorded for the log. It does not change when the imported records are deleted or truncated.
 func (l *Log) ImportedEnd() int64 { return l.importedEnd }
 
-// ImportedTransaction returns a producer's open transaction if it starts among the records that Kafka wrote, and
-// otherwise nil. It also returns the offset of the producer's last marker, or -1.
+// ImportedTransaction returns a producer's open transaction if it starts below ImportedEnd, and otherwise nil.
+// It also returns the offset of the producer's last marker, or -1 if that is unknown.
 func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, marker int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,8 +80,9 @@ func (s *logSegment) shared() bool {
 	return info.Shared || err != nil
 }
 
-// unshare replaces a hard link to Kafka's original file with a copy. Only handles that are acquired afterward
-// may be written. The caller holds maint, or is recovering the log, and excludes appends to the segment.
+// unshare replaces the segment's .log file with a copy, if it is a hard link to Kafka's original. Handles that
+// were acquired earlier still refer to the original, and must not be written to. The caller holds maint or is
+// recovering the log, and excludes appends to the segment.
 func (s *logSegment) unshare() error {
 	if !s.shared() {
 		return nil
@@ -97,7 +99,8 @@ func (s *logSegment) unshare() error {
 	return nil
 }
 
-// unshareSealed is unshare for a log that accepts appends. It skips the active segment, which is never linked.
+// unshareSealed is unshare for a log that accepts appends. It skips the active segment, whose .log file is not
+// a link in such a log.
 func (s *logSegment) unshareSealed() error {
 	if s == s.log.active() {
 		return nil
@@ -114,9 +117,10 @@ func (s *logSegment) unshareIndexes() (err error) {
 	return err
 }
 
-// refine scans the batch headers from an entry of an imported index, and returns an exact entry for the last
-// batch for which ok holds. Imported entries may be inexact: when a follower or the cleaner of Kafka 3 appends
-// many batches, it writes one entry, with the position of the first batch and the offset of the last.
+// refine scans the batch headers from e, an entry of an imported index. It returns an exact entry for the last
+// scanned batch for which ok holds, or e if there is none. Imported entries may be inexact: when a follower or
+// the cleaner of Kafka 3 appends many batches, it writes one entry, with the position of the first batch and
+// the offset of the last.
 func (s *logSegment) refine(e segment.Hint, ok func(segment.OffsetEntry) bool) segment.Hint {
 	const maxAppend = 16 << 20 // bounds the scan; entries that are further apart indicate an incomplete index
 	h, err := s.acquire()

@@ -22,7 +22,7 @@ func markIncomplete(fsys vfs.FS, logDir, reason string) error {
 	return vfs.ReplaceFileDurable(fsys, filepath.Join(logDir, incompleteName), []byte(reason+"\n"))
 }
 
-// checkComplete returns an ErrIncomplete if the log is marked.
+// checkComplete returns an ErrIncomplete if logDir has the file incompleteName.
 func checkComplete(fsys vfs.FS, logDir string) error {
 	reason, err := vfs.ReadFile(fsys, filepath.Join(logDir, incompleteName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -34,7 +34,7 @@ func checkComplete(fsys vfs.FS, logDir string) error {
 	return fmt.Errorf("%w: %s", ErrIncomplete, strings.ToValidUTF8(strings.TrimSpace(string(reason)), "?"))
 }
 
-// clearIncomplete durably removes the mark, if there is one.
+// clearIncomplete durably removes the file incompleteName, if it exists.
 func clearIncomplete(fsys vfs.FS, logDir string) error {
 	err := fsys.Remove(filepath.Join(logDir, incompleteName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,7 +46,8 @@ func clearIncomplete(fsys vfs.FS, logDir string) error {
 	return fsys.SyncDir(logDir)
 }
 
-// abandonTail lets the next recovery of an incomplete log truncate it at the first missing record.
+// abandonTail lets the next recovery truncate an incomplete log at its first missing record: it lowers the
+// stored flushed offset to 0, and removes the file incompleteName. It does nothing for other logs.
 func (d *Directory) abandonTail(l *Log) error {
 	if !errors.Is(l.Err(), ErrIncomplete) {
 		return nil

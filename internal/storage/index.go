@@ -8,16 +8,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// indexBatch is how many entries are gathered in memory before they are written in one call.
+// indexBatch is the number of pending offset entries at which an append writes the index files.
 const indexBatch = 512
 
 // index is the offset index and the time index of a segment. New entries stay in memory and are written to the
 // files many at a time; the files are not kept open. If a write fails during an append, the entries stay in
 // memory, and a later append writes them. The files can always be rebuilt from the segment's data.
 //
-// The segment's lock guards the index. Entries in the offsets and times slices are never modified in place, and
-// only a truncation or a rebuild changes existing entries in the files. A reader can therefore take an indexView
-// and do its I/O without the lock.
+// The segment's lock guards the index once the segment is in use. An append reads the active segment's index
+// under Log.mu alone. Entries in the offsets and times slices are not modified in place, and only a truncation
+// or a rebuild changes existing entries in the files. A reader can therefore take an indexView and do its I/O
+// without the lock.
 type index struct {
 	offsets []segment.OffsetEntry // entries that are not yet written to the file
 	times   []segment.TimeEntry
@@ -32,21 +33,21 @@ type index struct {
 	since    int64 // bytes since the batch of the last offset entry
 	lastTime int64 // timestamp of the last time entry
 	maxTime  segment.TimeEntry
-	// Startup after a clean shutdown does not read the files. known is set once since and lastTime are valid,
-	// and maxKnown once maxTime is.
+	// Recovery opens most segments without reading their index files. known is set once since and lastTime are
+	// valid, and maxKnown once maxTime is.
 	known    bool
 	maxKnown bool
-	broken   bool // the files do not match the data: lookups scan the segment until the checkpointer rebuilds them
+	broken   bool // the index may be wrong, so lookups scan the segment until it is rebuilt; see rejectIndex
 
-	block *segment.IndexBlock // the most recently read block of the offset index file
+	block *segment.IndexBlock // a cached block of the offset index file, or nil
 }
 
 func newIndex() index {
 	return index{maxTime: segment.TimeEntry{Timestamp: -1}, lastTime: -1, known: true, maxKnown: true}
 }
 
-// add accounts for a batch of size bytes at pos whose last relative offset is rel. It adds index entries for the
-// batch if more than interval bytes were appended since the last offset entry.
+// add accounts for a batch of size bytes at pos whose last relative offset is rel. If x.since exceeds interval,
+// it adds an offset entry for the batch, and a time entry if the greatest timestamp has risen.
 func (x *index) add(interval int64, rel, pos int32, size int, maxTimestamp int64) {
 	if maxTimestamp > x.maxTime.Timestamp {
 		x.maxTime = segment.TimeEntry{Timestamp: maxTimestamp, Rel: rel}
@@ -67,8 +68,8 @@ func (x *index) addTime() {
 	}
 }
 
-// full reports whether an index has reached limit bytes, so that the segment must roll. The time index keeps
-// room for the final entry that sealing adds.
+// full reports whether another entry would take either index past limit bytes, so that the segment must roll.
+// The time index keeps room for the final entry that sealing adds, and may hold three entries under any limit.
 func (x *index) full(limit int32) bool {
 	return (x.nOffset+len(x.offsets)+1)*segment.OffsetEntrySize > int(limit) || (x.nTime+len(x.times)+2)*segment.TimeEntrySize > max(int(limit), 3*segment.TimeEntrySize)
 }
@@ -85,7 +86,9 @@ func (x *index) view() indexView {
 	return indexView{pending: x.offsets, n: x.nOffset, block: x.block, broken: x.broken}
 }
 
-// findEntry returns the last entry for which ok holds, or the zero Hint. ok must hold for a prefix of the entries.
+// findEntry returns the last offset index entry for which ok holds. ok must hold for a prefix of the entries.
+// The result is the zero Hint if there is no such entry, or if the index is broken. For an imported segment,
+// refine may replace the result with an entry that it derives from the batch headers.
 func (s *logSegment) findEntry(v indexView, ok func(segment.OffsetEntry) bool) (segment.Hint, error) {
 	e, err := s.searchIndex(v, ok)
 	if err == nil && s.imported() && !v.broken {
@@ -112,7 +115,7 @@ func (s *logSegment) searchIndex(v indexView, ok func(segment.OffsetEntry) bool)
 }
 
 // readBlock reads the block with the last entry for which ok holds, from an index file of n entries. It returns
-// nil if ok holds for none. The block is cached for the next lookup.
+// nil if ok holds for none. While the segment's file is open, it caches the block for the next lookup.
 func (s *logSegment) readBlock(n int, ok func(segment.OffsetEntry) bool) (*segment.IndexBlock, error) {
 	f, err := s.log.dir.fs.Open(s.path(indexSuffix))
 	if err != nil {
@@ -131,9 +134,9 @@ func (s *logSegment) readBlock(n int, ok func(segment.OffsetEntry) bool) (*segme
 	return b, nil
 }
 
-// writeIndex writes the pending entries of both indexes to their files. To exclude other writers, the caller
-// holds the log's mu for a segment that accepts appends, and otherwise holds maint. If sync is set, the files
-// are synced, and a failure schedules a rebuild of the index.
+// writeIndex writes the pending entries of both indexes to their files. If sync is set, it syncs the files, and
+// a failure schedules a rebuild of the index. Except during recovery, the caller excludes other writers: it
+// holds Log.mu if the segment accepts appends, and otherwise maint.
 func (s *logSegment) writeIndex(sync bool) error {
 	s.mu.Lock()
 	x := &s.index
@@ -191,8 +194,8 @@ func (s *logSegment) countDurable() {
 	x.nOffsetDurable, x.nTimeDurable = x.nOffsetSynced, x.nTimeSynced
 }
 
-// syncIndex syncs the active segment's index files, so that recovery need not rebuild the entries in them. It
-// reports whether there were unsynced entries.
+// syncIndex syncs the active segment's index files if they have unsynced entries, so that recovery need not
+// rebuild those entries. It reports whether it synced them. A failure schedules a rebuild of the index.
 func (s *logSegment) syncIndex() (synced bool, err error) {
 	s.mu.Lock()
 	nOffset, nTime := s.index.nOffset, s.index.nTime

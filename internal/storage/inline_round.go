@@ -2,21 +2,22 @@ package storage
 
 import "time"
 
-// quickRound is the longest WAL commit after which RunRound still runs the next round inline. For longer
-// rounds, the cost of waking the committer's goroutine is negligible.
+// quickRound is the longest WAL commit after which RunRound may run the next round inline. Next to a longer
+// commit, the cost of waking the committer's goroutine is negligible.
 const quickRound = time.Millisecond
 
-// RunRound is StartRound for a caller that would only wait for the round. While rounds are quick, it runs the round
-// on the calling goroutine, which saves two thread wakeups. It may therefore wait for the disk.
+// RunRound starts a flush round for a caller that would wait for it anyway. If tryInline allows, the round runs
+// on the calling goroutine, which saves two thread wakeups, so RunRound may wait for the disk. Otherwise
+// RunRound wakes the committer and returns.
 func (d *Directory) RunRound() {
 	if c := &d.committer; !c.tryInline() {
 		c.signal()
 	}
 }
 
-// tryInline runs a round on the calling goroutine and reports true, if no round is in progress and the last one
-// was a quick WAL commit (see committer.quick). It never runs one after any log has used write caching, because
-// a stalled flush would delay the caller's appends that must not wait for a flush.
+// tryInline runs a round on the calling goroutine, and reports whether it did. It declines if committer.round
+// is held or committer.quick is not set. It also declines once any log has used write caching, because a
+// stalled flush would delay the caller's next appends to such a log, which must not wait for a flush.
 func (c *committer) tryInline() bool {
 	if c.caching.Load() {
 		return false

@@ -24,7 +24,7 @@ type Layout struct {
 	epochs []Epoch
 
 	importedEnd int64
-	kafka       bool // the log is in a Kafka data directory, whose cleaner leaves gaps between segments
+	kafka       bool // the log is in a Kafka data directory; Kafka's cleaner may leave gaps between segments
 }
 
 // ReadLayout reads the layout of the log in a directory. If the checkpoint files or the leader epochs are
@@ -59,7 +59,8 @@ func ReadLayout(fsys vfs.FS, logDir string) (*Layout, error) {
 	return y, err
 }
 
-// MissingHead returns the range between the log start offset and the first segment, or nil.
+// MissingHead returns the offsets that are missing between the local start in the recovery-point file and the
+// first segment. It returns nil if none are missing, if that file lacks the log, or if the log has no segments.
 func (y *Layout) MissingHead() *segment.RangeError {
 	if !y.known || len(y.files) == 0 || y.files[0].base <= y.entry.start {
 		return nil
@@ -75,8 +76,8 @@ func (y *Layout) epochAt(offset int64) int32 {
 }
 
 // Verify calls intact with the header of each intact batch of a segment, and corrupt with each corrupt or
-// missing range. A range at the end of the log extends to the recovery point. Surplus bytes after the last batch
-// are reported as a range whose From equals To.
+// missing range. A range whose end is unknown extends to the recovery point, or has To equal to From if it
+// starts above that point. Surplus bytes after the last batch are also reported with To equal to From.
 func (y *Layout) Verify(r segment.Reader, intact func(record.Batch), corrupt func(*segment.RangeError)) error {
 	end := int64(segment.NoEnd)
 	if i, _ := slices.BinarySearchFunc(y.files, r.Base+1, segmentFiles.compareBase); i < len(y.files) && !y.kafka {

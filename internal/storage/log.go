@@ -13,8 +13,9 @@ import (
 
 // Log is the log of one partition: segments in a dedicated directory.
 //
-// Its fields are grouped by the lock that guards them. The state that readers need is atomic or immutable, so
-// a fetch never waits for an append. Lock order: rewriting, indexing, maint, mu, logSegment.mu.
+// Its fields are grouped by the lock that guards them. Recovery may set them without locks, before it publishes
+// the log. Reading batches does not take mu, so it does not wait for the write of an append. The lock order is
+// rewriting, indexing, maint, mu, tail, logSegment.mu.
 type Log struct {
 	id  LogID
 	dir *Directory
@@ -23,10 +24,10 @@ type Log struct {
 	recovered struct {
 		intact   bool             // the result of Log.Intact
 		flushed  int64            // recovery expected all records below this offset to exist
-		unopened *checkpointEntry // the recovery point entry of a log that could not be opened; otherwise nil
+		unopened *checkpointEntry // the recovery-point entry if recovery.open failed, or in a Log from openFiles; else nil
 	}
 
-	// The fields from here to tail are read without a lock.
+	// Access to the fields from path to checkpointing needs neither mu nor maint, except where noted.
 
 	path       atomic.Pointer[string] // the log's directory; changes when the log is deleted, set aside or reopened
 	options    atomic.Pointer[LogOptions]
@@ -42,7 +43,7 @@ type Log struct {
 		tieredStart  atomic.Int64 // the first offset in the object store, or notTiered; see SetTiered
 		tieredEnd    atomic.Int64
 		start        atomic.Int64 // the local start
-		durableStart atomic.Int64 // the local start in the recovery point file; written under maint
+		durableStart atomic.Int64 // a lower bound of the local start after a crash; written under maint
 		watermark    atomic.Int64 // the high watermark: retention and compaction keep records at or above it
 		flushed      atomic.Int64
 		end          atomic.Int64
@@ -50,15 +51,15 @@ type Log struct {
 	}
 
 	cleaning struct {
-		point  atomic.Int64 // compaction has seen all records below it; -1 if it has never seen the log
-		holes  atomic.Bool  // the clean point is durable, so recovery expects offset gaps between batches
-		empty  atomic.Bool  // a read has found a batch without records
+		point  atomic.Int64 // the clean point: compaction has processed the records below it; -1 if there is none
+		holes  atomic.Bool  // a follower may append offset gaps, because a clean point is known to be durable
+		empty  atomic.Bool  // a verified read has found a batch without records
 		failed atomic.Bool  // a pass has failed with an error that would recur; see Uncleanable
 		reach  atomic.Int64 // the highest end of a dirty part that a pass has worked on; see CompactionReach
 
 		// See purges.go.
 		purged    atomic.Int64 // this log's cleaner has purged nothing at or above it
-		inherited atomic.Int64 // the purge offset of the replicas from which this log was copied
+		inherited atomic.Int64 // a purge offset that was taken from a leader, or stored by a repair
 		limit     atomic.Pointer[func() int64]
 	}
 
@@ -66,9 +67,9 @@ type Log struct {
 
 	health struct {
 		failure      atomic.Pointer[FailedError]
-		announced    atomic.Bool                // the failure was reported, or came from recovery; OnFail is not called again
-		closed       atomic.Bool                // closed, deleted or set aside
-		unreadable   atomic.Pointer[unreadable] // records that a consumer could not read; nil if none
+		announced    atomic.Bool                // keeps announce from reporting the failure twice, or one from recovery
+		closed       atomic.Bool                // set at shutdown, on removal, by Reopen, and in a Log from openFiles
+		unreadable   atomic.Pointer[unreadable] // records that could not be read, or await verification; nil if none
 		suspectAfter atomic.Int64               // Suspect starts no check before this time (nanoseconds since Directory.opened)
 		corrupt      corruptions
 		trust        trust
@@ -84,39 +85,42 @@ type Log struct {
 		brokenIndex atomic.Bool // the index of some segment must be rebuilt
 	}
 
-	// tail is held while a truncation changes the end of the log.
+	// tail is write-locked while a truncation changes the log's offsets in memory, so that Tail sees a
+	// consistent state.
 	tail struct {
 		sync.RWMutex
 		truncations atomic.Uint64 // rises with each truncation; readers compare it, without the lock, to detect one
-		reopening   atomic.Bool   // a truncation has removed committed markers, and txns does not show that yet
+		reopening   atomic.Bool   // a truncation is removing committed markers, and txns may not show that yet
 	}
 
-	// flushedSlot is the log's slot in Directory.flushed, counted from 1. The lock of flushedOffsets guards it.
+	// flushedSlot is the log's slot in Directory.flushed, counted from 1, or 0 if it has none.
+	// flushedOffsets.mu guards it.
 	flushedSlot int64
 
-	// indexing is held while the records of a segment are read to build its time index.
+	// indexing serializes the calls of logSegment.indexTimes, so that concurrent lookups share one rebuild.
 	indexing ioMutex
 
 	// rewriting is held while compaction or a repair writes replacement segments.
 	rewriting ioMutex
 
-	// maint serializes the work that waits for the disk: truncation, retention, checkpoints and close. It guards
-	// all of the log's files except the end of the active segment.
+	// maint serializes the maintenance of the log's files, such as truncation, the deletion and replacement of
+	// segments, checkpoints and removal. It may be held across syncs. Writing and flushing batches do not need
+	// it.
 	maint struct {
 		ioMutex
-		renamed   bool    // an index, snapshot or checkpoint file was written since the last directory sync
-		snapshots []int64 // offsets of the producer snapshots written since that sync
+		renamed   bool    // a file was written whose directory entry awaits syncNames
+		snapshots []int64 // offsets of the producer snapshots whose directory entries await syncNames
 		aborted   abortedFiles
 	}
 
-	// mu guards the end of the log. It is held across the write of an append, which goes to the page cache,
-	// and never across a sync.
+	// mu serializes appends, and guards the state of the log's end. It is held across the write of an append,
+	// which goes to the page cache, but not across the syncs of a flush or a checkpoint.
 	mu struct {
 		sync.Mutex
 		stopped     bool // the directory is closing: no more appends
 		truncating  bool
 		planned     *truncation // a truncation that has removed nothing yet; nil if there is none
-		leaderEpoch int32       // the newest epoch in which this replica leads or follows; see Follow
+		leaderEpoch int32       // the highest leader epoch that BeginEpoch or Follow has accepted
 		producers   *producers.State
 		barrier     ProducerBarrier
 		ownEpoch    int32 // batches of earlier leader epochs were mirrored from another cluster; see SetOwnEpoch
@@ -125,38 +129,38 @@ type Log struct {
 
 		// active describes the active segment.
 		active struct {
-			begun     int64   // when the segment started, in Unix milliseconds; 0 if unknown
-			firstTime int64   // greatest timestamp of its first batch; known together with begun
+			begun     int64   // when the segment started, in Unix milliseconds; 0 until begunLocked estimates an unknown time
+			firstTime int64   // timeOf its first batch, or 0; valid if begun is set and the segment is not empty
 			jitter    float64 // the random fraction of segment.jitter.ms that applies to it
 		}
 
-		// flush is the work of the next flush.
+		// flush tracks what is durable, and what the next flush must do.
 		flush struct {
-			unsynced    []*logSegment // segments with bytes that no sync has covered, oldest first
+			unsynced    []*logSegment // the segments that need a sync, oldest first
 			unflushed   int64         // appended bytes that are not flushed yet
 			records     int64         // appended records that are not flushed yet
-			bytes       int64         // bytes since the log was last in a round of the committer
+			bytes       int64         // bytes appended since the log was last in a round of the committer
 			timed       bool          // a deferred flush was requested since the log was last in a round
-			filesMade   uint64        // files ever created in the log's directory
-			filesSynced uint64        // the value of filesMade that the last sync of the log's directory covered
-			newLog      bool          // the log's directory and partition.metadata are not durable
+			filesMade   uint64        // grows when a segment file is created; above filesSynced, the directory needs a sync
+			filesSynced uint64        // the value of filesMade that a flush or a truncation has made durable
+			newLog      bool          // the log's directory and partition.metadata may not be durable yet
 			durable     point         // the segments are synced up to here; the WAL has the rest below the flushed offset
-			inWAL       bool          // the WAL holds entries of the log
+			inWAL       bool          // the log has WAL entries that it has not released
 			writeBack   bool          // the next flush must sync the segments
 		}
 
-		// checkpoint is the work of the next checkpoint.
+		// checkpoint tracks what checkpoints have saved, and what the next one must write.
 		checkpoint struct {
 			recovery      point    // below it the data and all that recovery needs are durable
 			sealed        []sealed // segments whose indexes and producer state are not written, oldest first
-			savedEpoch    int32    // the newest epoch in leader-epoch-checkpoint
+			savedEpoch    int32    // the newest leader epoch known to be in leader-epoch-checkpoint, or -1
 			epochsCut     bool     // leader-epoch-checkpoint must be rewritten, for example after a truncation
-			epochsVersion int64    // grows with each replaceEpochs, and when the log drops or corrects an epoch
+			epochsVersion int64    // incremented to invalidate a pending epochFile
 			snapshots     []int64  // offsets of the durable producer snapshots
-			noProducers   int64    // an offset at which there was no producer state
-			grown         int64    // bytes appended by this process
-			snapshotMark  int64    // the value of grown at the last snapshot
-			abortEnd      int64    // offsets.abortEnd for the records below the recovery point
+			noProducers   int64    // an offset from which producersAt may replay, starting with an empty state
+			grown         int64    // bytes appended since the log was opened
+			snapshotMark  int64    // the value of grown when saveSnapshot last took a snapshot
+			abortEnd      int64    // an exclusive upper bound of the abort markers below the recovery point
 		}
 	}
 }
@@ -199,7 +203,7 @@ func newLog(d *Directory, id LogID, path string, o LogOptions) *Log {
 	return l
 }
 
-// ID returns the id that the log was created with.
+// ID returns the log's topic, partition and topic id.
 func (l *Log) ID() LogID { return l.id }
 
 // String returns topic-partition.
@@ -208,8 +212,7 @@ func (l *Log) String() string { return l.id.String() }
 // Options returns the options in force.
 func (l *Log) Options() LogOptions { return *l.options.Load() }
 
-// SetOptions changes the options from the next append on. If write caching is off, it requests a flush of any
-// unflushed records.
+// SetOptions replaces the log's options. If write caching is off, it requests a flush of any unflushed records.
 func (l *Log) SetOptions(o LogOptions) {
 	o = o.withDefaults()
 	l.options.Store(&o)
@@ -230,8 +233,8 @@ func (l *Log) End() int64 { return l.offsets.end.Load() }
 // Flushed returns the offset below which all records are durable.
 func (l *Log) Flushed() int64 { return l.offsets.flushed.Load() }
 
-// Tail returns a consistent view of the flushed offset, the log end offset, and the leader epoch of the last
-// record. The epoch is -1 if the log is empty or the epoch is unknown.
+// Tail returns the flushed offset, the log end offset, and the leader epoch of the last record, all from either
+// before or after a concurrent truncation. The epoch is -1 if the log is empty or the epoch is unknown.
 func (l *Log) Tail() (flushed, end int64, epoch int32) {
 	l.tail.RLock()
 	defer l.tail.RUnlock()
@@ -293,7 +296,8 @@ func (l *Log) fence(op string, err error) error {
 	return err
 }
 
-// announce reports the log's failure once. The caller must not hold mu.
+// announce counts and logs the log's failure, and calls OnFail. It does nothing if the log has not failed, or
+// if health.announced is already set. The caller must not hold mu.
 func (l *Log) announce() {
 	f := l.health.failure.Load()
 	if f == nil || l.health.announced.Swap(true) {

@@ -150,7 +150,6 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 	)
 }
 
-// appended counts an append.
 func (m *metrics) appended(batches int, bytes int64) {
 	m.appendedBatches.Add(float64(batches))
 	m.appendedBytes.Add(float64(bytes))

@@ -28,16 +28,16 @@ type offsetFile struct {
 	writing ioMutex // held while the file is written
 
 	mu      sync.Mutex
-	written map[string]int64 // what the file holds, by topic-partition
-	unsure  bool             // the file may differ from written, because a write has failed or it is corrupt
+	written map[string]int64 // the offsets last read or written, by topic-partition; imports.load may add estimates
+	unsure  bool             // the file may differ from written: it is corrupt, or a write has not succeeded yet
 }
 
 func newOffsetFile(d *Directory, name string, of func(*Log) int64) *offsetFile {
 	return &offsetFile{dir: d, name: name, offsetOf: of, writing: newIOMutex(), written: map[string]int64{}}
 }
 
-// load reads the file. It treats a corrupt file as missing, and logs a warning. The argument without is the end
-// of that warning, and describes the consequence.
+// load reads the file, if it exists. If the file is corrupt, load logs a warning, sets unsure, and returns nil.
+// The argument without ends that warning, and describes the consequence.
 func (f *offsetFile) load(without string) error {
 	p, err := vfs.ReadFile(f.dir.fs, filepath.Join(f.dir.path, f.name))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -56,7 +56,8 @@ func (f *offsetFile) load(without string) error {
 	return nil
 }
 
-// save writes the file, durably, if it has changed. Logs whose directories are missing keep their lines, because they may come back.
+// save durably writes the logs' current offsets, unless the file is known to have them already. Logs whose
+// directories are missing (see Directory.Missing) keep their lines, because the directories may come back.
 func (f *offsetFile) save() error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
@@ -101,7 +102,7 @@ func (f *offsetFile) forget(name string) error {
 	return f.save()
 }
 
-// stored returns the offset that the file has for a log, -1 if it has none.
+// stored returns a log's offset in f.written, or -1 if it has none.
 func (f *offsetFile) stored(name string) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -111,8 +112,9 @@ func (f *offsetFile) stored(name string) int64 {
 	return -1
 }
 
-// checksumLine is the last line of the file, with the CRC-32C of all others. Earlier releases do not write it, and
-// read it as the line of a topic that cannot exist.
+// checksumLine starts the last line of the file, which has the CRC-32C of all preceding lines. The line is
+// optional, because Kafka and earlier releases do not write it. Earlier releases read it as the entry of a
+// topic that cannot exist.
 const checksumLine = "@crc32c 0 "
 
 func encodeOffsets(offsets map[string]int64) []byte {

@@ -26,20 +26,21 @@ type LogID struct {
 // String returns topic-partition, which is also the name of the log's directory.
 func (id LogID) String() string { return fmt.Sprintf("%s-%d", id.Topic, id.Partition) }
 
-// compare orders logs by name.
+// compare orders logs by topic name, and then by partition number.
 func (id LogID) compare(other LogID) int {
 	return cmp.Or(cmp.Compare(id.Topic, other.Topic), cmp.Compare(id.Partition, other.Partition))
 }
 
-// Known reports whether the topic id is known. It is unknown if partition.metadata is unreadable and the
-// recovery points are lost. Such a log is offline. It could belong to any topic of that name, so it must not be
-// removed.
+// Known reports whether the topic id is known. It is unknown if recovery found it in neither partition.metadata
+// nor the recovery points. Such a log is offline. It could belong to any topic of that name, so it must not be
+// mistaken for the log of a deleted topic.
 func (id LogID) Known() bool { return id.TopicID != [16]byte{} }
 
 // RetainNothing stands for retention.ms=0 and retention.bytes=0 in LogOptions, where 0 selects the default.
 const RetainNothing = math.MinInt64
 
-// LogOptions are the topic settings that concern a log, named after Kafka's. A zero value selects the default.
+// LogOptions are the settings of a log. Most correspond to a Kafka topic setting. Where a field's comment gives
+// a default, a zero value selects it.
 type LogOptions struct {
 	SegmentBytes       int32 // segment.bytes; default 1 GiB
 	SegmentMillis      int64 // segment.ms, by the wall clock or by the batch timestamps; default 7 days
@@ -51,32 +52,33 @@ type LogOptions struct {
 	RetentionBytes  int64         // retention.bytes; -1 or 0 for no limit; see RetainNothing
 	FileDeleteDelay time.Duration // file.delete.delay.ms; 0 deletes files as soon as possible
 
-	// RetainUntil is the time, in Unix milliseconds, before which retention deletes no record. It does not
-	// apply to a tiered log.
+	// RetainUntil is the time, in Unix milliseconds, before which retention ignores RetentionMillis and
+	// RetentionBytes. It does not delay the local retention of a tiered log; package tier applies it to the
+	// remote records instead.
 	RetainUntil int64
 
-	// Tiered restricts retention to the segments below Log.TieredEnd. RetentionMillis and RetentionBytes then
-	// hold local.retention.ms and local.retention.bytes.
+	// Tiered makes retention request the eviction of uploaded segments instead of deleting records; see
+	// eviction.go. RetentionMillis and RetentionBytes then hold local.retention.ms and local.retention.bytes.
 	Tiered bool
 	// Mirrored marks a log that is being copied from another cluster. See Directory.LimitCopies.
 	Mirrored bool
 
-	// WriteCaching defers the flush until 256 KiB (4 MiB on a follower) have been appended or 100 ms have
-	// passed. FlushMessages, FlushMillis or a transaction marker can trigger the flush sooner. Without
+	// WriteCaching defers the flush of an append by up to 100 ms, or until 256 KiB (4 MiB on a follower) have
+	// been appended. FlushMessages, FlushMillis or a transaction marker can trigger the flush sooner. Without
 	// WriteCaching, every append requests a flush immediately. The settings are write.caching, flush.messages
-	// and flush.ms.
+	// and flush.ms; the last two have no limit by default.
 	WriteCaching  bool
 	FlushMessages int64
 	FlushMillis   int64
 
 	Compacted              bool    // cleanup.policy has compact
-	DeleteRetentionMillis  int64   // delete.retention.ms; with 0 the second pass over a tombstone removes it
+	DeleteRetentionMillis  int64   // delete.retention.ms; with 0, the second pass over a tombstone may remove it
 	MinCompactionLagMillis int64   // min.compaction.lag.ms
 	MaxCompactionLagMillis int64   // max.compaction.lag.ms; default no limit
 	MinCleanableDirtyRatio float64 // min.cleanable.dirty.ratio
-	// CompactActiveFrom is the size from which the cleaner rolls the active segment, if its bytes would make the
-	// log due for cleaning. With 0, the cleaner rolls the segment only because of its age, so readers see every
-	// record until the segment rolls normally.
+	// CompactActiveFrom is the size in bytes from which the cleaner may roll the active segment early, to
+	// compact it; see sealForCleaning. 0 disables early rolls, so that readers see every record until the
+	// segment rolls normally.
 	CompactActiveFrom int64
 	Deltas            compaction.Deltas
 	// HoldImported delays the compaction of segments imported from Kafka for an hour after each startup at which
@@ -100,17 +102,19 @@ type DirectoryOptions struct {
 	Logger     *slog.Logger          // nil to discard log output
 	Registerer prometheus.Registerer // nil to leave the metrics unregistered
 
-	// OnFlush is called at the end of a flush round with the logs whose flushed offsets have moved, by one
-	// goroutine at a time. The slice is valid only during the call. OnFlush must not call Flush or Close, which
-	// wait for the round.
+	// OnFlush is called by each flush round that has raised flushed offsets, with the logs concerned. Calls do
+	// not overlap, and the slice is valid only during the call. OnFlush must not call Flush, TruncateTo or
+	// Close, which may wait for the round.
 	OnFlush func(moved []*Log)
 	// OnFail is called once for each log that a disk failure has fenced. It runs on any goroutine, which may
 	// hold the log's maint lock, so it must not truncate, trim, delete or close the log. It is not called for
 	// logs that Recover could not recover: their Err is set.
 	OnFail func(l *Log, err error)
 
-	// OnCorruption is called when a log needs a repair (Log.NeedsRepair). It must not block. If it is nil,
-	// repairs are not expected, and a read of corrupt data returns a CorruptionError that is not an ErrStorage.
+	// OnCorruption is called when a new corrupt range is found in an open log, and when Reopen leaves a log
+	// that needs a repair. For the logs that Recover leaves offline, check Log.NeedsRepair instead.
+	// OnCorruption must not block. If it is nil, repairs are not expected, and a read of corrupt data returns a
+	// CorruptionError that is not an ErrStorage.
 	OnCorruption func()
 
 	// Needed reports whether the files of a log that was set aside are still needed after StrayDelay. If so,
@@ -118,7 +122,8 @@ type DirectoryOptions struct {
 	Needed func(LogID) bool
 
 	// Clean is set if the last shutdown was clean and no later start has changed the directory
-	// (datadir.LoadCleanShutdown). Logs are then opened without reading their data.
+	// (datadir.LoadCleanShutdown). Recover then skips the scan of each log whose segment files match its
+	// recovery point.
 	Clean bool
 	// Reserve is the space that is kept for a full disk. It may be nil.
 	Reserve *datadir.Reserve
@@ -142,7 +147,7 @@ type DirectoryOptions struct {
 	VolumeSyncLogs     int           // a round with at least this many logs may sync the whole file system; default 16
 	MaxOpenFiles       int           // idle segment files kept open; default is the lower of 4096 and 1/8 of the open file limit
 	RetentionInterval  time.Duration // time between retention checks; default 5 min
-	CheckpointInterval time.Duration // minimum time between writes of the recovery points as logs grow; default 1 s
+	CheckpointInterval time.Duration // minimum time between passes of the checkpointer; default 1 s
 	WatermarkInterval  time.Duration // delay from a change of a high watermark to its checkpoint; default 5 s
 	ProducerExpiration time.Duration // producer ids silent for longer are forgotten; default 24 h
 	StrayDelay         time.Duration // minimum time for which a stray log's files are kept; default 10 min

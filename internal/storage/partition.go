@@ -10,7 +10,7 @@ import (
 )
 
 // partition.metadata holds a log's topic id, in Kafka's text format. A topic that is deleted and recreated
-// under the same name has a new id, so it never serves the old topic's records.
+// under the same name has a new id, so the broker can recognize a log that the old topic has left behind.
 
 // encodePartitionMetadata returns the file's content.
 func encodePartitionMetadata(topicID [16]byte) []byte {
@@ -39,9 +39,9 @@ func decodePartitionMetadata(p []byte) (topicID [16]byte, err error) {
 	return topicID, nil
 }
 
-// corruptCopy reports whether a topic ID from partition.metadata, which has no checksum, is a corrupt copy of
-// the ID in the recovery points. IDs are random, so if two IDs differ but agree in at least half of their bytes,
-// one is almost certainly a corrupt copy of the other.
+// corruptCopy reports whether a topic id from partition.metadata, which has no checksum, is a corrupt copy of
+// the id in the recovery points. Topic ids are random, so if two ids differ but have the same nonzero byte in
+// at least half of their positions, one is almost certainly a corrupt copy of the other.
 func corruptCopy(id, recorded [16]byte) bool {
 	same := 0
 	for i, b := range id {
@@ -52,7 +52,8 @@ func corruptCopy(id, recorded [16]byte) bool {
 	return id != recorded && same >= len(id)/2
 }
 
-// identify returns id with the topic ID that recovery will find for its directory. c may be nil.
+// identify returns id with the topic id from the log's partition.metadata. If that file is unreadable or
+// corrupt (see corruptCopy), it uses the topic id in c instead, if there is one. c may be nil.
 func (c *checkpoint) identify(fsys vfs.FS, dir string, id LogID) LogID {
 	if p, err := vfs.ReadFile(fsys, filepath.Join(dir, id.String(), partitionName)); err == nil {
 		id.TopicID, _ = decodePartitionMetadata(p)

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// A segment preallocates at most preallocateStep at a time. Unless its topic sets preallocate, it starts at
-	// preallocateFrom and at most doubles its size, so that small logs take no extra space.
+	// A segment preallocates at most preallocateStep bytes at a time. Unless LogOptions.Preallocate is set, it
+	// preallocates nothing until it has preallocateFrom bytes, and then at most its current size, so that small
+	// logs take no extra space.
 	preallocateStep = 32 << 20
 	preallocateFrom = 1 << 20
 	// minPreallocation is the smallest size that is worth a system call.
@@ -56,7 +57,8 @@ func (p *preallocator) budget() int64 {
 	return int64(budget)
 }
 
-// renew replaces the grant of a segment with one of at most want bytes, and returns its size.
+// renew replaces the grant of a segment with one of at most want bytes at position from, and returns its size.
+// If it cannot grant minPreallocation bytes, it returns 0, and the segment has no grant.
 func (p *preallocator) renew(s *logSegment, from, want int64) int64 {
 	p.forget(s)
 	budget := p.budget()
@@ -126,7 +128,8 @@ func (p *preallocator) run(ctx context.Context) {
 	}
 }
 
-// preallocate allocates space beyond size, if the budget allows it. The caller holds the log's lock.
+// preallocate allocates space beyond size, the segment's length after the pending write, if size has passed
+// s.reserved and the options and the budget allow it. The caller holds Log.mu.
 func (s *logSegment) preallocate(h *handle, size int64, o *LogOptions) {
 	if size <= s.reserved || size < preallocateFrom && !o.Preallocate {
 		return
@@ -158,8 +161,8 @@ func (s *logSegment) reclaim() error {
 	return s.release()
 }
 
-// release frees the unused preallocated space. No append may run concurrently. The file keeps its modification time,
-// which dates the records that have no timestamp.
+// release frees the unused preallocated space. No append may run concurrently. It restores the file's
+// modification time, which dates the records that have no timestamp.
 func (s *logSegment) release() error {
 	if !s.unreleased {
 		return nil

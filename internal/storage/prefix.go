@@ -14,7 +14,8 @@ type Prefix struct {
 	Producers []byte  // the producer state at End, in the format of a .snapshot file
 }
 
-// Prefix returns the prefix that ends at a local offset. It reads from the disk.
+// Prefix returns the prefix that ends at an offset between LocalStart and End, inclusive. It may read from the
+// disk.
 func (l *Log) Prefix(end int64) (*Prefix, error) {
 	l.maint.Lock()
 	defer l.maint.Unlock()
@@ -46,8 +47,9 @@ func (cut *truncation) inherit(p *Prefix) (err error) {
 	return nil
 }
 
-// savePrefix makes the inherited state durable, after the old segments are gone. The epochs are written last: if
-// a crash comes first, the log is empty and has no epochs, so the replica installs a prefix again.
+// savePrefix makes the inherited state durable, after the old segments are gone. The leader epochs are written
+// last, so that a crash cannot leave them without the producer state. An empty log without leader epochs shows
+// the leader that the follower lacks that state.
 func (cut *truncation) savePrefix() error {
 	l := cut.log
 	l.mu.Lock()
