@@ -11,15 +11,16 @@ import (
 )
 
 // A producer id costs a client nothing, but costs the log about 300 bytes until it expires. A log therefore
-// tracks at most maxProducers. When all logs together exceed maxAllProducers, each log that gains producers is
-// gradually reduced to an equal share of that limit. A live producer that is evicted continues as an unknown
-// one, so a retry of its last batches would be appended again.
+// evicts producers when it has more than maxProducers. When the logs of a directory together exceed
+// maxAllProducers, each log that gains producers is gradually reduced to about an equal share of that limit.
+// Producers with an open transaction are not evicted. A live producer that is evicted continues as an unknown
+// one, so a retry of its last batches may be appended again.
 const (
 	maxProducers    = 100_000
 	maxAllProducers = 1_000_000
 )
 
-// Producers returns the state of every producer id, in order of the ids.
+// Producers returns the state of each producer that the log tracks, ordered by producer id.
 func (l *Log) Producers() []producers.Producer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -33,8 +34,8 @@ func (l *Log) SetNewProducers(from int64) {
 	l.mu.producers.NewFrom(from)
 }
 
-// limitProducersLocked enforces the producer limits. It is called after a write, when the append can no longer
-// be undone.
+// limitProducersLocked applies the producer limits if the log has gained producers since they were last
+// counted. It is called after a write, when the append can no longer be undone.
 func (l *Log) limitProducersLocked() {
 	if l.mu.producers.Len() <= l.mu.counted {
 		return
@@ -42,14 +43,14 @@ func (l *Log) limitProducersLocked() {
 	l.mu.producers.Limit(maxProducers)
 	l.countProducersLocked()
 	if d := l.dir; d.producers.Load() > d.maxProducers {
-		// A log above its share evicts at most an eighth per append, longest idle first, so that it does not
-		// drop many live producers together.
+		// Lower the limit by at most an eighth of the log's producers per append, so that the log does not
+		// evict many live producers together.
 		l.mu.producers.Limit(max(int(d.maxProducers)/max(1, d.count()), l.mu.producers.Len()*7/8))
 		l.countProducersLocked()
 	}
 }
 
-// countProducersLocked brings the directory's count up to date.
+// countProducersLocked updates this log's part of Directory.producers. A closed log counts as 0.
 func (l *Log) countProducersLocked() {
 	n := l.mu.producers.Len()
 	if l.health.closed.Load() {
@@ -59,8 +60,8 @@ func (l *Log) countProducersLocked() {
 	l.mu.counted = n
 }
 
-// producersAt returns the producer state at an offset. It starts from the nearest earlier snapshot, or from an
-// offset at which the state was empty, and replays the batch headers from there.
+// producersAt rebuilds the producer state at an offset by replaying batches. It starts from the newest usable
+// snapshot at or below the offset, or with an empty state at checkpoint.noProducers or at the first segment.
 func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	segments := *l.segments.Load()
 	state, from := producers.New(), segments[0].base
@@ -98,15 +99,17 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	return state, nil
 }
 
-// replay applies a batch of the segment to the producer state, unless it ends below the offset from. If the
-// batch aborts a transaction and aborted is not nil, replay calls aborted with that transaction.
+// replay applies a batch of the segment to the producer state. It skips a batch that has no producer id, or
+// that ends below the offset from. If the batch aborts a transaction and aborted is not nil, replay calls
+// aborted with that transaction.
 func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment.Scanner, from int64, aborted func(producers.Aborted)) error {
 	h, base := b.Header, b.Header.BaseOffset()
 	// Compare the last offset, because the first batch of a log may start below from.
 	if !h.HasProducerID() && !h.IsTransactional() || h.LastOffset() < from {
 		return nil
 	}
-	// A header that continues its producer's previous batch is trusted. Any other needs a checksum check.
+	// Trust a header that continues its producer's previous batch. Otherwise read the whole batch and verify
+	// its checksum.
 	if !state.Continues(h) {
 		var err error
 		if h, err = s.verifiedBatch(b, w); err != nil || !h.HasProducerID() {
@@ -138,8 +141,9 @@ func (s *logSegment) verifiedBatch(b *segment.Batch, w *segment.Scanner) (record
 	return whole, nil
 }
 
-// snapshotEvery is how many bytes are appended between two producer snapshots within a segment. Recovery reads
-// the headers of about that much data to bring the state up to date.
+// snapshotEvery is the minimum number of bytes appended between two snapshots that saveSnapshot writes. It
+// limits how much data recovery replays to bring the producer state up to date. saveAborted uses the same
+// interval.
 const snapshotEvery = 32 << 20
 
 // readSnapshot reads the producer state at an offset.
@@ -155,8 +159,8 @@ func (l *Log) readSnapshot(at int64) (*producers.State, error) {
 	return state, nil
 }
 
-// saveSnapshot writes the producer state if it is not empty and snapshotEvery bytes were appended since
-// saveSnapshot last wrote it.
+// saveSnapshot writes the producer state at the log end, if that state is not empty and at least snapshotEvery
+// bytes were appended since the previous attempt, or since the log was opened.
 func (l *Log) saveSnapshot() error {
 	l.mu.Lock()
 	var state []byte
@@ -182,8 +186,10 @@ func (l *Log) writeSnapshot(at int64, state []byte) error {
 	return nil
 }
 
-// knownProducersLocked returns the highest offset at or below offset at which the producer state is known,
-// either from a snapshot or because it was empty.
+// knownProducersLocked returns the offset from which recovery can rebuild the producer state at offset, and
+// reports whether a snapshot has the state there. If the log has no producers now, that is offset itself.
+// Otherwise it is the newest durable snapshot between checkpoint.noProducers and offset, or else
+// checkpoint.noProducers.
 func (l *Log) knownProducersLocked(offset int64) (at int64, snapshot bool) {
 	if l.mu.producers.Len() == 0 {
 		return offset, false
@@ -221,8 +227,8 @@ func (l *Log) staleSnapshotsLocked() []int64 {
 	return stale
 }
 
-// dropSnapshots removes the producer snapshots for which drop returns true, and reports whether there were any. The caller holds
-// maint.
+// dropSnapshots removes the producer snapshots for which drop returns true, and reports whether there were
+// any. The caller holds maint.
 func (l *Log) dropSnapshots(drop func(at int64) bool) bool {
 	var gone []int64
 	take := func(at int64) bool {

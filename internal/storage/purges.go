@@ -5,14 +5,15 @@ import (
 	"sync/atomic"
 )
 
-// Compaction purges a tombstone or a transaction marker once its delete horizon has passed. A replica that has
-// the deleted value or the transaction's data, but not the purged record, can never catch up correctly. Each
-// log therefore tracks a purge offset, and package replica makes a follower that ends below it copy the log
-// again. See docs/development/formats/compaction.md.
+// Compaction purges a tombstone or a transaction marker after its delete horizon has passed. A replica that
+// has the deleted value or the transaction's data, but not the purged record, cannot catch up correctly. Each
+// log therefore tracks a purge offset, which package replica uses to decide whether a follower must copy the
+// log again. See docs/development/formats/compaction.md.
 //
 // The cleaner purges only below the durable clean point, so the clean point bounds the log's own purges after
 // a restart. A log that was copied from a leader also lacks what the leader had purged. That inherited offset
-// can lie above the clean point and has a separate file.
+// can lie above the clean point and has a separate file. A repair that lowers the clean point stores the purge
+// offset in that file too (rangeRepair.markDirty).
 
 // inheritedPurgesName is the file of inherited purge offsets.
 const inheritedPurgesName = "purge-offset-checkpoint"
@@ -26,15 +27,15 @@ func newInheritedPurges(d *Directory) *offsetFile {
 	})
 }
 
-// PurgeOffset returns an offset at and above which the log has lost no tombstone and no transaction marker.
-// It may be higher than necessary. It rises before the records disappear, so a reader that checks it after a
-// read knows whether the result is complete.
+// PurgeOffset returns an offset at and above which compaction has purged no tombstone and no transaction
+// marker. It may be higher than necessary. It rises before the records disappear, so a reader that checks it
+// after a read knows whether the result may lack purged records.
 func (l *Log) PurgeOffset() int64 {
 	return min(max(l.cleaning.purged.Load(), l.cleaning.inherited.Load()), l.End())
 }
 
-// LimitPurges makes the cleaner keep all tombstones and markers at or above the offset that limit returns. The
-// cleaner calls limit at the start of each pass, with no lock held.
+// LimitPurges prevents the cleaner from purging tombstones and markers at or above the offset that limit
+// returns. The cleaner calls limit once per pass, without holding the log's mu or maint.
 func (l *Log) LimitPurges(limit func() int64) { l.cleaning.limit.Store(&limit) }
 
 func (l *Log) purgeLimit() int64 {
@@ -60,9 +61,9 @@ func (d *Directory) restorePurges(l *Log) {
 	}
 }
 
-// lowerPurges lowers the log's own and inherited purge offsets to end, the new end of a log that has lost its
-// later records. The file may keep the higher offset: the only cost is that a follower may copy the log again
-// needlessly.
+// lowerPurges caps the log's own and inherited purge offsets at end, the log end after a truncation or a
+// recovery. It does not write purge-offset-checkpoint: if that file keeps a higher offset, the only cost is
+// that a follower may copy the log again needlessly.
 func (l *Log) lowerPurges(end int64) {
 	for _, offset := range []*atomic.Int64{&l.cleaning.purged, &l.cleaning.inherited} {
 		if offset.Load() > end {
@@ -71,8 +72,9 @@ func (l *Log) lowerPurges(end int64) {
 	}
 }
 
-// inheritPurges durably records the leader's purge offset for each log that ends below that offset. One write
-// serves all logs. It sets Err of each append, to nil unless that write fails.
+// inheritPurges durably raises each log's inherited purge offset to the leader's, if the log ends below that
+// offset. One write serves all logs. If the write fails, it sets Err of the appends that needed it. It clears
+// Err of all other appends.
 func (d *Directory) inheritPurges(appends []Replicated) {
 	type change struct {
 		to     *Replicated

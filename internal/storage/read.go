@@ -18,14 +18,14 @@ import (
 // Slice is a range of whole batches in a segment file. It keeps the file open until Release. A roll, retention
 // and the deletion of the log do not change its bytes. The zero Slice is empty.
 //
-// A truncation below the end of the slice does change its bytes. Consumers never see the change, because a
-// replica does not truncate below its high watermark. A follower that receives changed bytes drops them because
-// of their leader epoch.
+// A truncation below the end of the slice does change its bytes; see Stale. That normally does not affect
+// consumers, which read only below the high watermark. A follower that receives the replacement batches drops
+// them, because their leader epoch is later than the one in which it fetched.
 type Slice struct {
 	File vfs.File // nil if the slice is empty
 	Off  int64
 	Len  int
-	Next int64 // the offset of the first batch after the slice
+	Next int64 // the offset at which the next read continues
 
 	handle      *handle
 	segment     *logSegment
@@ -53,8 +53,8 @@ func (s Slice) Sent(err error) {
 	s.Release()
 }
 
-// Stale reports whether the log was truncated after the slice was created. The range may then hold other
-// batches, or none.
+// Stale reports whether a truncation of the log may have changed the slice's bytes since it was read. The
+// range may then hold other batches, or none.
 func (s Slice) Stale() bool {
 	return s.segment != nil && s.segment.log.tail.truncations.Load() != s.truncations
 }
@@ -73,8 +73,8 @@ func (s Slice) SkipEmpty() (rest Slice, all bool) {
 	return s, true
 }
 
-// ReadBytes appends the bytes of the slice to dst. It does not release the slice. If the log was truncated meanwhile it returns
-// ErrTruncating.
+// ReadBytes appends the bytes of the slice to dst. It does not release the slice. If the slice is not empty
+// and has become Stale, it returns ErrTruncating.
 func (s Slice) ReadBytes(dst []byte) ([]byte, error) {
 	if s.Len == 0 {
 		return dst, nil
@@ -112,18 +112,20 @@ func (s Slice) readStart(p []byte) error {
 	return segment.ReadFull(s.File, p, s.Off)
 }
 
-// readFailed returns the error of bytes that could not be read. It does not fence the log: other ranges may be fine, and
-// appends do not read.
+// readFailed counts an I/O error in reading the named file, and wraps it in ErrStorage. It does not fence the
+// log, because other ranges may be readable and appends may still succeed.
 func (l *Log) readFailed(name string, err error) error {
 	l.dir.metrics.readErrors.Inc()
 	return fmt.Errorf("%w: %s: read %s: %w", ErrStorage, l.id, name, err)
 }
 
-// Read returns whole batches, starting with the first one that ends at or above the offset from. The argument
-// below is an exclusive upper bound on their offsets. The result also ends at maxBytes, or at the end of the
-// segment. If minOne is set, the first batch is returned even if it exceeds maxBytes. The slice is empty if from
-// is not less than below, or is the log end. The error is an OutOfRangeError for an offset outside the log, and
-// a CorruptionError for corrupt data.
+// Read returns whole batches from one segment, starting with the first batch that ends at or above the offset
+// from. The argument below is an exclusive upper bound on their offsets, and maxBytes limits their size. If
+// minOne is set, the first batch may exceed maxBytes. The slice is empty if no batch meets these limits.
+//
+// If from is below the local start or above the log end, the error is an OutOfRangeError. Read verifies the
+// batches that were not written or verified recently. If it finds a corrupt batch, the slice ends before it;
+// if that is the first batch, the error is or wraps a CorruptionError.
 func (l *Log) Read(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
 	l.countSlice(&s, below)
@@ -172,9 +174,10 @@ func (l *Log) ReadVerified(from, below int64, maxBytes int, minOne bool) (Slice,
 	}
 }
 
-// ReadRecords is Read for consumers. Compaction leaves empty batches, for example at the ends of segments. Some
-// clients reset their position or stall when a response starts with one, so ReadRecords skips them. It returns
-// them only if no later batch can be read, because a consumer must still be able to reach the end.
+// ReadRecords is Read for consumers. Compaction leaves empty batches, for example at the ends of segments.
+// Some clients reset their position or stall when a response starts with one, so ReadRecords skips leading
+// empty batches. If no later batch can be read, it returns the last of them instead, because a consumer must
+// still be able to reach the end.
 func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	s, err := l.readBatches(from, below, maxBytes, minOne)
 	if err == nil && (l.compacted() || l.cleaning.empty.Load()) {
@@ -184,8 +187,9 @@ func (l *Log) ReadRecords(from, below int64, maxBytes int, minOne bool) (Slice, 
 	return s, err
 }
 
-// readOn skips empty batches, reading further if necessary, until the slice starts with records or the range
-// ends.
+// readOn skips the leading empty batches of s, and reads further while a slice has no other batches. If it
+// reaches the offset given as below, or a read fails, it returns the last slice of empty batches. It releases
+// the slices that it does not return.
 func (l *Log) readOn(s Slice, below int64, maxBytes int, minOne bool) Slice {
 	for s.Len > 0 {
 		rest, all := s.SkipEmpty()
@@ -224,12 +228,13 @@ func (l *Log) read(segments []*logSegment, from, below int64, maxBytes int, minO
 	return Slice{}, nil
 }
 
-// findSegment returns the index of the segment that an offset belongs to: the last one whose base is not above it.
+// findSegment returns the index of the last segment whose base is at or below offset, or 0 if there is none.
 func findSegment(segments []*logSegment, offset int64) int {
 	return max(0, sort.Search(len(segments), func(i int) bool { return segments[i].base > offset })-1)
 }
 
-// read is Log.Read within the segment. It reports false if no batch here ends at or above from.
+// read is Log.read within one segment; it does not verify the batches. It returns false and no error if the
+// segment ends at or below from, so that the caller tries the next segment.
 func (s *logSegment) read(from, below int64, maxBytes int, minOne bool) (Slice, bool, error) {
 	s.mu.Lock()
 	if from >= s.end {
@@ -278,8 +283,9 @@ func (s *logSegment) read(from, below int64, maxBytes int, minOne bool) (Slice, 
 }
 
 // remembered uses the segment's in-memory index (trail) to find where a read that starts at position at may
-// end. It returns the zero mark if the trail has no suitable batch boundary, or only one that leaves more than
-// a quarter of maxBytes unused. The caller holds the segment's lock.
+// end. It returns the zero mark if at is 0 (unknown) or the trail is empty. Otherwise it returns end if the
+// rest of the segment fits, or else a mark of the trail that leaves at most a quarter of maxBytes unused, or
+// the zero mark if there is none. The caller holds the segment's lock.
 func (s *logSegment) remembered(at int64, end mark, below int64, maxBytes int) mark {
 	limit := at + int64(maxBytes)
 	if at == 0 || len(s.trail.parts) == 0 {
@@ -307,7 +313,8 @@ func (s *logSegment) slice(first int64, last mark, below int64) (Slice, bool, er
 	return Slice{File: h.File, Off: first, Len: int(last.pos - first), Next: last.offset, handle: h, segment: s}, true, nil
 }
 
-// openFailed returns the error of a file that could not be opened.
+// openFailed converts an error from opening the segment's file. ErrClosed is returned unchanged, a missing
+// file is a CorruptionError, and any other error wraps ErrStorage.
 func (s *logSegment) openFailed(err error) error {
 	if errors.Is(err, ErrClosed) {
 		return err
@@ -420,9 +427,9 @@ func (s *logSegment) seek(f io.ReaderAt, v indexView, size, offset int64) (*segm
 	return w, found.Batch, nil
 }
 
-// indexGap is the distance in bytes between index entries, excluding large batches, above which an index is
-// considered incomplete. It is much larger than index.interval.bytes, which may have had another value when the
-// entries were written.
+// indexGap is how many bytes a lookup may scan past its index entry before the index is considered incomplete.
+// The callers raise that limit to eight times index.interval.bytes if that is more. It is much larger than the
+// default interval, because the entries may have been written with another setting.
 const indexGap = 256 << 10
 
 // misplaced returns the error for an index entry that does not match the data.
@@ -430,7 +437,9 @@ func (s *logSegment) misplaced(e segment.OffsetEntry) error {
 	return fmt.Errorf("no batch ending with offset %d at position %d", s.base+int64(e.Rel), e.Pos)
 }
 
-// rejectIndex stops using the segment's index, and schedules its rebuild by the checkpointer.
+// rejectIndex marks the segment's index as broken, so that lookups scan the segment. It also schedules a
+// rebuild by the checkpointer, unless the index was already broken, the segment is retired, or the log is
+// closed.
 func (s *logSegment) rejectIndex(why error) {
 	s.mu.Lock()
 	before := s.index.broken || s.gone // do not report a retired segment: its file names may have been reused
@@ -445,7 +454,8 @@ func (s *logSegment) rejectIndex(why error) {
 	s.log.dir.checkpoints.enqueue(s.log)
 }
 
-// dataError returns the error for data that is unreadable or corrupt.
+// dataError converts an error from scanning the segment: to a CorruptionError at the given position and offset
+// if the data is corrupt, and otherwise to an ErrStorage.
 func (s *logSegment) dataError(pos, offset int64, err error) error {
 	if !segment.IsCorrupt(err) {
 		return s.log.readFailed(s.path(logSuffix), err)

@@ -18,8 +18,8 @@ const (
 	maxReaders = 8
 )
 
-// readers tracks the positions of a log's readers, so that a stuck reader is noticed among others. All readers
-// at the log end share the first slot, because their offsets keep changing while records are written.
+// readers tracks the positions of a log's readers, so that a stuck reader is noticed among others. Readers
+// that have caught up share the first slot, because their offsets keep changing while records are written.
 type readers struct {
 	mu  sync.Mutex
 	all *[maxReaders]reader // nil until the first read
@@ -28,8 +28,8 @@ type readers struct {
 // reader is one reader of the log, or several at the same offset.
 type reader struct {
 	from, next int64         // start and end offset of the last read; next is 0 if there was none
-	repeats    int           // earlier consecutive reads that started at from
-	since      time.Duration // time of the first of those reads, relative to Directory.opened
+	repeats    int           // earlier consecutive reads that started at from; negative once reported as stuck
+	since      time.Duration // time of the first read at from, relative to Directory.opened
 	last       time.Duration // time of the last read
 }
 

@@ -30,10 +30,10 @@ type recoveryProgress struct {
 
 // Recover opens every log of the directory, several at a time. It is called once, before Run.
 //
-// After a clean shutdown, it reads no records of logs whose files are unchanged. For other logs, it reads the
-// data above the recovery points and truncates torn writes. A log that cannot be recovered is opened with the
-// reason as its Err: it accepts no appends, and can be read as far as it is intact. The returned error
-// concerns the directory as a whole.
+// After a clean shutdown, it trusts a log whose segment files match its recovery point, and reads batches only
+// to rebuild missing state. For other logs, it verifies the data above the recovery points and truncates torn
+// writes. A log that cannot be recovered is opened with the reason as its Err: it accepts no appends, and only
+// the records that recovery has reached can be read. The returned error concerns the directory as a whole.
 func (d *Directory) Recover(ctx context.Context) error {
 	names, removed, err := d.sweep()
 	if err != nil {
@@ -105,9 +105,10 @@ func (d *Directory) Recover(ctx context.Context) error {
 	return nil
 }
 
-// keepRecoveryPoints lets startup continue when a full disk prevents the write of the recovery points. The old
-// file is still valid, and the checkpointer retries the write. The node must be able to start on a full disk,
-// because topics can be deleted only while it runs.
+// keepRecoveryPoints lets startup continue when a full disk prevents the write of the recovery points. The
+// node must be able to start on a full disk, because topics can be deleted only while it runs. The old file
+// stays, and the checkpointer retries the write. Logs that the old file lists, but that were not opened, are
+// recorded as deleted, so that Create rewrites the file before it reuses their names.
 func (d *Directory) keepRecoveryPoints(err error) {
 	d.logger.Warn("cannot write recovery points: disk full; a restart repeats this recovery until space is freed", "error", err)
 	d.checkpoints.enqueueAll(d.Logs())
@@ -124,12 +125,12 @@ func (d *Directory) keepRecoveryPoints(err error) {
 	}
 }
 
-// checkpointFiles are the files of a data directory that are replaced through a temporary file.
+// checkpointFiles are the files in the data directory whose leftover temporary copies sweep removes.
 var checkpointFiles = []string{checkpointName, cleanPointsName, watermarksName, inheritedPurgesName, importedEndsName, wal.CheckpointName}
 
 // sweep lists the directory's logs, removes unfinished checkpoint files, and schedules the removal of deleted
-// and stray log directories. It leaves other files alone, because other components may be writing them. It also
-// returns the former names of the logs that were deleted or set aside.
+// and stray log directories. It leaves other files alone, because other components may be writing them.
+// removed has the removedPrefix of each log that was deleted or set aside.
 func (d *Directory) sweep() (names []string, removed map[string]bool, err error) {
 	infos, err := d.fs.ReadDir(d.path)
 	if err != nil {
@@ -179,7 +180,8 @@ func (d *Directory) report(p *recoveryProgress, done <-chan struct{}) {
 	}
 }
 
-// recoverLog opens one log.
+// recoverLog recovers the log in the named subdirectory and registers it, even if it is offline. It registers
+// nothing if the subdirectory holds no log.
 func (d *Directory) recoverLog(name string, replayed map[wal.Key]*replayedLog, p *recoveryProgress) {
 	topic, partition, _ := datadir.ParseLogName(name)
 	l := newLog(d, LogID{Topic: topic, Partition: partition}, filepath.Join(d.path, name), d.defaults)
@@ -229,7 +231,7 @@ func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 		l.health.failure.Store(&FailedError{Log: l.id.String(), Op: "recovery", Err: err})
 		l.health.announced.Store(true) // OnFail is not called: the caller checks Err
 		r.how = recoveredOffline
-	} else if l.cleaning.point.Load() > l.End() { // an interrupted truncation has left the clean point too high
+	} else if l.cleaning.point.Load() > l.End() { // for example, after an interrupted truncation
 		l.cleaning.point.Store(l.End())
 	}
 	l.recovered.flushed = r.flushed

@@ -13,7 +13,7 @@ import (
 type recoveredAborts struct {
 	described  bool    // txnindex-checkpoint exists
 	files      []int64 // the base offsets of the .txnindex files
-	first, end int64   // the abort markers above the recovery point lie in [first, end); end is 0 if there are none
+	first, end int64   // the abort markers that the scan has found lie in [first, end); end is 0 if there are none
 }
 
 func (a *recoveredAborts) found(t producers.Aborted) {
@@ -33,7 +33,7 @@ func (r *recovery) openAborted() error {
 	c := r.abortedCheckpoint()
 	r.loadAborted(c)
 	from := c.Offset
-	if r.entry.abortEnd <= from { // all markers that the file does not cover are above the recovery point
+	if r.entry.abortEnd <= from { // txnindex-checkpoint covers all abort markers below the recovery point
 		from = max(from, r.aborts.first)
 	}
 	scan := abortScan{log: l}
@@ -90,7 +90,9 @@ func (r *recovery) abortedCheckpoint() txnindex.Checkpoint {
 	return c
 }
 
-// loadAborted loads the index files that a checkpoint describes, and removes the others.
+// loadAborted loads the transaction indexes for which c has a digest. It removes the index files that c does
+// not describe or whose segments are gone. It invalidates the index of a segment that compaction has merged
+// since c was written.
 func (r *recovery) loadAborted(c txnindex.Checkpoint) {
 	l := r.log
 	segments := *l.segments.Load()

@@ -16,22 +16,22 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// recovery opens one log. Below the recovery point, it trusts the data, the indexes, the leader epochs and the
-// producer snapshots. It reads and verifies the data above, batch by batch, and keeps it as far as it is intact
-// and in order.
+// recovery opens one log. Below the recovery point, it relies on the data, the indexes, the leader epochs and
+// the producer snapshots being durable. It reads and verifies the data above, batch by batch, and keeps it as
+// far as it is intact and in order.
 //
-// The first defect above the flushed offset is a torn write, and the log ends there. Intact batches after it
-// prove nothing, because unflushed writes reach the disk in any order. This holds even without a reboot: an
-// unmount, a detached device or a volume snapshot loses the page cache too. Intact batches after a defect are
-// evidence of corruption only if strict is set: the log's recovery point is lost, or the log was already
-// corrupt.
+// A defect below the flushed offset is corruption. The first defect above that offset is normally treated as a
+// torn write, and the log ends there. Intact batches after it prove nothing, because unflushed writes reach
+// the disk in any order. This holds even without a reboot: an unmount, a detached device or a volume snapshot
+// loses the page cache too. They count as evidence of corruption only if strict is set: the recovery points
+// are lost, the log was already marked as corrupt, or findStart has found that it starts above offset 0.
 type recovery struct {
 	log       *Log
 	entry     checkpointEntry
-	known     bool // the recovery-point file has the log
-	older     bool // the recovery-point file lacks the log, although the log predates that file
+	known     bool // entry belongs to this log
+	older     bool // the log has saved leader epochs but no entry, so it may be a restored copy; see findStart
 	strict    bool
-	sameBoot  bool  // the page cache may hold writes of the previous process that never reached the disk
+	sameBoot  bool  // the page cache may hold earlier writes to the log that never reached the disk
 	flushed   int64 // all records below it were flushed
 	replayErr error // why the WAL could not be replayed into the segments, or nil
 
@@ -39,7 +39,7 @@ type recovery struct {
 	deleted   []string       // files of deleted segments
 	others    string         // the name of a directory entry that is not one of the log's own files, or empty
 	snapshots []int64
-	above     []int64 // the snapshots above the recovery point
+	above     []int64 // the snapshots that finish removes, because they may reflect lost batches
 	hasEpochs bool
 	marked    bool // the directory has the file incompleteName
 	dropped   bool // dropBelow has been called
@@ -56,9 +56,8 @@ type segmentFiles struct {
 	base, size, index, timeIndex int64
 }
 
-// run opens the log. It reports false if the directory is not a log. It removes the leftovers of an interrupted
-// creation, but does not touch a directory that an operator has created. After an error, the log can be read as
-// far as it is intact.
+// run opens the log. It reports false if the directory is not a log; such a directory is ignored, removed or
+// set aside (see list and identify). After an error, only the records that recovery has reached can be read.
 func (r *recovery) run(clean bool) (bool, error) {
 	l := r.log
 	l.id.TopicID = r.entry.id.TopicID // provisional; identify replaces it with the id in partition.metadata
@@ -95,7 +94,7 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 	if there, err := r.identify(); !there || err != nil {
 		return there, err
 	}
-	if !r.known { // any entry in the recovery points belongs to an older log with this name
+	if !r.known { // discard an entry with another topic id, or none: it may describe an earlier log
 		r.entry = checkpointEntry{}
 		r.log.beginAt(0)
 	}
@@ -159,8 +158,9 @@ func (r *recovery) removeDeleted(clean bool) {
 	}
 }
 
-// list reads the log's directory and removes unfinished files. If the directory is not a log, it changes
-// nothing and reports false.
+// list reads the log's directory, completes interrupted segment swaps, and removes temporary files and
+// orphaned indexes. It changes nothing and reports false if the directory has foreign entries but no
+// partition.metadata, unless r.known or r.strict is set.
 func (r *recovery) list() (there bool, err error) {
 	infos, err := r.ownFiles()
 	if err != nil {
@@ -218,7 +218,8 @@ func (r *recovery) list() (there bool, err error) {
 	return true, nil
 }
 
-// ownFiles returns the log's own files, and records in r.others whether the directory has anything else.
+// ownFiles returns the log's own files. If the directory has other entries, it stores the name of one in
+// r.others.
 func (r *recovery) ownFiles() ([]vfs.FileInfo, error) {
 	infos, err := r.log.dir.fs.ReadDir(r.log.dirPath())
 	return slices.DeleteFunc(infos, func(info vfs.FileInfo) bool {
@@ -257,8 +258,8 @@ func (r *recovery) remove(name string) {
 
 // identify determines the topic id, and reports whether the directory holds a log. A log that was created just
 // before a crash and never flushed may have lost its partition.metadata. If its creation was acknowledged, the
-// recovery points have the id. Otherwise the log is treated as never created, unless the recovery points are
-// lost too.
+// recovery points have the id, and identify restores the file. Otherwise the log is treated as never created.
+// In strict mode, a log with segments fails instead, because its entry may have been lost.
 func (r *recovery) identify() (bool, error) {
 	l := r.log
 	p, err := vfs.ReadFile(l.dir.fs, l.file(partitionName))
@@ -283,7 +284,7 @@ func (r *recovery) identify() (bool, error) {
 		return true, fmt.Errorf("cannot determine the log's topic: %w; write its topic id to %s, or restore that file from a backup", err, l.file(partitionName))
 	case !r.known && r.others != "":
 		return false, r.leave()
-	case !r.known: // the log has no flushed records, but keep its files in case an operator has changed them
+	case !r.known: // probably never flushed, but keep the segments for a while in case an operator needs them
 		l.dir.logger.Warn("moving aside log without partition.metadata", "log", l.id.String(), "error", err)
 		path := filepath.Join(l.dir.path, removedName(l.id, strayDirSuffix))
 		l.dir.remover.add(l.dir.strayDelay, true, path)
@@ -294,7 +295,8 @@ func (r *recovery) identify() (bool, error) {
 	return true, l.dir.replaceFile(l.file(partitionName), encodePartitionMetadata(l.id.TopicID))
 }
 
-// matches reports whether the segment files are as the clean shutdown left them.
+// matches reports whether the log's entry is healthy and agrees with the segment files: they cover the log
+// start, and the last one ends exactly at the recovery point.
 func (r *recovery) matches() bool {
 	if r.entry.failed || r.entry.corrupt || r.entry.start > r.entry.point.offset {
 		return false
@@ -306,7 +308,8 @@ func (r *recovery) matches() bool {
 	return r.files[0].base <= r.entry.start && last.base == r.entry.point.base && last.size == r.entry.point.pos
 }
 
-// openClean opens the log without reading its data.
+// openClean opens the log from its recovery point entry, without verifying its data. It reads batches only to
+// rebuild leader epochs or producer state that no file provides.
 func (r *recovery) openClean() error {
 	l, e := r.log, r.entry
 	if len(r.files) == 0 {
@@ -345,8 +348,8 @@ func (r *recovery) openClean() error {
 	return nil
 }
 
-// durableSegment returns a segment below the recovery point. The caller must correct its end unless it is the
-// last segment.
+// durableSegment returns a segment that ends at the offset end, and whose files are assumed to be complete and
+// durable.
 func (r *recovery) durableSegment(f segmentFiles, end int64) *logSegment {
 	s := newSegment(r.log, f.base)
 	s.size, s.end, s.synced = f.size, end, f.size
@@ -358,7 +361,8 @@ func (r *recovery) durableSegment(f segmentFiles, end int64) *logSegment {
 	return s
 }
 
-// opened initializes the log's state from its segments. The log ends at to, and everything below is durable.
+// opened initializes the log's state from its segments. The point given as to becomes the log end, the flushed
+// offset and the recovery point.
 func (r *recovery) opened(to point) {
 	l := r.log
 	var size int64

@@ -12,14 +12,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// errDropping means that segments below the log start are missing or incomplete. That is not corruption:
-// retention was about to delete them, so flushes skipped them.
+// errDropping means that segments below the log start, or the producer snapshot that recovery expects, are
+// missing or incomplete. That is not corruption: retention was deleting those segments, and they may not have
+// been flushed.
 var errDropping = errors.New("retention was about to delete segments")
 
-// scan opens a log after an unclean shutdown. Segments below the log start may still exist, if the crash came
-// before retention deleted them. If none of them is missing, they are scanned like the others, because the
-// producer state may depend on them. If some are missing, the remaining ones are deleted (see dropBelow), and
-// the scan is repeated.
+// scan opens a log that openClean cannot open, usually after a crash. Segments below the log start may still
+// exist, if the crash came before retention deleted them. Those that the recovery point has not passed are
+// scanned like the others, because the producer state may depend on them. If they are incomplete
+// (errDropping), scan calls dropBelow and starts over.
 func (r *recovery) scan() error {
 	l := r.log
 	if !r.known && len(r.files) > 0 {
@@ -50,8 +51,8 @@ func (r *recovery) scan() error {
 }
 
 // findStart determines the start of a log that has no recovery point. If the log is newer than the recovery
-// points, it starts at 0: any segments before the first existing one were lost in the crash, and nothing was
-// flushed. But the recovery points may be lost, or the log may have been restored from a stray directory or a
+// points, it starts at 0: any segments before the first existing one were not flushed, and were lost in the
+// crash. But the recovery points may be lost, or the log may have been restored from a stray directory or a
 // backup. Such a log starts at its first segment, and may have been compacted.
 func (r *recovery) findStart() error {
 	first := r.files[0].base
@@ -60,17 +61,19 @@ func (r *recovery) findStart() error {
 		return err
 	}
 	r.older = !r.strict && len(epochs) > 0
-	// A snapshot at a segment's start, and leader epochs that start there, are written only once everything
-	// below is durable.
+	// A producer snapshot at the start of the first segment, or saved leader epochs that start there or later,
+	// indicate that the earlier segments were deleted and not lost in a crash. In that case, and in strict
+	// mode, start the log at that segment and scan it strictly.
 	if r.strict || first > 0 && (slices.Contains(r.snapshots, first) || r.older && epochs[0].Start >= first) {
 		r.entry.start, r.strict = first, true
 	}
 	return nil
 }
 
-// dropBelow removes the segments that retention was about to delete: those before the last segment at or below
-// start that has a producer snapshot. If there is no such segment, retention had not started. The missing
-// segments were then never flushed, and neither were the others, so all are removed.
+// dropBelow removes the segments that retention was about to delete: those before the last segment that starts
+// at or below start and has a producer snapshot at its base. Retention writes that snapshot before it deletes
+// anything. Without one, the missing data is taken to be unflushed, and so is all later data, so dropBelow
+// removes all segments.
 func (r *recovery) dropBelow(start int64) {
 	r.dropped = true
 	keep := len(r.files)
@@ -101,7 +104,7 @@ func (r *recovery) scanAll(start int64) error {
 	if err != nil {
 		return err
 	}
-	if len(r.files) > 0 && r.files[0].base > start { // the first segment was not flushed, and is gone
+	if len(r.files) > 0 && r.files[0].base > start { // the segment at the log start is missing, so no file continues the log
 		if err := r.cut(0, segmentFiles{base: start}, fmt.Errorf("%w: the first segment is missing", record.ErrCorrupt)); err != nil {
 			return err
 		}
@@ -123,7 +126,8 @@ func (r *recovery) scanAll(start int64) error {
 }
 
 // begin returns the index of the segment where the scan starts, and the point in it. That is the recovery
-// point, or the start of the first segment if the recovery point does not apply.
+// point, or the start of the first segment if the recovery point does not apply. If data below the recovery
+// point is missing, the error is a CorruptionError or errDropping.
 func (r *recovery) begin(start int64) (int, point, error) {
 	none := point{offset: start}
 	if len(r.files) > 0 {
@@ -168,7 +172,8 @@ func (r *recovery) lost(f segmentFiles, why error) error {
 	}
 }
 
-// prepare sets up the segments up to the recovery point, with the producer state and the epochs at that point.
+// prepare sets up the segments up to from, where the scan starts, and loads the producer state and the leader
+// epochs at that point.
 func (r *recovery) prepare(first int, from point) error {
 	l := r.log
 	all := make([]*logSegment, 0, len(r.files))
@@ -210,7 +215,7 @@ func (r *recovery) prepare(first int, from point) error {
 	return err
 }
 
-// scanFrom reads the log from the recovery point on and returns its end.
+// scanFrom scans the log from the point from in segment r.files[first], and returns the log's end offset.
 func (r *recovery) scanFrom(first int, from point, start int64) (int64, error) {
 	l := r.log
 	end := from.offset
@@ -263,8 +268,9 @@ func (r *recovery) saveSealed(start int64) error {
 	return nil
 }
 
-// scanSegment makes a segment durable from pos on, and adds the intact batches that continue the log from
-// offset end. At the first defect, it truncates the file and returns the reason as its second result.
+// scanSegment makes a segment durable from pos on, adds the intact batches that continue the log from offset
+// end, and returns the new end. If it truncates the file at a torn write, its second result is the defect. The
+// third result is an error that ends the scan, such as corruption or errDropping.
 func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (int64, error, error) {
 	h, err := s.acquire()
 	if err != nil {
@@ -299,11 +305,12 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 			if !segment.IsCorrupt(err) {
 				return end, nil, s.log.readFailed(s.path(logSuffix), err)
 			}
-			// A defect below the log start is expected, because flushes skip those segments.
+			// A defect below the log start is not corruption: that data was about to be deleted, and may not
+			// have been flushed.
 			if end < s.log.offsets.start.Load() && r.mayDrop(s.log.offsets.start.Load()) {
 				return end, nil, errDropping
 			}
-			if w.Pos < intact { // the batch was intact in the page cache but is not on the device, so a flush had failed
+			if w.Pos < intact { // intact in the page cache but not on the device: a lost write, so do not treat it strictly
 				r.strict = false
 			}
 			return end, err, r.cutSegment(s, h, f, w.Pos, end, err)
@@ -318,18 +325,19 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 	}
 }
 
-// mayLackOffsets reports whether a gap from end to base between two batches is legitimate. It is if the log has
-// a clean point, because compaction here or on the leader may have removed the offsets, or if the segment was
-// imported. Otherwise a gap indicates corruption, because a batch's checksum does not cover its base offset.
+// mayLackOffsets reports whether a gap from end to base between two batches is legitimate. The log must have a
+// clean point, which means that compaction here or on the leader may have removed offsets, or the segment must
+// be imported. base must also fit the segment's 32-bit relative offsets. Any other gap is a defect that the
+// checksum cannot reveal, because it does not cover the base offset.
 func (s *logSegment) mayLackOffsets(end, base int64) bool {
 	return base > end && base-s.base <= math.MaxInt32 && (s.log.cleaning.point.Load() >= 0 || s.imported())
 }
 
-// makeDurable syncs the previous process's changes to a segment from pos on. If one of that process's flushes
-// failed, the page cache holds data that the disk lacks, and another flush would succeed without writing it.
-// Unless the machine has rebooted, the intact part is therefore written again. The cache is then dropped, so
-// that the scan reads from the device. It returns the end position of the rewritten part, or 0 if it skipped the
-// rewrite.
+// makeDurable syncs earlier writes to a segment from pos on. If an earlier flush failed, the page cache holds
+// data that the disk lacks, and another flush would succeed without writing it. If r.sameBoot is set, the
+// intact part is therefore written again, unless the file may be a link to Kafka's original. After the sync,
+// the cache is dropped, so that the scan reads from the device. makeDurable returns the end position of the
+// rewritten part, or 0 if it skipped the rewrite.
 func (r *recovery) makeDurable(s *logSegment, h *handle, f segmentFiles, pos int64) (intact int64, err error) {
 	if r.sameBoot && !s.shared() {
 		intact = scanIntact(h, pos, f.size)
@@ -448,7 +456,8 @@ func (r *recovery) drop(f segmentFiles) {
 	}
 }
 
-// finish sets up the recovered log, which ends at end.
+// finish sets up the recovered log, which ends at end, or is emptied if end is below the log start. It returns
+// a CorruptionError if flushed records are missing.
 func (r *recovery) finish(end int64) error {
 	l := r.log
 	if r.wasFlushed(end) {
@@ -470,8 +479,8 @@ func (r *recovery) finish(end int64) error {
 		l.mu.checkpoint.noProducers = start
 	}
 	active := l.active()
-	// If an interrupted truncation has removed the later segments, the last one can be a link to Kafka's
-	// file.
+	// If an interrupted truncation has removed the later segments, the last one can be a hard link to Kafka's
+	// original file. Copy it, so that appends do not change the original.
 	if err := active.unshare(); err != nil {
 		return err
 	}
@@ -498,7 +507,7 @@ func (r *recovery) finish(end int64) error {
 	return l.dir.fs.SyncDir(l.dirPath())
 }
 
-// openCorrupt leaves a corrupt log open for reads of everything before the first defect.
+// openCorrupt leaves a log whose scan has failed open for reads, up to where the scan stopped. It returns err.
 func (r *recovery) openCorrupt(err error) error {
 	l := r.log
 	active := l.active()

@@ -15,7 +15,7 @@ import (
 // wrong.
 
 // loadIndex loads the state of the active segment's index, which startup skips after a clean shutdown. It
-// rebuilds files that do not match the data. If that fails because the data is corrupt, appends continue
+// rebuilds an index that does not match the data. If that fails, it rejects the index, and appends continue
 // without an index of the earlier batches. The caller holds the log's lock.
 func (s *logSegment) loadIndex() {
 	if s.index.known {
@@ -38,7 +38,8 @@ func (s *logSegment) loadIndex() {
 }
 
 // reindex keeps the index entries that are valid at the segment's current size, and scans from the last one to
-// add the rest. The caller ensures that no other goroutine uses the index.
+// add the rest. If the entries cannot be read or do not match the data, it scans the whole segment. The caller
+// ensures that no other goroutine changes the index.
 func (s *logSegment) reindex(f io.ReaderAt) error {
 	s.mu.Lock()
 	size, end := s.size, s.end
@@ -152,8 +153,8 @@ func (s *logSegment) checkIndex(f io.ReaderAt, offsets *[]segment.OffsetEntry, t
 	for len(o) > 0 && (int64(o[len(o)-1].Pos) >= size || int64(o[len(o)-1].Rel) >= rel) {
 		o = o[:len(o)-1]
 	}
-	// An append adds a time entry only together with an offset entry, so no time entry may follow the last
-	// offset entry.
+	// Drop the time entries after the last offset entry. reindex scans the batches from that entry on, and
+	// adds their time entries again.
 	last := int32(-1)
 	if len(o) > 0 {
 		last = o[len(o)-1].Rel
@@ -199,9 +200,9 @@ func (l *Log) rebuildBroken() {
 	}
 }
 
-// rebuildIndex scans the segment and replaces its indexes. If the segment has the flag timesDoubted, it uses
-// the records' timestamps instead of the headers'. An active segment may grow during the scan; the new part is
-// scanned under the log's lock.
+// rebuildIndex scans the segment and replaces its indexes. If the segment has the flag timesDoubted, it reads
+// the timestamps from the records, within a budget (see greatestIn). An active segment may grow during the
+// scan; the new part is scanned under the log's lock.
 func (s *logSegment) rebuildIndex() error {
 	x, err := s.makeIndex()
 	if err != nil {
@@ -214,7 +215,7 @@ func (s *logSegment) rebuildIndex() error {
 type newerIndex struct {
 	index
 	size      int64 // bytes of the segment that it covers
-	ofRecords bool  // its timestamps come from the records, not from the headers
+	ofRecords bool  // it was built with timesDoubted set, and walkMore has added no misdated header
 }
 
 // makeIndex builds an index of the segment's current batches.
@@ -230,7 +231,8 @@ func (s *logSegment) makeIndex() (*newerIndex, error) {
 	return x, s.walkIndex(h, &x.index, 0, x.size, &left, true)
 }
 
-// replaceIndex installs a rebuilt index. The caller holds maint.
+// replaceIndex adds the batches that were appended since x was built, and makes x the segment's index. For a
+// sealed segment, it also writes and syncs the index files. The caller holds maint.
 func (s *logSegment) replaceIndex(x *newerIndex) error {
 	h, err := s.acquire()
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // large file is slow, and no other work should wait for it.
 type remover struct {
 	dir  *Directory
-	wake chan struct{} // capacity 1: due has changed
+	wake chan struct{} // capacity 1: check due again
 
 	mu  sync.Mutex
 	due []removal
@@ -34,8 +34,8 @@ type removal struct {
 	tried bool // an earlier attempt has failed
 }
 
-// removeAgain is the delay before a failed removal is retried. Some systems cannot remove a file while it is
-// open.
+// removeAgain is the delay before a removal is retried, because it has failed or because a stray log is still
+// needed. Some systems cannot remove a file while it is open.
 const removeAgain = time.Minute
 
 func (r *remover) add(after time.Duration, tree bool, paths ...string) {
@@ -54,8 +54,9 @@ func (r *remover) plan(due ...removal) {
 	chans.Signal(r.wake)
 }
 
-// take returns the removals that are due, and the time until the next one. If the disk is full, or has little
-// room for mirrored logs, removals are due immediately, except for stray logs and retries of failed removals.
+// take dequeues the removals that are due, and returns them with the time until the next one, at most an hour.
+// If the disk is full, or has little room for mirrored logs, removals are due immediately, except for stray
+// logs and retries of failed removals.
 func (r *remover) take() (now []removal, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,8 +91,9 @@ func (r *remover) run(ctx context.Context) {
 	}
 }
 
-// remove performs the due removals until ctx ends; the next start removes the rest. Deleted logs share one
-// write of the recovery points, because that file may be large, and on a full disk each write waits for space.
+// remove performs the due removals, and postpones those of stray logs that are still needed. If ctx ends, it
+// leaves the rest for the next start. The removed logs share one write of the recovery points, because that
+// file may be large.
 func (r *remover) remove(ctx context.Context, due []removal) {
 	var logs []removal
 	for _, d := range due {
@@ -145,7 +147,7 @@ func (r *remover) unlink(d removal) {
 	r.dir.reserve.ReportFreed()
 }
 
-// again schedules a retry of failed removals. Only the first failure is logged.
+// again schedules a retry of failed removals. It logs the failure, unless the first of them has failed before.
 func (r *remover) again(failure string, err error, failed ...removal) {
 	if !failed[0].tried {
 		r.dir.logger.Warn(failure, "path", failed[0].path, "others", len(failed)-1, "error", err)
@@ -159,8 +161,9 @@ func (r *remover) again(failure string, err error, failed ...removal) {
 // runReserve releases the reserve when the disk is full and restores it afterward, until ctx ends.
 func (d *Directory) runReserve(ctx context.Context) { d.reserve.Run(ctx, d.freeSpace) }
 
-// freeSpace is called while the disk is full or nearly full. It releases preallocated space, and starts
-// retention. It also wakes the remover, which ignores file.delete.delay.ms on a full disk.
+// freeSpace is called while the disk is full or nearly full. It signals the preallocator to release
+// preallocated space, and starts retention. It also wakes the remover, which may then ignore
+// file.delete.delay.ms (see remover.take).
 func (d *Directory) freeSpace() {
 	d.remover.add(0, false)
 	d.preallocator.signalPressure()
@@ -172,15 +175,15 @@ func (d *Directory) replaceFile(name string, p []byte) error {
 	return d.reserve.Room(func() error { return vfs.ReplaceFile(d.fs, name, p) })
 }
 
-// Delete removes the log from the directory immediately. The remover unlinks its files after the log's
-// FileDeleteDelay. Readers' slices stay valid.
+// Delete closes the log and removes it from the directory immediately. The remover unlinks its files after the
+// log's FileDeleteDelay, or sooner if disk space is short. Readers' slices stay valid.
 func (d *Directory) Delete(l *Log) error {
 	return d.removeLog(l, deleteDirSuffix, l.Options().FileDeleteDelay)
 }
 
-// Stray sets aside a log that belongs to no topic or has failed. Its files stay in a directory with the suffix
-// -stray, so that an operator can inspect or rescue them. They are removed after StrayDelay, or later if
-// DirectoryOptions.Needed reports that they are still needed.
+// Stray closes a log and sets it aside, for example because it is not assigned to this broker or is outdated.
+// Its files stay in a directory with the suffix -stray, so that an operator can inspect or rescue them. They
+// are removed after StrayDelay, or later if DirectoryOptions.Needed reports that they are still needed.
 func (d *Directory) Stray(l *Log) error { return d.removeLog(l, strayDirSuffix, d.strayDelay) }
 
 // isNeeded reports whether the directory of a stray log must be kept. It reports false whenever disk space is
@@ -273,7 +276,7 @@ func (l *Log) dropSegments(segments []*logSegment, reason string) error {
 	for _, s := range segments {
 		delay := l.Options().FileDeleteDelay
 		if _, end := s.extent(); 0 < end && end <= l.TieredEnd() {
-			delay = 0 // the object store has these records, and Reclaim needs the space freed immediately
+			delay = 0 // the object store has these records, and Reclaim may need the space immediately
 		}
 		for _, suffix := range segmentSuffixes {
 			name := s.path(suffix)
