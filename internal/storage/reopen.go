@@ -2,9 +2,9 @@ package storage
 
 import "path/filepath"
 
-// Reopen recovers a log that has failed at run time, as a restart would. Data that a failed flush left only in
-// the page cache is written again and read back from the disk. An incomplete log is truncated at its first
-// missing record, so another replica must lead.
+// Reopen recovers a failed or offline log, as a restart would. Data that a failed flush left only in the page
+// cache is written again and read back from the disk. An incomplete log (see ErrIncomplete) is truncated at its
+// first missing record, so another replica must lead.
 //
 // Reopen returns the new Log, or old if recovery could not start. The Err of the result is set if the log is
 // still unusable. Reopen returns nil if old is no longer in the directory, or if its files no longer form a log.
@@ -20,9 +20,10 @@ func (d *Directory) Reopen(old *Log) *Log {
 	old.mu.Lock()
 	unsaved := old.mu.flush.newLog || old.mu.truncating || old.offsets.start.Load() != old.offsets.durableStart.Load()
 	old.mu.Unlock()
-	// Recovery removes the segments below the log start, which may have changed only in memory. The recovery
-	// points also have the topic id: if a flush of partition.metadata has failed, another one would succeed
-	// without writing it.
+	// Save the recovery points first if they may be outdated. Recovery removes the segments below the local
+	// start, which a trim or a truncation may have changed only in memory. For a new log, the save also
+	// preserves the topic id: after a failed sync of partition.metadata, a second sync would succeed without
+	// writing that file.
 	if unsaved && d.checkpoints.save(true) != nil {
 		return old
 	}
@@ -51,7 +52,9 @@ func (d *Directory) Reopen(old *Log) *Log {
 	d.mu.Lock()
 	d.logs[l.id.key()], d.sorted = l, nil
 	d.mu.Unlock()
-	if l.active().noFile { // the recovery point names a segment that is gone; after a crash, the new one would not match it
+	// The log has no segment file, but its stored recovery point may still name one. Save the new recovery
+	// point now, because after a crash the old one would not match the file that the next append creates.
+	if l.active().noFile {
 		if err := d.checkpoints.save(true); err != nil {
 			_ = l.fence("save the recovery point", err)
 		}

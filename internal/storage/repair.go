@@ -26,10 +26,10 @@ const cutSuffix = ".cut"
 // CorruptLog describes a corrupt log of a stopped node.
 type CorruptLog struct {
 	ID         LogID
-	Start, End int64                // the offset range of the intact records before the first defect
+	Start, End int64                // the intact offsets, from the local start to the first defect in a segment file
 	Ranges     []segment.RangeError // the lost offsets
-	Lost       int64                // the end of the last range, or End
-	Bytes      int64                // the size of the corrupt data
+	Lost       int64                // the greater of End and the end of the last lost range
+	Bytes      int64                // the total size of the corrupt byte ranges
 	Intact     int64                // the number of intact records after End
 	Reason     error
 
@@ -39,15 +39,15 @@ type CorruptLog struct {
 	next   int64 // the end of the log after the repair
 }
 
-// edit replaces the bytes of a corrupt range.
+// edit replaces the bytes of a corrupt range. If with is nil, the bytes are only removed.
 type edit struct {
 	*segment.RangeError
 	with []byte
 }
 
-// FindCorruptLogs inspects a data directory that no process uses, and changes nothing. It verifies the named
-// logs and the logs that are marked as corrupt or incomplete, or all logs if the recovery points are lost. It
-// returns the logs that have a defect.
+// FindCorruptLogs returns the corrupt or incomplete logs of a data directory that no process uses. It changes
+// nothing. Of the logs in the recovery-point file, it verifies those that are listed in names, or are marked as
+// corrupt or incomplete. If that file is missing or corrupt, it verifies all partition logs.
 func FindCorruptLogs(fsys vfs.FS, dir string, names ...string) ([]*CorruptLog, error) {
 	points, err := loadCheckpoint(fsys, dir)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
@@ -103,7 +103,8 @@ func allLogs(fsys vfs.FS, dir string, entries map[string]checkpointEntry) error 
 	return nil
 }
 
-// scan verifies a log whose records were flushed up to an offset.
+// scan verifies the log in dir, and records its defects and the edits that repair them. Offsets between the end
+// of the log and flushed count as lost.
 func (d *CorruptLog) scan(fsys vfs.FS, dir string, flushed int64) (err error) {
 	if d.layout, err = ReadLayout(fsys, dir); err != nil {
 		return err
@@ -177,9 +178,10 @@ func (d *CorruptLog) placeholders(from, to int64) (p []byte) {
 	return p
 }
 
-// Repair accepts the loss of the ranges, and keeps every intact record at its offset. Empty batches replace the
-// ranges inside the log, and a range at the start or the end of the log is cut off. The corrupt bytes, if
-// readable, are saved in .cut files in the log's directory.
+// Repair accepts the loss of d.Ranges, and keeps every intact record at its offset. Empty batches replace the
+// lost offsets, with two exceptions: if the first segments are missing, the log starts later, and a range at
+// the end of the log is cut off. A batch whose defect lies outside its CRC is corrected where possible. The
+// corrupt bytes, if readable, are saved in .cut files in the log's directory.
 //
 // After a failure, FindCorruptLogs and Repair can be repeated. ReplayWAL must precede both.
 func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
@@ -220,7 +222,8 @@ func (d *CorruptLog) changeEntry(fsys vfs.FS, dir string, change func(*checkpoin
 	return vfs.ReplaceFileDurable(fsys, filepath.Join(dir, checkpointName), points.encode(slices.Sorted(maps.Keys(points.entries))))
 }
 
-// lowerPoint moves the recovery point to the start of a segment, because the repair changes positions.
+// lowerPoint moves the recovery point to the start of a segment, because the repair changes byte positions
+// within segments. It also sets the entry's start to d.Start.
 func (d *CorruptLog) lowerPoint(e *checkpointEntry) {
 	first, base := d.Start, d.Start
 	for i, s := range d.layout.files {
@@ -232,10 +235,13 @@ func (d *CorruptLog) lowerPoint(e *checkpointEntry) {
 		}
 	}
 	e.start, e.point, e.nOffset, e.nTime = d.Start, point{offset: base, base: base}, 0, 0
-	e.producers, e.snapshot = first, false // the old value may come from a recovery that had not read the producers' records
+	// Reset the offset at which the producer state is known, because the stored one may come from a recovery
+	// that had not read the producers' batches.
+	e.producers, e.snapshot = first, false
 }
 
-// editSegment saves the corrupt bytes of a segment, and durably replaces them.
+// editSegment durably applies the edits to a segment, and removes its offset and time indexes. It first saves
+// the corrupt bytes in .cut files, unless reading them has failed with an I/O error.
 func editSegment(fsys vfs.FS, dir string, s segmentFiles, edits []edit) error {
 	name := filepath.Join(dir, s.name())
 	f, err := fsys.OpenReadWrite(name)
@@ -274,7 +280,7 @@ func editSegment(fsys vfs.FS, dir string, s segmentFiles, edits []edit) error {
 	return cmp.Or(fsys.Rename(name+tmpSuffix, name), fsys.SyncDir(dir))
 }
 
-// freeName returns an unused name for the part of a log that is cut off from an offset on.
+// freeName returns an unused path in the directory at, for a .cut file with the bytes removed at offset.
 func freeName(fsys vfs.FS, at string, offset int64) (string, error) {
 	for i := 0; ; i++ {
 		suffix := cutSuffix
@@ -288,7 +294,7 @@ func freeName(fsys vfs.FS, at string, offset int64) (string, error) {
 	}
 }
 
-// forgetFlushed removes the flushed offset of the log.
+// forgetFlushed durably resets the log's stored flushed offset to 0, so that recovery accepts a shorter log.
 func (d *CorruptLog) forgetFlushed(fsys vfs.FS, dir string) error {
 	o, err := openFlushed(fsys, dir)
 	if err != nil {
@@ -305,7 +311,8 @@ func (d *CorruptLog) forgetFlushed(fsys vfs.FS, dir string) error {
 	return o.sync()
 }
 
-// writeFile creates and syncs a file. After a failure, the file does not exist.
+// writeFile creates a file, writes content to it, and syncs it. If a step after the creation fails, it removes
+// the file.
 func writeFile(fsys vfs.FS, name string, content io.Reader) error {
 	f, err := fsys.Create(name)
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 )
 
 // RepairLastEpoch corrects the leader epoch of the last batch, if that batch alone has an epoch above current.
-// The batch gets the epoch of its predecessor. The CRC does not cover the field and no later batch contradicts
-// it, so recovery accepts the corrupt value, and the log would then reject every leader.
+// The batch gets the log's previous leader epoch, or 0 if there is none. The CRC does not cover the field and
+// no later batch contradicts it, so recovery accepts the corrupt value. Without the correction, the log would
+// reject the current leader epoch as outdated.
 //
 // The original epoch is unknown, so this is safe only for a partition's sole replica, before it leads.
 func (l *Log) RepairLastEpoch(current int32) error {

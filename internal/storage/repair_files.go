@@ -25,9 +25,10 @@ func (l *Log) awaitsRestore() bool {
 // Restored reports whether Repair has changed the files of an offline log, so that Directory.Reopen may succeed.
 func (l *Log) Restored() bool { return l.health.restored.Load() }
 
-// openFiles returns a Log that reads the segment files in path without recovering them. It supports only
-// verified reads. The Log is marked as closed, so that a read that finds corruption requests no repair. The
-// caller must close its files, for example with shut.
+// openFiles returns a Log for verified reads of the segment files in path, without recovering them. If the
+// first segment or the segment of e's recovery point is missing, an empty segment stands in for it. The Log is
+// marked as closed, so that a read that finds corruption requests no repair. The caller must close its files,
+// for example with shut.
 func (d *Directory) openFiles(path string, e checkpointEntry, cleanPoint int64) (*Log, error) {
 	files, err := listSegments(d.fs, path)
 	if err != nil {
@@ -170,7 +171,8 @@ func (l *Log) restore(ctx context.Context, sources []patch.Source) error {
 	return cmp.Or(err, fmt.Errorf("%w: %w", patch.ErrIncompatible, l.Err()))
 }
 
-// restoreEmptyEnd creates the last segment's file if it is missing but had no records.
+// restoreEmptyEnd creates the file of s, the last segment, if it is missing and no flushed records are expected
+// in it.
 func (l *Log) restoreEmptyEnd(s *logSegment) (created bool, err error) {
 	l.maint.Lock()
 	defer l.maint.Unlock()
@@ -183,8 +185,9 @@ func (l *Log) restoreEmptyEnd(s *logSegment) (created bool, err error) {
 	return err == nil, err
 }
 
-// restoreRange writes a patch into a file of an offline log. The recovery point refers to positions, so the patch
-// must restore the original bytes.
+// restoreRange writes a patch into a file of an offline log. The recovery point refers to byte positions, so
+// the patch must restore the original bytes. It must be complete and have the size of the range, except that a
+// patch without offset gaps may have any size at the end of the file, which may have been truncated.
 func (l *Log) restoreRange(r *rangeRepair) error {
 	s, fsys := r.segment, l.dir.fs
 	extends := r.EndPos == s.size && !r.patch.Sparse && !r.patch.Partial

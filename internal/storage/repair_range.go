@@ -24,8 +24,9 @@ func (l *Log) NeedsRepair() bool {
 	return l.awaitsRestore() || l.Err() == nil && len(l.Corruptions()) > 0
 }
 
-// Repair replaces the known corrupt ranges with copies from other replicas, while appends and reads continue. The
-// error describes the ranges that remain; see package patch. Calls for one log must not overlap.
+// Repair replaces the known corrupt ranges with copies from other replicas, while appends and reads continue.
+// If some ranges cannot be repaired, the error describes one of them; see the errors of package patch. Calls
+// for one log must not overlap.
 //
 // For a log that is offline because recovery found it corrupt, Repair works on the files; see Restored.
 func (l *Log) Repair(ctx context.Context, sources []patch.Source) error {
@@ -102,7 +103,7 @@ func (r *rangeRepair) install(ctx context.Context) error {
 }
 
 // widen extends the range to whole segments, from the first segment through the one that reaches both the end
-// of the range and the purge offset. patch.BuildPrefix replaces them together.
+// of the range and the purge offset. One patch from patch.BuildPrefix then replaces all those segments.
 func (r *rangeRepair) widen(ctx context.Context) error {
 	all := *r.log.segments.Load()
 	r.prefix = all[:1+findSegment(all, max(r.To, r.log.PurgeOffset())-1)]
@@ -117,7 +118,8 @@ func (r *rangeRepair) widen(ctx context.Context) error {
 	return nil
 }
 
-// run builds the patch in a temporary file and calls install.
+// run builds the patch in a temporary file and, if that succeeds, calls install. If no replica has the range,
+// it marks the range as Lost, unless the log was truncated in the meantime.
 func (r *rangeRepair) run(ctx context.Context, sources []patch.Source, install func(context.Context) error) (err error) {
 	l := r.log
 	name := l.file(offsetName(r.From, logSuffix+tmpSuffix))
@@ -166,8 +168,8 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 	}
 	defer h.release()
 	local := segment.Reader{Base: s.base, File: h, Size: size}
-	// In a compacted log, the range includes the gaps around its batch. Another replica may be corrupt in those
-	// gaps and still have the batch.
+	// In a compacted log, the range includes the offset gaps around its batch. Another replica may be corrupt
+	// in those gaps and still have the batch, so first request only the offsets in the batch's header.
 	if from, to, ok := local.SoleBatch(&r.RangeError); ok && l.Sparse() && to-from < t.To-t.From {
 		batch := t
 		batch.From, batch.To, batch.Last = from, to, false
@@ -183,7 +185,8 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 		return nil
 	}
 	// Without a complete copy, a corrupt header field that the CRC does not cover can still be corrected from
-	// the neighboring batches.
+	// the neighboring batches. If r.committed is set, the leader epoch is uncertain, so the correction is used
+	// only if there are no sources.
 	b := local.Reframe(&r.RangeError, l.EpochAt(r.To-1))
 	if b == nil || r.committed && len(sources) > 0 {
 		return err
@@ -267,7 +270,8 @@ func (r *rangeRepair) finish(s *logSegment, from mark, to int64) error {
 	return nil
 }
 
-// settle seals the segment and moves the durable recovery point past it, so that its size may change.
+// settle seals the segment and moves the durable recovery point past it, so that its size may change. It
+// returns errRepairLater if the recovery point cannot pass the segment yet.
 func (r *rangeRepair) settle(ctx context.Context) error {
 	l, d := r.log, r.log.dir
 	l.seal(r.segment, d.clock.NowMillis(), func() bool { return true })
@@ -316,14 +320,16 @@ func (r *rangeRepair) split(ctx context.Context) error {
 	return old.rebuildIndex()
 }
 
-// invalidateAborted schedules a rebuild of the transaction index from the data, if the segment may need one.
+// invalidateAborted marks the segment's transaction index as invalid, so that rebuildAborted rebuilds it from
+// the batches. It does nothing if the log has no abort marker at or above the segment's base offset.
 func (s *logSegment) invalidateAborted() {
 	if s.base < s.log.offsets.abortEnd.Load() {
 		s.abortedIndex().Invalidate()
 	}
 }
 
-// rewrite installs a patch by replacing the whole segment, in the same way as compaction.
+// rewrite installs a patch by swapping in a new file, in the same way as compaction. The file replaces the
+// range's segment, or all segments in r.prefix if that is set.
 func (r *rangeRepair) rewrite(ctx context.Context) error {
 	l := r.log
 	l.rewriting.Lock()

@@ -15,8 +15,9 @@ import (
 // larger.
 const copyBytes = 1 << 20
 
-// ReadCopy returns verified batches from the start of a range, for the repair of a replica. It also searches
-// offline logs and those that were moved aside, because they may have the last intact copy.
+// ReadCopy returns verified batches from the start of the offset range [from, to), for the repair of a replica.
+// If this node has no intact copy of offset from, the result has Missing set. ReadCopy also searches offline
+// logs and logs that were moved aside, because they may have the last intact copy.
 func (d *Directory) ReadCopy(id LogID, from, to int64) (patch.Copy, error) {
 	missing := patch.Copy{Missing: true, Next: to}
 	var paths []string

@@ -51,7 +51,7 @@ func (r *cleaning) replace(group []*logSegment, s *logSegment) error {
 	l.dir.files.opened(s)
 	l.publish(group, s)
 	if slices.ContainsFunc(group, func(old *logSegment) bool { return old.aborted.Load() != nil }) {
-		l.maint.aborted.outdated = true // the next checkpoint writes the new index
+		l.maint.aborted.outdated = true // the next checkpoint writes the new transaction index
 	}
 	err = l.dropSegments(group, deletedByCompaction)
 	if err == nil {

@@ -38,8 +38,8 @@ type Replicated struct {
 // is new to a log starts with its first batch.
 //
 // There may be an offset gap before any batch, because the leader's log may be compacted. The first batch of an
-// empty log may span the log start, because the leader's log may start inside a batch. The append waits for the
-// disk only in three cases: at the log's first offset gap, when it needs a new segment for a batch that spans
+// empty log may span the log start, because the leader's log may start inside a batch. AppendReplicated waits
+// for a sync in three cases: at the log's first offset gap, when it needs a new segment for a batch that spans
 // the log start, and when the log inherits a purge offset.
 //
 // AppendReplicated queues the logs for one round, which the caller starts with StartRound or RunRound, and
@@ -180,8 +180,8 @@ func (l *Log) emptyFromLocked(offset int64) bool {
 
 // beginBelowStart gives an empty log a segment for a first batch that begins at offset, below the log's start.
 func (l *Log) beginBelowStart(leaderEpoch int32, offset int64) error {
-	// If the append that follows has a batch that starts at the log start instead, the new segment starts
-	// with a gap.
+	// Allow offset gaps first. The batch that is eventually appended may start at the log start instead of at
+	// offset, and the new segment would then start with a gap.
 	if err := l.dir.cleaner.expectHoles(l); err != nil {
 		return err
 	}

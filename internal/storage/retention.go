@@ -40,7 +40,8 @@ func (w *clockWatch) reliable() bool {
 	return !at.Before(w.until)
 }
 
-// runRetention runs retention at its interval and on request, until ctx ends.
+// runRetention runs retention at its interval and on request, unless the wall clock is distrusted. It also
+// serves the requests of Reclaim and LimitCopies to free space. It returns when ctx ends.
 func (d *Directory) runRetention(ctx context.Context) {
 	timer := time.NewTimer(d.retentionEvery)
 	defer timer.Stop()
@@ -64,8 +65,9 @@ func (d *Directory) runRetention(ctx context.Context) {
 	}
 }
 
-// retain expires idle producers, rolls old active segments, and deletes the sealed segments that exceed the
-// retention time or size.
+// retain expires idle producers, and applies the retention time and size to each log: it rolls an old active
+// segment, and deletes the sealed segments that exceed a limit. For a tiered log, it requests their eviction
+// instead; see localRetentionStart.
 func (d *Directory) retain(ctx context.Context, now int64) {
 	d.deleteBelow(ctx, func(l *Log) (int64, string) {
 		l.mu.Lock()
@@ -76,7 +78,8 @@ func (d *Directory) retain(ctx context.Context, now int64) {
 	})
 }
 
-// deleteBelow raises the local start of each log for which choose returns a reason. The new offsets become durable
+// deleteBelow raises the local starts to the offsets that choose returns, and deletes the segments below them.
+// It skips a log if choose returns no reason, or if the log is failed or closed. The new offsets become durable
 // with one write before the first file is deleted.
 func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start int64, reason string)) {
 	type cut struct {
@@ -94,8 +97,8 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 			continue
 		}
 		l.maint.Lock()
-		// A run that failed to save the start may already have raised it. A truncation may have lowered the
-		// high watermark since the start was chosen.
+		// Check the high watermark again, because a truncation may have lowered it since the start was chosen.
+		// An unchanged start needs no check: an earlier run may have raised it and then failed to save it.
 		if l.Err() == nil && (start <= l.offsets.watermark.Load() || start == l.LocalStart()) {
 			cuts = append(cuts, cut{trimmed: l.raise(start), log: l, reason: reason})
 		}
@@ -110,7 +113,7 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 	}
 	for _, c := range cuts {
 		switch err := c.log.endTrim(c.trimmed, c.reason); {
-		case errors.Is(err, ErrClosed): // the log was deleted meanwhile
+		case errors.Is(err, ErrClosed): // the log was closed or deleted meanwhile
 		case err != nil:
 			d.logger.Warn("cannot delete all expired segments", "log", c.log.id.String(), "error", err)
 		case c.log.Start() < c.start: // only local copies of tiered records were deleted
@@ -187,10 +190,11 @@ func (s *logSegment) expired(o *LogOptions, now int64) bool {
 }
 
 // newest returns the time of the segment's newest record: its greatest timestamp, or the time of the last write
-// if that timestamp is missing or implausibly far in the future. The argument old is the cutoff time before
-// which the caller treats a segment as expired. If the headers do not date the segment at or after the cutoff,
-// but its file was written since then, the headers may be wrong. newest then uses the records' own timestamps,
-// or the last write if any record has none.
+// if that timestamp is missing, unreadable or implausibly far in the future.
+//
+// old is the cutoff time with which the caller compares the result. If the file was written at or after the
+// cutoff, but the batch headers have no plausible timestamp that late, the headers may be wrong. newest then
+// uses the records' own timestamps, or the last write if a batch has none.
 func (s *logSegment) newest(now, old int64) int64 {
 	greatest, err := s.greatestTimestamp()
 	trusted := err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= now+clockTolerance.Milliseconds()
@@ -223,9 +227,9 @@ func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 	return l.seal(s, now, func() bool { return expired || now-l.begunLocked(s, now) >= o.SegmentMillis })
 }
 
-// seal rolls s if it is still the active segment, has records, and due returns true. due is called with the
-// log's lock held. The new segment is flushed although it is empty: once its directory entry is durable, the
-// recovery point can move there, and the cleaner can work on the earlier segments.
+// seal rolls s if it is still the active segment of a writable log, is not empty, and due returns true. due is
+// called with Log.mu held. seal requests a flush of the new segment although it is empty: once its directory
+// entry is durable, the recovery point can move there, and the cleaner can work on the earlier segments.
 func (l *Log) seal(s *logSegment, now int64, due func() bool) (sealed bool) {
 	l.maint.Lock() // excludes a truncation, whose plan depends on the segment list
 	l.mu.Lock()

@@ -17,8 +17,8 @@ const (
 	probeAfter = 10 * time.Second   // the delay from startup to the check for missing and truncated segments
 	scrubAfter = time.Hour          // the delay from that check to the first round of the scrub
 	scrubEvery = 7 * 24 * time.Hour // the time between the starts of two rounds, unless a round takes longer
-	scrubBytes = 256 << 10          // the size of each read
-	scrubPause = time.Second / 4    // the minimum pause after each read
+	scrubBytes = 256 << 10          // the maximum size of a read, unless its first batch is larger
+	scrubPause = time.Second / 4    // the minimum pause after each successful read of the scrub
 	scrubShare = 20                 // a pause is at least this many times as long as its read, to spare a busy disk
 )
 
@@ -41,8 +41,7 @@ func (d *Directory) runScrub(ctx context.Context) {
 }
 
 // probe verifies the last batch before each segment boundary, except among recently written records. Recovery
-// does not read the sealed segments below the recovery point, so it cannot notice that one is truncated or
-// missing.
+// trusts the sealed segments below the recovery point, so it may not notice that one is truncated or missing.
 func (l *Log) probe(ctx context.Context) {
 	for _, s := range (*l.segments.Load())[1:] {
 		if s.base > l.health.trust.written.Load() || l.Err() != nil {
@@ -57,7 +56,8 @@ func (l *Log) probe(ctx context.Context) {
 	}
 }
 
-// scrub verifies the flushed records of a log.
+// scrub verifies the flushed local records of a log. It continues past corrupt ranges, which the reads record,
+// and stops at any other error.
 func (l *Log) scrub(ctx context.Context) {
 	for from, to := l.LocalStart(), l.Flushed(); ctx.Err() == nil && l.Err() == nil; from = max(from, l.LocalStart()) {
 		began := time.Now()

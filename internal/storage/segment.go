@@ -14,16 +14,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
-// logSegment is one file of a log with its indexes. The last one of a log is active: appends go there, under
-// the log's lock. The others are sealed: only truncation, compaction and repair change them.
+// logSegment is one file of a log with its indexes. The last segment of a log is active: appends go there,
+// under Log.mu. The others are sealed: they accept no appends, but truncation, compaction and repair may change
+// or replace them.
 //
 // The file is opened when it is needed and kept open by the directory's fileCache.
 type logSegment struct {
 	log  *Log
 	base int64 // the offset in the file name; no record has a lower one
 
-	hot   atomic.Bool // the file was used since the file cache last checked it
-	dirty atomic.Bool // the file has changes that are not synced, even if the WAL has them
+	hot   atomic.Bool // acquire was called since the file cache last checked the segment
+	dirty atomic.Bool // the file needs a sync after an append, a roll or a truncation, even if the WAL has the data
 	// pinned is set while the file is not under its final name, and so must stay open.
 	pinned      atomic.Bool
 	headerTimes atomic.Int32  // flags; see header_times.go
@@ -31,7 +32,8 @@ type logSegment struct {
 
 	aborted atomic.Pointer[txnindex.Index] // the transaction index; nil until the segment needs one
 
-	// Guarded by the log's lock:
+	// Guarded by Log.mu while the segment accepts appends. At other times, a holder of Log.maint may also
+	// change them.
 	synced     int64 // the length up to which the file is synced
 	reserved   int64 // appends up to this length need no preallocation
 	unreleased bool  // the file may have preallocated space, perhaps from an earlier process
@@ -41,13 +43,13 @@ type logSegment struct {
 	mu   sync.Mutex // guards what follows; never held across I/O
 	open *handle    // nil while closed
 	gone bool       // permanently closed or deleted: the file is not opened again
-	// generation counts how often a copy has replaced the file; see unshare.
+	// generation rises with each attempt to replace the file with a copy; see unshare.
 	generation int
 
 	// In the active segment, size and end change under the log's lock too, so an append can read them without
 	// mu.
 	size  int64 // bytes that may be read
-	end   int64 // the offset after the last record
+	end   int64 // the exclusive end of the segment's offset range
 	tail  tail
 	ends  ends
 	trail trail
@@ -88,9 +90,12 @@ func (s *logSegment) acquire() (*handle, error) {
 // install is installFrom for a file that was just created.
 func (s *logSegment) install(h *handle) (*handle, error) { return s.installFrom(0, h) }
 
-// installFrom makes h the segment's file. h has one reference for the segment and one for the caller. If
-// another goroutine has opened the file in the meantime, its handle is used instead. If the segment was
-// retired, h is closed, because it may belong to a new log with the same name.
+// installFrom makes h the segment's file, and returns a handle that the caller releases. h has one reference
+// for the segment and one for the caller. generation is the value of s.generation before h was opened.
+//
+// If another goroutine has opened or replaced the file in the meantime, installFrom closes h and returns the
+// current file. If the segment was retired, it closes h and returns ErrClosed, because h may belong to a new
+// log with the same name.
 func (s *logSegment) installFrom(generation int, h *handle) (*handle, error) {
 	s.mu.Lock()
 	if generation != s.generation { // a copy has replaced the file, and h may refer to the old one
@@ -121,7 +126,7 @@ func (s *logSegment) installFrom(generation int, h *handle) (*handle, error) {
 	return h, nil
 }
 
-// closeFile drops the segment's reference to its file.
+// closeFile drops the segment's reference to its file, and the cached parts of its indexes.
 func (s *logSegment) closeFile() {
 	s.mu.Lock()
 	h := s.open
@@ -136,7 +141,8 @@ func (s *logSegment) closeFile() {
 	}
 }
 
-// retire permanently closes the file of a segment that has left its log. Slices stay valid.
+// retire permanently closes the segment's file, when the segment is discarded or its log is closed. Existing
+// Slices stay valid, because they hold their own references.
 func (s *logSegment) retire() {
 	s.mu.Lock()
 	s.gone = true
@@ -154,7 +160,7 @@ func (s *logSegment) extent() (size, end int64) {
 	return s.size, s.end
 }
 
-// appended is a batch that was written to the active segment.
+// appended describes a batch that is staged for a write to the active segment; see writeBuffers.
 type appended struct {
 	base, last   int64
 	epoch        int32
@@ -183,7 +189,8 @@ func (s *logSegment) addBatches(batches []appended, interval int64, cached tailc
 	}
 }
 
-// addBatch accounts for a batch that a scan has found at the segment's current end.
+// addBatch extends the segment's size, end offset and indexes by one batch. It takes no lock, so it is only for
+// a segment that is being recovered or built.
 func (s *logSegment) addBatch(h record.Batch, size, interval int64) {
 	s.index.add(interval, int32(h.LastOffset()-s.base), int32(s.size), int(size), greatestOf(h))
 	s.size += size
@@ -250,8 +257,8 @@ func (t *tail) holding(offset int64) int {
 	return sort.Search(t.len(), func(i int) bool { return t.at(i).offset > offset }) - 1
 }
 
-// cut returns the last batch boundary, including the segment's end, at which a read from mark i may end. The
-// boundary's offset does not exceed the argument below, and its position does not exceed limit.
+// cut returns the last batch boundary after mark i, including the segment's end, whose offset is at most below
+// and whose position is at most limit. It returns mark i if there is none.
 func (t *tail) cut(i int, end mark, below, limit int64) mark {
 	if end.offset <= below && end.pos <= limit {
 		return end

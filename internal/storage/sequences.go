@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// maxGapSearch is the maximum number of batch headers that gapless reads. The limit matters because gapless runs
-// under the log's lock to check an out-of-order batch.
+// maxGapSearch limits the number of batch headers that gapless reads. The limit matters because gapless runs
+// under Log.mu to check an out-of-order batch.
 const maxGapSearch = 1000
 
 // checkProducerLocked is producers.State.Check, with an allowance for batches that compaction has removed.
@@ -49,7 +49,8 @@ func (l *Log) gapless(from, to int64) bool {
 	return next >= to
 }
 
-// LostTail records that batches from before the current leader epoch may be lost. See producers.State.LostTail.
+// LostTail records that the log may have lost its last batches before its latest leader epoch started, as after
+// an unclean leader election. See producers.State.LostTail.
 func (l *Log) LostTail() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -59,8 +60,8 @@ func (l *Log) LostTail() {
 }
 
 // SetOwnEpoch records that the batches of the leader epochs before epoch were mirrored from another cluster,
-// which may have accepted further batches from the same producers. The value is not stored, so the caller must
-// set it after each restart. SetOwnEpoch does no I/O.
+// which may have accepted further batches from the same producers. The value is kept only in memory, so the
+// caller must set it again after a restart or a Reopen. SetOwnEpoch does no I/O.
 func (l *Log) SetOwnEpoch(epoch int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 
 // Snapshot is a committed range of a log at one moment, with the state that a copy of it needs.
 //
-// It keeps its segment files open until Release, so appends, retention, compaction and the deletion of the log
-// neither change it nor wait for it. Only a truncation, the recovery of a failed log, or a repair that restores
-// the original bytes changes files in place. After a truncation or a failure, reads return an error.
+// It keeps its segment files open until Release, so later appends, retention, compaction and the deletion of
+// the log neither change it nor wait for it. Only a truncation, the recovery of a failed log, or a repair can
+// change the captured bytes in place. After a truncation or a failure of the log, reads return an error.
 type Snapshot struct {
 	// Start and End bound the offsets. The first segment may have records below Start.
 	Start, End int64
@@ -50,9 +50,10 @@ type SnapshotSegment struct {
 	file         *snapshotFile
 }
 
-// Snapshot captures the whole batches from one offset up to, but excluding, another. It limits the range to the
-// local start and the high watermark, and returns an OutOfRangeError if the limited range starts after its end.
-// The caller releases the snapshot, which holds one file descriptor per segment.
+// Snapshot captures the whole batches that have offsets at or above from, and end before the offset below. It
+// limits the range to the local start and the high watermark, and returns an OutOfRangeError if the limited
+// range starts after its end. The caller releases the snapshot, which holds a file descriptor for each segment
+// that is not empty.
 //
 // If the range ends before the high watermark, compaction may have removed records in favor of later ones that
 // the snapshot lacks.
@@ -65,9 +66,9 @@ func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
 	})
 }
 
-// SnapshotRecords is Snapshot without the producer state and the aborted transactions, so its cost does not
-// depend on the size of the segments. It ends early, at a segment boundary, once the segments after the first
-// have reached maxBytes.
+// SnapshotRecords is Snapshot without the producer state and the aborted transactions, so it need not replay
+// the segments' batch headers. It ends early, at a segment boundary, once the segments after the first have
+// reached maxBytes.
 func (l *Log) SnapshotRecords(from, below, maxBytes int64) (*Snapshot, error) {
 	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below, _ int64) (err error) {
 		if err := snap.captureRecords(l, segments, from, below, maxBytes); err != nil {
@@ -86,12 +87,12 @@ func (l *Log) SnapshotRecords(from, below, maxBytes int64) (*Snapshot, error) {
 }
 
 // CompactionReach returns the highest end of a dirty part that the cleaner has worked on since the log was
-// opened. In that time, no record or marker at or above it has caused the removal of another record. It rises
-// before a pass removes anything.
+// opened. In that time, the cleaner has removed no record in favor of one at or above that offset. The value
+// rises before a pass removes anything.
 func (l *Log) CompactionReach() int64 { return l.cleaning.reach.Load() }
 
-// CleanPoint returns the offset below which the log has been compacted, or 0. It rises only after a pass has
-// removed the superseded records.
+// CleanPoint returns the offset below which the log has been compacted, or 0. A pass raises it above the local
+// start only after it has removed the superseded records.
 func (l *Log) CleanPoint() int64 { return max(l.cleaning.point.Load(), 0) }
 
 func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments []*logSegment, from, below, committed int64) error) (*Snapshot, error) {
@@ -218,8 +219,8 @@ func (s *logSegment) boundary(f io.ReaderAt, v indexView, size, below int64) (po
 	return b.Pos, b.After, nil
 }
 
-// Indexes returns the segment's offset and time indexes. It builds them from the batch headers, because the
-// log's index files have no checksums, lag behind the data, and are rewritten in place.
+// Indexes returns the segment's offset and time indexes. It builds them from the batches, because the log's
+// index files have no checksums, lag behind the data, and are rewritten in place.
 func (s SnapshotSegment) Indexes() ([]segment.OffsetEntry, []segment.TimeEntry, error) {
 	x, budget := newIndex(), unpackedBySearch+unpackedByteOfFile*s.Size
 	if err := s.file.source.walkIndex(s.File, &x, 0, s.Size, &budget, false); err != nil {
@@ -238,7 +239,8 @@ func (snap *Snapshot) Verify(s SnapshotSegment) *segment.Verifier {
 	return v
 }
 
-// Release closes the snapshot's files. No read may be in progress, and later reads return ErrClosed.
+// Release drops the snapshot's references to its files. No read may be in progress, and later reads of the
+// files return ErrClosed.
 func (snap *Snapshot) Release() {
 	for _, s := range snap.Segments {
 		if f := s.file; f.handle != nil {

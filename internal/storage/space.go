@@ -1,9 +1,9 @@
 package storage
 
 // Space selects which appends a nearly full disk still accepts. It restricts only partitions with other
-// replicas: other nodes may have space, and rejecting a record here loses nothing. Transaction markers and
-// internal topics are exempt. The remaining space is for internal topics, deletions and the next start. A
-// partition with one replica continues until the disk is full.
+// replicas: other nodes may have space, and rejecting a record here loses nothing. Appends of transaction
+// markers alone and appends to internal topics are exempt. The remaining space is for those appends, partitions
+// with one replica, deletions and the next startup.
 type Space int32
 
 // The values of Space, from most to least free space.
@@ -18,7 +18,8 @@ type lackOfSpace struct {
 	why   error
 }
 
-// SetSpace sets which appends are accepted. The others fail with why, which should wrap syscall.ENOSPC.
+// SetSpace sets which appends are accepted. The others fail with an error that wraps why, which should wrap
+// syscall.ENOSPC. If s is stricter than the previous value, the directory also starts to free space.
 func (d *Directory) SetSpace(s Space, why error) {
 	if s == SpaceForAll {
 		d.lack.Store(nil)

@@ -7,8 +7,8 @@ import (
 )
 
 // A tiered log has its history in an object store, of which this package knows only the offset range. The log
-// start may then lie below the local start. Everything that reads or changes files stops at the local start. Only
-// the leader epochs reach down to the log start.
+// start may then lie below the local start. Log.Read serves only offsets from the local start on, but the
+// leader epochs reach down to the log start.
 
 // notTiered is the tiered start of a log without remote records.
 const notTiered = math.MaxInt64
@@ -108,8 +108,10 @@ func (d *Directory) ClockReliable() bool { return d.clockWatch.reliable() }
 // SetCache registers a function that deletes the cached remote records on this disk. Call SetCache before Run.
 func (d *Directory) SetCache(drop func()) { d.dropCache = drop }
 
-// Reclaim starts to delete copies of remote records until the disk has this many free bytes: first the cache, and
-// then uploaded segments, regardless of local retention. It does not block.
+// Reclaim starts to delete local copies of remote records, with the aim of having free bytes available on the
+// disk. The directory drops the cache (see SetCache), and if that is not enough, requests the eviction of
+// uploaded segments, regardless of local retention. Reclaim does not block, and does nothing if an earlier
+// request is still queued.
 func (d *Directory) Reclaim(free int64) {
 	select {
 	case d.reclaims <- free:
@@ -128,7 +130,8 @@ func (d *Directory) reclaim(want int64) {
 	d.evictUploaded(want - int64(free))
 }
 
-// evictUploaded requests the eviction of this many bytes of uploaded segments, and returns the bytes that it lacks.
+// evictUploaded requests the eviction of uploaded segments whose sizes add up to bytes. It returns bytes minus
+// the size of the selected segments, which is positive if there are too few.
 func (d *Directory) evictUploaded(bytes int64) (lacking int64) {
 	starts, lacking := d.oldestUploaded(bytes)
 	for l, start := range starts {
@@ -137,8 +140,9 @@ func (d *Directory) evictUploaded(bytes int64) (lacking int64) {
 	return lacking
 }
 
-// oldestUploaded selects uploaded segments until their sizes add up to bytes or none is left: first the segments of
-// mirrored logs, and then the oldest. It returns the local start that would delete them, for each affected log.
+// oldestUploaded selects uploaded segments until their sizes add up to bytes or none is left: first the
+// segments of mirrored logs, and then the oldest. It skips logs that are failed or closed, or whose eviction is
+// blocked. For each affected log, it returns the local start that would delete the selected segments.
 func (d *Directory) oldestUploaded(bytes int64) (starts map[*Log]int64, lacking int64) {
 	type uploaded struct {
 		log                 *Log
