@@ -20,8 +20,9 @@ type TimestampOffset struct {
 
 var noTimestamp = TimestampOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 
-// OffsetForTime returns the first local record whose timestamp is ts or later. If a batch cannot be decoded, or
-// the lookup has reached maxWasted, the result is the start of a batch and may be an earlier record.
+// OffsetForTime returns the first local record whose timestamp is ts or later; Offset is -1 if there is none.
+// If a batch cannot be decoded, or too many batch headers claim a match that their records lack (see
+// maxWasted), the result is the start of a batch and may be an earlier record.
 func (l *Log) OffsetForTime(ts int64) (TimestampOffset, error) {
 	return l.retryMoved(func(segments []*logSegment, start int64) (TimestampOffset, error) {
 		wasted := 0
@@ -44,7 +45,8 @@ func (l *Log) OffsetForTime(ts int64) (TimestampOffset, error) {
 	})
 }
 
-// MaxTimestampOffset returns the first record with the greatest timestamp among the log's local records.
+// MaxTimestampOffset returns the first record with the greatest timestamp among the log's local records. Like
+// OffsetForTime, it may fall back to the start of a batch. Offset is -1 if no record has a timestamp.
 func (l *Log) MaxTimestampOffset() (TimestampOffset, error) {
 	return l.retryMoved(func(segments []*logSegment, start int64) (TimestampOffset, error) {
 		var best *logSegment
@@ -74,6 +76,7 @@ func (l *Log) MaxTimestampOffset() (TimestampOffset, error) {
 }
 
 // retryMoved runs a search, and repeats it if it fails while the log was truncated or its segment list changed.
+// If the search fails and the log is closed, it returns ErrClosed instead.
 func (l *Log) retryMoved(search func(segments []*logSegment, start int64) (TimestampOffset, error)) (TimestampOffset, error) {
 	for {
 		truncations, segments := l.tail.truncations.Load(), l.segments.Load()
@@ -92,14 +95,16 @@ func (l *Log) retryMoved(search func(segments []*logSegment, start int64) (Times
 // A header may claim a timestamp that none of its records has. If every batch of a log did, and each expanded
 // to 32 MiB, a lookup of that timestamp would decompress them all. These limits prevent that.
 const (
-	// openedAtOnce is how many batches all lookups of a directory may decompress concurrently.
+	// openedAtOnce is how many batches of a directory may be decompressed concurrently to read their
+	// timestamps.
 	openedAtOnce = 2
-	// maxWasted is how many batches one lookup may decompress without a match. A log with correct headers has
-	// at most one such batch, if the log starts inside it.
+	// maxWasted is how many batches one lookup may search with firstRecord without finding a match. With
+	// correct headers, that happens at most once: in the batch that holds the local start.
 	maxWasted = 2
 )
 
-// searches bounds the memory of timestamp lookups, and cancels them at shutdown.
+// searches bounds the memory that timestamp lookups and time index rebuilds use to decompress batches, and
+// cancels them at shutdown.
 type searches struct {
 	opens chan struct{}
 	ended chan struct{}
@@ -114,7 +119,8 @@ func newSearches() searches {
 // EndSearches makes timestamp lookups fail with ErrClosed before they decompress another batch.
 func (d *Directory) EndSearches() { d.searches.end() }
 
-// begin waits until the lookup may decompress a batch. The caller calls done when it has read the batch.
+// begin waits until the caller may decompress a batch, or returns ErrClosed after EndSearches. If it returns
+// nil, the caller must call done when it has read the batch.
 func (s *searches) begin() error {
 	select {
 	case <-s.ended:
@@ -131,8 +137,8 @@ func (s *searches) begin() error {
 
 func (s *searches) done() { <-s.opens }
 
-// offsetForTime returns the segment's first record at or above start whose timestamp is ts or later. wasted
-// counts the batches that the lookup has decompressed without a match.
+// offsetForTime is Log.OffsetForTime for the segment's records at or above the offset start. wasted counts the
+// calls of firstRecord that found no match, across all segments of the lookup; see maxWasted.
 func (s *logSegment) offsetForTime(ts, start int64, wasted *int) (TimestampOffset, error) {
 	h, err := s.acquire()
 	if err != nil {
@@ -184,8 +190,9 @@ func (s *logSegment) offsetForTime(ts, start int64, wasted *int) (TimestampOffse
 	return noTimestamp, s.dataError(w.Pos, from, err)
 }
 
-// findTime returns the last entry of the time index with a timestamp at or below ts: the records before its batch are older. It
-// reports false if there is none, or if the index cannot be read.
+// findTime returns the last entry of the time index with a timestamp at or below ts. A lookup can start at that
+// entry's batch, because all earlier records are older than ts. findTime reports false if there is no such
+// entry, or if the index is marked as broken or cannot be read.
 func (s *logSegment) findTime(ts int64) (segment.TimeEntry, bool) {
 	s.mu.Lock()
 	pending, n, broken := s.index.times, s.index.nTime, s.index.broken
@@ -254,8 +261,8 @@ func greatestOf(h record.Batch) int64 {
 	return h.MaxTimestamp()
 }
 
-// timeOf returns a batch's approximate time: its greatest timestamp, or else its first one, or 0 if it has
-// none.
+// timeOf returns a batch's approximate time from its header: the greatest timestamp if that can be trusted (see
+// record.Batch.Dated), or else the base timestamp, or 0 if that is missing too.
 func timeOf(h record.Batch) int64 {
 	if h.Dated() {
 		return h.MaxTimestamp()
@@ -263,8 +270,8 @@ func timeOf(h record.Batch) int64 {
 	return max(0, h.BaseTimestamp())
 }
 
-// firstOf returns a batch's first record as the result of a lookup that does not decompress the batch. A client
-// that reads from there misses no record.
+// firstOf returns a lookup result from a batch's header alone: its first offset at or above start, and its
+// approximate time. A client that reads from there misses no matching record of the batch.
 func firstOf(h record.Batch, start int64) TimestampOffset {
 	return TimestampOffset{Offset: max(h.BaseOffset(), start), Timestamp: timeOf(h), LeaderEpoch: h.LeaderEpoch()}
 }
@@ -285,8 +292,8 @@ func (s *logSegment) firstRecord(w *segment.Scanner, at *segment.Batch, ts, star
 	return found, err
 }
 
-// unopened reports whether err means that a batch cannot be decoded because its producer sent it too large or
-// malformed, and not because of the disk.
+// unopened reports whether err means that a batch was read, but its records are malformed or exceed the
+// decompression limit.
 func unopened(err error) bool {
 	return errors.Is(err, record.ErrLimit) || errors.Is(err, record.ErrInvalidRecord)
 }
@@ -313,9 +320,9 @@ func (s *logSegment) times(w *segment.Scanner, at *segment.Batch, start int64, v
 	return nil
 }
 
-// greatestTimestamp returns the segment's greatest timestamp, and the last offset of the first batch that has
-// it. For a sealed segment, that is the last entry of the time index. The first call verifies that entry, and
-// checks that no later batch header has a greater timestamp.
+// greatestTimestamp returns the segment's greatest timestamp, and the relative last offset of the first batch
+// that has it. If that is not known yet, it verifies the last entry of the time index, scans the later batch
+// headers for a greater timestamp, and caches the result. Without a valid entry, it scans all headers.
 func (s *logSegment) greatestTimestamp() (segment.TimeEntry, error) {
 	s.mu.Lock()
 	known, greatest, nTime, size, view := s.index.maxKnown, s.index.maxTime, s.index.nTime, s.size, s.index.view()
@@ -374,7 +381,8 @@ func (s *logSegment) greatestFrom(start int64, greatest segment.TimeEntry) (segm
 	return left, nil
 }
 
-// lastTimeEntry reads the last entry of a sealed segment's time index and checks it against the data.
+// lastTimeEntry reads the last of the n entries in the time index file, and checks it against the data. If the
+// check fails, it rejects the index. It returns io.EOF if n is 0.
 func (s *logSegment) lastTimeEntry(n int, v indexView, size int64) (segment.TimeEntry, error) {
 	if n == 0 {
 		return segment.TimeEntry{}, io.EOF
@@ -399,8 +407,8 @@ func (s *logSegment) lastTimeEntry(n int, v indexView, size int64) (segment.Time
 	return last[0], err
 }
 
-// walkGreatest returns the greatest timestamp of the batches that end at or above start. If the segment has the
-// flag timesDoubted, it reads the records. left is the budget of decompressed bytes; see greatestIn.
+// walkGreatest returns the greatest timestamp of the batches that end at or above start. left is the budget of
+// bytes that greatestIn may decompress; with 0, only the headers are read.
 func (s *logSegment) walkGreatest(start, left int64) (segment.TimeEntry, error) {
 	greatest := segment.TimeEntry{Timestamp: record.NoTimestamp}
 	h, err := s.acquire()

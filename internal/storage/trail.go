@@ -13,22 +13,22 @@ const (
 	// trailPart is how many marks form a part, the unit in which marks are allocated and dropped. A full part
 	// covers about 2 MiB of a segment or more.
 	trailPart = 254
-	// trailParts is the number of parts in all trails together. They take 4 MiB, and cover about the last 4 GiB
-	// or more that were written.
+	// trailParts is the maximum number of parts in all trails of a directory. That many take 4 MiB, and cover
+	// about 4 GiB or more of segment data if they are full.
 	trailParts = 2048
 )
 
 // trail is a sparse in-memory index of a segment. It has batch boundaries (marks), at least trailStep bytes
-// apart, for the bytes that this process has recently written. If a consumer is behind the most recent batches
-// (see tail), its reads start and end at these marks, so locating them requires neither the index file nor the
-// segment file.
+// apart, for the bytes that this process has recently written. It serves consumers that are behind the most
+// recent batches (see tail): a read that starts and ends at marks is located without reading the index file or
+// the segment file.
 //
 // The segment's lock guards it.
 type trail struct {
 	parts []*trailMarks // in the order of the file
 	last  int64         // position of the last mark
 
-	near   *trailMarks // the part in which the last search ended; nearAt is the mark's index in it
+	near   *trailMarks // the part with the mark that trail.to found last; nearAt is the mark's index in it
 	nearAt int
 }
 
@@ -74,8 +74,8 @@ func (t *trail) from(rel int64) int64 {
 // from there.
 const nearMarks = 16
 
-// to returns the last mark at or below both the offset rel and the position limit, or the zero mark. Every
-// fetch that is behind the tail searches here, so the binary searches are inlined by hand.
+// to returns the last mark at or below both the relative offset rel and the position limit, or the zero mark.
+// It is on the hot path of fetches that are behind the tail, so the binary searches are inlined by hand.
 func (t *trail) to(rel, limit int64) offsetMark {
 	if p := t.near; p != nil && p.marks[t.nearAt].within(rel, limit) {
 		for i := t.nearAt + 1; i < min(p.n, t.nearAt+nearMarks); i++ {
@@ -130,7 +130,7 @@ func (t *trails) enter(p *trailMarks) (old *trailMarks) {
 	return old
 }
 
-// forget removes parts.
+// forget frees the ring slots of the given parts, except for slots that newer parts have taken.
 func (t *trails) forget(parts []*trailMarks) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -148,7 +148,7 @@ func (p *trailMarks) drop() {
 	p.segment.trail.parts = slices.DeleteFunc(p.segment.trail.parts, func(have *trailMarks) bool { return have == p })
 }
 
-// clearTrailLocked drops the segment's trail after the file was truncated or removed.
+// clearTrailLocked drops the segment's trail when the segment is truncated or retired.
 func (s *logSegment) clearTrailLocked() {
 	s.log.dir.trails.forget(s.trail.parts)
 	s.trail = trail{}

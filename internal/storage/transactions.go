@@ -9,8 +9,11 @@ import (
 
 // LastStable returns the last stable offset at a high watermark: the first offset of the earliest transaction
 // that is open or whose marker is not below the watermark. The result never exceeds the watermark, and a
-// transaction does not hold it below the local start. It is exact unless SetRetentionBound was called with a
-// higher watermark, or a truncation is removing committed markers.
+// transaction does not hold it below the local start.
+//
+// The log forgets the transactions that ended below RetentionBound, so the result may be too high for a lower
+// watermark. It may be too low for a while after the producer state was rebuilt, and while a truncation removes
+// committed markers.
 func (l *Log) LastStable(watermark int64) int64 {
 	if l.tail.reopening.Load() {
 		return min(watermark, l.LocalStart())
@@ -31,7 +34,7 @@ func (l *Log) MarkerEnd() int64 { return l.txns.Load().MarkerEnd() }
 // OpenTransaction is a transaction that has records in a log, but no marker.
 type OpenTransaction struct {
 	First int64         // the offset of its first record
-	Age   time.Duration // time since that record was appended, or since the log was opened or truncated
+	Age   time.Duration // time since that record was appended or, if later, since the producer state was rebuilt
 }
 
 // OldestTransaction returns the earliest open transaction, if there is one.
@@ -51,27 +54,30 @@ func (l *Log) awaitsFlush() bool {
 }
 
 // Guard returns the guard under which a producer's transaction is verified before its batch is appended, or nil
-// if the transaction is already open in this epoch. See producers.State.Guard.
+// if the transaction is already open in the given producer epoch. It fails if the log knows a later epoch of
+// the producer. See producers.State.Guard.
 func (l *Log) Guard(producerID int64, epoch int16, sequence int32) (*producers.Guard, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ownProducersLocked().Guard(producerID, epoch, sequence)
 }
 
-// InTransaction reports whether a producer has an open transaction in this epoch.
+// InTransaction reports whether a producer has an open transaction in the given producer epoch.
 func (l *Log) InTransaction(producerID int64, epoch int16) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.producers.InTransaction(producerID, epoch)
 }
 
-// setProducersLocked replaces the producer state.
+// setProducersLocked replaces the producer state, and publishes its transactions to readers that do not take
+// mu.
 func (l *Log) setProducersLocked(state *producers.State) {
 	l.mu.producers = state
 	l.txns.Store(state.Transactions())
 }
 
-// confirmProducersLocked publishes the transactions that the batches just written to s have started and ended.
+// confirmProducersLocked publishes the transactions that the batches just written to s have started or ended.
+// It adds the aborted ones to the transaction index of s.
 func (l *Log) confirmProducersLocked(s *logSegment) {
 	for i := range l.mu.write.changes {
 		if a, aborts := l.mu.producers.Confirm(&l.mu.write.changes[i]); aborts {

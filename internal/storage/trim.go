@@ -9,12 +9,12 @@ import (
 type Trim struct {
 	Log    *Log
 	Offset int64
-	Err    error // set if the start was not raised or may not be durable, or if old segments remain
+	Err    error // set if the request was rejected, or if saving the start or deleting segments failed
 }
 
-// TrimBefore raises the local starts of logs, and returns when that is durable. All logs share one write of the
-// recovery points. Segments below a new start are deleted. An offset at or below the current start changes
-// nothing.
+// TrimBefore raises the local starts of logs, makes them durable, and then deletes the segments that lie
+// entirely below them. All logs share one write of the recovery points. It never lowers a start, and it rejects
+// an offset above the log end. Each trim gets its own result in Err.
 func (d *Directory) TrimBefore(trims []Trim) {
 	raised := make([]trimmed, len(trims))
 	save := false
@@ -48,15 +48,16 @@ func (l *Log) TrimBefore(offset int64) error {
 // DurableStart returns a lower bound of the local start that the log would have after a crash.
 func (l *Log) DurableStart() int64 { return l.offsets.durableStart.Load() }
 
-// trimmed is a start that was raised in memory.
+// trimmed is the state of a log just after Log.raise, which endTrim needs once the local start is durable.
 type trimmed struct {
 	start       int64
-	logStart    int64  // the log start offset when it was raised
-	truncations uint64 // the log's truncation count at that time
+	logStart    int64  // the value of Log.Start, which may be below start in a tiered log
+	truncations uint64 // the value of Log.tail.truncations
 	unsaved     bool   // start is above the durable start
 }
 
-// beginTrim raises the start in memory.
+// beginTrim raises the local start in memory. It fails if the log is fenced or closed, or if offset is above
+// the log end.
 func (l *Log) beginTrim(offset int64) (trimmed, error) {
 	l.maint.Lock()
 	defer l.maint.Unlock()
@@ -77,8 +78,9 @@ func (l *Log) raise(offset int64) trimmed {
 	return t
 }
 
-// endTrim drops the segments below a start that has become durable. If the log was truncated in the meantime,
-// the truncation may have saved a lower start, and durableStart is already correct.
+// endTrim completes a trim after the recovery points were saved: it raises durableStart to t.start, and drops
+// the segments below durableStart. If the log was truncated in the meantime, it leaves durableStart alone,
+// because the truncation may have saved a lower start.
 func (l *Log) endTrim(t trimmed, reason string) error {
 	l.maint.Lock()
 	defer l.maint.Unlock()
@@ -102,9 +104,10 @@ func (l *Log) raiseStart(offset int64) bool {
 	return true
 }
 
-// dropBelowStart drops the sealed segments and the leader epochs below the durable start. It ignores the start
-// in memory, which another trim may have raised: deleting those segments before that start is saved would leave
-// a log without its first segment after a crash. The epochs from logStart on remain.
+// dropBelowStart drops the sealed segments that lie entirely below the durable start. It ignores the local
+// start in memory, which another trim may have raised: deleting those segments before that start is saved would
+// leave a log without its first segment after a crash. It also trims the leader epochs, but not beyond logStart
+// or the current log start, because a tiered log keeps the epochs of its remote records.
 func (l *Log) dropBelowStart(logStart int64, reason string) error {
 	start := l.offsets.durableStart.Load()
 	l.mu.Lock()
@@ -146,8 +149,8 @@ func (l *Log) dropBelowStart(logStart int64, reason string) error {
 	return nil
 }
 
-// forgetBelow removes the segments whose base offsets are below first from the log's in-memory state. It does
-// not touch their files.
+// forgetBelow removes the segments whose base offsets are below first from the log's in-memory state. If one of
+// them holds the recovery point, it moves that point to first. It does not touch any file.
 func (l *Log) forgetBelow(first int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

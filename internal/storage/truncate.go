@@ -20,20 +20,20 @@ type Truncation struct {
 	Reset bool
 	// Prefix, if set, overrides Offset and Reset: the log is emptied, and continues after the prefix.
 	Prefix *Prefix
-	// LeaderEpoch is the epoch for which the truncation is requested. If the log enters a later epoch before
-	// any record is removed, nothing changes, and Err is ErrFencedEpoch.
+	// LeaderEpoch is the leader epoch for which the truncation is requested. If the log is in a later epoch, or
+	// enters one before any record is removed, the log keeps its records, and Err matches ErrFencedEpoch.
 	LeaderEpoch int32
 	Err         error
 }
 
-// TruncateTo removes each log's records at and above its offset, which must not lie inside a batch. The log then
-// ends after its last remaining batch, so the new end is below the offset if an offset gap precedes it. Leader
-// epochs that start at the new end are removed too. A log may appear only once.
+// TruncateTo removes each log's records at and above its offset, which must not lie inside a batch. If an
+// offset gap precedes the offset, the new log end may be below it. Leader epochs that start at or above the new
+// end are removed too. A log may appear only once, and gets its own result in Err.
 //
-// TruncateTo returns when the result is durable. Otherwise a crash could restore old records at offsets that
-// new records have taken. All logs share a few syncs, which wait for a flush round, so the caller must hold no
-// lock that OnFlush acquires. A concurrent append fails with ErrTruncating. A leader epoch may start
-// concurrently.
+// TruncateTo makes the removal durable before it reports success, so that a crash cannot restore old records at
+// offsets that new records have taken. The logs share a few syncs, which may wait for a flush round, so the
+// caller must hold no lock that OnFlush acquires. While records are being removed, appends fail with
+// ErrTruncating, but a leader epoch may start.
 func (d *Directory) TruncateTo(truncations []Truncation) {
 	cuts := make([]*truncation, 0, len(truncations))
 	for _, t := range truncations {
@@ -63,7 +63,7 @@ const minTogether = 64
 type truncation struct {
 	log         *Log
 	leaderEpoch int32
-	offset      int64 // the requested offset; after plan, the new log end
+	offset      int64 // the requested offset; after plan, the new log end unless done is set
 	// base is the base offset of the new segment, if the log gets one. As an input to plan, -1 keeps the
 	// batches below offset, and any other value empties the log.
 	base int64
@@ -79,23 +79,24 @@ type truncation struct {
 	drop  []*logSegment // the segments to delete, oldest first until changeFiles reverses them
 	fresh bool          // keep is a new, empty segment
 
-	lowered    bool          // the recovery point was lowered
+	lowered    bool          // plan has changed the recovery point in memory, so it must be saved
 	before     point         // the previous recovery point
 	bound      int64         // the high watermark before the truncation
-	sync       []*logSegment // remaining segments with unflushed bytes
+	sync       []*logSegment // the remaining segments that have unsynced bytes
 	startMoved bool
-	filesMade  uint64 // how many created files the sync of the log's directory covers
+	filesMade  uint64 // the value of Log.mu.flush.filesMade that syncCuts makes durable
 }
 
-// truncationPatience is how long a truncation waits for free file descriptors once it can no longer be rolled
-// back.
+// truncationPatience is how long Directory.truncate retries steps that run out of file descriptors. It starts
+// when the records are about to be removed, because the truncations cannot be rolled back after that.
 const truncationPatience = 10 * time.Second
 
-// truncate performs the truncations of distinct logs. The order of writes matters. First the flushed offsets
-// and the recovery points are lowered, so that recovery does not mistake a shorter log for a corrupt one. Then
-// whole segments are deleted, newest first, so that the rest is always a prefix, and the segment that holds the
-// offset is truncated. Then all of that is synced. The next checkpoint writes the leader epochs and the
-// indexes, because recovery relies on them only below the recovery point.
+// truncate performs the truncations of distinct logs. The order of writes matters. First the WAL entries are
+// revoked (revokeCuts). Next the flushed offsets and the recovery points are lowered, so that recovery does not
+// mistake a shorter log for a corrupt one. Then whole segments are deleted, newest first, so that the rest is
+// always a prefix, and the last segment is truncated or created. Then all of that is synced. The remaining
+// leader epochs and indexes can wait for the next checkpoint, because recovery relies on them only below the
+// recovery point.
 func (d *Directory) truncate(cuts []*truncation) {
 	for _, cut := range cuts {
 		cut.log.maint.Lock()
@@ -119,7 +120,7 @@ func (d *Directory) truncate(cuts []*truncation) {
 	d.eachCut(cuts, func(cut *truncation) {
 		cut.err = cut.begin()
 		if cut.err != nil {
-			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // undoes the lowering of the stored offset
+			d.flushed.set(cut.log, cut.log.Flushed(), cut.log.tail.truncations.Load()) // undoes the lowering of the stored flushed offset
 			return
 		}
 		cut.failed(cut.changeFiles(ctx))
@@ -155,7 +156,9 @@ func (cut *truncation) failed(err error) {
 	}
 }
 
-// plan finds out what has to be removed, stops appends, and lowers the recovery point in memory.
+// plan determines what to remove, and stops appends. It lowers the high watermark and the recovery point in
+// memory, where necessary. If the offset is at or above the log end and the log is not to be emptied, plan only
+// sets done and calls truncation.epochs.
 func (cut *truncation) plan() error {
 	l := cut.log
 	segments, start := *l.segments.Load(), l.offsets.start.Load()
@@ -210,14 +213,16 @@ func (cut *truncation) checkLocked() error {
 	return cut.log.fencedLocked(cut.leaderEpoch)
 }
 
-// abandonLocked reverts a plan, and leaves the log as it was.
+// abandonLocked reverts a plan that has removed no records: it allows appends again, and restores the recovery
+// point and the high watermark in memory.
 func (cut *truncation) abandonLocked() {
 	l := cut.log
 	l.mu.truncating, l.mu.planned, l.mu.checkpoint.recovery = false, nil, cut.before
 	l.offsets.watermark.Store(max(l.offsets.watermark.Load(), cut.bound))
 }
 
-// abandon reverts a plan whose preparation could not be made durable.
+// abandon fails a truncation whose preparation could not be made durable. It reverts the plan, unless a later
+// leader epoch has already done that.
 func (cut *truncation) abandon(err error) {
 	l := cut.log
 	l.mu.Lock()
@@ -225,12 +230,13 @@ func (cut *truncation) abandon(err error) {
 		cut.abandonLocked()
 	}
 	l.mu.Unlock()
-	l.dir.committer.enqueue(l) // the committer has skipped the log in the meantime
+	l.dir.committer.enqueue(l) // the committer skips a log while it is being truncated
 	cut.err = fmt.Errorf("%w: %s: prepare the truncation: %w", ErrStorage, l.id, err)
 }
 
-// limitDurableIndex lowers the numbers of durable index entries, to exclude the batches from pos on. The files
-// keep those entries for a while, and the recovery points must not refer to them.
+// limitDurableIndex lowers the numbers of durable index entries to exclude the batches from pos on, or to 0 if
+// the index files cannot be read. The recovery points are saved while the files still have the entries of those
+// batches, and must not refer to them.
 func (s *logSegment) limitDurableIndex(pos int64) {
 	s.mu.Lock()
 	nOffset, nTime := s.index.nOffsetDurable, s.index.nTimeDurable
@@ -271,8 +277,9 @@ func (l *Log) setCutEpochsLocked(end int64) {
 	}
 }
 
-// positionOf returns the position of the first batch whose base offset is at or above offset, and the end
-// offset of the preceding batch or segment.
+// positionOf returns the position at which the segment must be truncated to remove the records from offset on,
+// and the segment's end offset after that truncation. It fails with ErrNotContiguous if offset lies inside a
+// batch.
 func (s *logSegment) positionOf(offset int64) (pos, after int64, err error) {
 	s.mu.Lock()
 	size, end, view := s.size, s.end, s.index.view()
@@ -379,7 +386,8 @@ func (cut *truncation) begin() error {
 	return nil
 }
 
-// changeFiles applies the truncation to the log's files. syncCuts syncs the segment files and the directory.
+// changeFiles applies the truncation to the log's files. The caller must then make the changes durable with
+// syncCuts.
 func (cut *truncation) changeFiles(ctx context.Context) error {
 	slices.Reverse(cut.drop)
 	if err := cut.log.dropSegments(cut.drop, deletedByTruncation); err != nil {
@@ -388,7 +396,8 @@ func (cut *truncation) changeFiles(ctx context.Context) error {
 	return retryTooManyFiles(ctx, cut.cutFile)
 }
 
-// cutFile creates or truncates the last segment's file. It may be repeated after an error.
+// cutFile creates or truncates the last segment's file, and brings the indexes and the producer state in line
+// with it. It may be repeated after an error.
 func (cut *truncation) cutFile() error {
 	l, s := cut.log, cut.keep
 	if cut.fresh {
@@ -422,7 +431,8 @@ func (cut *truncation) cutFile() error {
 	return l.restoreProducers(cut)
 }
 
-// syncCuts syncs the truncated files, and any unflushed data that remains in the logs.
+// syncCuts syncs the truncated files, the logs' other unsynced segments, and their directories. It skips the
+// truncations that have failed, and fences a log whose sync fails.
 func (d *Directory) syncCuts(ctx context.Context, cuts []*truncation) {
 	jobs := make([]*flushJob, 0, len(cuts))
 	var of []*truncation
@@ -456,7 +466,8 @@ func (d *Directory) syncCuts(ctx context.Context, cuts []*truncation) {
 	}
 }
 
-// finish sets the state of a log whose changes are durable.
+// finish runs after syncCuts, and marks the log as flushed up to its new end. If the log got a new segment,
+// finish first removes the old producer snapshots, and saves the state of a Prefix if there is one.
 func (cut *truncation) finish(ctx context.Context) error {
 	l, s := cut.log, cut.keep
 	l.tail.reopening.Store(false)
@@ -542,10 +553,12 @@ func (l *Log) makeFile(s *logSegment) error {
 	return nil
 }
 
-// restoreProducers rolls the producer state back to the truncation offset.
+// restoreProducers makes the producer state match the new log end. A log with a new segment gets the state of
+// its Prefix, or an empty state. For other logs, it rebuilds the state if a removed batch may have changed it.
 func (l *Log) restoreProducers(cut *truncation) error {
 	l.mu.Lock()
-	// Kafka's snapshots lack the offsets of markers, so any imported batch may have changed the state.
+	// Kafka's snapshots lack the offsets of markers, so LastOffset may be too low for imported batches.
+	// Removing any of those batches therefore forces a rebuild.
 	unchanged := max(l.mu.producers.LastOffset(), l.importedEnd-1) < cut.offset && !cut.fresh
 	if l.mu.checkpoint.noProducers > cut.offset {
 		l.mu.checkpoint.noProducers = (*l.segments.Load())[0].base

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// readAgain is the delay before unreadable records are checked again. The operator may have fixed the disk
-	// or the permissions, or retention may have deleted the records.
+	// readAgain is the longest pause before unreadable records are checked again. The operator may have fixed
+	// the disk or the permissions, or retention may have deleted the records.
 	readAgain = 30 * time.Second
 	// maxErrorLines is how many unreadable logs are reported in the node's log output per readAgain.
 	maxErrorLines = 20
@@ -27,8 +27,8 @@ type unreadable struct {
 	err   error // why the read failed; nil if the range is only queued for verification
 }
 
-// Unreadable returns why some records could not be read at the last attempt, or nil. Appends are unaffected,
-// because they do not read.
+// Unreadable returns the error of the log's first known corrupt range, or else of a failed read that no recheck
+// has cleared yet, or nil. A failed read does not fence the log.
 func (l *Log) Unreadable() error {
 	if list := l.Corruptions(); len(list) > 0 {
 		return list[0].err()
@@ -54,9 +54,10 @@ func (l *Log) cannotRead(from int64, bytes int, err error) {
 	l.dir.reads.enqueue(l)
 }
 
-// Suspect schedules a check of the batches from an offset on, because a follower has received a corrupt one, or
-// a coordinator cannot read it. The fault may lie with the follower or the coordinator, which would then call
-// Suspect repeatedly. Suspect therefore starts at most one check per readAgain.
+// Suspect schedules a verification of the batches at an offset, because a reader such as a follower or an
+// upload has found them corrupt or cannot decode them. The fault may lie with the reader, which would then call
+// Suspect repeatedly. Suspect therefore does nothing for readAgain after it has scheduled a verification. It
+// also does nothing while the log has an unreadable or queued range.
 func (l *Log) Suspect(from int64) {
 	now := time.Since(l.dir.opened)
 	if now >= time.Duration(l.health.suspectAfter.Load()) && l.suspect(from, copyBytes) {
@@ -74,7 +75,7 @@ func (l *Log) suspect(from int64, bytes int) bool {
 	return true
 }
 
-// readChecks periodically rereads unreadable records.
+// readChecks verifies suspect records in the background, and periodically rereads unreadable ones.
 type readChecks struct {
 	dir  *Directory
 	wake chan struct{} // capacity 1: a log was added
@@ -112,7 +113,8 @@ func (c *readChecks) logError(l *Log, from int64, err error) {
 	c.dir.logger.Error("cannot read partition records", "log", l.id.String(), "offset", from, "error", err, "advice", advice, logging.Suppressed(suppressed))
 }
 
-// run rechecks the unreadable logs every readAgain while there are any, until ctx ends.
+// run checks the queued logs whenever one is added, and every readAgain while any stays unreadable, until ctx
+// ends.
 func (c *readChecks) run(ctx context.Context) {
 	for {
 		select {
@@ -131,7 +133,8 @@ func (c *readChecks) run(ctx context.Context) {
 	}
 }
 
-// pass rechecks the queued logs, and reports whether any is still unreadable.
+// pass rechecks the queued logs that are not closed, and reports whether it queued any of them again. It
+// returns false early if ctx ends.
 func (c *readChecks) pass(ctx context.Context) (left bool) {
 	c.mu.Lock()
 	logs := make([]*Log, 0, len(c.logs))
@@ -157,8 +160,8 @@ func (c *readChecks) pass(ctx context.Context) (left bool) {
 	return left
 }
 
-// recheck rereads the known corrupt ranges and the range in health.unreadable. It reports whether all of them
-// are now intact or deleted.
+// recheck rereads the known corrupt ranges and the range in health.unreadable. It clears health.unreadable if
+// check returns nil for it and no corrupt range is left. It reports whether the log needs no further recheck.
 func (l *Log) recheck() bool {
 	for _, c := range l.health.corrupt.all() {
 		_, _ = l.reverify(&c) // after an error, the range stays listed
@@ -185,7 +188,7 @@ func (l *Log) check(from int64, bytes int) error {
 	return err
 }
 
-// suspectCorrupt queues a check of the place that a CorruptionError names.
+// suspectCorrupt calls suspect for the offset of the CorruptionError in err, if there is one.
 func (l *Log) suspectCorrupt(err error) {
 	if at, ok := errors.AsType[*CorruptionError](err); ok {
 		l.suspect(max(at.Offset, l.LocalStart()), copyBytes)

@@ -121,7 +121,8 @@ func (l *Log) verifyRest(s *Slice, from int64) bool {
 	return true
 }
 
-// readVerified is like Log.read, but verifies the batches. The slice ends before the next corrupt range.
+// readVerified is like Log.read, but verifies the batches. It fails if from lies in a corrupt range. Otherwise
+// the slice ends before the next such range.
 func (l *Log) readVerified(segments []*logSegment, from, below int64, maxBytes int, minOne bool) (Slice, error) {
 	start, end := l.LocalStart(), l.End()
 	if from < start || from > end {
@@ -200,8 +201,9 @@ func (s *logSegment) nextVerified(v *segment.Verifier, truncations uint64) (segm
 }
 
 // seekVerified returns the first batch that ends at or above an offset, or io.EOF if there is none. It may also
-// return io.EOF if that batch exceeds maxSize. It rejects an index that is wrong or incomplete, unless corrupt
-// data explains that.
+// return io.EOF if that batch exceeds maxSize, and it fails if the offset lies in a corrupt range. If the index
+// proves wrong or incomplete, and the scan reaches the batch without meeting corrupt data, it rejects the
+// index.
 func (s *logSegment) seekVerified(v *segment.Verifier, offset, maxSize int64, truncations uint64) (segment.Batch, error) {
 	known := s.log.health.corrupt.before(s, offset)
 	if known != nil {
@@ -235,7 +237,9 @@ func (s *logSegment) seekVerified(v *segment.Verifier, offset, maxSize int64, tr
 	}
 }
 
-// approach moves v forward to the last usable index entry below an offset. The error describes an unusable index.
+// approach uses the offset index to move v forward, to just after an indexed batch that ends below offset. It
+// tries the closest few entries, last first, and leaves v in place if the data confirms none of them. The error
+// means that the index is unreadable or has a wrong entry; v is usable regardless.
 func (s *logSegment) approach(v *segment.Verifier, offset int64) (indexErr error) {
 	const tries = 8
 	s.mu.Lock()

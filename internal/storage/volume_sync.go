@@ -16,14 +16,15 @@ const (
 )
 
 // volumeSync syncs the files of many logs with one call for their whole file system (syncfs), where the system
-// supports it. The journal commits once, and the disk orders the writes itself. For 16 logs, that is no slower
-// than syncing each file. For 1,000 it takes a tenth of the time, and hardly any CPU.
+// supports it. The journal commits once, and the disk orders the writes itself. From about 16 logs on, that
+// measured faster than syncing each file, and used much less CPU; see
+// docs/development/adr/0005-one-committer-one-sync.md.
 //
-// syncfs also waits for the writes of other processes. If it takes much longer than individual syncs would have,
-// rounds avoid it for a while. That pause doubles with each slow call, up to maxPause, and a fast call resets
-// it.
+// syncfs also waits for the writes of other processes. If it takes much longer than individual syncs would
+// have, flush rounds avoid it for a while. That pause doubles with each slow call, up to maxPause, and a fast
+// call resets it.
 type volumeSync struct {
-	volume  vfs.Volume // nil if unavailable
+	volume  vfs.Volume // nil if syncfs is unsupported, or was disabled after an error
 	minLogs int        // rounds with fewer logs sync individual files
 
 	perLog    time.Duration // moving average of the time per log for individual syncs; 0 before the first

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// defaultWALBytes is the size of the WAL, unless that exceeds 1/walDiskShare of the disk.
+	// defaultWALBytes is the default size of the WAL. On a small disk, the default is 1/walDiskShare of the
+	// disk.
 	defaultWALBytes = 64 << 20
 	walDiskShare    = 64
 
@@ -52,13 +53,16 @@ func (l *Log) cacheLocked(s *logSegment) tailcache.Ref {
 	return l.dir.tails.Add(s.tail.cached, s.size, w.bufs)
 }
 
-// small reports whether the WAL can replace the job's syncs. A replay creates no files, so the job must only
-// extend a segment whose name is durable.
+// small reports whether a WAL entry can replace the job's syncs. The job must add at most smallFlush bytes,
+// which come from the tail cache, to a single segment. That segment's directory entry must already be durable,
+// because a WAL commit does not sync the log's directory.
 func (j *flushJob) small() bool {
 	return !j.writeBack && !j.newFiles && !j.newLog && len(j.files) == 1 && j.cached != 0 && j.bytes > 0 && j.bytes <= smallFlush
 }
 
-// sync makes the jobs of a round durable: small ones in the WAL, and concurrently the others in their segments.
+// sync makes the jobs of a round durable. It commits the jobs that addToWAL accepts to the WAL, and
+// concurrently syncs the files of the others. If the WAL commit fails, it syncs the files of the accepted jobs
+// too. A job whose sync fails has the error in job.err.
 func (c *committer) sync(jobs []*flushJob) {
 	logged := c.addToWAL(jobs)
 	if logged == 0 {
@@ -85,7 +89,9 @@ func (c *committer) sync(jobs []*flushJob) {
 	}
 }
 
-// addToWAL adds the small jobs to the WAL if that is worthwhile, moves them to the front, and returns their number.
+// addToWAL adds as many small jobs to the WAL's next frame as it can, moves them to the front of jobs, and
+// returns their number. It adds none if the WAL is disabled, the disk is full, or the other jobs justify a sync
+// of the volume.
 func (c *committer) addToWAL(jobs []*flushJob) (logged int) {
 	if !c.walEnabled.Load() || c.dir.reserve.Full() {
 		return 0
@@ -96,7 +102,8 @@ func (c *committer) addToWAL(jobs []*flushJob) (logged int) {
 			small++
 		}
 	}
-	// A sync of the volume for the other jobs covers the small ones too.
+	// If the other jobs justify a sync of the volume, skip the WAL, because that sync covers the small jobs
+	// too.
 	if small == 0 || c.volumeSync.worthwhile(len(jobs)-small, now) {
 		return 0
 	}
@@ -135,8 +142,9 @@ func (c *committer) walFailed(err error) {
 	}
 }
 
-// enqueueWriteBacks makes the next round sync the segments whose WAL entries are due. These syncs are part of the
-// rounds because the kernel reports a write error only to one of two concurrent syncs of a descriptor.
+// enqueueWriteBacks queues the logs whose WAL entries are due (see wal.Log.Due), so that the round that is
+// starting syncs their segments. These syncs are part of the rounds because the kernel reports a write error
+// only to one of two concurrent syncs of a descriptor.
 func (c *committer) enqueueWriteBacks() {
 	for _, key := range c.dir.wal.Due() {
 		l := c.dir.Log(key.Topic, key.Partition)
@@ -158,9 +166,9 @@ func (l *Log) releaseWALLocked() {
 	}
 }
 
-// revokeCuts syncs the segments of logs that are about to be truncated, and revokes their WAL entries. Otherwise
-// a replay could write removed records over the records that have replaced them. If a log's sync or the
-// revocation fails, its truncation is abandoned.
+// revokeCuts revokes the WAL entries of logs that are about to be truncated. Otherwise a replay could write
+// removed records over the records that have replaced them. It first syncs the segments of the logs with
+// unreleased entries. A failed sync abandons that log's truncation, and a failed revocation abandons them all.
 func (d *Directory) revokeCuts(cuts []*truncation) {
 	var keys []wal.Key
 	var held []*truncation
@@ -182,7 +190,8 @@ func (d *Directory) revokeCuts(cuts []*truncation) {
 }
 
 // writeBackCuts syncs the segments of logs that are about to be truncated, between two rounds, and releases
-// their WAL entries. It does not move the flushed offsets.
+// their WAL entries. If a log or its sync has failed, it keeps the entries and abandons the truncation. It does
+// not move the flushed offsets.
 func (c *committer) writeBackCuts(cuts []*truncation) {
 	c.round.Lock()
 	defer c.round.Unlock()

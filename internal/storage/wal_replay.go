@@ -25,10 +25,10 @@ type replay struct {
 	points *checkpoint // the recovery points that the previous process left; may be nil
 }
 
-// replayedLog is one log's part in a replay.
+// replayedLog is the state of a replay for one log: its progress, its open segment file, and its error, if any.
 type replayedLog struct {
-	id      LogID // the id that the log's directory has on disk
-	end     int64 // the offset after its last entry
+	id      LogID // the log that now has the name; entries with another known topic id are skipped
+	end     int64 // the end offset of the latest entry that was not skipped for its topic id
 	segment int64
 	file    vfs.File // the open file of that segment; nil if none is open
 	err     error
@@ -38,8 +38,9 @@ func (d *Directory) newReplay() *replay {
 	return &replay{fs: d.fs, dir: d.path, room: d.reserve.Room, points: d.loaded, logs: map[wal.Key]*replayedLog{}}
 }
 
-// apply is a wal.Visitor that writes an entry into its segment file. It skips the entries of another topic with
-// the same name, and records any error in the log's replayedLog.
+// apply is a wal.Visitor that writes an entry into its segment file, and records any error in the log's
+// replayedLog. It skips an entry whose topic id differs from the log's. That is an error if the recovery points
+// list the entry's topic id for the log, because partition.metadata has then changed since the last run.
 func (r *replay) apply(_ int64, e *wal.Entry) {
 	l := r.logs[e.Key]
 	if l == nil {
@@ -62,7 +63,8 @@ func (r *replay) apply(_ int64, e *wal.Entry) {
 }
 
 // write writes an entry into its segment file, even if the file already seems to have the bytes: after a failed
-// sync, they are only in the page cache.
+// sync, they may be only in the page cache. If the file is missing, write recreates it if the recovery points
+// show that the log still needs the entry's records. Otherwise it skips the entry.
 func (r *replay) write(l *replayedLog, e *wal.Entry) error {
 	if l.file == nil {
 		name := filepath.Join(r.dir, l.id.String(), offsetName(e.Segment, logSuffix))
@@ -123,8 +125,9 @@ func (r *replay) finish() (err error) {
 	return err
 }
 
-// recoverWAL replays the WAL of the last run and removes it. If a log cannot be written, the WAL keeps that log's
-// entries, and is not used until the log is reopened or deleted.
+// recoverWAL replays the WAL of the last run and removes it, or salvages it if it is corrupt. It returns the
+// replay's result for each log. If a log cannot be written, or its directory is unexpectedly missing, the WAL
+// stays on disk with that log's entries, and accepts no new ones until they are released.
 func (d *Directory) recoverWAL(removed map[string]bool) (map[wal.Key]*replayedLog, error) {
 	r := d.newReplay()
 	err := d.wal.Recover(r.apply)
@@ -178,8 +181,8 @@ func (d *Directory) forgetWAL(id LogID) error {
 	return d.wal.Revoke(id.walKey())
 }
 
-// ReplayWAL writes the WAL of a data directory that no process uses into the segments, and removes it. For a corrupt
-// WAL, see PlanWALSalvage.
+// ReplayWAL writes the entries of a data directory's WAL into the segments, and then removes the WAL. No other
+// process may be using the directory. If the WAL is corrupt, ReplayWAL fails and keeps it; see PlanWALSalvage.
 func ReplayWAL(fsys vfs.FS, dir string) error {
 	points, err := loadCheckpoint(fsys, dir)
 	if err != nil && !errors.Is(err, ErrCorrupt) {

@@ -19,10 +19,10 @@ import (
 // WALSalvage is the plan to restore the intact entries of a corrupt write-ahead log.
 type WALSalvage struct {
 	Cause *wal.CorruptError
-	Logs  []*SalvagedLog // the logs that gain or may lack records, ordered by name
+	Logs  []*SalvagedLog // the logs that have records to restore or may have lost some, ordered by name
 }
 
-// SalvagedLog is one log's part in a WALSalvage.
+// SalvagedLog describes the records that a WALSalvage restores to one log, and the offsets that may be lost.
 type SalvagedLog struct {
 	ID       LogID
 	Restored int64 // how many records only the WAL has
@@ -33,7 +33,7 @@ type SalvagedLog struct {
 	writes  []wal.Entry
 }
 
-// Loss names the offsets that the log lacks. It is empty if the log is complete.
+// Loss describes the offsets that the log lacks or may lack. It is empty if the salvage found no such offsets.
 func (l *SalvagedLog) Loss() string {
 	var parts []string
 	if len(l.gaps) > 0 {
@@ -81,8 +81,8 @@ func PlanWALSalvage(fsys vfs.FS, dir string) (*WALSalvage, error) {
 	return s, nil
 }
 
-// Apply writes the intact entries into the segments, marks the logs that may lack records as incomplete, and renames
-// the WAL. It returns the new name. After an error or a crash, a new plan completes the work.
+// Apply marks the logs that may lack records as incomplete, writes the restored batches into the segments, and
+// renames the WAL. It returns the WAL's new name. After an error or a crash, a new plan completes the work.
 func (s *WALSalvage) Apply(fsys vfs.FS, dir string) (keptAs string, err error) {
 	for _, l := range s.Logs {
 		if loss := l.Loss(); loss != "" {
@@ -147,8 +147,9 @@ func appendSalvaged(all []salvagedEntry, frame int64, e *wal.Entry) []salvagedEn
 	return all
 }
 
-// salvageWalk merges a log's intact batches with its WAL entries. Some entries may have been revoked, so it accepts
-// a batch from the WAL only where the segment has none, and only if its offset and leader epoch continue the log.
+// salvageWalk merges a log's intact batches with its WAL entries. Some entries may have been revoked, so it
+// accepts a batch from the WAL only beyond the intact batches found so far, and only if neither the offset nor
+// the leader epoch goes backward.
 type salvageWalk struct {
 	*SalvagedLog
 	fs        vfs.FS
@@ -230,7 +231,8 @@ func (w *salvageWalk) skipStored(stored *segment.Scanner) error {
 	}
 }
 
-// offer plans to write an entry of one batch, if the log lacks that batch.
+// offer plans to write e, an entry with a single batch, if that batch continues the log. It accepts a gap
+// before the batch only if lost WAL entries can explain it, and then records the missing offsets.
 func (w *salvageWalk) offer(e wal.Entry) {
 	b := record.Batch(e.Data)
 	if e.Position < w.pos || b.BaseOffset() < w.End || b.LeaderEpoch() < w.epoch {

@@ -18,13 +18,14 @@ const watermarksEvery = 5 * time.Second
 // depends on all replicas, so without the file, a restarted replica would know none until it hears from its
 // leader or its followers.
 //
-// A stored high watermark may be too low, but never too high: the file is rewritten before a log is truncated
-// below its stored value, and before a new log reuses the name.
+// A stored high watermark may safely be too low, but must not cover uncommitted records. TruncateTo therefore
+// rewrites the file before it truncates a log below its stored value, and Create before it reuses a listed
+// name.
 type watermarks struct {
 	*offsetFile
 	every time.Duration
 	wake  chan struct{} // capacity 1: wakes run when due is set
-	due   atomic.Bool   // a watermark has moved since run was woken
+	due   atomic.Bool   // a write is scheduled; set by changed, and cleared by run just before it writes
 }
 
 func newWatermarks(d *Directory, every time.Duration) *watermarks {
@@ -73,8 +74,9 @@ func (w *watermarks) saveOrWarn() {
 	}
 }
 
-// restore gives a recovered log its stored high watermark, capped at the log end. An offline log keeps the
-// stored value, however little of it is readable now.
+// restore gives a recovered log its stored high watermark, if it has one, and marks that log as replicated. It
+// raises the value to the local start, and caps it at the log end. It does not cap it for an offline log, whose
+// end shows only how much of it is readable now.
 func (w *watermarks) restore(l *Log) {
 	at := w.stored(l.id.String())
 	if at < 0 {
@@ -99,6 +101,7 @@ func (l *Log) SetReplicated(replicated bool) {
 func (l *Log) Replicated() bool { return l.replicated.Load() }
 
 // SetRetentionBound sets the high watermark: retention and compaction keep all records at or above it.
+// LastStable then ignores the transactions whose markers are below it.
 func (l *Log) SetRetentionBound(offset int64) {
 	if l.offsets.watermark.Swap(offset) != offset && l.replicated.Load() {
 		l.dir.watermarks.changed()
