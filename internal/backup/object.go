@@ -130,7 +130,8 @@ func (c *concatenation) ReadAt(p []byte, pos int64) (n int, err error) {
 		part, rest := c.parts[i], c.ends[i]-pos-int64(n)
 		want := int(min(rest, int64(len(p)-n)))
 		got, err := part.ReadAt(p[n:n+want], part.Size()-rest)
-		if n += got; got < want {
+		n += got
+		if got < want {
 			return n, err
 		}
 	}

@@ -116,7 +116,8 @@ func (u *upload) pace(due []*job) *pacer {
 	interval := u.o.Settings().Interval
 	size, period := int64(0), interval/4
 	for _, j := range due {
-		if size += j.pending; j.task.GetRewrite() {
+		size += j.pending
+		if j.task.GetRewrite() {
 			period = interval / 2
 		}
 	}

@@ -456,7 +456,8 @@ func TestUsersWhoAreMadeAgainDuringALogin(t *testing.T) {
 		asked := 0
 		b.logins.Server.Users = func() *sasl.Users {
 			users := b.broker.Users()
-			if asked++; asked == 2 { // the first question is whether the password must be hashed
+			asked++
+			if asked == 2 { // the first question is whether the password must be hashed
 				b.user("a", "")
 				b.user("a", "b")
 			}

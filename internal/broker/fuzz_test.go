@@ -149,7 +149,8 @@ func TestShapesAreKmsgs(t *testing.T) {
 func FuzzServe(f *testing.F) {
 	n := 0
 	frames(func(frame []byte) {
-		if n++; !testing.Short() || n%10 == 0 {
+		n++
+		if !testing.Short() || n%10 == 0 {
 			f.Add(frame)
 		}
 	})

@@ -86,7 +86,8 @@ func TestEveryTrapHasATest(t *testing.T) {
 			text, err := os.ReadFile(path)
 			for _, m := range trapTest.FindAllSubmatch(text, -1) {
 				n, _ := strconv.Atoi(string(m[1]))
-				if tests[n]++; n < 1 || n > len(traps) {
+				tests[n]++
+				if n < 1 || n > len(traps) {
 					t.Errorf("%s: trap %d is not in the list of %d", path, n, len(traps))
 				}
 			}

@@ -567,7 +567,8 @@ func (w *world) dieAtWrite(n *node, write int, latest time.Duration) {
 	n.disk.SetHook(func(raftstore.Write) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if write--; write == 0 {
+		write--
+		if write == 0 {
 			close(reached)
 		}
 		return nil

@@ -183,7 +183,8 @@ func TestARecoveryIsInterrupted(t *testing.T) {
 				for range 4 { // a write may be complete when the process ends
 					d, at := newLeftDisk(t, l), 0
 					d.raft.SetHook(func(raftstore.Write) error {
-						if at++; at == n {
+						at++
+						if at == n {
 							d.raft.Crash(rng)
 						}
 						return nil

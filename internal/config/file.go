@@ -62,7 +62,8 @@ func (l *loader) yaml(path string, content []byte) {
 	content = text.Decode(content)
 	line := 0
 	for part := range bytes.Lines(content) {
-		if line++; !utf8.Valid(part) || bytes.IndexByte(part, 0) >= 0 { // a 0 is in UTF-16 and UTF-32 without a mark
+		line++
+		if !utf8.Valid(part) || bytes.IndexByte(part, 0) >= 0 { // a 0 is in UTF-16 and UTF-32 without a mark
 			l.fail(&Error{Why: "is not valid UTF-8; save the file as UTF-8"}, fmt.Sprintf("%s:%d", path, line))
 			return
 		}

@@ -200,7 +200,8 @@ func recordText(r *metadatav1.Record) string {
 			s = fmt.Sprintf("Config %d/%s", k.Config.GetType(), k.Config.GetName())
 		}
 		for _, e := range k.Config.GetEntries() {
-			if s += " " + e.GetName(); e.Value != nil {
+			s += " " + e.GetName()
+			if e.Value != nil {
 				s += "=" + e.GetValue()
 			}
 		}
@@ -208,7 +209,8 @@ func recordText(r *metadatav1.Record) string {
 	case *metadatav1.Record_ClientQuota:
 		s := "ClientQuota" + entityText(k.ClientQuota.GetEntity())
 		for _, v := range k.ClientQuota.GetValues() {
-			if s += " " + v.GetKey(); v.Value != nil {
+			s += " " + v.GetKey()
+			if v.Value != nil {
 				s += fmt.Sprintf("=%v", v.GetValue())
 			}
 		}

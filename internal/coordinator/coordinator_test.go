@@ -794,7 +794,8 @@ func randomFaults(t *testing.T, seed uint64) {
 				mu.Lock()
 				defer mu.Unlock()
 				answers[v]++
-				if acked[v] = err == nil; acked[v] && !committed(v) {
+				acked[v] = err == nil
+				if acked[v] && !committed(v) {
 					t.Errorf("%s was acknowledged and is not in the log", v)
 				}
 			}))
@@ -889,7 +890,8 @@ func TestReadsDoNotKeepWritesWaiting(t *testing.T) {
 		reads := 0
 		var again func(string, error)
 		again = func(string, error) {
-			if reads++; !written.Load() && reads < 100_000 {
+			reads++
+			if !written.Load() && reads < 100_000 {
 				r.Submit(0, get("b", again))
 			}
 		}

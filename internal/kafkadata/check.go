@@ -148,7 +148,8 @@ func (p *Plan) list() error {
 			return err
 		}
 		for _, e := range entries {
-			if p.paths[e.Name] = filepath.Join(dir, e.Name); e.Symlink {
+			p.paths[e.Name] = filepath.Join(dir, e.Name)
+			if e.Symlink {
 				p.Findings.block(e.Name, "it is a symbolic link", "replace the link with its target")
 			}
 		}

@@ -144,7 +144,8 @@ func Lock(fsys vfs.FS, d Dirs) (io.Closer, error) {
 		if err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
-		if l.held[dir] = held; !existed {
+		l.held[dir] = held
+		if !existed {
 			_ = writeFile(fsys, name, []byte("chronik\n")) // Kafka's own lock file is empty
 		}
 	}

@@ -76,7 +76,8 @@ func (l *logPlan) list() error {
 		if byOffset[offset] == nil {
 			byOffset[offset] = map[string]vfs.FileInfo{}
 		}
-		if byOffset[offset][info.Name[offsetDigits:]] = info; strings.HasSuffix(info.Name, cleanedSuffix) {
+		byOffset[offset][info.Name[offsetDigits:]] = info
+		if strings.HasSuffix(info.Name, cleanedSuffix) {
 			incomplete = min(incomplete, offset)
 		}
 	}

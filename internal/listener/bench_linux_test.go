@@ -101,7 +101,8 @@ type counter struct {
 func (c *counter) room() []byte { return c.buf }
 func (c *counter) idle() bool   { return false }
 func (c *counter) received(n int) error {
-	if c.left -= n; c.left <= 0 {
+	c.left -= n
+	if c.left <= 0 {
 		return errEnough
 	}
 	return nil

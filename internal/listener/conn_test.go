@@ -145,7 +145,8 @@ type buffer struct {
 var errEnough = errors.New("enough")
 
 func (b *buffer) received(n int) error {
-	if b.n += n; b.until > 0 && b.n >= b.until {
+	b.n += n
+	if b.until > 0 && b.n >= b.until {
 		return errEnough
 	}
 	return nil

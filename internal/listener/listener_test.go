@@ -873,7 +873,8 @@ func TestHalfFramesStarveNobody(t *testing.T) {
 			go func() {
 				for sent := 0; sent < len(large); {
 					n, err := c.Write(large[sent:min(sent+300_000, len(large))])
-					if sent += n; err != nil {
+					sent += n
+					if err != nil {
 						return
 					}
 				}
@@ -917,7 +918,8 @@ func TestOneLargeFrameStarvesNobody(t *testing.T) {
 		sending.Go(func() {
 			for sent, n := 0, 5<<20; sent < len(large); n = 20 << 10 {
 				k, err := slow.Write(large[sent:min(sent+n, len(large))])
-				if sent += k; err != nil {
+				sent += k
+				if err != nil {
 					return
 				}
 				time.Sleep(200 * time.Millisecond)

@@ -200,7 +200,8 @@ func TestSampleIsComplete(t *testing.T) {
 	walk = func(path string, v reflect.Value) {
 		switch v.Kind() {
 		case reflect.Pointer:
-			if values[path] = values[path] || !v.IsNil(); !v.IsNil() {
+			values[path] = values[path] || !v.IsNil()
+			if !v.IsNil() {
 				walk(path, v.Elem())
 			}
 		case reflect.Slice:
@@ -316,7 +317,8 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 type failing struct{ after int }
 
 func (f *failing) Write(p []byte) (int, error) {
-	if f.after -= len(p); f.after < 0 {
+	f.after -= len(p)
+	if f.after < 0 {
 		return 0, errors.New("disk full")
 	}
 	return len(p), nil

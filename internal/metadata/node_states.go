@@ -98,7 +98,8 @@ func NodeStateRecord(id int32, state NodeState) *Record {
 func (d *Draft) setNodeState(r *metadatav1.NodeStateChange) {
 	states := make(map[int32]NodeState, len(d.img.nodeStates)+1)
 	maps.Copy(states, d.img.nodeStates)
-	if states[r.GetId()] = NodeState(r.GetState()); states[r.GetId()] == NodeActive {
+	states[r.GetId()] = NodeState(r.GetState())
+	if states[r.GetId()] == NodeActive {
 		delete(states, r.GetId())
 	}
 	d.img.nodeStates, d.delta.Cluster = states, true

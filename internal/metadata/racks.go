@@ -8,7 +8,8 @@ func (i *Image) AtRackRisk() iter.Seq2[*Topic, *Partition] {
 	return func(yield func(*Topic, *Partition) bool) {
 		rackOf, open := map[int32]string{}, map[string]int{}
 		for _, b := range i.Brokers() {
-			if rackOf[b.ID] = b.Rack; i.AcceptsReplicas(b) {
+			rackOf[b.ID] = b.Rack
+			if i.AcceptsReplicas(b) {
 				open[b.Rack]++
 			}
 		}

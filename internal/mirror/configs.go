@@ -59,7 +59,8 @@ func Configs(source map[string]Setting) (values map[string]*string, notes []stri
 				notes = append(notes, fmt.Sprintf("a property is not copied: %v", err))
 				continue
 			}
-			if values[name] = &value; value != s.Value {
+			values[name] = &value
+			if value != s.Value {
 				notes = append(notes, fmt.Sprintf("%s=%s is copied as %s", name, s.Value, value))
 			}
 		case s.Origin == OriginTopic && name != timestampDifference && config.TopicProperty(name) == nil:

@@ -25,7 +25,8 @@ func TestListenersInTheLog(t *testing.T) {
 		`level=INFO msg="advertising listener" kafka=broker.invalid:2 reason="set by -o" listener=OUTSIDE`,
 		`level=WARN msg="listener is missing from advertised.listeners; its clients will find no broker" listener=PRIVATE`,
 	} {
-		if want += " protocol=PLAINTEXT listening=" + bound[i] + "\n"; strings.Count(log, want) != 1 {
+		want += " protocol=PLAINTEXT listening=" + bound[i] + "\n"
+		if strings.Count(log, want) != 1 {
 			t.Errorf("want once %sin the log:\n%s", want, log)
 		}
 	}

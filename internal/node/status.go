@@ -92,7 +92,8 @@ func underReplicated(img *metadata.Image) error {
 			if p.Leader < 0 || len(p.ISR) >= len(p.Replicas)-len(p.Adding) {
 				continue
 			}
-			if behind++; behind == 1 {
+			behind++
+			if behind == 1 {
 				example = fmt.Sprintf("%s-%d, with replicas %v and ISR %v", t.Name, p.Index, p.Replicas, p.ISR)
 			}
 			if len(p.ISR) < img.MinISR(t, p) {

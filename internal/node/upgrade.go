@@ -32,7 +32,8 @@ func gainedByTopics(img *metadata.Image) (list []string) {
 		example, count := "", 0
 		for t := range img.Topics() {
 			if _, set := t.Configs[name]; set {
-				if count++; example == "" || t.Name < example {
+				count++
+				if example == "" || t.Name < example {
 					example = t.Name
 				}
 			}

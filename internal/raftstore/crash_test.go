@@ -67,7 +67,8 @@ func crashWhileVoting(t *testing.T, crashAt int, seed uint64) {
 	})
 	writes := 0
 	m.SetHook(func(Write) error {
-		if writes++; writes == crashAt {
+		writes++
+		if writes == crashAt {
 			m.Crash(rng)
 		}
 		return nil
@@ -167,7 +168,8 @@ func TestDeleteRangeLeavesNoHole(t *testing.T) {
 			writes, largest := 0, 0
 			m.SetHook(func(w Write) error {
 				largest = max(largest, len(w.Indexes))
-				if writes++; writes == crashAt {
+				writes++
+				if writes == crashAt {
 					m.Crash(rand.New(rand.NewPCG(uint64(crashAt), 1)))
 				}
 				return nil

@@ -201,7 +201,8 @@ func TestRecordsStopsWhenTold(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n++; n == 2 {
+		n++
+		if n == 2 {
 			break
 		}
 	}

@@ -107,7 +107,8 @@ func (e *RejectedError) add(index int32, why string, kind error) *RejectedError 
 	if kind == ErrInvalidTimestamp {
 		e.kind = kind
 	}
-	if e.Count++; len(e.Records) < maxRejected {
+	e.Count++
+	if len(e.Records) < maxRejected {
 		e.Records = append(e.Records, Rejected{Index: index, Why: why})
 	}
 	return e

@@ -63,7 +63,8 @@ func (s *compactedStore) Update(_ context.Context, change state.Change) (wrote b
 		if err := s.machine.Apply(r); err != nil {
 			return false, err
 		}
-		if s.records[string(r.Key)] = r.Value; r.Value == nil {
+		s.records[string(r.Key)] = r.Value
+		if r.Value == nil {
 			delete(s.records, string(r.Key))
 		}
 	}

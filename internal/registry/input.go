@@ -138,7 +138,8 @@ func page[T any](c *call, items iter.Seq[T], maxItems int) (any, error) {
 	}
 	list := verbatim("[")
 	for item := range items {
-		if skip--; skip >= 0 {
+		skip--
+		if skip >= 0 {
 			continue
 		}
 		encoded, err := encode(item)
@@ -146,7 +147,8 @@ func page[T any](c *call, items iter.Seq[T], maxItems int) (any, error) {
 			return nil, errResponseTooLarge
 		}
 		list = append(append(list, encoded...), ',')
-		if limit--; limit == 0 {
+		limit--
+		if limit == 0 {
 			break
 		}
 	}

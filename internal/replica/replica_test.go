@@ -305,7 +305,8 @@ func TestReportIsTriedAgain(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
 		tries := 0
 		b.report = func([]Created) error {
-			if tries++; tries < 4 {
+			tries++
+			if tries < 4 {
 				return errors.New("no controller")
 			}
 			return nil

@@ -32,7 +32,8 @@ func stranger(t *testing.T, s *Server, mechanism string, first, second []byte) {
 			l.Hashes(message)
 			reply, done, err = l.Next(message)
 		})
-		if sent += len(message); used > alloctest.Allowed(sent) {
+		sent += len(message)
+		if used > alloctest.Allowed(sent) {
 			t.Errorf("%s: %d bytes of memory for %d, with %.40q", mechanism, used, sent, message)
 		}
 		if len(reply) > len(message)+200 {

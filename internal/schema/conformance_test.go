@@ -228,7 +228,8 @@ func TestJSONValidationAgreesWithAnotherValidator(t *testing.T) {
 			document := marshal(g.document(2))
 			decoded, _ := otherjson.UnmarshalJSON(strings.NewReader(document))
 			got, want := s.Validate(Frame{}, []byte(document)), other.Validate(decoded)
-			if verdicts[got == nil]++; (got == nil) != (want == nil) {
+			verdicts[got == nil]++
+			if (got == nil) != (want == nil) {
 				t.Fatalf("schema %s\ndocument %s\ngot %v, want %v", text, document, got, want)
 			}
 		}

@@ -186,7 +186,8 @@ func TestATruncationWaitsForADescriptor(t *testing.T) {
 						t.Errorf("%v %s, call %d: the log ends at %d, not %d: %v", rule.Ops, rule.Path, n, l.End(), want, err)
 					}
 				})
-				if some += fired; fired == 0 || t.Failed() {
+				some += fired
+				if fired == 0 || t.Failed() {
 					break
 				}
 			}

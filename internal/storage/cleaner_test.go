@@ -870,7 +870,8 @@ func TestConsumersAreSparedEmptyBatches(t *testing.T) {
 	}
 	empty, want, got := 0, 0, 0
 	for _, b := range all {
-		if want += int(b.Count()); b.Count() == 0 {
+		want += int(b.Count())
+		if b.Count() == 0 {
 			empty++
 		}
 	}

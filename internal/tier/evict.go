@@ -131,7 +131,8 @@ func (m *Manager) evict(ctx context.Context, log *storage.Log) (more bool, err e
 		if !m.Owned() || log.Evict(o.End) != nil { // a failed log has its own report
 			return false, nil
 		}
-		if read += o.Size; read >= evictionBytes && log.LocalStart() > start {
+		read += o.Size
+		if read >= evictionBytes && log.LocalStart() > start {
 			return true, nil
 		}
 	}

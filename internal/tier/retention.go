@@ -43,7 +43,8 @@ func summarize(root *manifest.Root, name metadata.ObjectName, pages func(manifes
 		if err != nil {
 			return nil, err
 		}
-		if rest -= o.Bytes; o.End <= root.Start { // the first page keeps its expired objects
+		rest -= o.Bytes
+		if o.End <= root.Start { // the first page keeps its expired objects
 			s.bytes = rest
 			continue
 		}

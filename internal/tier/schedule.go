@@ -73,7 +73,8 @@ func (m *Manager) updateLeaders(ctx context.Context) (idle []*leader) {
 			l.ctx, l.cancel = context.WithCancel(ctx)
 			m.Suspect(id, "") // only the previous leader knew of losses
 		}
-		if next[id] = l; !l.scheduled.Swap(true) {
+		next[id] = l
+		if !l.scheduled.Swap(true) {
 			idle = append(idle, l)
 		}
 	}

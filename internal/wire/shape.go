@@ -246,7 +246,8 @@ func (w *walk) fields(all []shape) {
 
 // count adds n elements.
 func (w *walk) count(n int) {
-	if w.elements += max(n, 0); w.elements > maxElements {
+	w.elements += max(n, 0)
+	if w.elements > maxElements {
 		w.r.fail(fmt.Errorf("%w: more than %d elements in one request", ErrTooMany, maxElements))
 	}
 }

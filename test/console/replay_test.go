@@ -42,7 +42,8 @@ func (c *cluster) expectReturned(t *testing.T, topic string, n int) {
 		fetches := cl.PollFetches(ctx)
 		check(t, fetches.Err())
 		for r := range fetches.RecordsAll() {
-			if n--; string(r.Key) != fmt.Sprint(3*r.Offset+int64(r.Partition)) {
+			n--
+			if string(r.Key) != fmt.Sprint(3*r.Offset+int64(r.Partition)) {
 				t.Fatalf("offset %d of partition %d has letter %s", r.Offset, r.Partition, r.Key)
 			}
 		}

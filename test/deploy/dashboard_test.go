@@ -46,7 +46,8 @@ func TestDashboard(t *testing.T) {
 	}
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			if queries++; strings.Contains(target.Expr, "chronik_backup_") || strings.Contains(target.Expr, "chronik_mirror_") {
+			queries++
+			if strings.Contains(target.Expr, "chronik_backup_") || strings.Contains(target.Expr, "chronik_mirror_") {
 				continue // this cluster has no object store and no mirror; tests in internal/cli check the names
 			}
 			eventually(t, func() error { return hasData(target.Expr, target.LegendFormat) })

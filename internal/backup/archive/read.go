@@ -70,7 +70,8 @@ func (a *Archive) TieredKeys(ctx context.Context, l *point.Log, known TieredKeys
 	}
 	keys := TieredKeys{}
 	for p, part := range parts {
-		if keys[p] = known[p]; keys[p] != nil && len(part.Pages) > 0 {
+		keys[p] = known[p]
+		if keys[p] != nil && len(part.Pages) > 0 {
 			continue
 		}
 		t, err := a.expand(ctx, l, part)
@@ -186,7 +187,8 @@ func (a *Archive) readSmall(ctx context.Context, ranges []Range) []io.ReaderAt {
 	var size int64
 	var count int
 	for _, r := range ranges[:min(len(ranges), parallelReads)] {
-		if size += r.Size; size > readBytes || r.Size == 0 {
+		size += r.Size
+		if size > readBytes || r.Size == 0 {
 			break
 		}
 		count++

@@ -152,7 +152,8 @@ func (t *translator) topic(from *metadata.Topic) error {
 	}
 	if n := len(t.brokers); factor > n {
 		t.log.Warn("lowering replication factor to the number of brokers", "topic", from.Name, "source_factor", factor, "factor", n)
-		if t.origin.LoweredTopics++; len(t.origin.Lowered) < maxLowered {
+		t.origin.LoweredTopics++
+		if len(t.origin.Lowered) < maxLowered {
 			t.origin.Lowered = append(t.origin.Lowered, &metadatav1.RestoreOrigin_Lowered{Topic: from.Name, SourceFactor: int32(factor), Factor: int32(n)})
 		}
 	}

@@ -40,7 +40,8 @@ type aclRow struct {
 // aclText writes an ACL as the flags do that name it.
 func aclText(b acl.Binding) string {
 	text := fmt.Sprintf("--%s %s --operation %s", word(b.Permission), strings.TrimPrefix(b.Principal, "User:"), word(b.Operation))
-	if text += " --" + word(b.Resource); b.Resource != acl.Cluster {
+	text += " --" + word(b.Resource)
+	if b.Resource != acl.Cluster {
 		text += " " + b.Name
 	}
 	if b.Pattern == acl.Prefixed {

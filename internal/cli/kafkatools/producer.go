@@ -71,7 +71,8 @@ func (t *producer) reader(format *lineFormat) func() (*kgo.Record, error) {
 	lines.Buffer(nil, maxLine)
 	number, prompt := 0, t.AtTerminal()
 	return func() (*kgo.Record, error) {
-		if number++; prompt {
+		number++
+		if prompt {
 			fmt.Fprint(t.Out, ">")
 		}
 		if !lines.Scan() {

@@ -268,7 +268,8 @@ func (p *producing) source(cmd *cobra.Command, env *command.Env, values []string
 func each(n int, record func(int) (*kgo.Record, error)) nextRecord {
 	at := -1
 	return func() (*kgo.Record, error) {
-		if at++; at >= n {
+		at++
+		if at >= n {
 			return nil, io.EOF
 		}
 		return record(at)

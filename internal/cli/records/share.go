@@ -82,7 +82,8 @@ func (c *connection) consumeShared(ctx context.Context, s *consuming, topics kad
 	printed, progress, checked := 0, time.Now(), time.Now()
 	for {
 		n, err := c.pollShared(ctx, s)
-		if printed += n; n > 0 || c.ThrottledUntil().After(time.Now()) {
+		printed += n
+		if n > 0 || c.ThrottledUntil().After(time.Now()) {
 			progress = time.Now()
 		}
 		switch {

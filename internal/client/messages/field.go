@@ -50,7 +50,8 @@ func gjsonPath(name string) string {
 	// The elements of an array at the end of a path are compared anyway.
 	steps := strings.Split(strings.TrimPrefix(strings.TrimSuffix(name, separator+"*"), separator), separator)
 	for i, step := range steps {
-		if steps[i] = gjson.Escape(step); step == "*" {
+		steps[i] = gjson.Escape(step)
+		if step == "*" {
 			steps[i] = "#"
 		}
 	}

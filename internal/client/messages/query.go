@@ -52,7 +52,8 @@ func (q *Query) Examine(ctx context.Context, r Record, d *serde.Decoded, t *Tall
 	if !q.Filter.Match(d) {
 		return false
 	}
-	if t.Matches++; r.Outcome != Committed {
+	t.Matches++
+	if r.Outcome != Committed {
 		t.Uncommitted++
 	}
 	return true

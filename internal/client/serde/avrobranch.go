@@ -53,7 +53,8 @@ func (t *avroTranscoder) selects(of *avro.Type, index int, value []byte) bool {
 	if !isContested(of, index, value) {
 		return true
 	}
-	if t.steps -= len(value); t.steps < 0 {
+	t.steps -= len(value)
+	if t.steps < 0 {
 		return false
 	}
 	v, err := input.ParseJSON(value)

@@ -91,7 +91,8 @@ func (e *avroEncoder) counted(data []byte) {
 }
 
 func (e *avroEncoder) value(of *avro.Type, v *input.Value, depth int) error {
-	if e.steps -= 1 + (len(v.Text())+len(v.Literal()))/8; e.steps < 0 || depth > maxDepth {
+	e.steps -= 1 + (len(v.Text())+len(v.Literal()))/8
+	if e.steps < 0 || depth > maxDepth {
 		return errTooComplex
 	}
 	switch kind := v.Kind(); {
@@ -163,7 +164,8 @@ func (e *avroEncoder) block(count int, element func(int) error) error {
 func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
 	known := 0
 	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) {
-		if known++; name.Text() != of.Name {
+		known++
+		if name.Text() != of.Name {
 			return expected(of)
 		}
 	}
@@ -172,7 +174,8 @@ func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
 			known++
 		}
 	}
-	if e.steps -= len(of.Fields); known < len(v.Members()) {
+	e.steps -= len(of.Fields)
+	if known < len(v.Members()) {
 		for _, m := range v.Members() {
 			if m.Name != typeMember && !of.HasField(m.Name) {
 				return fmt.Errorf("%s has no field %.100q", of.Name, m.Name)

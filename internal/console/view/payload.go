@@ -93,7 +93,8 @@ func highlight(data []byte, indent bool) (spans []span) {
 		switch s.Text {
 		case "{}", "[]":
 		case "{", "[":
-			if depth++; indent && depth <= maxIndent {
+			depth++
+			if indent && depth <= maxIndent {
 				spans, s.Text = append(spans, span{foldStart, s.Text}), ""
 			}
 			s.Text += newline("")

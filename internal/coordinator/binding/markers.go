@@ -167,7 +167,8 @@ func (t *Transactions) serveMarkers(ctx context.Context, req *txnv1.Request, err
 		if period := req.GetWriteMarkers().GetImported(); period != nil && err == nil {
 			marker, needed, err = t.missingMarker(p, at.GetLeaderEpoch(), marker, period)
 		}
-		if errs[i] = err; err == nil && needed {
+		errs[i] = err
+		if err == nil && needed {
 			marker.Overrides = at.GetOverrides()
 			writes, positions = append(writes, replica.MarkerWrite{Partition: p, Marker: marker}), append(positions, i)
 		}

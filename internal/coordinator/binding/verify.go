@@ -72,7 +72,8 @@ func (t *Transactions) serveVerify(ctx context.Context, req *txnv1.Request, errs
 	}
 	added, err := t.Partitions(ctx, of)
 	for i, p := range partitions {
-		if errs[i] = err; err == nil && !added.Contains(p) {
+		errs[i] = err
+		if err == nil && !added.Contains(p) {
 			errs[i] = txn.ErrNotInTransaction
 		}
 	}

@@ -73,7 +73,8 @@ func (h *mixedHistory) start(i int) {
 		c = h.classic(h.subscription()...)
 		c.cooperative = h.rnd.IntN(2) == 0
 	}
-	if h.clients[i] = c; i < 2 {
+	h.clients[i] = c
+	if i < 2 {
 		c.static(fmt.Sprint("i", i))
 	}
 }
@@ -101,7 +102,8 @@ func (h *mixedHistory) act() {
 			h.start(i)
 		}
 	case n < 34:
-		if h.clients[i] = nil; n > 30 { // otherwise it crashes
+		h.clients[i] = nil
+		if n > 30 { // otherwise it crashes
 			c.stop()
 		}
 	case n < 36 && !c.classic && !c.waiting:

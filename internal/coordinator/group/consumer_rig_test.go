@@ -59,7 +59,8 @@ func (v *fakeView) setTopic(name string, partitions int32) {
 		t = membership.Topic{Name: name, ID: [16]byte{byte(v.version >> 8), byte(v.version)}}
 	}
 	t.Partitions = partitions
-	if v.topics[name] = t; partitions == 0 {
+	v.topics[name] = t
+	if partitions == 0 {
 		delete(v.topics, name)
 	}
 }

@@ -79,7 +79,8 @@ func (m *Machine) deleteOffsets(groupID string, partitions []TopicPartition, res
 			continue
 		}
 		_, committed := g.offsets[tp]
-		if a.Found[i] = committed || g.hasPending(tp); a.Found[i] {
+		a.Found[i] = committed || g.hasPending(tp)
+		if a.Found[i] {
 			res.Records = append(res.Records, offsetTombstone(groupID, tp))
 		}
 	}

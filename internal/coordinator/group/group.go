@@ -131,7 +131,8 @@ func (g *group) remove(id string, res *coordinator.Result) {
 func (g *group) count(mb *member, n int) {
 	g.account.bytes.Add(int64(n * mb.bytes()))
 	for _, p := range mb.protocols {
-		if g.supported[p.Name] += n; g.supported[p.Name] == 0 {
+		g.supported[p.Name] += n
+		if g.supported[p.Name] == 0 {
 			delete(g.supported, p.Name)
 		}
 	}

@@ -578,7 +578,8 @@ func TestOffsetsAreBounded(t *testing.T) {
 	}
 	n := 0
 	for commit(strconv.Itoa(n), "") == nil {
-		if n++; n > limit {
+		n++
+		if n > limit {
 			t.Fatal("there is no limit")
 		}
 	}

@@ -207,7 +207,8 @@ func (m *Machine) expireOffsets(now coordinator.Now, res *coordinator.Result) {
 	for _, id := range m.sorted() {
 		g := m.groups[id]
 		records := m.expiredOf(now, g)
-		if size += coordinator.Size(records); m.full(size) {
+		size += coordinator.Size(records)
+		if m.full(size) {
 			if len(res.Records) == 0 {
 				res.Records = m.fitting(records)
 			}
@@ -297,7 +298,8 @@ func (m *Machine) full(size int) bool {
 func (m *Machine) fitting(records []coordinator.Record) []coordinator.Record {
 	size := 0
 	for i := range records {
-		if size += coordinator.Size(records[i : i+1]); m.full(size) {
+		size += coordinator.Size(records[i : i+1])
+		if m.full(size) {
 			return slices.DeleteFunc(records[:i], func(r coordinator.Record) bool {
 				key, _ := ParseKey(r.Key)
 				return key.Kind != KeyOffset

@@ -178,7 +178,8 @@ func (r *roster[K, S]) evict(now coordinator.Now, leavers []Leaver, res *coordin
 		if mb := r.Static(orEmpty(l.InstanceID)); id == "" && mb != nil {
 			id = mb.ID // an admin client names only the instance
 		}
-		if _, errs[i] = r.Find(id, orEmpty(l.InstanceID)); errs[i] == nil && !gone[id] {
+		_, errs[i] = r.Find(id, orEmpty(l.InstanceID))
+		if errs[i] == nil && !gone[id] {
 			gone[id] = true
 			r.m.o.Logger.Info("member left group", "group", r.id, "member", id, "reason", reason(l.Reason))
 		}

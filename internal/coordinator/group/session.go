@@ -74,7 +74,8 @@ func (m *Machine) leave(now coordinator.Now, groupID string, leavers []Leaver, r
 			continue
 		}
 		id, err := g.leaver(l)
-		if a.Errs[i] = err; err != nil {
+		a.Errs[i] = err
+		if err != nil {
 			continue
 		}
 		if g.members[id] != nil {

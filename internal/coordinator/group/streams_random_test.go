@@ -51,7 +51,8 @@ type streamsHistory struct {
 
 func (h *streamsHistory) start(i int) {
 	h.started++
-	if h.threads[i] = h.thread(fmt.Sprint("m", h.started), fmt.Sprint("p", i%3)); i < 2 {
+	h.threads[i] = h.thread(fmt.Sprint("m", h.started), fmt.Sprint("p", i%3))
+	if i < 2 {
 		h.threads[i].req.InstanceID = new(fmt.Sprint("i", i))
 	}
 }
@@ -114,7 +115,8 @@ func (h *streamsHistory) act() {
 	case c == nil:
 		h.start(i)
 	case n < 32:
-		if h.threads[i] = nil; n > 28 { // otherwise it crashes
+		h.threads[i] = nil
+		if n > 28 { // otherwise it crashes
 			c.stop()
 		}
 	default:

@@ -118,7 +118,8 @@ func (c *topicGroup) newHeartbeat(req *ConsumerRequest, answer func(ConsumerAnsw
 func (c *topicGroup) admitSubscription(memberID string, s consumer.Subscription) (memory int, err error) {
 	view, subscribers := c.m.o.View(), c.subscribers()
 	for _, topic := range slices.Concat(s.Topics, c.matches[s.Pattern]) {
-		if subscribers[topic]++; subscribers[topic] == 1 {
+		subscribers[topic]++
+		if subscribers[topic] == 1 {
 			t, _ := view.TopicByName(topic)
 			memory += consumer.CensusEntryBytes + membership.PartitionBytes*int(t.Partitions)
 		}

@@ -95,7 +95,8 @@ func (g *group) hasPending(tp TopicPartition) bool { return g != nil && len(g.pe
 func (m *Machine) removePendingOffset(g *group, tp TopicPartition, i int) {
 	p := g.pending[tp][i]
 	m.chargeOffsets(-p.bytes())
-	if g.pending[tp] = slices.Delete(g.pending[tp], i, i+1); len(g.pending[tp]) == 0 {
+	g.pending[tp] = slices.Delete(g.pending[tp], i, i+1)
+	if len(g.pending[tp]) == 0 {
 		delete(g.pending, tp)
 	}
 	if len(g.pending) == 0 {

@@ -40,7 +40,8 @@ func compacted(t *testing.T, log []coordinator.Record) map[Key]int64 {
 		if seen[key] || txn != nil && !commits[txn.ProducerID] {
 			continue
 		}
-		if seen[key] = true; r.Value != nil {
+		seen[key] = true
+		if r.Value != nil {
 			c, _ := ParseOffset(r.Value)
 			offsets[key] = c.Offset
 		}

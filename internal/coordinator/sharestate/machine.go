@@ -237,7 +237,8 @@ func (m *Machine) set(key Key, s *State) {
 		m.states[key] = *s
 		growth += s.bytes(key)
 	}
-	if m.bytes += growth; m.charged {
+	m.bytes += growth
+	if m.charged {
 		m.o.Budget.Charge(growth)
 	}
 }

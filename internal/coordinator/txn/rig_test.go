@@ -90,7 +90,8 @@ func (r *rig) must(err error) {
 
 func (r *rig) run(res coordinator.Result) {
 	for _, tm := range res.Timers {
-		if r.timers[tm.ID] = r.now.Time.Add(tm.After); tm.After < 0 {
+		r.timers[tm.ID] = r.now.Time.Add(tm.After)
+		if tm.After < 0 {
 			delete(r.timers, tm.ID)
 		}
 	}

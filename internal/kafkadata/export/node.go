@@ -144,7 +144,8 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 func (n *Node) checkLogs(r *report, image *kraft.Image) {
 	present := map[storage.LogID]bool{}
 	for _, l := range n.Logs {
-		if present[l.ID] = true; l.Err != nil {
+		present[l.ID] = true
+		if l.Err != nil {
 			r.block("log "+l.ID.String(), l.Err.Error(), "start Chronik and repair it; see docs/operations/corruption.md")
 		}
 	}

@@ -28,7 +28,8 @@ func (t *translator) topics() {
 			}
 			p := t.partition(from)
 			t.emit(subject, metadata.PartitionRecord(id, p))
-			if partitions++; len(p.Adding)+len(p.Removing) > 0 {
+			partitions++
+			if len(p.Adding)+len(p.Removing) > 0 {
 				reassignments++
 			}
 		}

@@ -164,7 +164,8 @@ func (p *partition) seal() *report {
 		markers = append(markers, replica.Marker{
 			ProducerID: producer.ProducerID, ProducerEpoch: producer.Epoch, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0),
 		})
-		if open.Count++; open.GetCount() <= listedTransactions {
+		open.Count++
+		if open.GetCount() <= listedTransactions {
 			open.Transactions = append(open.Transactions, &clusterv1.MirrorTransaction{
 				ProducerId: producer.ProducerID, ProducerEpoch: int32(producer.Epoch), FirstOffset: producer.TxnStartOffset,
 			})

@@ -270,7 +270,8 @@ type interfering struct {
 
 // Status implements Nodes.
 func (n *interfering) Status(ctx context.Context, img *metadata.Image, mirror string) (*mirrorv1.StatusResponse, []int32) {
-	if n.after--; n.after == -1 {
+	n.after--
+	if n.after == -1 {
 		n.do()
 	}
 	return n.rig.Status(ctx, img, mirror)

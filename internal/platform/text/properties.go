@@ -170,7 +170,8 @@ func unescape(s string) (string, error) {
 			b.WriteByte(s[i])
 			continue
 		}
-		if i++; i == len(s) {
+		i++
+		if i == len(s) {
 			break
 		}
 		if at := strings.IndexByte("tnrf", s[i]); at >= 0 {

@@ -33,7 +33,8 @@ func (l *Limit) Leave(from string) {
 	from = network(from)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.held[from]--; l.held[from] == 0 {
+	l.held[from]--
+	if l.held[from] == 0 {
 		delete(l.held, from)
 	}
 }

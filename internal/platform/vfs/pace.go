@@ -58,7 +58,8 @@ func (p *pace) slowest(now time.Time) time.Duration {
 	}
 	slow := int32(0)
 	for step := paceSteps - 1; step > 0; step-- {
-		if slow += counts[step]; slow > total/100 {
+		slow += counts[step]
+		if slow > total/100 {
 			return paceLast >> (paceSteps - 1 - step)
 		}
 	}

@@ -17,7 +17,8 @@ func TestTree(t *testing.T) {
 	for i := range 1000 {
 		next, model, key, keep := trees[i], maps.Clone(models[i]), randomKey(), rng.IntN(3) > 0
 		next.set(key, i+1, keep)
-		if model[key] = i + 1; !keep {
+		model[key] = i + 1
+		if !keep {
 			delete(model, key)
 		}
 		trees, models = append(trees, next), append(models, model)

@@ -95,7 +95,8 @@ func TestEndsOfOthers(t *testing.T) {
 			return []int64{9}, nil
 		}
 		p := New(1, "PLAINTEXT", over, func(ctx context.Context, _ *metadata.Listener) (net.Conn, error) {
-			if dials++; dials == 1 {
+			dials++
+			if dials == 1 {
 				select {
 				case <-time.After(5 * time.Second):
 				case <-ctx.Done():

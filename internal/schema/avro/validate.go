@@ -68,7 +68,8 @@ func (v *validator) bytes(isText bool) error {
 }
 
 func (v *validator) value(t *Type, depth int) error {
-	if v.steps--; v.steps < 0 {
+	v.steps--
+	if v.steps < 0 {
 		return errTooMany
 	}
 	if depth > maxValueDepth {

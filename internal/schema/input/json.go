@@ -216,7 +216,8 @@ func CheckLimits(data []byte) error {
 	for i := 0; i < len(data); i++ {
 		switch b := data[i]; b {
 		case '0', '1', '2', '3', '4', '5', '6', '7', '8', '9':
-			if length++; exponent >= 0 {
+			length++
+			if exponent >= 0 {
 				exponent = 10*exponent + int(b-'0')
 			}
 			if length > maxLength || exponent > maxExponent {
@@ -234,7 +235,8 @@ func CheckLimits(data []byte) error {
 			values++
 		case '[', '{':
 			values++
-			if depth++; depth > MaxDepth {
+			depth++
+			if depth > MaxDepth {
 				return Exceeded("the JSON is nested more than %d levels deep", MaxDepth)
 			}
 		case ']', '}':

@@ -116,7 +116,8 @@ type matcher struct{ spent time.Duration }
 func (m *matcher) match(p *pattern, text string) (bool, error) {
 	start := time.Now()
 	ok, err := p.regexp.MatchString(text)
-	if m.spent += time.Since(start); err != nil || m.spent > patternTimeout {
+	m.spent += time.Since(start)
+	if err != nil || m.spent > patternTimeout {
 		return false, errPatternTimeout // the engine's error quotes the text
 	}
 	return ok, nil

@@ -56,7 +56,8 @@ func (e evaluated) mark(i int) {
 }
 
 func (v *validator) spend(steps int) bool {
-	if v.steps -= steps; v.steps < 0 || len(v.scopes) > maxNesting {
+	v.steps -= steps
+	if v.steps < 0 || len(v.scopes) > maxNesting {
 		v.err = cmp.Or(v.err, errTooMuchWork)
 	}
 	return v.err == nil
@@ -188,7 +189,8 @@ func (v *validator) array(n *node, items []*input.Value, seen evaluated) bool {
 			seen.mark(i)
 		}
 		if r.contains != nil && v.accepts(r.contains, item, nil) {
-			if contained++; n.resource.draft >= draft2020 {
+			contained++
+			if n.resource.draft >= draft2020 {
 				seen.mark(i)
 			}
 		}

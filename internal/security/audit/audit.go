@@ -159,7 +159,8 @@ func (l *Log) tally(e event, by int) {
 		return
 	}
 	from := e.source()
-	if l.from[from] += by; l.from[from] == 0 {
+	l.from[from] += by
+	if l.from[from] == 0 {
 		delete(l.from, from)
 	}
 }

@@ -287,7 +287,8 @@ func (s *Settings) suites(low, high *uint16) ([]uint16, error) {
 		case slices.Contains(known.SupportedVersions, tls.VersionTLS12) && named:
 			ids = append(ids, known.ID)
 		case !slices.Contains(known.SupportedVersions, tls.VersionTLS12):
-			if all++; named {
+			all++
+			if named {
 				latest++
 			}
 		}

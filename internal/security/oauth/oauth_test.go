@@ -72,7 +72,8 @@ func (p *provider) publish(ids ...string) {
 func (p *provider) token(id string, changed map[string]any) string {
 	claims := map[string]any{"iss": "me", "aud": "chronik", "sub": "alice", "iat": now, "exp": now + 60}
 	for name, value := range changed {
-		if claims[name] = value; value == nil {
+		claims[name] = value
+		if value == nil {
 			delete(claims, name)
 		}
 	}

@@ -49,7 +49,8 @@ func (l *letters) more() bool { return len(l.rest) > 0 }
 func (l *letters) offset() int64 { return l.rest[0].First }
 
 func (l *letters) advance() {
-	if l.rest[0].First++; l.rest[0].Len() <= 0 {
+	l.rest[0].First++
+	if l.rest[0].Len() <= 0 {
 		l.rest = l.rest[1:]
 	}
 }

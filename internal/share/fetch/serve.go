@@ -218,7 +218,8 @@ func (op *operation) acquire() (found bool) {
 			}
 			found, d.minOne = true, false
 			d.MaxRecords -= got.Records
-			if d.maxBytes -= got.batches.Len; d.maxBytes <= 0 || got.Suspect {
+			d.maxBytes -= got.batches.Len
+			if d.maxBytes <= 0 || got.Suspect {
 				d.MaxRecords = 0
 			}
 		}

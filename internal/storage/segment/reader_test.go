@@ -49,7 +49,8 @@ func TestKafkaSegmentMatchesKafkaDumpLog(t *testing.T) {
 		}
 		records := 0
 		for _, err := range whole.Records(1 << 20) {
-			if records++; err != nil {
+			records++
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

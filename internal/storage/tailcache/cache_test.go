@@ -27,7 +27,8 @@ func TestReadsMatchTheFiles(t *testing.T) {
 		from := max(0, len(f.data)-1-rng.IntN(2000))
 		p = make([]byte, 1+rng.IntN(len(f.data)-from))
 		hit := c.Read(f.last, p, int64(from))
-		if outcomes[hit]++; hit && !bytes.HasPrefix(f.data[from:], p) {
+		outcomes[hit]++
+		if hit && !bytes.HasPrefix(f.data[from:], p) {
 			t.Fatalf("the %d bytes at %d differ from the file", len(p), from)
 		}
 	}

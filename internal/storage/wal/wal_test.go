@@ -131,7 +131,8 @@ func TestWriteBackKeepsUpInSmallSteps(t *testing.T) {
 	syncs := 0
 	for i := range int64(4 * size / blockSize) {
 		due := w.Due()
-		if syncs += len(due); len(due) > 2 {
+		syncs += len(due)
+		if len(due) > 2 {
 			t.Fatalf("%d partitions are due in one round", len(due))
 		}
 		for _, key := range due {

@@ -211,3 +211,26 @@ func TestNothingGrowsWithoutAReason(t *testing.T) {
 		}
 	}
 }
+
+// A change of a counter, a map or a slice is easy to overlook in the first clause of an if statement.
+func TestIfStatementsHideNoUpdates(t *testing.T) {
+	for _, s := range sources(t) {
+		ast.Inspect(s.ast, func(n ast.Node) bool {
+			if statement, ok := n.(*ast.IfStmt); ok && isUpdate(statement.Init) {
+				t.Errorf("%s: move the first clause of this if statement to a separate line", s.fset.Position(n.Pos()))
+			}
+			return true
+		})
+	}
+}
+
+func isUpdate(statement ast.Stmt) bool {
+	switch s := statement.(type) {
+	case *ast.IncDecStmt:
+		return true
+	case *ast.AssignStmt:
+		_, element := s.Lhs[len(s.Lhs)-1].(*ast.IndexExpr)
+		return element || s.Tok != token.ASSIGN && s.Tok != token.DEFINE
+	}
+	return false
+}

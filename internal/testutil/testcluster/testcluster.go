@@ -452,7 +452,8 @@ func (n *Node) sources() config.Sources {
 		}
 	}
 	for name, value := range n.c.o.Properties {
-		if set[name] = value; value == "" {
+		set[name] = value
+		if value == "" {
 			delete(set, name)
 		}
 	}

@@ -114,7 +114,8 @@ func (c *Files) trimTrailLocked(now time.Time) (victims []*File) {
 		if !f.prefetched || !f.consumed {
 			continue
 		}
-		if trail += f.key.Size; trail > c.o.Capacity/trailShare {
+		trail += f.key.Size
+		if trail > c.o.Capacity/trailShare {
 			c.evictLocked(f)
 			victims = append(victims, f)
 		}

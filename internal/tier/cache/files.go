@@ -230,7 +230,8 @@ func (f *File) Discard() {
 func (f *File) Release() {
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
-	if f.pins--; f.pins == 0 {
+	f.pins--
+	if f.pins == 0 {
 		f.c.signalFreed()
 	}
 }

@@ -178,7 +178,8 @@ func watchISRs(ctx context.Context, witness *kgo.Broker, broker int32) *isrWatch
 				if in[p.Partition] && !member {
 					left[p.Partition]++
 				}
-				if in[p.Partition] = member; member {
+				in[p.Partition] = member
+				if member {
 					members++
 				}
 			}

@@ -179,14 +179,16 @@ func (n *node) useAllPartitions(ctx context.Context, client *kgo.Client) error {
 	}
 	from := map[int32]kgo.Offset{}
 	for _, r := range records {
-		if from[r.Partition] = kgo.NewOffset().At(r.Offset - 1); r.Offset < n.records()/partitions {
+		from[r.Partition] = kgo.NewOffset().At(r.Offset - 1)
+		if r.Offset < n.records()/partitions {
 			return fmt.Errorf("partition %d ends at offset %d, and has lost records", r.Partition, r.Offset)
 		}
 	}
 	client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: from})
 	for left := 2 * partitions; left > 0; {
 		fetches := client.PollFetches(ctx)
-		if left -= fetches.NumRecords(); fetches.Err() != nil {
+		left -= fetches.NumRecords()
+		if fetches.Err() != nil {
 			return fetches.Err()
 		}
 	}

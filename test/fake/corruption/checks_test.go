@@ -75,7 +75,8 @@ func (t *trial) consume() error {
 			if want := left[p][0]; got.Offset != want.Offset || !bytes.Equal(got.Value, want.Value) {
 				t.Fatalf("%s has %q at offset %d, want %q at %d", p, got.Value, got.Offset, want.Value, want.Offset)
 			}
-			if left[p] = left[p][1:]; len(left[p]) == 0 {
+			left[p] = left[p][1:]
+			if len(left[p]) == 0 {
 				delete(left, p)
 			}
 		}

@@ -174,7 +174,8 @@ func (s *scripted) respond(req kmsg.Request) kmsg.Response {
 			resp.Resources = append(resp.Resources, described)
 		}
 	case *kmsg.FetchResponse:
-		if s.fetches++; s.throttles && s.fetches%2 == 0 {
+		s.fetches++
+		if s.throttles && s.fetches%2 == 0 {
 			resp.ThrottleMillis = 1000
 			break
 		}

@@ -272,7 +272,8 @@ func (lost *lostCluster) checkMetadata(c *cluster) {
 			for _, id := range p.Replicas {
 				racks[img.Broker(id).Rack] = true
 			}
-			if leaders[p.Leader] = true; len(p.Replicas) != factor || len(racks) != factor || p.LeaderEpoch < was.Partitions[i].LeaderEpoch+1000 {
+			leaders[p.Leader] = true
+			if len(p.Replicas) != factor || len(racks) != factor || p.LeaderEpoch < was.Partitions[i].LeaderEpoch+1000 {
 				t.Errorf("topic %s has %+v in %d racks; the source had %+v", now.Name, *p, len(racks), *was.Partitions[i])
 			}
 		}

@@ -221,7 +221,8 @@ func TestRaftPortsChangeToTLSAndBack(t *testing.T) {
 		s.whileServing(func() {
 			for _, step := range []struct{ secure, optional bool }{{true, true}, {true, false}, {true, true}, {false, false}} {
 				for name, value := range withTLS {
-					if properties[name] = value; !step.secure {
+					properties[name] = value
+					if !step.secure {
 						properties[name] = ""
 					}
 				}

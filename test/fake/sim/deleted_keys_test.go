@@ -123,7 +123,8 @@ func liveKeys(log *storage.Log, below int64) (offsets map[string]int64, readTo i
 				break
 			}
 			err = b.Walk(record.MaxDecompressed, func(r record.Record) error {
-				if offsets[string(r.Key)] = b.BaseOffset() + int64(r.OffsetDelta); r.Value == nil {
+				offsets[string(r.Key)] = b.BaseOffset() + int64(r.OffsetDelta)
+				if r.Value == nil {
 					delete(offsets, string(r.Key))
 				}
 				return nil

@@ -130,7 +130,8 @@ func (p *plan) next() event {
 	if p.total > 0 && p.rng.IntN(6) > 0 {
 		at := p.rng.IntN(p.total)
 		for i, k := range p.kinds {
-			if at -= p.weights[i]; at < 0 {
+			at -= p.weights[i]
+			if at < 0 {
 				if k.down && down == len(p.c.Nodes)-1 {
 					break
 				}

@@ -76,7 +76,8 @@ func (v *invariants) check(t *testing.T) {
 			}
 			v.leaders[term] = id
 		}
-		if v.clusters[img.ClusterID()] = true; len(v.clusters) > 1 {
+		v.clusters[img.ClusterID()] = true
+		if len(v.clusters) > 1 {
 			t.Errorf("%s: cluster id %s, and there was another", n.Name, img.ClusterID())
 		}
 		for topic := range img.Topics() {

@@ -251,7 +251,8 @@ func TestTrap20_NoAnswerBeforeTheMetadataIsKnown(t *testing.T) {
 					if fmt.Sprint(names) != fmt.Sprint(topics) {
 						t.Fatalf("answer %d after the start has the topics %q, want %q", answers, names, topics)
 					}
-					if answers++; answers == 20 {
+					answers++
+					if answers == 20 {
 						return
 					}
 				}

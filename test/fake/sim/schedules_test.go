@@ -79,7 +79,8 @@ func TestSchedules(t *testing.T) {
 		})
 		mu.Lock()
 		defer mu.Unlock()
-		if runs[seed]++; !green {
+		runs[seed]++
+		if !green {
 			red[seed]++
 		}
 		return times == 1 && red[seed] > 0 && runs[seed] < timesOfRed && len(red) <= fewRed

@@ -140,7 +140,8 @@ func (c *restoreCheck) groups(ctx context.Context) error {
 }
 
 func (c *restoreCheck) position(group string, p partition, offset int64) {
-	if c.Offsets++; offset > c.ends[p] && !c.source.Lossy(p.topic) {
+	c.Offsets++
+	if offset > c.ends[p] && !c.source.Lossy(p.topic) {
 		c.wrong("group %s is at offset %d of %s-%d, which ends at %d", group, offset, p.topic, p.index, c.ends[p])
 	}
 }

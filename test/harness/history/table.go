@@ -72,7 +72,8 @@ func (t *table) add(write tableWrite) {
 }
 
 func (write tableWrite) apply(state map[string]string) {
-	if state[write.key] = write.value; write.value == "" {
+	state[write.key] = write.value
+	if write.value == "" {
 		delete(state, write.key)
 	}
 }

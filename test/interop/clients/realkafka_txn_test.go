@@ -174,7 +174,8 @@ func readStable(ctx context.Context, t *testing.T, bootstrap []string, topic str
 			t.Fatalf("at offsets %v of %v: %v", next, stable, err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			if next[r.Partition] = r.Offset + 1; !r.Attrs.IsControl() {
+			next[r.Partition] = r.Offset + 1
+			if !r.Attrs.IsControl() {
 				keys = append(keys, string(r.Key))
 			}
 		})

@@ -92,7 +92,8 @@ func (p *pipeline) advance() {
 		defer cancel()
 		fetches := p.consumer.PollFetches(ctx)
 		for r := range fetches.RecordsAll() {
-			if p.consumed++; string(r.Value) != fmt.Sprintf("%0200d %[1]d", p.consumed) {
+			p.consumed++
+			if string(r.Value) != fmt.Sprintf("%0200d %[1]d", p.consumed) {
 				p.t.Fatalf("result %d is %s", p.consumed, r.Value)
 			}
 		}

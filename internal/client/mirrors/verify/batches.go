@@ -47,7 +47,8 @@ func (c *cursor) batch(ctx context.Context) (record.Batch, error) {
 		b, rest, err := record.Next(c.buffered)
 		switch {
 		case errors.Is(err, io.EOF) || errors.Is(err, record.ErrIncomplete):
-			if reads++; reads > maxEmptyReads {
+			reads++
+			if reads > maxEmptyReads {
 				return nil, fmt.Errorf("no records are returned at offset %d", c.next)
 			}
 			resp, err := c.read(ctx, c.next, false)

@@ -81,7 +81,8 @@ func (p pair) scan(ctx context.Context, read reader, visit func(*kgo.Record)) er
 		for _, r := range fetched.Records {
 			visit(r)
 		}
-		if empty++; next > offset {
+		empty++
+		if next > offset {
 			offset, empty = next, 0
 		} else if empty > maxEmptyReads {
 			return fmt.Errorf("no records are returned at offset %d", offset)

@@ -79,7 +79,8 @@ func (pool *sharedPool) assign() {
 		if len(p.holders) == sharing || load[i] > quota || load[i] == quota && extra == 0 || slices.Contains(p.holders, i) {
 			return
 		}
-		if p.holders, load[i] = append(p.holders, i), load[i]+1; load[i] > quota {
+		p.holders, load[i] = append(p.holders, i), load[i]+1
+		if load[i] > quota {
 			extra--
 		}
 	}

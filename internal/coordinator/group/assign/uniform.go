@@ -172,7 +172,8 @@ func (p *pool) deal(out result) {
 			} else {
 				owner, waiting = waiting[0], waiting[1:]
 				s := &p.shares[owner]
-				if s.owned++; s.owned < s.quota {
+				s.owned++
+				if s.owned < s.quota {
 					waiting = append(waiting, owner)
 				}
 			}

@@ -117,7 +117,8 @@ func count(counts *map[string]int, peak *int, key string, n int) {
 	if *counts == nil {
 		*counts = map[string]int{}
 	}
-	if (*counts)[key] += n; (*counts)[key] == 0 {
+	(*counts)[key] += n
+	if (*counts)[key] == 0 {
 		membership.Delete(counts, peak, key)
 	}
 }

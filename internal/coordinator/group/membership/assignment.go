@@ -14,7 +14,8 @@ type Set[K comparable] = map[K][]int32
 func Normalize[K comparable](s Set[K]) Set[K] {
 	for key, partitions := range s {
 		slices.Sort(partitions)
-		if s[key] = slices.Compact(partitions); len(partitions) == 0 {
+		s[key] = slices.Compact(partitions)
+		if len(partitions) == 0 {
 			delete(s, key)
 		}
 	}

@@ -30,8 +30,10 @@ func reassign(t *testing.T, l *Layout, members []Candidate, standbys int) (moved
 			copies[task] = append(copies[task], m.Process)
 		}
 		for _, task := range a.Active {
-			if active[task]++; !m.Previous.Active.Has(task) {
-				if moved++; !m.Previous.Standby.Has(task) {
+			active[task]++
+			if !m.Previous.Active.Has(task) {
+				moved++
+				if !m.Previous.Standby.Has(task) {
 					cold++
 				}
 			}

@@ -66,7 +66,8 @@ func NewTopology(epoch int32, subtopologies []Subtopology) (*Topology, error) {
 		if err := cmp.Or(s.validate(), t.index(s)); err != nil {
 			return nil, fmt.Errorf("%w: subtopology %.64q: %w", ErrInvalidTopology, s.ID, err)
 		}
-		if t.bytes += s.bytes(); t.bytes > maxTopologyBytes {
+		t.bytes += s.bytes()
+		if t.bytes > maxTopologyBytes {
 			return nil, fmt.Errorf("%w: it needs more than %d MiB of memory; split the application",
 				ErrInvalidTopology, maxTopologyBytes>>20)
 		}

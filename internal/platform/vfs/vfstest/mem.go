@@ -338,7 +338,8 @@ func (m *Mem) unlink(d *memDir, base string) {
 // forget gives back the space of a file that has lost its last name.
 func (m *Mem) forget(n memNode) {
 	if f, ok := n.(*memFile); ok {
-		if f.links--; f.links == 0 {
+		f.links--
+		if f.links == 0 {
 			m.files--
 			m.used -= f.space()
 		}
