@@ -49,8 +49,9 @@ const (
 // Options of a cluster.
 type Options struct {
 	Nodes int
-	// Founders is how many of the nodes found the cluster, those with the lowest ids; the others join it when they are started. 0: all are founders.
-	Founders int
+	// InitialVoters is how many of the nodes bootstrap the cluster, starting with the lowest id. The other nodes
+	// join it when they start. With 0, all nodes are initial voters.
+	InitialVoters int
 	// FromZero numbers the nodes from 0 instead of 1.
 	FromZero bool
 	// SharedPeers gives all nodes the same peers and replace.disk.auto, as one template would.
@@ -431,22 +432,22 @@ func (n *Node) sources() config.Sources {
 		} else if n.lost {
 			set["replace.disk"] = "true"
 		}
-		founders := n.c.Nodes
+		voters := n.c.Nodes
 		if n.peers != nil {
-			founders = n.peers
+			voters = n.peers
 		}
-		if n.c.o.Founders > 0 {
-			founders = founders[:n.c.o.Founders]
+		if n.c.o.InitialVoters > 0 {
+			voters = voters[:n.c.o.InitialVoters]
 		}
 		var peers []string
-		for _, p := range founders {
+		for _, p := range voters {
 			if p.ID != n.ID || n.c.o.SharedPeers {
 				peers = append(peers, fmt.Sprintf("%d@%s:%d", p.ID, p.first, raftPort))
 			}
 		}
 		switch {
-		case len(peers) == len(founders) && !n.c.o.SharedPeers:
-			set["join"] = net.JoinHostPort(founders[0].Name, strconv.Itoa(raftPort))
+		case len(peers) == len(voters) && !n.c.o.SharedPeers:
+			set["join"] = net.JoinHostPort(voters[0].Name, strconv.Itoa(raftPort))
 		case len(peers) > 0:
 			set["peers"] = strings.Join(peers, ",")
 		}

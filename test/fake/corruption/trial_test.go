@@ -50,7 +50,7 @@ type trial struct {
 func newTrial(test *testing.T, r row) *trial {
 	t := &trial{T: test, row: r, want: map[partition][]*kgo.Record{}}
 	t.cluster = testcluster.New(test, testcluster.Options{
-		Nodes: int(slices.Max(r.role.after)), Founders: len(r.role.before),
+		Nodes: int(slices.Max(r.role.after)), InitialVoters: len(r.role.before),
 		Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, Capacity: 16 << 20,
 		Properties: map[string]string{
 			"transaction.state.log.num.partitions": "1", "log.cleaner.backoff.ms": "500", "log.index.interval.bytes": "100",

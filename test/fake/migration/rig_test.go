@@ -50,7 +50,7 @@ func newRig(t *testing.T, layout int) *rig {
 	last := int32(layout)
 	r := &rig{a: last - 2, b: last - 1, c: last}
 	r.Fixture = testcluster.NewFixture(t, testcluster.Options{
-		Nodes: layout, Founders: 3, Flush: time.Millisecond, RaftWrite: time.Millisecond, Store: storetest.NewMem(),
+		Nodes: layout, InitialVoters: 3, Flush: time.Millisecond, RaftWrite: time.Millisecond, Store: storetest.NewMem(),
 		Properties: map[string]string{
 			"kafka.import": "true", "peers": "1@node1:5001,2@node2:5001,3@node3:5001", "join": "", "log.retention.check.interval.ms": "100",
 		},

@@ -288,7 +288,7 @@ func TestPromotionWaitsForGroupsAndWatchesTheSource(t *testing.T) {
 
 func TestPromotionSurvivesTheLossOfNodes(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
-		src, dst := newPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{Nodes: 4, Founders: 3})
+		src, dst := newPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{Nodes: 4, InitialVoters: 3})
 		for id := range int32(3) {
 			dst.Node(id + 1).Properties = map[string]string{"process.roles": "controller"}
 		}

@@ -37,7 +37,7 @@ func TestRestoreOntoOtherKindsOfClusters(t *testing.T) {
 		check(newCluster(t, setup{from: backups}), 1)
 
 		// A dedicated controller waits for as many brokers as the source had.
-		c := newCluster(t, setup{from: backups, Options: testcluster.Options{Nodes: 3, Founders: 1, Properties: map[string]string{"process.roles": "broker"}}})
+		c := newCluster(t, setup{from: backups, Options: testcluster.Options{Nodes: 3, InitialVoters: 1, Properties: map[string]string{"process.roles": "broker"}}})
 		c.Node(1).Properties = map[string]string{"process.roles": "controller", "peers": "1@node1:5001"}
 		c.Node(1).Start()
 		c.Node(2).Start()
@@ -45,7 +45,7 @@ func TestRestoreOntoOtherKindsOfClusters(t *testing.T) {
 		check(c, 2, 3)
 
 		// A node that joins after the restore has begun takes over partitions as usual.
-		c = newCluster(t, setup{from: backups, Options: testcluster.Options{Nodes: 3, Founders: 2}})
+		c = newCluster(t, setup{from: backups, Options: testcluster.Options{Nodes: 3, InitialVoters: 2}})
 		c.StartAll()
 		c.AwaitImage("replicas on the new node", func(img *metadata.Image) bool {
 			return img.BrokerPartitionCount(3, metadata.RoleISR) > 0 && !img.Balancer().Rebalancing

@@ -24,7 +24,7 @@ type balancedCluster struct{ *testcluster.Fixture }
 
 func withBalancer(t *testing.T, o testcluster.Options, test func(c *balancedCluster)) {
 	testcluster.Run(t, func(t *testing.T) {
-		o.Founders, o.Timeout = 3, 20*time.Minute
+		o.InitialVoters, o.Timeout = 3, 20*time.Minute
 		o.ClientOptions = []kgo.Opt{kgo.MetadataMinAge(100 * time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression())}
 		c := &balancedCluster{testcluster.NewFixture(t, o)}
 		c.StartNodes(c.Nodes[:3]...)

@@ -62,7 +62,7 @@ func (s *shop) committed() int64 {
 // A single node gets two others, and its topics three replicas, while records are written. Then it can be lost.
 func TestASingleNodeGrows(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
-		s := newShop(t, testcluster.Options{Nodes: 3, Founders: 1, Rand: rand.New(rand.NewPCG(1, 3))}, 3)
+		s := newShop(t, testcluster.Options{Nodes: 3, InitialVoters: 1, Rand: rand.New(rand.NewPCG(1, 3))}, 3)
 		first := s.Nodes[0]
 		first.Standalone = true
 		s.open(s.Nodes[:1], nil)

@@ -77,7 +77,7 @@ func inSecureShop(t *testing.T, o testcluster.Options, f func(s *shop, ca *certs
 
 // TestNodesTrustOnlyNodes: a cluster whose Raft ports have TLS is founded, loses a node and grows. Who is no node of it changes nothing.
 func TestNodesTrustOnlyNodes(t *testing.T) {
-	inSecureShop(t, testcluster.Options{Nodes: 4, Founders: 3, Properties: maps.Clone(withTLS)}, func(s *shop, ca *certstest.Authority, log *lines) {
+	inSecureShop(t, testcluster.Options{Nodes: 4, InitialVoters: 3, Properties: maps.Clone(withTLS)}, func(s *shop, ca *certstest.Authority, log *lines) {
 		s.write(5)
 		img := s.Nodes[0].Node().Image()
 		orders := img.TopicByName(orders)

@@ -14,7 +14,7 @@ import (
 // TestANodeFollowsALeaderThatCameWhileItWasDown: with TLS a node takes entries only from nodes that it knows, and the entries say who is new.
 func TestANodeFollowsALeaderThatCameWhileItWasDown(t *testing.T) {
 	testcluster.SkipShort(t)
-	inSecureShop(t, testcluster.Options{Nodes: 5, Founders: 3, Properties: maps.Clone(withTLS)}, func(s *shop, _ *certstest.Authority, _ *lines) {
+	inSecureShop(t, testcluster.Options{Nodes: 5, InitialVoters: 3, Properties: maps.Clone(withTLS)}, func(s *shop, _ *certstest.Authority, _ *lines) {
 		if answers, err := s.Admin.DeleteTopics(s.Ctx, orders); err != nil || answers[orders].Err != nil {
 			s.T.Fatal(err, answers)
 		}

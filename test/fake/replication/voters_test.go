@@ -86,7 +86,7 @@ func (s *shop) expectProbe(n *testcluster.Node, probe, failing string) {
 
 // Node 5 replaces node 3 in rack c. It must get the vote, and not node 4 in rack a, so that rack a can be lost.
 func TestTheVoteOfARemovedNodeStaysInItsRack(t *testing.T) {
-	inLayout(t, testcluster.Options{Nodes: 5, Founders: 3, Racks: []string{"a", "b", "c", "a", "c"}}, nil, func(s *shop) {
+	inLayout(t, testcluster.Options{Nodes: 5, InitialVoters: 3, Racks: []string{"a", "b", "c", "a", "c"}}, nil, func(s *shop) {
 		time.Sleep(6 * time.Second) // both new nodes could get a vote
 		s.move([]int32{1, 2, 5}, []int32{2, 5, 4}, []int32{5, 1, 2}, []int32{4, 2, 5})
 		s.await("node 3 is empty", func(p kadm.PartitionDetail) bool { return len(p.ISR) == 3 && !slices.Contains(p.Replicas, 3) })
@@ -109,7 +109,7 @@ func TestTheVoteOfARemovedNodeStaysInItsRack(t *testing.T) {
 
 func TestDedicatedControllers(t *testing.T) {
 	roles := map[int32]string{1: "controller", 2: "controller", 3: "controller", 4: "broker", 5: "broker"}
-	inLayout(t, testcluster.Options{Nodes: 5, Founders: 3, SharedPeers: true}, roles, func(s *shop) {
+	inLayout(t, testcluster.Options{Nodes: 5, InitialVoters: 3, SharedPeers: true}, roles, func(s *shop) {
 		adm := s.Admin
 		s.write(5)
 		s.commit(3)

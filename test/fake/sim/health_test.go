@@ -201,7 +201,7 @@ func TestHealthzAgreesWithClusterStatus(t *testing.T) {
 
 func checkHealthFault(t *testing.T, kind problem.Kind) {
 	c := testcluster.New(t, testcluster.Options{
-		Nodes: 3, Founders: 1, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
+		Nodes: 3, InitialVoters: 1, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
 		Properties: map[string]string{
 			"share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1",
 			"transaction.state.log.num.partitions": "1", "transaction.max.timeout.ms": "10000",

@@ -26,7 +26,7 @@ var nodeRacks = []string{"a", "b", "c", "a", "b"}
 func nodeSchedule(t *testing.T, seed uint64, duration time.Duration) {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	c := testcluster.New(t, testcluster.Options{
-		Nodes: len(nodeRacks), Founders: 3, Racks: nodeRacks, Rand: rand.New(rand.NewPCG(seed, 4)),
+		Nodes: len(nodeRacks), InitialVoters: 3, Racks: nodeRacks, Rand: rand.New(rand.NewPCG(seed, 4)),
 		Latency: time.Duration(50+rng.IntN(2000)) * time.Microsecond,
 		Flush:   time.Duration(rng.IntN(5000)) * time.Microsecond, RaftWrite: time.Duration(rng.IntN(5000)) * time.Microsecond,
 		Properties: map[string]string{
