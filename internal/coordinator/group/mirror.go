@@ -128,7 +128,8 @@ func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32
 			}
 			c.Local = false
 			rec := OffsetRecord(id, c)
-			if size += coordinator.Size([]coordinator.Record{rec}); m.full(size) {
+			size += coordinator.Size([]coordinator.Record{rec})
+			if m.full(size) {
 				return res
 			}
 			res.Records = append(res.Records, rec)

@@ -175,7 +175,8 @@ func (m *Machine) forget(topics []DeletedTopic, res *coordinator.Result) {
 				continue // the tombstone would also delete the pending offset, which may be of a later topic
 			}
 			rec := offsetTombstone(groupID, c.TopicPartition)
-			if size += coordinator.Size([]coordinator.Record{rec}); !m.full(size) {
+			size += coordinator.Size([]coordinator.Record{rec})
+			if !m.full(size) {
 				res.Records = append(res.Records, rec)
 			} else {
 				left[gone[DeletedTopic{c.Topic, c.TopicID}]] = true
