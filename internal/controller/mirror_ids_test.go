@@ -76,3 +76,49 @@ func TestAFailbackLimitsTheTier(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailoverWaitsForATruncation(t *testing.T) {
+	id := metadata.ID{1}
+	for name, c := range map[string]struct {
+		leader      int32
+		unconfirmed []int32
+		tierLimit   *int64
+		waits       bool
+	}{
+		"the leader":       {1, []int32{1}, nil, true},
+		"the next leader":  {metadata.NoLeader, []int32{2}, nil, true},
+		"the object store": {metadata.NoLeader, nil, new(int64(40)), true},
+		"nothing":          {metadata.NoLeader, nil, nil, false},
+		"only a follower":  {1, []int32{2}, new(int64(50)), false},
+	} {
+		img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby), metadata.MirrorRecord(&clusterv1.Mirror{Name: "m"}),
+			metadata.TopicRecord(id, "t"), metadata.ConfigRecord("t", map[string]string{"remote.storage.enable": "true"}),
+			metadata.PartitionRecord(id, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1, 2}, Directories: make([]metadata.ID, 2)}),
+			metadata.TierRecord(id, 0, metadata.TierPointer{Version: 1, End: 50}),
+			metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "m", State: mirroring}),
+			metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{
+				Phase: clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING, Point: &clusterv1.MirrorPoint{Offset: 50},
+				Unconfirmed: c.unconfirmed, TierLimit: c.tierLimit,
+			}),
+		})
+		if c.leader != metadata.NoLeader { // the image has no brokers that could lead
+			led := *img.Partition(id, 0)
+			led.Leader = c.leader
+			if keepsDiscarded(&led) != c.waits {
+				t.Errorf("%s: the failover waits: %t", name, !c.waits)
+			}
+			continue
+		}
+		for _, topics := range [][]string{nil, {"t"}} {
+			records, answer := Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_ChangeMirror{ChangeMirror: &clusterv1.ChangeMirror{
+				Mirror: "m", Action: clusterv1.ChangeMirror_ACTION_FAILOVER, Topics: topics,
+			}}}, Env{})
+			after, _ := img.Apply(2, records)
+			err := metadata.AnswerError(answer)
+			if waits := after.TopicByID(id).Mirroring(); waits != c.waits || (err != nil) != (c.waits && topics != nil) {
+				t.Errorf("%s, topics %v: the failover waits: %t, with the error %v", name, topics, waits, err)
+			}
+		}
+	}
+}

@@ -63,6 +63,13 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 		}
 	}
 	for _, t := range topics {
+		if change.to == failedOver && slices.ContainsFunc(t.Partitions, keepsDiscarded) {
+			if len(c.GetTopics()) == 0 { // the other topics must not wait for it
+				continue
+			}
+			return nil, metadata.Errorf(metadata.CodePolicyViolation,
+				"topic %q is still being truncated; 'chronik-server mirror describe' shows why, and the failover can be repeated afterward", t.Name)
+		}
 		recs := []*metadata.Record{d.stateRecord(t, change.to, "", c.GetNowMs())}
 		if change.to == failedOver {
 			recs = append(recs, d.sealRecords(t, nil, 0)...)
@@ -74,6 +81,13 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 		d.emit(recs...)
 	}
 	return d.ok(), nil
+}
+
+// keepsDiscarded reports whether the leader or the object store may still have records that a reversal discards. A
+// failover would end the truncation, and count them as the source's records.
+func keepsDiscarded(p *metadata.Partition) bool {
+	unconfirmed := p.Mirror().GetUnconfirmed()
+	return p.CutsTier() || slices.Contains(unconfirmed, p.Leader) || p.Leader == metadata.NoLeader && len(unconfirmed) > 0
 }
 
 // changeWholeMirror applies an action that names no topics. It updates the mirror's Paused and Closed flags,
@@ -137,8 +151,8 @@ func (d *decision) stateRecord(t *metadata.Topic, state clusterv1.MirrorState, r
 
 // sealRecords returns the records that stop the copying of a topic and move its partitions to the sealing
 // phase. For a promotion, ends has the source's log ends, and now is when they were current; for a failover,
-// ends is nil. A partition that is still in the truncating phase keeps its leader's log. That is safe because
-// nothing was copied yet, so its replicas differ only in where they end.
+// ends is nil. A partition that is still in the truncating phase keeps its leader's truncated log. That is safe
+// because nothing was copied yet, so its replicas differ only in where they end.
 func (d *decision) sealRecords(t *metadata.Topic, ends []*clusterv1.MirrorPoint, now int64) (recs []*metadata.Record) {
 	for i, p := range t.Partitions {
 		progress := p.Mirror().GetProgress()
