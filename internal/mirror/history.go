@@ -74,6 +74,15 @@ func (t Tail) Continues(h History) error {
 	return nil
 }
 
+// Differ reports whether the batches that two logs have at one offset were written separately. It is false if
+// compaction has left no evidence. Either batch may be nil.
+func Differ(a, b record.Batch) bool {
+	if a == nil || b == nil || a.Count() == 0 || b.Count() == 0 {
+		return false
+	}
+	return !sameFrame(a, b) || a.CRC() != b.CRC() && !rewritten(a) && !rewritten(b)
+}
+
 // sameFrame compares the fields that compaction preserves.
 func sameFrame(a, b record.Batch) bool {
 	return a.BaseOffset() == b.BaseOffset() && a.LastOffset() == b.LastOffset() &&

@@ -113,9 +113,6 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))
 	}
 	maps.Copy(result.Skipped, plan.GetSkipped())
-	for _, t := range plan.GetTopics() {
-		result.Topics = append(result.Topics, t.GetName())
-	}
 	progress, read := r.NewProgress(), int64(0)
 	defer progress.Erase()
 	clusters := &losses.Clusters{
@@ -128,6 +125,14 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	if r.undo {
 		clusters.Undecided = losses.Open
 	}
+	diverged, err := r.skipDiverged(ctx, clusters, plan)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(result.Skipped, diverged)
+	for _, t := range plan.GetTopics() {
+		result.Topics = append(result.Topics, t.GetName())
+	}
 	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false)
 	if err != nil {
 		return nil, err
@@ -136,20 +141,32 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	return result, err
 }
 
-// findLosses reads the affected records of topics, and saves them with --save.
-func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, topics []*adminv1.ReverseMirrorResponse_Topic, skipped bool) ([]loss, error) {
-	var discards []mirrors.Discard
-	err := r.request(ctx, func(ctx context.Context) (err error) {
-		discards, err = mirrors.Discards(ctx, r.Admin, topics)
-		return err
-	})
+// skipDiverged removes the topics that differ below the cut from a plan, and returns the reasons.
+func (r *reverser) skipDiverged(ctx context.Context, clusters *losses.Clusters, plan *adminv1.ReverseMirrorResponse) (map[string]string, error) {
+	discards, err := r.discards(ctx, plan.GetTopics())
 	if err != nil {
 		return nil, err
 	}
-	byName := map[string]*adminv1.ReverseMirrorResponse_Topic{}
-	for _, t := range topics {
-		byName[t.GetName()] = t
+	reasons, err := findDiverged(ctx, plan.GetTopics(), discards, clusters.Partition)
+	strand(plan, reasons)
+	return reasons, err
+}
+
+func (r *reverser) discards(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_Topic) (discards []mirrors.Discard, err error) {
+	err = r.request(ctx, func(ctx context.Context) (err error) {
+		discards, err = mirrors.Discards(ctx, r.Admin, topics)
+		return err
+	})
+	return discards, err
+}
+
+// findLosses reads the affected records of topics, and saves them with --save.
+func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, topics []*adminv1.ReverseMirrorResponse_Topic, skipped bool) ([]loss, error) {
+	discards, err := r.discards(ctx, topics)
+	if err != nil {
+		return nil, err
 	}
+	byName := topicsByName(topics)
 	list, denied := make([]loss, len(discards)), []string(nil)
 	for i, d := range discards {
 		list[i] = loss{Discard: d, Files: []savedFile{}}

@@ -49,6 +49,14 @@ func (l Log) batches(ctx context.Context, from, to int64) iter.Seq2[record.Batch
 	}
 }
 
+// batchAt returns the batch that has an offset, or nil if compaction has removed it.
+func (l Log) batchAt(ctx context.Context, offset int64) (record.Batch, error) {
+	for b, err := range l.batches(ctx, offset, offset+1) {
+		return b, err
+	}
+	return nil, nil
+}
+
 // records calls visit for the data records in [from, to), each with its batch.
 func (l Log) records(ctx context.Context, from, to int64, visit func(record.Batch, *kgo.Record) error) error {
 	decompressor := kgo.DefaultDecompressor()

@@ -46,6 +46,22 @@ type Records struct {
 	all transactions
 }
 
+// LastShared returns the batch of each log that has the last offset below the cut. Either is nil if it was deleted.
+func (p *Partition) LastShared(ctx context.Context) (here, there record.Batch, err error) {
+	if p.Cut <= max(p.Start, p.SourceStart) {
+		return nil, nil, nil
+	}
+	here, err = p.Local.batchAt(ctx, p.Cut-1)
+	if here == nil {
+		return nil, nil, err
+	}
+	there, err = p.Other.batchAt(ctx, p.Cut-1)
+	if err != nil {
+		return nil, nil, fmt.Errorf("in the other cluster: %w", err)
+	}
+	return here, there, nil
+}
+
 // Read counts the affected records, and passes the lost ones to save in offset order.
 func (p *Partition) Read(ctx context.Context, save func(*kgo.Record) error) (*Records, error) {
 	all, err := p.transactions(ctx, max(p.Start, min(p.TransactionStart, p.Cut)), p.End)

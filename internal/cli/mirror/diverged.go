@@ -1,0 +1,60 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// findDiverged returns the topics whose logs differ below the cut, with the reasons. The brokers compare only offsets and
+// leader epochs, which a disk from an earlier snapshot uses again.
+func findDiverged(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_Topic, discards []mirrors.Discard,
+	open func(*adminv1.ReverseMirrorResponse_Topic, mirrors.Discard) *losses.Partition,
+) (map[string]string, error) {
+	byName, reasons := topicsByName(topics), map[string]string{}
+	for _, d := range discards {
+		if reasons[d.Topic] != "" {
+			continue
+		}
+		switch here, there, err := open(byName[d.Topic], d).LastShared(ctx); {
+		case client.Denied(err): // the count of the lost records reports it
+		case errors.Is(err, kerr.OffsetOutOfRange): // retention has just deleted the batch
+		case err != nil:
+			return nil, fmt.Errorf("cannot compare %s-%d with the other cluster, and nothing was changed: %w", d.Topic, d.Partition, err)
+		case mirror.Differ(here, there):
+			reasons[d.Topic] = fmt.Sprintf("the clusters have different records at offset %d of partition %d, as after the restore of a disk; "+
+				"save its records with --save, and delete it to copy it from the start", d.Cut-1, d.Partition)
+		}
+	}
+	return reasons, nil
+}
+
+// strand moves topics to the skipped ones of a plan. Where their logs diverge is unknown, so all their records count.
+func strand(plan *adminv1.ReverseMirrorResponse, reasons map[string]string) {
+	diverged := func(t *adminv1.ReverseMirrorResponse_Topic) bool { return reasons[t.GetName()] != "" }
+	for _, t := range plan.GetTopics() {
+		if diverged(t) {
+			points := slices.Repeat([]*clusterv1.MirrorPoint{{LeaderEpoch: -1}}, len(t.GetPoints()))
+			plan.Stranded = append(plan.Stranded, &adminv1.ReverseMirrorResponse_Topic{Name: t.GetName(), Points: points})
+		}
+	}
+	plan.Topics = slices.DeleteFunc(plan.Topics, diverged)
+}
+
+func topicsByName(topics []*adminv1.ReverseMirrorResponse_Topic) map[string]*adminv1.ReverseMirrorResponse_Topic {
+	byName := make(map[string]*adminv1.ReverseMirrorResponse_Topic, len(topics))
+	for _, t := range topics {
+		byName[t.GetName()] = t
+	}
+	return byName
+}
