@@ -57,8 +57,10 @@ func TestMirrorReportsDeletions(t *testing.T) {
 	b.expect(0, "", "mirror create dr")
 	b.await(0, "1 group.*no differences", "mirror verify dr")
 	b.expect(0, "^two\n$", "consume orders -g billing")
-	b.expect(0, "", "mirror failover dr sessions --yes")
+	b.await(0, "group-skipped: group billing", "mirror describe dr")
+	b.expect(0, "group billing: it was used in this cluster, so it lacks the source's offsets", "mirror failover dr sessions --yes")
 	b.expect(0, "", "topic delete sessions -y")
+	b.expect(3, "topic sessions does not become a copy: it was deleted here", "mirror undo dr")
 
 	b.await(0, "(?s)group billing: the group has consumed in this cluster.*topic sessions: it was deleted here.*no differences", "mirror verify dr")
 	b.expect(0, "^topic sessions was deleted after its cutover; --accept copies", "mirror resync dr sessions")

@@ -112,7 +112,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 			return err
 		}
 		if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
-			for _, note := range before.OffsetsAhead() { // these notes end with the failover
+			for _, note := range slices.Concat(before.Unmirrored(), before.OffsetsAhead()) { // these notes end with the failover
 				c.Warn(text.Printable(note.String()))
 			}
 		}
@@ -132,6 +132,10 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		for _, note := range omitted {
 			c.Warn(text.Printable(note.String()))
+		}
+		if left := inStates(m, mirrors.Truncating); len(left) > 0 {
+			return command.NotFoundf("still being truncated: %s; repeat the command when 'chronik-server mirror describe' shows that this has ended",
+				client.Some(left))
 		}
 		if left := slices.DeleteFunc(m.Topics, mirrors.Topic.Writable); len(left) > 0 {
 			return command.NotFoundf("still read-only: %s; resume and promote, or fail over", client.Some(topicNames(left)))

@@ -13,7 +13,7 @@ import (
 func (r *reversal) table(t *command.Table) {
 	already, not := "already reversed", "is not reversed"
 	if r.undo {
-		already, not = "already a copy", "stays writable"
+		already, not = "already a copy", "does not become a copy"
 	}
 	if len(r.Topics) > 0 {
 		t.Line("mirror %s of cluster %s", r.Name, r.SourceClusterID)
@@ -70,10 +70,11 @@ func (r *reversal) skippedTable(t *command.Table) {
 }
 
 func (r *reversal) summary(t *command.Table) {
-	var offsets, lost int64
+	var offsets, lost, deleted int64
 	atLeast := ""
 	for _, l := range r.Partitions {
 		offsets += l.Offsets
+		deleted += l.Deleted
 		if l.Records == nil {
 			atLeast = "at least "
 		} else {
@@ -85,7 +86,11 @@ func (r *reversal) summary(t *command.Table) {
 	if r.undo {
 		did, does = "undid the cutover of "+topics, "undoes the cutover of "+topics
 	}
-	switch offsets, records := client.Plural(offsets, "offset"), atLeast+client.Plural(lost, "committed record"); {
+	records := atLeast + client.Plural(lost, "committed record")
+	if deleted > 0 {
+		records += fmt.Sprintf(" and the %s that the other cluster has deleted", client.Plural(deleted, "offset"))
+	}
+	switch offsets := client.Plural(offsets, "offset"); {
 	case r.Accepted:
 		t.Line("%s, discarding %s and losing %s", did, offsets, records)
 	case len(r.Topics) > 0:

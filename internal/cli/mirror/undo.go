@@ -19,7 +19,7 @@ func (c *connection) undo() *cobra.Command {
 			"Without --accept, it only shows the records that would be lost or revived. With it, the command waits until every\n" +
 			"replica has truncated its log. It can be repeated after an interruption.\n\n" +
 			saveHelp + "\n\n" +
-			"The exit code is 3 if a topic stays writable, for example because the source has lost records that it has.",
+			"The exit code is 3 if a topic cannot become a copy, for example because the source has lost records that it has.",
 		Example: "  chronik-server mirror undo primary\n  chronik-server mirror undo primary --save drill --accept",
 		Args:    nameTopicsArgs,
 	}

@@ -214,6 +214,8 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 		partition.Error = "no leader; check 'chronik-server cluster status'"
 	case len(state.GetUnconfirmed()) > 0 && partition.Error == "":
 		partition.Error = fmt.Sprintf("node %s has not confirmed the truncation", client.IDs(state.GetUnconfirmed()))
+	case state != nil && state.TierLimit != nil && partition.Error == "":
+		partition.Error = "the truncation waits for the object store; check 'chronik-server cluster status'"
 	}
 	for _, a := range state.GetAborted() {
 		partition.Aborted = append(partition.Aborted, Transaction{a.GetProducerId(), a.GetProducerEpoch(), a.GetFirstOffset()})
@@ -263,9 +265,19 @@ func (m Mirror) Unmirrored() (notes []Note) {
 	return notes
 }
 
-// OffsetsAhead returns a note for each topic whose copy may lack results of the input that groups have committed.
-func (m Mirror) OffsetsAhead() []Note {
-	return slices.DeleteFunc(slices.Clone(m.Notes), func(n Note) bool { return !n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_AHEAD) })
+// OffsetsAhead returns a note for each topic whose copy may lack results of the input that groups have committed, and
+// for each group whose offsets are not the source's.
+func (m Mirror) OffsetsAhead() (notes []Note) {
+	for _, n := range m.Notes {
+		switch {
+		case n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_AHEAD):
+			notes = append(notes, n)
+		case n.Is(mirrorv1.SyncStatus_Note_KIND_GROUP_SKIPPED):
+			n.Message = "it was used in this cluster, so it lacks the source's offsets and can skip input; reset it if that was a test or a drill"
+			notes = append(notes, n)
+		}
+	}
+	return slices.Compact(notes)
 }
 
 // Deleted reports whether a topic was deleted here after its cutover, and the mirror does not copy it again.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -53,7 +54,8 @@ const (
 // some lag that is never the current one, so the oldest unreached checkpoint is held for later passes.
 func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure {
 	if !r.groups.hasOffsets() {
-		p.held = nil
+		p.held, p.skipped = nil, nil
+		clear(p.cutOver)
 		return nil
 	}
 	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r), readAt: time.Now()}
@@ -95,7 +97,12 @@ func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []
 		}
 	}
 	p.ahead = ahead
-	return p.copyOffsets(ctx, &reading{groups: c.groups, local: r.local, listed: r.listed})
+	failures := p.copyOffsets(ctx, &reading{groups: c.groups, local: r.local, listed: r.listed})
+	p.skipped = slices.DeleteFunc(slices.Clone(failures), func(f copyFailure) bool { return !f.skipped })
+	if len(p.skipped) == len(failures) {
+		maps.DeleteFunc(p.cutOver, func(id metadata.ID, _ bool) bool { return c.ends[id] != nil })
+	}
+	return failures
 }
 
 // readAllEnds returns the source's ends of all topics that are or may be copied further.
@@ -234,10 +241,27 @@ func (p *pass) noteAhead() {
 	if ahead == nil && p.listed == nil && len(p.mirror.GetGroups()) > 0 { // an earlier controller may have stored offsets
 		ahead = p.exemptTopics(&reading{})
 	}
+	for _, t := range p.topics(statePromoted, stateFailedOver) {
+		p.cutOver[t.ID] = true
+	}
 	for _, t := range p.topics(stateMirroring, statePromoting, statePaused, stateStopped) {
-		if why := ahead[t.ID]; why != "" {
+		why := ahead[t.ID]
+		if p.cutOver[t.ID] { // a truncation discards the results of a drill, but not the offsets of their input
+			why = "they were committed before it became a copy again"
+		}
+		if why != "" {
 			p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "the offsets of groups have not waited for this topic, because " +
 				why + "; after a failover, an application that writes to it can skip input"})
 		}
+	}
+}
+
+// noteSkipped repeats the notes of the groups that keep local offsets. Like noteAhead, it needs no source.
+func (p *pass) noteSkipped() {
+	if len(p.topics(stateMirroring, statePromoting, statePaused, stateStopped)) == 0 {
+		return
+	}
+	for _, f := range p.skipped {
+		p.notes.add(f.note())
 	}
 }

@@ -189,3 +189,34 @@ func TestHeldOffsetsDoNotReplaceTheFinalOnesOfAPromotion(t *testing.T) {
 		p.want(p.copied(), `g in-0=3 epoch 7 "note"`)
 	})
 }
+
+func TestTheOffsetsOfADrillAreNotedUntilTheyAreReplaced(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "out")
+		p.wantNoNote(p.pass(), "OFFSETS_AHEAD")
+		p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		out := p.image().TopicByName("out")
+		origin := proto.CloneOf(out.Mirror)
+		origin.State = stateMirroring
+		p.apply(metadata.MirrorTopicRecord(out.ID, origin))
+		p.wantNote(p.pass(), "OFFSETS_AHEAD out: the offsets of groups have not waited for this topic, because they were committed before")
+
+		p.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		p.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("timed out")}
+		p.wantNote(p.pass(), "OFFSETS_AHEAD out")
+		p.failure = nil
+		p.want(p.pass(), "")
+	})
+}
+
+func TestASkippedGroupIsNotedWithoutTheSource(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("in use"), Skipped: true}
+		p.want(p.pass(), "GROUP_SKIPPED g: in use\n")
+		p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		p.want(p.pass(), "GROUP_SKIPPED g: in use\n")
+		p.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		p.failure = nil
+		p.want(p.pass(), "")
+	})
+}

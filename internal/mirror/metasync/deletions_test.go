@@ -147,3 +147,15 @@ func TestOldSourcesGetNoRequestsForGroupConfigurations(t *testing.T) {
 		r.want(r.groupIsolation(), "")
 	}, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V3_9_0()))
 }
+
+func TestATopicWithoutACopyIsNotedWithoutTheSource(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.apply(metadata.TopicRecord(metadata.ID{9}, "taken"))
+		r.wantNote(r.pass(), "CONFLICT taken")
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		r.wantNote(r.pass(), "CONFLICT taken")
+		r.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		r.deleteTopic("taken")
+		r.want(r.pass(), "")
+	}, kfake.SeedTopics(1, "taken"))
+}

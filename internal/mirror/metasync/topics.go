@@ -154,3 +154,23 @@ func (p *pass) noteConfigs() {
 		}
 	}
 }
+
+// noteUnmirrored repeats the notes about selected topics that have no copy while the source is unavailable, because a
+// failover lacks those topics.
+func (p *pass) noteUnmirrored() {
+	img := p.img.Load()
+	if p.listed != nil {
+		p.unmirrored = slices.Concat(p.notes.byKind[kindConflict], p.notes.byKind[kindError])
+	}
+	selection, err := mirror.NewSelection(p.mirror)
+	p.unmirrored = slices.DeleteFunc(p.unmirrored, func(n note) bool {
+		t := img.TopicByName(n.topic)
+		return err != nil || n.topic == "" || !selection.Topic(n.topic) || t != nil && t.Mirror.GetMirror() == p.name
+	})
+	if len(p.unmirrored) == 0 || img.MirrorIsComplete(p.mirror) {
+		return
+	}
+	for _, n := range p.unmirrored {
+		p.notes.add(n)
+	}
+}

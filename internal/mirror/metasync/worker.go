@@ -51,6 +51,9 @@ type worker struct {
 	denials     groupDenials
 	held        *checkpoint            // the oldest one that the topics have not reached, or nil
 	ahead       map[metadata.ID]string // the topics that were exempt in the last copy of offsets, with the reasons
+	cutOver     map[metadata.ID]bool   // the topics that have been writable since their offsets were last copied
+	skipped     []copyFailure          // the groups that kept local offsets in the last copy of offsets
+	unmirrored  []note                 // about the selected topics without a copy, when the source last listed them
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 }
@@ -59,6 +62,7 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 	w := &worker{
 		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
 		stop: stop, wake: make(chan struct{}, 1), configNotes: map[string][]string{}, restored: map[metadata.MirrorEntry]time.Time{},
+		cutOver: map[metadata.ID]bool{},
 	}
 	w.status.Store(&mirrorv1.SyncStatus{})
 	return w
@@ -154,6 +158,8 @@ func (p *pass) run(ctx context.Context) {
 	p.noteDeletedTopics()
 	p.noteRestored()
 	p.noteAhead()
+	p.noteSkipped()
+	p.noteUnmirrored()
 }
 
 func (p *pass) connect(ctx context.Context) (err error) {

@@ -34,7 +34,11 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	result := &adminv1.ReverseMirrorResponse{Mirror: m, SourceClusterId: m.GetSourceClusterId(), Skipped: map[string]string{}}
 	var topics []*metadata.Topic
 	topics, result.Reversed, err = topicsToUndo(img, m, req.GetTopics())
-	if err != nil || len(topics) == 0 {
+	if err != nil {
+		return nil, nil, err
+	}
+	deleted, err := deletedInDrill(img, m, req.GetTopics())
+	if err != nil || len(topics)+len(deleted) == 0 {
 		return nil, result, err
 	}
 	client, err := s.connect(ctx, m)
@@ -44,6 +48,13 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	origins, err := readOrigins(ctx, client, img.ClusterID(), topics)
 	if err != nil {
 		return nil, nil, sourceError(m.GetName(), err)
+	}
+	for _, e := range deleted {
+		original, listed := origins.topics[e.Topic]
+		if listed && img.DeletedAfterCutover(m.GetName(), e.Topic, original.TopicID[:]) {
+			result.Skipped[e.Topic] = "it was deleted here after its cutover; delete any new topic of this name and run " +
+				"'chronik-server mirror resync', or exclude it from the mirror"
+		}
 	}
 	var commands []*clusterv1.Command
 	for _, t := range topics {
@@ -91,6 +102,16 @@ func topicsToUndo(img *metadata.Image, m *clusterv1.Mirror, names []string) (top
 		}
 	}
 	return topics, undone, nil
+}
+
+// deletedInDrill returns the selected topics that were deleted after their cutover, unless the request names topics.
+// They would be missing in the next failover.
+func deletedInDrill(img *metadata.Image, m *clusterv1.Mirror, names []string) ([]metadata.MirrorEntry, error) {
+	selection, err := mirror.NewSelection(m)
+	if err != nil || len(names) > 0 {
+		return nil, err
+	}
+	return slices.DeleteFunc(mirror.DeletedTopics(img, m.GetName()), func(e metadata.MirrorEntry) bool { return !selection.Topic(e.Topic) }), nil
 }
 
 func isTruncating(p *metadata.Partition) bool {
