@@ -77,6 +77,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 		m.review(subject)
 	}
 	m.noteDisplaced()
+	m.noteDeleted()
 	return &m.Merge, m.err
 }
 
@@ -215,6 +216,17 @@ func (m *merger) noteDisplaced() {
 	for subject := range m.local.Subjects("", Live) {
 		if origin := Undisplaced(subject); origin != subject {
 			m.Notes = append(m.Notes, fmt.Sprintf("subject %q keeps a version of %q that only one cluster had", subject, origin))
+		}
+	}
+}
+
+// noteDeleted notes the subjects that the source has copied from here, and deleted after its cutover. They are kept,
+// because the records that a failback has saved may need them.
+func (m *merger) noteDeleted() {
+	deleted := func(v *Version) bool { return sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID)) }
+	for mark := range m.from.copies.under("") {
+		if mark.Source == m.Cluster && !m.from.has(mark.subject) && slices.ContainsFunc(m.local.Versions(mark.subject, All), deleted) {
+			m.Notes = append(m.Notes, fmt.Sprintf("the source has deleted subject %q after its cutover; delete it here too, or it returns", mark.subject))
 		}
 	}
 }

@@ -163,6 +163,18 @@ func TestADrillAndAFailbackKeepEveryID(t *testing.T) {
 	b.want("*s/1=1 *s/2=2 *s/3=60002 *s/4=130001 *s.displaced-3/1=3 *s.displaced-60001/1=60001")
 }
 
+func TestAFailbackNotesASubjectThatTheOtherClusterHasDeleted(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	b.mirror(a, Unclaimed, false)
+	b.remove("s", 1, false, true)
+	a.register("late", "y")
+	wantFindings(t, a.mirror(b, Unclaimed, true).Notes, `the source has deleted subject "s"`)
+	a.want("late/1=2 s/1=1")
+	a.remove("s", 1, false, true)
+	wantFindings(t, a.mirror(b, Unclaimed, true).Notes)
+}
+
 func TestALossAtTheSourceKeepsTheCopy(t *testing.T) {
 	a, b := newSites(t)
 	a.register("s", "x")
