@@ -184,9 +184,9 @@ func (t *avroTranscoder) blocks(prefix func(), element *avro.Type, depth int) {
 func (t *avroTranscoder) mapKey() {
 	key := t.take(t.long())
 	if !utf8.Valid(key) {
-		t.warn("a map key is not valid UTF-8")
+		t.mark("a map key is not valid UTF-8")
 	}
-	t.key(string(key))
+	t.dataKey(string(key))
 }
 
 func (t *avroTranscoder) integer(of *avro.Type, n int64) {

@@ -81,11 +81,7 @@ func (d *Decoder) decode(ctx context.Context, files map[string]*Schema, from ori
 	}
 	frame, body, framed := findFrame(headers, from.header, data)
 	if local != nil {
-		p := local.apply(data, data, false)
-		if framed && (frame.InHeader || p.Err != nil || p.Warning != nil) {
-			return local.apply(data, body, true)
-		}
-		return p
+		return local.applyFile(data, body, frame, framed)
 	}
 	if !framed {
 		return Payload{Data: data}
@@ -97,6 +93,23 @@ func (d *Decoder) decode(ctx context.Context, files map[string]*Schema, from ori
 	}
 	if problem := cmp.Or(p.Err, p.Warning); problem != nil && len(data) == 8 && !frame.InHeader {
 		return Payload{Data: data, Schema: s, Err: fmt.Errorf("%w; if these 8 bytes are an integer, select the int decoder", problem)}
+	}
+	return p
+}
+
+// applyFile decodes data that may have a frame. Plain Avro can start like a prefix, so the reading that fits decides.
+func (s *Schema) applyFile(data, body []byte, frame schema.Frame, framed bool) Payload {
+	plain := s.apply(data, data, false)
+	if !framed {
+		return plain
+	}
+	p := s.apply(data, body, true)
+	switch {
+	case frame.InHeader || plain.Err != nil || plain.Warning != nil:
+	case p.Err != nil || p.Warning != nil:
+		return plain
+	default:
+		p.Warning = fmt.Errorf("the data fits %s with and without its first 5 bytes, which were read as schema ID %d", s.Name, frame.ID)
 	}
 	return p
 }

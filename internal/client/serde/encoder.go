@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"unicode/utf8"
 
@@ -33,7 +34,11 @@ type partEncoder struct {
 	name   string
 	prefix []byte
 	append appendFunc
+	marked bool // whether the decoder of its format writes undecodedMember
 }
+
+// undecodedPattern finds undecodedMember. A map or a Struct would accept it, and store the marker in place of the value.
+var undecodedPattern = regexp.MustCompile(`[{,]\s*"` + undecodedMember + `"\s*:`)
 
 // appendFunc appends the encoding of a JSON document.
 type appendFunc func(to, document []byte) ([]byte, error)
@@ -51,7 +56,11 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 	}
 	v, err := registry.Version(ctx, s.Subject, cmp.Or(s.Version, subjects.Latest), false)
 	e := &partEncoder{name: fmt.Sprintf("version %d of %q", v.Number, s.Subject), prefix: schema.AppendPrefix(nil, int32(v.ID))}
+	e.marked = schema.Type(v.Type) != schema.JSON
 	var used []schema.Dependency
+	if err == nil {
+		err = rejectTransforms(v.RuleSet)
+	}
 	if err == nil {
 		used, err = dependencies(ctx, registry, v.Schema)
 	}
@@ -100,6 +109,10 @@ func (e *partEncoder) replace(part *[]byte, r *kgo.Record, header string) (err e
 	}
 	if !utf8.Valid(*part) {
 		return errors.New("the JSON is not valid UTF-8")
+	}
+	if e.marked && bytes.Contains(*part, []byte(undecodedMember)) && undecodedPattern.Match(*part) {
+		return errors.New(`it has the member "@undecoded", which consume prints for data that it cannot decode; ` +
+			`copy such a record without schemas, or write a real key of that name as "\u0040undecoded"`)
 	}
 	*part, err = e.append(slices.Clone(e.prefix), *part)
 	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == header })

@@ -1,6 +1,9 @@
 package serde
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -139,4 +142,53 @@ func FuzzAvroEncoding(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestTheEncoderRejectsMarkers(t *testing.T) {
+	registry := srfake.New()
+	defer registry.Close()
+	registry.SeedSchema("tags", 1, 1, sr.Schema{Schema: `{"type":"map","values":"string"}`})
+	registry.SeedSchema("struct", 1, 2, sr.Schema{
+		Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "google/protobuf/struct.proto"; message A { google.protobuf.Struct s = 1; }`,
+	})
+	decoder := withRegistry(t, registry.URL())
+	for _, c := range []struct {
+		subject, value string
+		accepted       bool
+	}{
+		{"tags", framed(1, "\x02\x02\xff\x02a\x00"), false},
+		{"tags", framed(1, "\x02\x14@undecoded\x02a\x00"), true},
+		{"tags", framed(1, "\x02\x02a\x1c{\"@undecoded\":\x00"), true},
+		{"struct", framed(2, "\x00\x0a\x02\x10\x01"), false},
+	} {
+		e, err := NewEncoder(t.Context(), decoder.Registry.Client(), Selection{}, Selection{Subject: c.subject})
+		if err != nil {
+			t.Fatal(err)
+		}
+		printed := decoder.Value(t.Context(), kgo.StringRecord(c.value)).Data
+		r := &kgo.Record{Value: printed}
+		err = e.Encode(r)
+		if c.accepted && (err != nil || string(r.Value) != c.value) || !c.accepted && (err == nil || !strings.Contains(err.Error(), "cannot decode")) {
+			t.Errorf("%s: got %q, %v", printed, r.Value, err)
+		}
+	}
+}
+
+func TestRulesThatChangeValuesAreRejected(t *testing.T) {
+	for rules, rejected := range map[string]bool{
+		`{"domainRules":[{"kind":"TRANSFORM","mode":"WRITEREAD","type":"ENCRYPT"}]}`:           true,
+		`{"encodingRules":[{"kind":"TRANSFORM","mode":"WRITEREAD","type":"ENCRYPT_PAYLOAD"}]}`: true,
+		`{"domainRules":[{"kind":"TRANSFORM","mode":"WRITE","disabled":true}]}`:                false,
+		`{"domainRules":[{"kind":"TRANSFORM","mode":"READ"},{"kind":"CONDITION"}]}`:            false,
+		`{"migrationRules":[{"kind":"TRANSFORM","mode":"UPGRADE"}]}`:                           false,
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, `{"id":1,"version":1,"schema":"\"string\"","ruleSet":`+rules+`}`)
+		}))
+		_, err := NewEncoder(t.Context(), withRegistry(t, server.URL).Registry.Client(), Selection{}, Selection{Subject: "a"})
+		server.Close()
+		if (err != nil) != rejected {
+			t.Errorf("%s: got %v", rules, err)
+		}
+	}
 }

@@ -17,6 +17,8 @@ const (
 	maxDepth = 1000
 	// maxDecimalSize bounds the bytes and the scale of a decimal, because printing it takes superlinear time.
 	maxDecimalSize = 1000
+	// undecodedMember marks an object that is not fully decoded.
+	undecodedMember = "@undecoded"
 )
 
 // jsonWriter builds compact JSON, in which a marker replaces each value that cannot be decoded.
@@ -38,6 +40,16 @@ func (w *jsonWriter) key(name string) {
 	w.comma()
 	w.string(name)
 	w.raw(":")
+}
+
+// dataKey writes the key of a map. It escapes one that would look like a marker.
+func (w *jsonWriter) dataKey(name string) {
+	if name != undecodedMember {
+		w.key(name)
+		return
+	}
+	w.comma()
+	w.raw(`"\u0040` + undecodedMember[1:] + `":`)
 }
 
 // insertType adds typeMember to the object that starts at an offset of the output.
@@ -115,16 +127,12 @@ func signedInteger(bigEndian []byte) *big.Int {
 	return n
 }
 
-func (w *jsonWriter) warn(reason string) {
+// mark adds the reason why an object is not fully decoded.
+func (w *jsonWriter) mark(reason string) {
 	if w.warning == nil {
 		w.warning = errors.New(reason)
 	}
-}
-
-// mark adds the reason why an object is not fully decoded.
-func (w *jsonWriter) mark(reason string) {
-	w.warn(reason)
-	w.key("@undecoded")
+	w.key(undecodedMember)
 	w.string(reason)
 }
 

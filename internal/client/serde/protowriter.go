@@ -172,7 +172,7 @@ func (w *protoWriter) field(field protoreflect.FieldDescriptor, v protoreflect.V
 		slices.SortFunc(keys, compareMapKeys)
 		w.raw("{")
 		for _, key := range keys {
-			w.key(key.String())
+			w.dataKey(key.String())
 			w.singular(field.MapValue(), v.Map().Get(key))
 		}
 		w.raw("}")

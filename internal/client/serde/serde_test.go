@@ -123,3 +123,17 @@ func TestLocalSchemas(t *testing.T) {
 		}
 	}
 }
+
+func TestAPrefixThatAlsoFitsALocalSchemaIsReported(t *testing.T) {
+	s := &Schema{Source: `{"type":"record","name":"R","fields":[{"name":"a","type":"int"},{"name":"b","type":"int"},
+		{"name":"c","type":"int"},{"name":"d","type":"int"},{"name":"s","type":"string"}]}`}
+	if err := s.compileAvro(nil); err != nil {
+		t.Fatal(err)
+	}
+	d := &Decoder{Values: map[string]*Schema{"": s}}
+	p := d.Value(t.Context(), kgo.StringRecord(framed(12, "\x02\x04\x06\x08\x02x")))
+	if string(p.Data) != `{"a":1,"b":2,"c":3,"d":4,"s":"x"}` || p.Warning == nil {
+		t.Errorf("got %s, %v", p.Data, p.Warning)
+	}
+	expect(t, d, "\x00\x00\x00\x00\x02x", `{"a":0,"b":0,"c":0,"d":0,"s":"x"}`)
+}
