@@ -438,3 +438,25 @@ func TestLookupsIgnoreTheNotationOfJSONNumbers(t *testing.T) {
 		"POST /subjects/a "+body(`{"title":"1e2","minimum":1E-7,"maximum":1.5E+300,"const":0}`, typeJSON), 40403,
 	)
 }
+
+func TestAReservedIDCanGetItsSchema(t *testing.T) {
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a", `{"type":"record","name":"Reserved7","fields":[]}`, `"id":7`), `{"id":7}`,
+		register("b", `"long"`, `"id":7`), 42205,
+		"DELETE /subjects/a", `[1]`,
+		"DELETE /subjects/a?permanent=true", `[1]`,
+		register("b", `"string"`, `"id":7`), `{"id":7,"guid":"095d71cf-1255-6b9d-5e33-0ad575b3df5d"}`,
+		"GET /chronik/retired-ids", `[]`,
+	)
+}
+
+func TestANormalizedLookupIgnoresTheSpellingOfFractions(t *testing.T) {
+	const typeJSON = `"schemaType":"JSON"`
+	script(t,
+		register("a", `{"maximum":1.5}`, typeJSON), `{"id":1}`,
+		"POST /subjects/a "+body(`{"maximum":1.50}`, typeJSON), 40403,
+		"POST /subjects/a?normalize=true "+body(`{"maximum":1.50}`, typeJSON), `{"id":1}`,
+		"POST /subjects/a?normalize=true "+body(`{"maximum":1.51}`, typeJSON), 40403,
+	)
+}

@@ -170,3 +170,18 @@ func TestProtobufTextsSuitRelease040UntilTheUpgradeEnds(t *testing.T) {
 	r.want(register("b", irregular, typeProtobuf), `{"id":3}`)
 	r.want(lookUpProtobuf("b", irregular), `{"id":3}`)
 }
+
+func TestADescriptorFindsWhatKarapaceHasKeptOfIt(t *testing.T) {
+	const (
+		start = `syntax = "proto3"; package shop; message Order { repeated .shop.Order.LabelsEntry labels = 1; `
+		entry = `message LabelsEntry { string key = 1; string value = 2; } `
+	)
+	script(t,
+		register("a", start+entry+orderEvents+"}", typeProtobuf), `{"id":1}`,
+		lookUpProtobuf("a", serializedBy040), `{"id":1}`,
+		lookUpProtobuf("a", orderOfJava), 40403,
+		register("a", serializedBy040, typeProtobuf), body(resolvedOrder, `"version":2`),
+		register("b", start+orderEvents+entry+"}", typeProtobuf), `{"id":3}`,
+		lookUpProtobuf("b", serializedBy040), 40403, // the indexes differ
+	)
+}

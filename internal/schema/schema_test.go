@@ -255,6 +255,10 @@ var compatibilityCases = []struct {
 	{Protobuf, proto3 + `message N {} message M { int64 b = 1; M c = 3; }`, proto3 + `message M { bool a = 1; string d = 2; M c = 3; }`, ""},
 	{Protobuf, proto3 + `message M { sint32 a = 1; }`, proto3 + `message M { int32 a = 1; }`, "FIELD_SCALAR_KIND_CHANGED"},
 	{Protobuf, proto3 + `message M { map<string, M> a = 1; }`, proto3 + `message M { map<string, bytes> a = 1; }`, "FIELD_KIND_CHANGED"},
+	{Protobuf, proto3 + `message M { map<string, int64> a = 1; }`, proto3 + spelledOutMap, ""},
+	{Protobuf, proto3 + spelledOutMap, proto3 + `message M { map<string, int64> a = 1; }`, ""},
+	{Protobuf, proto3 + `message M { map<string, string> a = 1; }`, proto3 + spelledOutMap, "FIELD_SCALAR_KIND_CHANGED"},
+	{Protobuf, proto3 + `message M { map<string, int64> b = 1; message AEntry {} }`, proto3 + spelledOutMap, "FIELD_KIND_CHANGED"},
 	{Protobuf, proto3 + `message M {}`, proto3 + `message M { message N {} }`, "MESSAGE_REMOVED"},
 	{Protobuf, proto3 + `message M {}`, proto3 + `message M { map<string, int32> a = 1; }`, ""},
 	{Protobuf, proto3 + `package a; message M {}`, proto3 + `message M {}`, "PACKAGE_CHANGED"},
@@ -281,6 +285,8 @@ var compatibilityCases = []struct {
 		`{"properties":{"x":{"$ref":"#/$defs/a"},"y":{"$ref":"#/$defs/b"}},` + mutual("number") + `}`, "TYPE_NARROWED",
 	},
 }
+
+const spelledOutMap = `message M { repeated AEntry a = 1; message AEntry { string key = 1; int64 value = 2; } }`
 
 func TestCompatibility(t *testing.T) {
 	for _, c := range compatibilityCases {

@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
-// SameText reports whether two schemas differ at most in white space, and in the order of JSON members. It does not
-// require valid schemas.
+// SameText reports whether two schemas differ at most in white space, in the order of JSON members, and in the spelling of
+// floating-point numbers. It does not require valid schemas.
 func SameText(a, b string) bool {
 	if a == b {
 		return true
@@ -19,13 +19,24 @@ func SameText(a, b string) bool {
 	valueA, errA := input.ParseJSON([]byte(a))
 	valueB, errB := input.ParseJSON([]byte(b))
 	if errA == nil && errB == nil {
-		return bytes.Equal(valueA.Append(nil, true), valueB.Append(nil, true))
+		return bytes.Equal(unifyFloats(valueA.Append(nil, true)), unifyFloats(valueB.Append(nil, true)))
 	}
 	return strings.Join(strings.Fields(a), " ") == strings.Join(strings.Fields(b), " ")
 }
 
 // stringOrNumber matches a JSON string, or the sign, the whole part, the fraction and the exponent of a number.
 var stringOrNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?`)
+
+// unifyFloats spells each number with a fraction or an exponent in one way.
+func unifyFloats(document []byte) []byte {
+	return stringOrNumber.ReplaceAllFunc(document, func(token []byte) []byte {
+		f, err := strconv.ParseFloat(string(token), 64)
+		if err != nil || !bytes.ContainsAny(token, ".eE") {
+			return token
+		}
+		return strconv.AppendFloat(nil, f, 'e', -1, 64)
+	})
+}
 
 // EqualJSON reports whether the canonical texts of two JSON schemas differ at most in the notation of numbers. Confluent
 // prints them as Java's BigDecimal does, so it stores 1e-7 and 0.0000001 as 1E-7, but tells 1.0 from 1.

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // placeholder is the subject that briefly holds a reserved ID. The API has no other way to advance the counter.
@@ -25,7 +26,7 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
 	}
 	if p.Empty() {
-		return p.rejections()
+		return p.finishIncomplete(ctx, destination)
 	}
 	// These come first, because a copy from a topic keeps the global level once the destination has some of its versions.
 	if err := p.writeSettings(ctx, destination, subjects.Global); err != nil {
@@ -50,25 +51,39 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		}
 	}
 	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return len(s.Config) == 0 && s.Mode == "" })
-	if err := p.rejections(); err != nil {
+	if err := p.finishIncomplete(ctx, destination); err != nil {
 		return err
 	}
 	return p.verify(ctx, destination)
 }
 
-func (p *Plan) rejections() error {
+// finishIncomplete returns an error if anything was omitted. Records have the IDs of those versions too, so it first keeps the
+// destination from assigning them to other schemas.
+func (p *Plan) finishIncomplete(ctx context.Context, destination *subjects.Client) error {
 	if len(p.Omitted) == 0 {
 		return nil
+	}
+	highest := max(p.to.maxID, p.ReservedID)
+	for _, v := range p.Imports {
+		if !p.absent[keyOf(v)] {
+			highest = max(highest, v.ID)
+		}
+	}
+	if p.from.maxID > highest {
+		p.ReservedID = p.from.maxID
+		if err := p.reserveID(ctx, destination); err != nil {
+			return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
+		}
 	}
 	return &RejectedError{len(p.Omitted)}
 }
 
-// RejectedError means that the destination does not accept the subjects and versions in Plan.Omitted. Everything else was copied.
+// RejectedError means that the destination lacks the subjects and versions in Plan.Omitted. Everything else was copied.
 type RejectedError struct{ count int }
 
 // Error implements error.
 func (e *RejectedError) Error() string {
-	return fmt.Sprintf("the destination has rejected %d of the subjects and versions, and has all others", e.count)
+	return fmt.Sprintf("the copy has skipped %d of the subjects and versions, and the destination has all others", e.count)
 }
 
 // isRejection reports whether an error concerns only the content of one request, so that the copy can continue.
@@ -216,7 +231,7 @@ func (p *Plan) reserveID(ctx context.Context, destination *subjects.Client) erro
 	if err := destination.SetMode(ctx, placeholder, subjects.Import, true); err != nil {
 		return err
 	}
-	text := fmt.Sprintf(`{"type":"record","name":"Reserved%d","fields":[]}`, p.ReservedID)
+	text := schema.Reservation(p.ReservedID)
 	v := subjects.Version{Subject: placeholder, Number: 1, ID: p.ReservedID, Schema: subjects.Schema{Text: text}}
 	return cmp.Or(destination.Import(ctx, subjects.Entry{Version: v}), remove())
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
+const levelSetting = "compatibility"
+
 // keepChanges adopts the deletions and the settings of the destination, so that a repeated copy does not undo them.
 func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client, to *snapshot) error {
 	copied, referenced := map[string]bool{}, map[string]bool{} // subjects
@@ -36,11 +38,12 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 		}
 	}
 	repeated := len(copied) > 0
+	s.keepStartupLevel(to, repeated)
 	for _, name := range append([]string{subjects.Global}, s.names...) {
 		existing := to.subjects[name]
 		if name == subjects.Global && !repeated { // a registry reports a global level even if none was set
 			existing.config = maps.Clone(existing.config)
-			delete(existing.config, "compatibility")
+			delete(existing.config, levelSetting)
 		}
 		s.keepSettings(name, existing)
 		// An interrupted copy leaves the mode IMPORT on each subject whose settings it has not written.
@@ -53,12 +56,30 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 	return nil
 }
 
+// keepStartupLevel keeps the level of the subjects whose settings have none. Confluent applies its startup level to them, where
+// Chronik would apply the global one. The destination reports its startup level only until a copy has set the global one.
+func (s *snapshot) keepStartupLevel(to *snapshot, repeated bool) {
+	global, startup := s.subjects[subjects.Global].config[levelSetting], to.subjects[subjects.Global].config[levelSetting]
+	for _, name := range s.withoutLevel {
+		existing := to.subjects[name]
+		switch {
+		case global == nil || len(existing.config) > 0 || s.subjects[name].config == nil:
+		case !repeated && startup != global:
+			s.subjects[name].config[levelSetting] = startup
+			s.warnf("setting the level %v for %s, because Confluent applies its startup level, and not the global level %v, "+
+				"to a subject with other settings", startup, describe(name), global)
+		case repeated && (len(existing.versions) == 0 || existing.mode == subjects.Import):
+			s.warnf("%s gets the global level, although Confluent applies its startup level to a subject with other settings; "+
+				"if they differ, set the level with 'schema config'", describe(name))
+		}
+	}
+}
+
 // purge removes a version from its subject. Like a permanent deletion, it removes the settings with the last one.
 func (s *snapshot) purge(v subjects.Entry) {
 	s.warnf("not copying %v (ID %d), which was deleted permanently in the destination", keyOf(v), v.ID)
-	s.purged = append(s.purged, keyOf(v))
+	s.remove(v)
 	one := s.subjects[v.Subject]
-	one.versions = slices.DeleteFunc(one.versions, func(other subjects.Entry) bool { return other.Number == v.Number })
 	if len(one.versions) == 0 {
 		one.config, one.mode = nil, ""
 	}

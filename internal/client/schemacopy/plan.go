@@ -50,6 +50,12 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err != nil {
 		return nil, err
 	}
+	if err := from.readReferenced(ctx, source); err != nil {
+		return nil, err
+	}
+	if err := from.omitDuplicates(ctx, source); err != nil {
+		return nil, err
+	}
 	isKarapace, err := source.IsKarapace(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
@@ -73,14 +79,16 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 }
 
 func newPlan(from, to *snapshot) *Plan {
-	p := &Plan{from: from, to: to, Skipped: from.skipped, Warnings: slices.Clone(from.warnings)}
+	p := &Plan{from: from, to: to, Skipped: from.skipped, Warnings: slices.Clone(from.warnings), Omitted: slices.Clone(from.omitted)}
 	p.conflicting, p.absent = map[string]bool{}, map[key]bool{}
-	for _, k := range from.purged {
+	for _, k := range from.removed {
 		p.absent[k] = true
 	}
 	byID, byGUID := map[int]subjects.Entry{}, map[string]subjects.Entry{}
 	for _, v := range to.ordered() {
-		byID[v.ID], byGUID[v.GUID] = v, v
+		if v.Subject != placeholder { // Apply removes it first
+			byID[v.ID], byGUID[v.GUID] = v, v
+		}
 	}
 	highest := to.maxID
 	for _, v := range from.ordered() {

@@ -46,7 +46,10 @@ type snapshot struct {
 	warnings []string
 	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.
 	fromTopic bool
-	purged    []key // the versions that the destination has deleted permanently
+	removed   []key   // the versions that remove has excluded
+	omitted   []error // the versions that no destination can accept
+	// withoutLevel lists the subjects for which a topic has settings, but no compatibility level.
+	withoutLevel []string
 }
 
 func newSnapshot() *snapshot {
@@ -58,6 +61,26 @@ func (s *snapshot) replace(v subjects.Entry) {
 	versions := s.subjects[v.Subject].versions
 	versions[slices.IndexFunc(versions, func(old subjects.Entry) bool { return old.Number == v.Number })] = v
 	s.versions[keyOf(v)] = v
+}
+
+// put adds or replaces a subject.
+func (s *snapshot) put(one subject) {
+	i, found := slices.BinarySearch(s.names, one.name)
+	if !found && one.name != subjects.Global {
+		s.names = slices.Insert(s.names, i, one.name)
+	}
+	s.subjects[one.name] = one
+	for _, v := range one.versions {
+		s.versions[keyOf(v)], s.maxID = v, max(s.maxID, v.ID)
+	}
+}
+
+// remove excludes a version from the copy, and with it all versions that reference it.
+func (s *snapshot) remove(v subjects.Entry) {
+	s.removed = append(s.removed, keyOf(v))
+	one := s.subjects[v.Subject]
+	one.versions = slices.DeleteFunc(one.versions, func(other subjects.Entry) bool { return other.Number == v.Number })
+	s.subjects[v.Subject] = one
 }
 
 func read(ctx context.Context, c *subjects.Client) (*snapshot, error) {
@@ -87,10 +110,7 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 		return err
 	}
 	for _, one := range all {
-		s.subjects[one.name] = one
-		for _, v := range one.versions {
-			s.versions[keyOf(v)], s.maxID = v, max(s.maxID, v.ID)
-		}
+		s.put(one)
 	}
 	if s.maxID > 0 {
 		assigned, err := c.MaxID(ctx, s.maxID)
@@ -102,6 +122,7 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 	for id := range s.retired {
 		s.maxID = max(s.maxID, id)
 	}
+	maps.DeleteFunc(s.retired, schema.IsReservation)
 	return err
 }
 

@@ -30,6 +30,7 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 	}
 	log := schemalog.New()
 	for _, span := range ranges {
+		log.Trimmed = log.Trimmed || span.Start > 0
 		err := reader.Read(ctx, span, func(r messages.Record) error {
 			log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
 			return nil
@@ -50,6 +51,13 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 	from := newSnapshot()
 	from.fromTopic = true
 	from.maxID, from.skipped, from.warnings = int(log.MaxID), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
+	if log.Trimmed {
+		from.warnf("the topic does not start at offset 0, so retention or a deletion may have removed schemas; " +
+			"an old registry that is still running has them in memory, so copy it with --from before you stop or restart it")
+	}
+	for _, v := range log.Duplicates() {
+		from.omitDuplicate(key{v.Subject, int(v.Number)}, int(v.ID))
+	}
 	versions, sorted := map[string][]subjects.Entry{}, map[int]bool{}
 	for _, v := range log.Versions() {
 		content := subjects.Schema{Type: string(v.Type), Text: v.Text, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet}
@@ -68,6 +76,9 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 		one := subject{name: name, config: subjects.ConfigOf(log.Configs[name]), mode: log.Modes[name], versions: versions[name]}
 		if name == subjects.Global {
 			one.mode = cmp.Or(one.mode, subjects.ReadWrite)
+		}
+		if name != subjects.Global && len(one.config) > 0 && one.config[levelSetting] == nil && !one.isAlias() {
+			from.withoutLevel = append(from.withoutLevel, name)
 		}
 		from.subjects[name] = one
 	}

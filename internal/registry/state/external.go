@@ -8,8 +8,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
-// Assigned returns the schema with an ID, also if it was deleted permanently. It returns nil if the ID is unused.
-func (s *State) Assigned(id int32) *Schema { return s.schemas.get(number(id)) }
+// Assigned returns the schema with an ID, also if it was deleted permanently. It returns nil if the ID is unused, or
+// if a copy has only reserved it.
+func (s *State) Assigned(id int32) *Schema {
+	stored := s.schemas.get(number(id))
+	if stored != nil && stored.Retired != "" && schema.IsReservation(int(id), stored.GUID) {
+		return nil
+	}
+	return stored
+}
 
 // Matches reports whether another registry's schema is the assigned one, although each registry may format it in its own way.
 func (s *State) Matches(stored *Schema, theirs *schemalog.Schema) bool {

@@ -54,7 +54,7 @@ func (s *State) importedGUID(wanted *Schema, requested string) (string, error) {
 		}
 		return guid, nil
 	}
-	if old := s.schemas.get(number(wanted.ID)); old != nil {
+	if old := s.Assigned(wanted.ID); old != nil {
 		return old.GUID, nil
 	}
 	return s.unambiguousGUID(wanted), nil
@@ -62,7 +62,7 @@ func (s *State) importedGUID(wanted *Schema, requested string) (string, error) {
 
 // checkImport returns an error if an ID has, or once had, another content or GUID.
 func (s *State) checkImport(wanted *Schema) error {
-	switch old := s.schemas.get(number(wanted.ID)); {
+	switch old := s.Assigned(wanted.ID); {
 	case old == nil:
 	case old.digest != wanted.digest:
 		return Errorf(CodeNotPermitted, "Overwrite new schema with id %d is not permitted: the ID was assigned to another schema, "+

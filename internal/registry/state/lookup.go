@@ -146,7 +146,7 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 			candidates = append(candidates, completed)
 		}
 	}
-	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub.Metadata.property(versionProperty), withSteps(candidates, equivalentReferences)...)
+	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub.Metadata.property(versionProperty), withSteps(candidates, reducedByKarapace)...)
 	if v == nil && err == nil {
 		err = ErrNotFound
 	}
@@ -212,6 +212,9 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 	}
 	if c.loose && c.Type == stored.Type && slices.Equal(c.References, sortedByName(stored.References)) {
 		parsed, err := s.Parse(stored, nil)
+		if err == nil && c.Type == schema.JSON { // Karapace has rewritten its floating-point numbers
+			return schema.SameText(parsed.Normalized(), c.parsed.Normalized())
+		}
 		return err == nil && parsed.Normalized() == c.parsed.Normalized()
 	}
 	return c.Type == stored.Type && c.Text == stored.Text && slices.Equal(c.References, stored.References)

@@ -38,6 +38,7 @@ const (
 	resolves
 	doubtful
 	equivalentReferences
+	reducedByKarapace
 )
 
 // chooseProtobufText replaces the text of a parsed candidate with one in which readers resolve the indexes of its writers.
@@ -190,8 +191,18 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return stored.Text == c.Text
 	case resolves:
 		return p.fit(stored, c.loose) == protobuf.Resolves
+	case reducedByKarapace:
+		return p.isReduction(stored, c.loose)
 	}
 	return p.fit(stored, c.loose) == protobuf.Doubtful
+}
+
+func (p *protobufSearch) isReduction(stored *Schema, normalized bool) bool {
+	if !p.writer.IsDescriptor() {
+		return false
+	}
+	parsed := p.state.parseProtobuf(stored, normalized)
+	return parsed != nil && p.writer.ReducedTo(parsed)
 }
 
 // fit is the result of compare, except that it accepts a guarded text only if no version has a reliable order.

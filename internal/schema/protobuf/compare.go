@@ -130,6 +130,8 @@ func (c *comparer) field(reader, writer field) bool {
 		return c.Conflict(kind, "has a field whose "+what+" is incompatible with {writer}", string(reader.FullName()))
 	}
 	switch {
+	case spellsOut(reader, writer) || spellsOut(writer, reader):
+		return c.message(reader.Message(), writer.Message())
 	case reader.IsMap() != writer.IsMap() || (reader.Message() == nil) != (writer.Message() == nil):
 		return conflict("FIELD_KIND_CHANGED", "kind (scalar, map or message)")
 	case reader.IsMap():
@@ -143,6 +145,20 @@ func (c *comparer) field(reader, writer field) bool {
 		return conflict("FIELD_NUMERIC_LABEL_CHANGED", "label")
 	}
 	return true
+}
+
+// spellsOut reports whether a list has the encoding and the entry's name of a map. Confluent rejects that change, but Karapace
+// stores the maps of a descriptor as such lists, and their producers must be able to register the real schema.
+func spellsOut(list, mapField field) bool {
+	if !mapField.IsMap() || !list.IsList() || list.Message() == nil || list.Message().FullName() != mapField.Message().FullName() {
+		return false
+	}
+	fields := list.Message().Fields()
+	isSingular := func(number protoreflect.FieldNumber) bool {
+		f := fields.ByNumber(number)
+		return f != nil && f.Cardinality() == protoreflect.Optional && oneofName(f) == ""
+	}
+	return fields.Len() == 2 && isSingular(1) && isSingular(2)
 }
 
 // messageType compares the types of a field. They must have the same name within their packages.

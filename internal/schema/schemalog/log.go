@@ -12,8 +12,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Global is the subject of the registry's own settings.
@@ -44,19 +42,23 @@ type Log struct {
 	Foreign map[string]bool
 	// MaxID is the highest ID in any record, including those of versions that were deleted permanently.
 	MaxID int32
+	// Trimmed is set by a reader whose topic has lost its first records.
+	Trimmed bool
 
-	subjects map[string]map[int32]*Version
-	schemas  map[int32]*Schema
-	bytes    int64
-	warnings []string
-	omitted  int // warnings beyond maxWarnings
+	subjects        map[string]map[int32]*Version
+	schemas         map[int32]*Schema
+	duplicates      []*Version      // in the order of their records
+	karapaceConfigs map[string]bool // the subjects whose settings Karapace has written
+	bytes           int64
+	warnings        []string
+	omitted         int // warnings beyond maxWarnings
 }
 
 // New returns the state of an empty topic.
 func New() *Log {
 	return &Log{
 		Configs: map[string]map[string]any{}, Modes: map[string]string{}, Foreign: map[string]bool{},
-		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{},
+		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{}, karapaceConfigs: map[string]bool{},
 	}
 }
 
@@ -76,10 +78,18 @@ func (l *Log) Bytes() int64 { return l.bytes }
 
 // Warnings describes the records that were skipped or are incomplete.
 func (l *Log) Warnings() []string {
-	if l.omitted > 0 {
-		return append(slices.Clip(l.warnings), fmt.Sprintf("%d more records were skipped or are incomplete", l.omitted))
+	all, omitted := slices.Clone(l.warnings), l.omitted
+	for _, v := range l.duplicates {
+		if len(all) < maxWarnings {
+			all = append(all, describeDuplicate(v))
+		} else {
+			omitted++
+		}
 	}
-	return l.warnings
+	if omitted > 0 {
+		all = append(all, fmt.Sprintf("%d more records were skipped or are incomplete", omitted))
+	}
+	return all
 }
 
 func (l *Log) warnf(format string, args ...any) {
@@ -144,7 +154,7 @@ func unqualified(subject string) string { return strings.TrimPrefix(subject, ":.
 
 func (l *Log) applySchema(key recordKey, r Record) error {
 	if len(r.Value) == 0 {
-		l.remove(key.Subject, key.Version)
+		l.purge(key.Subject, key.Version)
 		return nil
 	}
 	value, err := decodeSchema(r.Value)
@@ -155,29 +165,44 @@ func (l *Log) applySchema(key recordKey, r Record) error {
 	if key.Subject == Global || key.Version <= 0 {
 		return fmt.Errorf("schema %d has no subject or no version", value.ID)
 	}
-	// The first meaning of an ID stays, as in Confluent. Karapace writes the same schema again in its own format.
-	content := l.schemas[value.ID]
-	if content == nil {
-		content = &value.Schema
-		if content.dropEncrypted() {
-			l.warnf("schema %d loses its sensitive metadata properties, which the registry has encrypted", content.ID)
-		}
-		l.schemas[content.ID] = content
-		l.bytes += content.size
-	} else if content.Type != value.Type || !schema.SameText(content.Text, value.Text) {
-		return fmt.Errorf("version %d of %q has ID %d, which belongs to another schema, so its records decode with that schema",
-			key.Version, key.Subject, value.ID)
-	}
-	content.uses++
-	l.remove(key.Subject, key.Version)
-	if l.subjects[key.Subject] == nil {
-		l.subjects[key.Subject] = map[int32]*Version{}
-	}
-	l.subjects[key.Subject][key.Version] = &Version{
-		Subject: key.Subject, Number: key.Version, Millis: r.Millis, Deleted: value.Deleted, Schema: content,
-	}
-	l.bytes += int64(len(key.Subject) + entryBytes)
+	l.put(&Version{Subject: key.Subject, Number: key.Version, Millis: r.Millis, Deleted: value.Deleted, Schema: &value.Schema})
 	return nil
+}
+
+// put adds or replaces a version. The first meaning of an ID stays, as in Confluent.
+func (l *Log) put(v *Version) {
+	l.removeDuplicate(v.Subject, v.Number)
+	switch known := l.schemas[v.ID]; {
+	case known == nil:
+		if v.dropEncrypted() {
+			l.warnf("schema %d loses its sensitive metadata properties, which the registry has encrypted", v.ID)
+		}
+		l.schemas[v.ID] = v.Schema
+		l.bytes += v.size
+	case l.same(known, v.Schema):
+		v.Schema = known
+	default:
+		l.addDuplicate(v)
+		return
+	}
+	v.uses++
+	l.remove(v.Subject, v.Number)
+	if l.subjects[v.Subject] == nil {
+		l.subjects[v.Subject] = map[int32]*Version{}
+	}
+	l.subjects[v.Subject][v.Number] = v
+	l.bytes += int64(len(v.Subject) + entryBytes)
+}
+
+// purge applies the tombstone of a version. With a subject's last version, Karapace drops its settings, and writes no record
+// for that.
+func (l *Log) purge(subject string, number int32) {
+	existed := l.subjects[subject][number] != nil
+	l.removeDuplicate(subject, number)
+	l.remove(subject, number)
+	if existed && len(l.subjects[subject]) == 0 && l.karapaceConfigs[subject] {
+		delete(l.Configs, subject)
+	}
 }
 
 // remove deletes a version permanently, and its schema unless another version has it.
@@ -195,6 +220,7 @@ func (l *Log) remove(subject string, number int32) {
 	if v.uses == 0 {
 		delete(l.schemas, v.ID)
 		l.bytes -= v.size
+		l.admitDuplicates(v.ID)
 	}
 }
 
@@ -210,11 +236,19 @@ func (l *Log) deleteSubject(subject string, value []byte) error {
 	for number, v := range l.subjects[subject] {
 		v.Deleted = v.Deleted || number <= upTo.Version
 	}
+	for _, v := range l.duplicates {
+		v.Deleted = v.Deleted || v.Subject == subject && v.Number <= upTo.Version
+	}
 	return nil
 }
 
 // clear removes the soft-deleted versions of a subject, or those of all subjects for Global.
 func (l *Log) clear(subject string) {
+	for _, v := range slices.Clone(l.duplicates) {
+		if v.Deleted && (subject == Global || v.Subject == subject) {
+			l.removeDuplicate(v.Subject, v.Number)
+		}
+	}
 	names := []string{subject}
 	if subject == Global {
 		names = slices.Collect(maps.Keys(l.subjects))
@@ -237,6 +271,7 @@ func (l *Log) applyConfig(subject string, value []byte) error {
 	if err := json.Unmarshal(value, &config); err != nil {
 		return err
 	}
+	l.karapaceConfigs[subject] = config["subject"] == nil
 	for _, bookkeeping := range []string{"subject", "offset", "ts"} {
 		delete(config, bookkeeping)
 	}

@@ -33,6 +33,8 @@ func TestReplay(t *testing.T) {
 	const (
 		deleted     = `,"deleted":true`
 		deleteUpTo1 = `{"keytype":"DELETE_SUBJECT","subject":"a","magic":0} {"subject":"a","version":1}`
+		reference   = `,"references":[{"name":"R","subject":"r","version":`
+		protobuf    = `,"schemaType":"PROTOBUF"`
 		original    = `{"type":"array","items":"int"}`
 		sorted      = `{"items":"int","type":"array"}`
 	)
@@ -59,6 +61,22 @@ func TestReplay(t *testing.T) {
 		},
 		"an ID in use keeps its meaning": {
 			[]string{version("a", 1, 1, "x"), version("b", 1, 1, "y"), version("a", 1, 1, "z")}, "a/1=1:x", 1, 2,
+		},
+		"a duplicate that was rolled back is no problem": {
+			[]string{version("a", 1, 1, "x"), version("b", 1, 1, "y"), tombstone("b", 1)}, "a/1=1:x", 1, 0,
+		},
+		"a duplicate remains after the first meaning is deleted": {
+			[]string{version("a", 1, 1, "x"), version("b", 1, 1, "y"), version("c", 1, 1, "z"), tombstone("a", 1)}, "b/1=1:y", 1, 1,
+		},
+		"another reference is another meaning": {
+			[]string{version("a", 1, 1, "x", reference+"1}]"), version("b", 1, 1, "x", reference+"2}]")}, "a/1=1:x", 1, 1,
+		},
+		"another spelling of a number is not": {
+			[]string{version("a", 1, 1, "[9.90,1E-7]"), version("a", 1, 1, "[9.9,1e-7]", deleted)}, "a/1=1:[9.90,1E-7](deleted)", 1, 0,
+		},
+		"nor is another layout of a file": {
+			[]string{version("a", 1, 1, "message A{}", protobuf), version("a", 1, 1, "message A { }", protobuf, deleted)},
+			"a/1=1:message A{}(deleted)", 1, 0,
 		},
 		"an unused ID can get another": {
 			[]string{version("a", 1, 1, "x"), tombstone("a", 1), version("b", 1, 1, "y")}, "b/1=1:y", 1, 0,
@@ -97,5 +115,16 @@ func TestJunkNeedsNoMemory(t *testing.T) {
 	l := replay(strings.Fields(strings.Repeat("junk ", 1000))...)
 	if warnings := l.Warnings(); l.Bytes() != 0 || len(warnings) != maxWarnings+1 || !strings.HasPrefix(warnings[maxWarnings], "980 more") {
 		t.Errorf("%d bytes, warnings %q", l.Bytes(), warnings)
+	}
+}
+
+func TestKarapaceDropsSettingsWithTheLastVersion(t *testing.T) {
+	const key = `{"keytype":"CONFIG","subject":"a","magic":0} `
+	for value, remains := range map[string]bool{`{"compatibilityLevel":"NONE"}`: false, `{"subject":"a","compatibilityLevel":"NONE"}`: true} {
+		records := []string{version("a", 1, 1, "x"), version("a", 2, 2, "y"), key + value, tombstone("a", 1), tombstone("a", 2)}
+		before, after := replay(records[:4]...).Configs["a"], replay(records...).Configs["a"]
+		if before == nil || (after != nil) != remains {
+			t.Errorf("%s: got %v, and then %v", value, before, after)
+		}
 	}
 }

@@ -1,0 +1,69 @@
+package schemacopy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+)
+
+// readReferenced reads the subjects again that lack a referenced version. A running source may have added it meanwhile, and
+// the referencing version would otherwise be imported as unparsed text.
+func (s *snapshot) readReferenced(ctx context.Context, source *subjects.Client) error {
+	tried := map[key]bool{}
+	for pending := s.ordered(); len(pending) > 0; pending = pending[1:] {
+		for _, r := range pending[0].References {
+			wanted := key{r.Subject, r.Version}
+			_, found := s.referenced(r.Subject, r.Version)
+			if found || tried[wanted] || r.Subject == subjects.Global || strings.HasPrefix(r.Subject, ":.") {
+				continue
+			}
+			tried[wanted] = true
+			one, err := readSubject(ctx, source, r.Subject)
+			if err != nil && !isRejection(err) {
+				return fmt.Errorf("cannot read what %v references: %w", keyOf(pending[0]), err)
+			}
+			if err == nil && len(one.versions) > 0 {
+				s.put(one)
+				pending = append(pending, one.versions...)
+			}
+		}
+	}
+	return nil
+}
+
+// omitDuplicates keeps the meaning that the source serves for an ID that its versions have with different schemas.
+func (s *snapshot) omitDuplicates(ctx context.Context, source *subjects.Client) error {
+	byID := map[int][]subjects.Entry{}
+	all := s.ordered()
+	for _, v := range all {
+		byID[v.ID] = append(byID[v.ID], v)
+	}
+	var duplicates []subjects.Entry
+	for _, v := range all {
+		versions := byID[v.ID]
+		delete(byID, v.ID)
+		if !slices.ContainsFunc(versions, func(other subjects.Entry) bool { return !sameContent(s, v, s, other) }) {
+			continue
+		}
+		served, err := source.ByID(ctx, v.ID)
+		if err != nil {
+			return fmt.Errorf("cannot read ID %d, which the source has assigned to several schemas: %w", v.ID, err)
+		}
+		duplicates = append(duplicates, slices.DeleteFunc(versions, func(other subjects.Entry) bool {
+			return sameContent(s, subjects.Entry{Version: served}, s, other)
+		})...)
+	}
+	for _, v := range duplicates {
+		s.remove(v)
+		s.omitDuplicate(keyOf(v), v.ID)
+	}
+	return nil
+}
+
+func (s *snapshot) omitDuplicate(version key, id int) {
+	s.omitted = append(s.omitted, fmt.Errorf(`%v: the source has also assigned ID %d to another schema; `+
+		`follow "Duplicate IDs in the source" in docs/migration/schemas.md`, version, id))
+}

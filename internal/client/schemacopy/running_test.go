@@ -1,0 +1,83 @@
+package schemacopy
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// fixedRegistry responds to the given paths, and serves version 1 of each given subject.
+func fixedRegistry(t *testing.T, responses map[string]any, versions ...subjects.Version) *subjects.Client {
+	for _, v := range versions {
+		v.Number = 1
+		responses["/subjects/"+v.Subject+"/versions"], responses["/subjects/"+v.Subject+"/versions/1"] = []int{1}, v
+		responses[fmt.Sprint("/schemas/ids/", v.ID)] = v
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response, found := responses[r.URL.Path]
+		if !found {
+			w.WriteHeader(http.StatusNotFound)
+			response = map[string]any{"error_code": 40401, "message": "not found"}
+		}
+		_ = json.NewEncoder(w).Encode(response)
+	}))
+	t.Cleanup(server.Close)
+	client, err := subjects.New(server.URL, subjects.Access{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return client
+}
+
+func avroVersion(subject string, id int, text string, references ...subjects.Reference) subjects.Version {
+	return subjects.Version{Subject: subject, ID: id, Schema: subjects.Schema{Text: text, References: references}}
+}
+
+// planned returns a plan for an empty destination, and the subjects that it imports.
+func planned(t *testing.T, source *subjects.Client, retired ...subjects.Version) (*Plan, string) {
+	t.Helper()
+	plan, err := Prepare(t.Context(), source, fixedRegistry(t, map[string]any{"/subjects": []string{}, "/chronik/retired-ids": retired}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, v := range plan.Imports {
+		names = append(names, v.Subject)
+	}
+	return plan, strings.Join(names, " ")
+}
+
+func TestACopyFindsAReferencedSubjectThatWasAddedMeanwhile(t *testing.T) {
+	plan, imports := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{"list"}},
+		avroVersion("list", 2, `{"type":"array","items":"M"}`, subjects.Reference{Name: "M", Subject: "m", Version: 1}),
+		avroVersion("m", 1, `{"type":"fixed","name":"M","size":1}`)))
+	if imports != "m list" || len(plan.Warnings) > 0 {
+		t.Errorf("imports %q, warnings %q", imports, plan.Warnings)
+	}
+}
+
+func TestADuplicateIDKeepsTheMeaningThatTheSourceServes(t *testing.T) {
+	plan, imports := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{"a", "b", "c"}},
+		avroVersion("a", 1, `"int"`), avroVersion("b", 1, `{"type":"string"}`), avroVersion("c", 1, `"string"`)))
+	if imports != "b c" || len(plan.Omitted) != 1 || !strings.Contains(plan.Omitted[0].Error(), `version 1 of "a"`) {
+		t.Errorf("imports %q, omits %q", imports, plan.Omitted)
+	}
+}
+
+func TestOnlyAReservedIDCanStillBeImported(t *testing.T) {
+	v := avroVersion("a", 7, `"int"`)
+	v.GUID = schema.GUID{1}.String()
+	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, v)
+	for guid, conflicts := range map[string]int{"1fe6e1b7-394b-991b-8e26-df8444d8bc84": 0, schema.GUID{2}.String(): 1} {
+		if plan, _ := planned(t, source, subjects.Version{ID: 7, GUID: guid}); len(plan.Conflicts) != conflicts {
+			t.Errorf("%s: conflicts %q", guid, plan.Conflicts)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package schemalog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// Duplicates returns the versions that Versions omits, because an earlier version has their ID with another schema. Two
+// registries that both act as the leader write such records. Confluent keeps the first meaning, and Karapace the last.
+func (l *Log) Duplicates() []*Version { return slices.Clip(l.duplicates) }
+
+func describeDuplicate(v *Version) string {
+	return fmt.Sprintf("version %d of %q has ID %d, which an earlier version has with another schema, so its records decode with that schema",
+		v.Number, v.Subject, v.ID)
+}
+
+func (l *Log) addDuplicate(v *Version) {
+	l.duplicates = append(l.duplicates, v)
+	l.bytes += v.size
+}
+
+func (l *Log) removeDuplicate(subject string, number int32) {
+	i := slices.IndexFunc(l.duplicates, func(v *Version) bool { return v.Subject == subject && v.Number == number })
+	if i >= 0 {
+		l.bytes -= l.duplicates[i].size
+		l.duplicates = slices.Delete(l.duplicates, i, i+1)
+	}
+}
+
+// admitDuplicates gives an ID its next meaning once no version has the first, as both registries do after a compaction.
+func (l *Log) admitDuplicates(id int32) {
+	for _, v := range slices.Clone(l.duplicates) {
+		if v.ID == id {
+			l.put(v)
+		}
+	}
+}
+
+// same reports whether two records have one schema. A registry writes a schema again when it deletes a version or adds one
+// to another subject, and may then format it differently. Karapace also omits references that it does not support.
+func (l *Log) same(a, b *Schema) bool {
+	if a.Type != b.Type || contradict(a.References, b.References) {
+		return false
+	}
+	if schema.SameText(a.Text, b.Text) {
+		return true
+	}
+	parsedA, errA := l.parse(a)
+	parsedB, errB := l.parse(b)
+	return errA == nil && errB == nil && parsedA.Text() == parsedB.Text()
+}
+
+// contradict reports whether two lists resolve one name to different versions.
+func contradict(a, b []schema.Reference) bool {
+	named := map[string]schema.Reference{}
+	for _, r := range a {
+		named[r.Name] = r
+	}
+	return slices.ContainsFunc(b, func(r schema.Reference) bool {
+		other, found := named[r.Name]
+		isPinned := r.Version > 0 && other.Version > 0
+		return found && (r.Subject != other.Subject || isPinned && r.Version != other.Version)
+	})
+}
+
+func (l *Log) parse(s *Schema) (*schema.Schema, error) {
+	dependencies, err := schema.Resolve(s.References, func(subject string, number int) (string, []schema.Reference, error) {
+		v := l.subjects[subject][int32(number)]
+		if v == nil {
+			return "", nil, fmt.Errorf("version %d of %q does not exist", number, subject)
+		}
+		return v.Text, v.References, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return schema.Parse(s.Type, s.Text, dependencies)
+}
