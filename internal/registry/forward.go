@@ -41,7 +41,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if rejection, final := errors.AsType[*state.Error](err); final {
 		resp = rejected(rejection)
 	} else if err != nil {
-		resp = rejected(&state.Error{Code: state.CodeUnavailable, Message: "The schema registry is unavailable: " + err.Error() + ". Retry later."})
+		message := "The schema registry is unavailable: " + err.Error() + ". Retry later. If that fails too, check 'chronik-server cluster status'."
+		resp = rejected(&state.Error{Code: state.CodeUnavailable, Message: message})
 	}
 	s.requests.WithLabelValues(strconv.Itoa(int(resp.GetStatus()))).Inc()
 	s.duration.Observe(time.Since(began).Seconds())

@@ -108,7 +108,8 @@ func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *s
 
 func (c connection) runCopy(ctx context.Context, plan *schemacopy.Plan, destination *subjects.Client, dryRun bool) error {
 	if len(plan.Skipped) > 0 {
-		c.Warn("not copying the subjects of named contexts: " + text.Printable(client.Some(plan.Skipped)))
+		c.Warn("not copying the subjects of named contexts: " + text.Printable(client.Some(plan.Skipped)) +
+			"; keep the old registry for their records, whose IDs can have another meaning in the destination")
 	}
 	var err error
 	if len(plan.Conflicts) == 0 && !dryRun {

@@ -53,6 +53,9 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err := from.readReferenced(ctx, source); err != nil {
 		return nil, err
 	}
+	if err := from.readForeignIDs(ctx, source); err != nil {
+		return nil, err
+	}
 	if err := from.omitDuplicates(ctx, source); err != nil {
 		return nil, err
 	}

@@ -34,6 +34,21 @@ func (s *snapshot) readReferenced(ctx context.Context, source *subjects.Client) 
 	return nil
 }
 
+// readForeignIDs raises maxID to the IDs of named contexts, which Confluent also serves to clients that name no context.
+func (s *snapshot) readForeignIDs(ctx context.Context, source *subjects.Client) error {
+	histories, err := subjects.Each(ctx, s.skipped, func(ctx context.Context, name string) ([]subjects.Entry, error) {
+		versions, err := source.History(ctx, name, true)
+		if err != nil && !subjects.IsNotFound(err) && !isRejection(err) {
+			return nil, fmt.Errorf("cannot read the IDs of %s: %w", describe(name), err)
+		}
+		return versions, nil
+	})
+	for _, v := range slices.Concat(histories...) {
+		s.maxID = max(s.maxID, v.ID)
+	}
+	return err
+}
+
 // omitDuplicates keeps the meaning that the source serves for an ID that its versions have with different schemas.
 func (s *snapshot) omitDuplicates(ctx context.Context, source *subjects.Client) error {
 	byID := map[int][]subjects.Entry{}

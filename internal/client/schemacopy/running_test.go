@@ -81,3 +81,11 @@ func TestOnlyAReservedIDCanStillBeImported(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyReservesTheIDsOfNamedContexts(t *testing.T) {
+	plan, imports := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{"a", ":.cloud:b"}},
+		avroVersion("a", 1, `"int"`), avroVersion(":.cloud:b", 100_001, `"long"`)))
+	if imports != "a" || plan.ReservedID != 100_001 {
+		t.Errorf("imports %q, reserves %d", imports, plan.ReservedID)
+	}
+}

@@ -50,7 +50,7 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjects.Client) (*Plan, error) {
 	from := newSnapshot()
 	from.fromTopic = true
-	from.maxID, from.skipped, from.warnings = int(log.MaxID), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
+	from.maxID, from.skipped, from.warnings = int(log.HighestID()), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
 	if log.Trimmed {
 		from.warnf("the topic does not start at offset 0, so retention or a deletion may have removed schemas; " +
 			"an old registry that is still running has them in memory, so copy it with --from before you stop or restart it")

@@ -35,7 +35,7 @@ func keyOf(v *schemalog.Version) versionKey { return versionKey{v.Subject, v.Num
 
 // find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
 func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
-	f := &findings{topic: topic, state: current, maxID: g.replay.log.MaxID, incomplete: map[string]bool{}}
+	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), incomplete: map[string]bool{}}
 	var absent []*schemalog.Version
 	skipped, conflicting := map[versionKey]bool{}, map[string]bool{}
 	for _, v := range g.replay.log.Versions() {

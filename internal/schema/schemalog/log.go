@@ -47,6 +47,7 @@ type Log struct {
 
 	subjects        map[string]map[int32]*Version
 	schemas         map[int32]*Schema
+	maxForeignID    int32
 	duplicates      []*Version      // in the order of their records
 	karapaceConfigs map[string]bool // the subjects whose settings Karapace has written
 	bytes           int64
@@ -72,6 +73,10 @@ func (l *Log) Versions() (all []*Version) {
 	})
 	return all
 }
+
+// HighestID returns the highest ID that records may have. It includes named contexts, whose IDs Confluent also serves to
+// clients that name no context.
+func (l *Log) HighestID() int32 { return max(l.MaxID, l.maxForeignID) }
 
 // Bytes returns an upper estimate of the memory of the state.
 func (l *Log) Bytes() int64 { return l.bytes }
@@ -130,6 +135,10 @@ func (l *Log) apply(r Record) error {
 			l.bytes += int64(len(r.Key) + entryBytes)
 		}
 		l.Foreign[key.Subject] = true
+		var value struct{ ID int32 }
+		if key.Type == "SCHEMA" && json.Unmarshal(r.Value, &value) == nil {
+			l.maxForeignID = max(l.maxForeignID, value.ID)
+		}
 		return nil
 	}
 	switch key.Type {

@@ -128,3 +128,9 @@ func TestKarapaceDropsSettingsWithTheLastVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestTheHighestIDMayBeInANamedContext(t *testing.T) {
+	if got := replay(version(":.other:a", 1, 7, "x"), tombstone(":.other:a", 1), version("a", 1, 1, "y")).HighestID(); got != 7 {
+		t.Errorf("got %d", got)
+	}
+}
