@@ -171,7 +171,7 @@ func TestProtobufTextsSuitRelease040UntilTheUpgradeEnds(t *testing.T) {
 	r.want(lookUpProtobuf("b", irregular), `{"id":3}`)
 }
 
-func TestADescriptorFindsWhatKarapaceHasKeptOfIt(t *testing.T) {
+func TestALookupFindsWhatKarapaceHasKept(t *testing.T) {
 	const (
 		start = `syntax = "proto3"; package shop; message Order { repeated .shop.Order.LabelsEntry labels = 1; `
 		entry = `message LabelsEntry { string key = 1; string value = 2; } `
@@ -183,5 +183,8 @@ func TestADescriptorFindsWhatKarapaceHasKeptOfIt(t *testing.T) {
 		register("a", serializedBy040, typeProtobuf), body(resolvedOrder, `"version":2`),
 		register("b", start+orderEvents+entry+"}", typeProtobuf), `{"id":3}`,
 		lookUpProtobuf("b", serializedBy040), 40403, // the indexes differ
+		register("c", `enum E { Z = 0; }`, typeProtobuf), `{"id":4}`,
+		lookUpProtobuf("c", `enum E { Z = 0; reserved 5; }`), `{"id":4}`,
+		lookUpProtobuf("c", `enum E { Z = 0 [deprecated = true]; reserved 5; }`), 40403,
 	)
 }

@@ -139,6 +139,9 @@ func withSteps(candidates []*candidate, lastStep searchStep) []*candidate {
 	}
 	var all []*candidate
 	for step := samePrintedText; step <= lastStep; step++ {
+		if step == reducedByKarapace && !candidates[0].search.writer.MayBeReduced() {
+			continue
+		}
 		for _, c := range candidates {
 			next := *c
 			next.step = step
@@ -198,9 +201,6 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 }
 
 func (p *protobufSearch) isReduction(stored *Schema, normalized bool) bool {
-	if !p.writer.IsDescriptor() {
-		return false
-	}
 	parsed := p.state.parseProtobuf(stored, normalized)
 	return parsed != nil && p.writer.ReducedTo(parsed)
 }
