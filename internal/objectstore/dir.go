@@ -206,7 +206,19 @@ func (d *dir) send(w io.Writer, key string, off, length int64) error {
 }
 
 func (d *dir) List(ctx context.Context, prefix string) iter.Seq2[Info, error] {
-	return func(yield func(Info, error) bool) { d.walk(ctx, prefix, yield) }
+	return func(yield func(Info, error) bool) {
+		observed := false
+		d.walk(ctx, prefix, func(info Info, err error) bool {
+			if err == nil && !observed {
+				observed = true
+				err = d.do(ctx, func() error {
+					d.mount.observe(info.Key)
+					return nil
+				})
+			}
+			return yield(info, err) && err == nil
+		})
+	}
 }
 
 // walk yields the objects under prefix, and reports whether to continue.

@@ -2,7 +2,10 @@ package objectstore
 
 import (
 	"fmt"
+	"io/fs"
+	"os"
 	"path"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 
@@ -10,11 +13,19 @@ import (
 )
 
 // mount detects that the file system of a directory has been unmounted. The mount point remains as an empty directory
-// on the local disk, in which all objects would seem lost. Only Linux has the table that it reads.
+// on the local disk, in which all objects would seem lost. Only Linux has the table of mounts, and that
+// does not reveal symbolic links. So mount also notices if another directory, without the objects, has taken the path.
 type mount struct {
 	fs      vfs.FS
 	dir     string
 	deepest atomic.Pointer[string] // of the mount points that have contained dir
+	seen    atomic.Pointer[sighting]
+}
+
+// sighting identifies the directory at the last listing that found an object.
+type sighting struct {
+	dir   fs.FileInfo
+	entry string // the first element of that object's key
 }
 
 // unescapeMount reverses the escapes of the mount table.
@@ -44,7 +55,35 @@ func (m *mount) check() error {
 	if len(current) > len(*known) {
 		m.deepest.CompareAndSwap(known, &current)
 	}
+	return m.checkIdentity()
+}
+
+// observe records the identity of the directory, which has an object with this key.
+func (m *mount) observe(key string) {
+	entry, _, _ := strings.Cut(key, "/")
+	info, err := os.Stat(m.dir)
+	// The comparison makes Windows read the identity now. The entry proves that the directory is still the listed one.
+	if err == nil && os.SameFile(info, info) && m.has(entry) {
+		m.seen.Store(&sighting{info, entry})
+	}
+}
+
+// checkIdentity accepts a directory that was emptied or mounted again.
+func (m *mount) checkIdentity() error {
+	seen := m.seen.Load()
+	if seen == nil || m.has(seen.entry) {
+		return nil
+	}
+	if info, err := os.Stat(m.dir); err == nil && !os.SameFile(info, seen.dir) {
+		return fmt.Errorf("%w: %s has been replaced by a directory without its objects; mount it again, or restart the node "+
+			"to use the new directory", ErrNoBucket, m.dir)
+	}
 	return nil
+}
+
+func (m *mount) has(entry string) bool {
+	exists, _ := vfs.Exists(m.fs, filepath.Join(m.dir, entry))
+	return exists
 }
 
 // current returns the deepest mount point that contains the directory, or "" if that is unknown.

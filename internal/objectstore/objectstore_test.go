@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -101,6 +103,29 @@ func TestAnUnmountedDirectoryHasNoMissingObjects(t *testing.T) {
 			t.Errorf("request %d: %v", i, err)
 		}
 	}
+}
+
+func TestADirectoryThatWasReplacedHasNoMissingObjects(t *testing.T) {
+	parent := t.TempDir()
+	root, share := filepath.Join(parent, "root"), filepath.Join(parent, "share")
+	must(t, os.Mkdir(root, 0o700))
+	s := NewDir(vfs.OS{}, root)
+	must(t, PutBytes(t.Context(), s, "a/b", nil))
+	must(t, listingError(t, s, "a/"))
+
+	must(t, errors.Join(os.Rename(root, share), os.MkdirAll(filepath.Join(root, "unrelated"), 0o700)))
+	_, getErr := s.Get(t.Context(), "a/b", 0, ToEnd)
+	for i, err := range []error{getErr, listingError(t, s, "a/"), PutBytes(t.Context(), s, "a/b", nil)} {
+		if !errors.Is(err, ErrNoBucket) || !strings.Contains(err.Error(), "mount it again") {
+			t.Errorf("request %d: %v", i, err)
+		}
+	}
+
+	must(t, errors.Join(os.RemoveAll(root), os.Rename(share, root), os.RemoveAll(filepath.Join(root, "a"))))
+	if _, err := s.Get(t.Context(), "a/b", 0, ToEnd); !errors.Is(err, ErrNotFound) {
+		t.Errorf("in the emptied directory: %v", err)
+	}
+	must(t, PutBytes(t.Context(), s, "a/b", nil))
 }
 
 func listingError(t *testing.T, s Store, prefix string) (err error) {

@@ -20,7 +20,8 @@ import (
 // where it has last found the store.
 //
 // That record may be missing, and it cannot reveal every missing mount: the path may be a symbolic link or a container's
-// volume, and only Linux lists its mounts. In these cases, a broker that starts does not accept an empty store.
+// volume, and only Linux lists its mounts. In these cases, a broker that starts does not accept an empty store. While it
+// runs, package objectstore notices that the directory has been replaced.
 
 // PlaceFile is the name of that record in the data directory.
 const PlaceFile = "object-store.json"
