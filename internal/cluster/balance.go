@@ -109,19 +109,14 @@ func (n nodes) DiskUsage(ctx context.Context, node int32, req *clusterv1.DiskUsa
 func (n nodes) PendingVoterChange() string { return n.cluster.pendingVoterChange() }
 
 // RemoveDeparted implements balancer.Nodes.
-func (n nodes) RemoveDeparted(ctx context.Context) error {
+func (n nodes) RemoveDeparted(ctx context.Context, empty []int32) error {
 	img := n.cluster.ctl.Image()
 	if img == nil {
 		return loop.ErrNotController
 	}
 	due := img.RemovedNodes() // an earlier controller may have left unregistered nodes in the Raft configuration
 	due = slices.DeleteFunc(due, func(id int32) bool { return serverOf(n.cluster.configuration(), id) == nil })
-	for _, b := range img.Brokers() {
-		if img.Departing(b.ID) {
-			due = append(due, b.ID)
-		}
-	}
-	for _, id := range due {
+	for _, id := range append(due, empty...) {
 		if err := n.cluster.removeDeparted(ctx, id); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -28,17 +29,23 @@ func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) *clusterv1.DiskUsageRe
 		index int32
 		bytes int64
 	}
-	logs := map[metadata.ID][]log{}
+	logs, counted := map[metadata.ID][]log{}, map[*storage.Log]bool{}
 	n.replicas.Partitions(func(p *replica.Partition) bool {
 		if open := p.LocalLog(); open != nil {
 			size := open.Size()
 			resp.Volume.LogBytes += size
+			counted[open] = true
 			if req.GetAll() || wanted[key{string(p.TopicID[:]), p.Index}] {
 				logs[p.TopicID] = append(logs[p.TopicID], log{p.Index, size})
 			}
 		}
 		return true
 	})
+	for _, kept := range n.replicas.UploadedLogs() { // a removed replica delays the node's removal until it is verified
+		if !counted[kept] {
+			resp.Volume.LogBytes += kept.Size()
+		}
+	}
 	for id, list := range logs {
 		slices.SortFunc(list, func(a, b log) int { return cmp.Compare(a.index, b.index) })
 		t := &clusterv1.DiskUsageResponse_Topic{Id: id[:]}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -20,19 +21,30 @@ var errPointerUnknown = errors.New("this broker's metadata does not have the upl
 
 // checkDiscard returns nil if a log may be discarded. Otherwise the caller must try again later. It does not block.
 func (m *Manager) checkDiscard(img *metadata.Image, log *storage.Log) error {
-	state := img.Partition(log.ID().TopicID, log.ID().Partition)
-	if state == nil || log.Err() != nil {
-		return nil
-	}
-	pointer := state.Tier()
-	hasUploaded := max(pointer.Start, log.LocalStart()) < min(pointer.End, log.End())
 	switch {
-	case !hasUploaded || pointer.Manifest.Cluster != img.ClusterID(): // no replica repairs another cluster's objects
+	case !hasUploaded(img, log):
 		return nil
 	case m.tier == nil:
 		return errNoStore
 	}
 	return m.tier.CheckDiscard(log)
+}
+
+// hasUploaded reports whether a log has records that the store should have too. No replica repairs another cluster's
+// objects, so those do not count.
+func hasUploaded(img *metadata.Image, log *storage.Log) bool {
+	state := img.Partition(log.ID().TopicID, log.ID().Partition)
+	if state == nil || log.Err() != nil || img.TopicByID(log.ID().TopicID).Name != log.ID().Topic {
+		return false
+	}
+	pointer := state.Tier()
+	return max(pointer.Start, log.LocalStart()) < min(pointer.End, log.End()) && pointer.Manifest.Cluster == img.ClusterID()
+}
+
+// UploadedLogs returns the logs with uploaded records, including those of removed replicas that await their verification.
+func (m *Manager) UploadedLogs() []*storage.Log {
+	img := m.img.Load()
+	return slices.DeleteFunc(slices.Clone(m.dir.Logs()), func(log *storage.Log) bool { return !hasUploaded(img, log) })
 }
 
 // checkRestart is checkDiscard for a follower that its leader has told to continue at an offset.

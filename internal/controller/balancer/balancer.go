@@ -12,6 +12,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -60,8 +61,8 @@ type Controller interface {
 // Nodes are the members of the cluster, including this node.
 type Nodes interface {
 	DiskUsage(ctx context.Context, node int32, req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error)
-	// RemoveDeparted removes the decommissioned nodes that have neither replicas nor a vote.
-	RemoveDeparted(ctx context.Context) error
+	// RemoveDeparted removes those of the given decommissioned nodes that have no vote, and completes earlier removals.
+	RemoveDeparted(ctx context.Context, empty []int32) error
 	// PendingVoterChange describes the change of the voters that is due, or returns "".
 	PendingVoterChange() string
 }
@@ -150,6 +151,18 @@ func (b *Balancer) Run(ctx context.Context) {
 	}
 }
 
+// emptyNodes returns the decommissioned nodes without replicas that are down, or have deleted their logs. A node keeps the
+// log of a tiered partition while that may be the last copy of records.
+func (b *Balancer) emptyNodes(ctx context.Context, img *metadata.Image) (empty []int32) {
+	measured := sync.OnceValue(func() usage { return b.measure(ctx, img, &clusterv1.DiskUsageRequest{}) })
+	for _, node := range img.Brokers() {
+		if img.Departing(node.ID) && (node.Fenced || measured().hasNoLogs(node.ID)) {
+			empty = append(empty, node.ID)
+		}
+	}
+	return empty
+}
+
 // step does what can be done now, and reports whether moves are making progress.
 func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	img := b.opts.Controller.Image()
@@ -161,7 +174,7 @@ func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	if nodes := viewNodes(img); !slices.Equal(nodes, b.nodes) {
 		b.nodes, b.nodesSince = nodes, time.Now()
 	}
-	if err := b.opts.Nodes.RemoveDeparted(ctx); err != nil {
+	if err := b.opts.Nodes.RemoveDeparted(ctx, b.emptyNodes(ctx, img)); err != nil {
 		b.opts.Logger.Debug("cannot remove node yet", "error", err)
 	}
 	draining := replicasToDrain(img) > 0

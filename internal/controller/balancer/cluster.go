@@ -93,6 +93,12 @@ func (u usage) log(node int32, topic metadata.ID, partition int32) int64 {
 	return 0
 }
 
+// hasNoLogs reports whether a node has responded, and has no records on its disk.
+func (u usage) hasNoLogs(node int32) bool {
+	n, responded := u[node]
+	return responded && n.volume.GetLogBytes() == 0
+}
+
 // size returns the size of the largest replica of a partition.
 func (u usage) size(t *metadata.Topic, p *metadata.Partition) (size int64) {
 	for _, node := range p.Replicas {

@@ -115,7 +115,7 @@ func (c *cluster) DiskUsage(_ context.Context, node int32, req *clusterv1.DiskUs
 }
 
 // RemoveDeparted implements Nodes.
-func (*cluster) RemoveDeparted(context.Context) error { return nil }
+func (*cluster) RemoveDeparted(context.Context, []int32) error { return nil }
 
 // PendingVoterChange implements Nodes.
 func (*cluster) PendingVoterChange() string { return "" }

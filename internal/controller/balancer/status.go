@@ -121,7 +121,12 @@ func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1
 	}
 	w.Waiting = append(w.Waiting, stalled.lines()...)
 	for _, b := range r.img.Brokers() {
-		if r.img.Departing(b.ID) {
+		switch {
+		case !r.img.Departing(b.ID):
+		case r.usage[b.ID].volume.GetLogBytes() > 0:
+			w.Waiting = append(w.Waiting, fmt.Sprintf(
+				"node %d keeps the logs of moved replicas until it has verified their records in the object store; %s", b.ID, seeStatus))
+		default:
 			w.Waiting = append(w.Waiting, fmt.Sprintf("node %d is empty; %s", b.ID, cmp.Or(r.voterChange, "it is about to be unregistered")))
 		}
 	}
