@@ -138,7 +138,7 @@ func (m *Manager) scrub(ctx context.Context, r replicaLog, s *survey, suspects [
 		if f.kind == manifest.KindData && s.sizes[f.key] == f.Size {
 			err := storedObject{ctx, m, f.key}.verify(f.Object)
 			if err == nil {
-				_ = m.delete(ctx, f.key+corruptSuffix) // or else each audit reads the object again
+				_ = m.delete(ctx, f.key+manifest.CorruptSuffix) // or else each audit reads the object again
 				continue
 			}
 			f.chunks, _ = errors.AsType[object.Losses](err)

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // A replica that discards its whole log needs the same evidence as an eviction. It reads its uploaded records from the
@@ -188,7 +189,8 @@ func (m *Manager) verifyOrRescue(ctx context.Context, r replicaLog, root *manife
 	if !isFault(err) {
 		return err
 	}
-	return m.rescue(ctx, r, root, fault{Object: o, kind: manifest.KindData, key: key, corrupt: isCorrupt(err)})
+	chunks, _ := errors.AsType[object.Losses](err)
+	return m.rescue(ctx, r, root, fault{Object: o, kind: manifest.KindData, key: key, corrupt: isCorrupt(err), chunks: chunks})
 }
 
 // discardProblems reports the logs that have waited for a while, so that the operator does not retire their node.

@@ -8,14 +8,14 @@
 //
 //   - The scheduler runs steps for the partitions that this broker leads, at most one per partition at a time
 //     (schedule.go). A step uploads segments (upload.go), copies the objects of a fork's original (fork.go),
-//     resumes after an adoption (adopt.go, resume.go, rebuild.go), or replaces a faulty manifest (mend.go).
+//     resumes after an adoption (adopt.go, resume.go, rebuild.go, abandon.go), or replaces a faulty manifest (mend.go).
 //   - Retention raises log starts. It sends no store requests, so it continues during an outage (retention.go).
 //   - The owner check stops steps and sweeps while a copy of the cluster owns the store (owner.go), or while the
 //     brokers do not share it (shared.go).
 //   - Renewals replace the owner token after commits, which exposes a revert of the disks (renew.go).
 //   - Evictions delete local copies after reading them from the store (evict.go).
 //   - Discards do the same for the logs of outdated and removed replicas (discard.go, rescue.go).
-//   - Audits find missing and corrupt objects, and upload them again (audit.go, reupload.go, loss.go).
+//   - Audits find missing and corrupt objects, and upload them again (audit.go, reupload.go, patch.go, loss.go).
 //   - The sweeper is active on one broker (sweep.go).
 //
 // No manifest stays in memory between steps. Package tier/remote serves reads.

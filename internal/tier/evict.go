@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // Any replica may have the last copy of a record. So each replica reads the records from the store itself, immediately
@@ -125,7 +127,7 @@ func (m *Manager) evict(ctx context.Context, log *storage.Log) (more bool, err e
 			return false, nil
 		}
 		key = r.id.Key(o.Name, manifest.KindData)
-		if err := m.verifyForEviction(ctx, r.id, key, o); err != nil {
+		if err := m.verifyForEviction(ctx, r, key, o); err != nil {
 			return false, err
 		}
 		if !m.Owned() || log.Evict(o.End) != nil { // a failed log has its own report
@@ -139,11 +141,19 @@ func (m *Manager) evict(ctx context.Context, log *storage.Log) (more bool, err e
 	return false, nil
 }
 
-func (m *Manager) verifyForEviction(ctx context.Context, id manifest.Partition, key string, o manifest.Object) error {
-	if m.ledger.knows(id, key) {
+// verifyForEviction returns nil if the store has those records of an object that the replica has. Corruption before them
+// must not fill the disk.
+func (m *Manager) verifyForEviction(ctx context.Context, r replicaLog, key string, o manifest.Object) error {
+	start := r.log.LocalStart()
+	if f, known := m.ledger.faultAt(r.id, key); known && !corruptBelow(f.chunks, start) {
 		return fmt.Errorf("object %s is missing or corrupt", key)
 	}
-	return m.readBack(ctx, key, o)
+	err := m.readBack(ctx, key, o)
+	if chunks, _ := errors.AsType[object.Losses](err); corruptBelow(chunks, start) {
+		m.Suspect(r.id, key)
+		return nil
+	}
+	return err
 }
 
 // readBack returns nil if the store has a data object, as far as remote.storage.verify.records.enable requires.

@@ -54,14 +54,25 @@ func TestSweepsKeepOnlyTheObjectsThatCanFillAGap(t *testing.T) {
 		_, truncated := putObject(t, v, 0, 1)
 		_, spare := putObject(t, v, 1, 2)
 		o, key := putObject(t, v, 1, 2)
-		want := []string{truncated}
+		var want []string
+		_, abandoned := putObject(t, v, 0, 1)
+		content, err := objectstore.ReadAll(t.Context(), v.m.o.Store, spare, manifest.MaxSize)
+		must(t, err)
+		must(t, v.m.put(t.Context(), spare+manifest.UndecidedSuffix, content))
+		for _, marked := range []string{abandoned, v.id.Key(v.newName(), manifest.KindData)} {
+			must(t, v.m.put(t.Context(), marked+manifest.AbandonedSuffix, nil))
+			if marked != abandoned { // a mark outlasts its object
+				want = append(want, marked+manifest.AbandonedSuffix)
+			}
+		}
+		want = append(want, truncated, abandoned)
 		switch gap {
 		case "none":
-			want = append(want, spare)
+			want = append(want, spare, spare+manifest.UndecidedSuffix)
 		case "missing":
 			must(t, v.m.delete(t.Context(), key))
 		case "corrupt":
-			must(t, v.m.put(t.Context(), key+corruptSuffix, nil))
+			must(t, v.m.put(t.Context(), key+manifest.CorruptSuffix, nil))
 		case "placeholder":
 			o = manifest.NewPlaceholder(v.newName(), 1, 2, 0, 0)
 		}
@@ -97,7 +108,7 @@ func TestOnlyCorruptChunksAreLost(t *testing.T) {
 		if got := v.m.damageOf(v.m.o.Cluster.Image(), v.id).lost; !slices.Equal(got, want) {
 			t.Errorf("the lost offsets are %v, want %v", got, want)
 		}
-		must(t, v.m.put(t.Context(), key+corruptSuffix, nil))
+		must(t, v.m.put(t.Context(), key+manifest.CorruptSuffix, nil))
 	}
 }
 

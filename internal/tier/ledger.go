@@ -97,10 +97,14 @@ func (l *ledger) keepOnly(partitions map[manifest.Partition]bool) {
 	maps.DeleteFunc(l.findings, func(id manifest.Partition, _ *finding) bool { return !partitions[id] })
 }
 
-func (l *ledger) knows(id manifest.Partition, key string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.findings[id].has(key)
+// faultAt returns the known fault of an object.
+func (l *ledger) faultAt(id manifest.Partition, key string) (f fault, known bool) {
+	faults, _ := l.faultsOf(id)
+	i := slices.IndexFunc(faults, func(f fault) bool { return f.key == key })
+	if i < 0 {
+		return fault{}, false
+	}
+	return faults[i], true
 }
 
 // faultsOf returns the faults of a partition, and the local start at the time of their audit.

@@ -66,11 +66,11 @@ func (f fault) lostOffsets(logStart, localStart int64, gaps []manifest.Extent) (
 		for _, gap := range gaps {
 			add(max(gap.Start, f.Start), min(gap.End, f.End, localStart))
 		}
-	case len(f.chunks) > 0 && max(f.Start, logStart) < localStart: // a corrupt object is only replaced as a whole
+	case len(f.chunks) > 0 && max(f.Start, logStart) < localStart:
 		for _, c := range f.chunks {
-			add(c.Start, c.End)
+			add(c.Start, min(c.End, localStart))
 		}
-		return lost, false
+		return lost, f.chunks[0].Start >= localStart // see patch
 	default:
 		add(f.Start, min(f.End, localStart))
 	}
@@ -120,6 +120,12 @@ func (m *Manager) lostOffsets() (count int64) {
 	return count
 }
 
+// awaitsAlignment reports whether the leader cannot open, which has a separate report and prevents repairs.
+func (m *Manager) awaitsAlignment(id manifest.Partition) bool {
+	p, err := m.o.Replicas.ByID(id.Topic, id.Index)
+	return err == nil && p.AlignmentError() != nil
+}
+
 func (m *Manager) lossProblems() (problems []problem.Problem) {
 	img := m.o.Cluster.Image()
 	for _, id := range m.ledger.partitions() {
@@ -131,7 +137,7 @@ func (m *Manager) lossProblems() (problems []problem.Problem) {
 					"start all replicas, because each uploads its copy within remote.storage.sweep.interval.ms; otherwise restore " +
 					"the objects, or give up the records through those offsets with 'chronik-server topic truncate'",
 			})
-		case d.repairing != nil:
+		case d.repairing != nil && !m.awaitsAlignment(id):
 			problems = append(problems, problem.Problem{
 				Kind: problem.ObjectStore, Topic: img.TopicByID(id.Topic).Name, Partition: id.Index, Warning: true,
 				Message: "with missing or corrupt objects in the object store, which the leader is replacing", Detail: "(" + d.repairing.key + ")",

@@ -152,6 +152,10 @@ func (m *Manager) EndState(ctx context.Context, p *replica.Partition) (replica.T
 		return replica.TieredState{}, replica.ErrNotLeader
 	}
 	root, err := m.loadManifest(ctx, idOf(p), current.Tier())
+	if isFault(err) && !current.Tier().Adopting && !current.Tier().Borrows(m.o.Cluster.Image().ClusterID()) {
+		err = fmt.Errorf("%w; this leader's log is too short to rebuild that manifest, so restore it from the bucket's versions, or "+
+			"start the previous leader, stop node %d, and run 'chronik-server partition elect --unclean'", err, m.o.NodeID)
+	}
 	if err != nil {
 		return replica.TieredState{}, err
 	}

@@ -51,6 +51,9 @@ func (v *view) mend(ctx context.Context) (worked bool, err error) {
 	if err != nil || len(s.faults) == 0 {
 		return false, err
 	}
+	if err := v.demoteUnindexed(ctx, s); err != nil {
+		return false, err
+	}
 	listed := v.listedCandidates(s)
 	unlisted, err := v.unlistedCandidates(ctx, s, listed)
 	if err != nil {
@@ -85,6 +88,21 @@ func (v *view) mend(ctx context.Context) (worked bool, err error) {
 	v.m.ledger.retry(v.id, nil)
 	chans.Signal(v.m.auditNow)
 	return true, nil
+}
+
+// demoteUnindexed lets the corrupt objects without a footer count as missing, because none of their records is readable.
+func (v *view) demoteUnindexed(ctx context.Context, s *survey) error {
+	for i, f := range s.faults {
+		if f.kind != manifest.KindData || !f.corrupt {
+			continue
+		}
+		_, err := storedObject{ctx, v.m, f.key}.verifyFooter(f.Object)
+		if err != nil && !isFault(err) {
+			return err
+		}
+		s.faults[i].corrupt = err == nil
+	}
+	return nil
 }
 
 // uploadGaps uploads the local records of offsets that have no object as spares, which the next mend finds.
@@ -139,13 +157,14 @@ func (v *view) unlistedCandidates(ctx context.Context, s *survey, listed []candi
 		return nil, err
 	}
 	for key, o := range v.described {
-		// An object was never committed if a later leader has written other records at its offsets.
-		replaced := v.log.EpochAt(o.End-1) > o.Name.Epoch
+		// An object was never committed if a later leader has written other records at its offsets. The epochs of an
+		// abandoned history prove nothing, because both histories have used them.
+		replaced := v.log.EpochAt(o.End-1) > o.Name.Epoch || s.has(key+manifest.AbandonedSuffix)
 		if known[key] || s.sizes[key] != o.Size || o.End <= v.pointer.Start || o.End > v.pointer.End || replaced {
 			continue
 		}
 		c := v.intact(o)
-		if s.has(key + corruptSuffix) {
+		if s.has(key + manifest.CorruptSuffix) {
 			c.weight += corruptionWeight
 		}
 		unlisted = append(unlisted, c)

@@ -14,11 +14,14 @@ import (
 // The metadata of a restored cluster is older than the store. The cluster that continued has replaced the roots to
 // which the restored pointers refer, and has deleted expired objects. Its newer manifests still list the others.
 
+var errNoManifest = errors.New("the store has no manifest")
+
 // inventory is what one cluster has stored for a partition.
 type inventory struct {
 	cluster string
 	names   map[metadata.ObjectName]bool
 	roots   []metadata.ObjectName // the newest first
+	data    []metadata.ObjectName // likewise
 	version int64                 // the highest of all names
 }
 
@@ -32,8 +35,12 @@ func (v *view) takeInventory(ctx context.Context, cluster string) (*inventory, e
 	for _, key := range slices.Backward(keys) {
 		if _, name, kind, ok := manifest.ParseKey(cluster, key); ok {
 			inv.names[name], inv.version = true, max(inv.version, name.Version)
-			if kind == manifest.KindRoot {
+			switch kind {
+			case manifest.KindRoot:
 				inv.roots = append(inv.roots, name)
+			case manifest.KindData:
+				inv.data = append(inv.data, name)
+			case manifest.KindPage:
 			}
 		}
 	}
@@ -44,14 +51,34 @@ func (inv *inventory) lacks(name metadata.ObjectName) bool {
 	return name.Cluster == inv.cluster && !inv.names[name]
 }
 
-// newestManifest returns the newest manifest whose last object exists, without its deleted objects, or nil.
+// checkNewestRoot returns errConflict if the store has lost the manifest of uploads that are newer than a pointer.
+// The last version of data objects may be an unfinished upload, unless the sweeper has deleted all earlier roots.
+func (inv *inventory) checkNewestRoot(p metadata.TierPointer) error {
+	version, swept := p.Version, !p.Empty() && inv.lacks(p.Manifest)
+	if len(inv.roots) > 0 {
+		version, swept = max(version, inv.roots[0].Version), false
+	}
+	committed := func(n metadata.ObjectName) bool {
+		return version < n.Version && (swept || n.Version < inv.data[0].Version)
+	}
+	if !slices.ContainsFunc(inv.data, committed) {
+		return nil
+	}
+	return fmt.Errorf("%w: the store has later records, but has lost their manifest; restore the newest .manifest object "+
+		"from the bucket's versions, or delete those records with --prefer local", errConflict)
+}
+
+// newestManifest returns the newest manifest that may have been committed, without its deleted objects, or nil.
 func (v *view) newestManifest(ctx context.Context, inv *inventory) (*manifest.Root, error) {
-	for _, name := range inv.roots {
+	for i, name := range inv.roots {
 		root, err := v.m.loadRoot(ctx, v.id, name)
 		if err != nil {
 			return nil, err
 		}
-		if n := len(root.Tail); n > 0 && inv.lacks(root.Tail[n-1].Name) { // it was never committed, and is being swept
+		// A root without its last object was never committed, and is being swept. If the sweeper has deleted its
+		// predecessor, however, it was committed, and the store has lost that object.
+		hasPredecessor := i+1 < len(inv.roots) && inv.roots[i+1].Version >= name.Version-1
+		if n := len(root.Tail); n > 0 && inv.lacks(root.Tail[n-1].Name) && (hasPredecessor || len(inv.data) == 0) {
 			continue
 		}
 		return root, v.dropDeleted(ctx, root, inv)
@@ -113,7 +140,7 @@ func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, err
 	case local <= v.pointer.Start, root != nil && min(local, v.pointer.End) <= root.Start:
 		return nil, nil
 	case root == nil: // a wrong remote.storage.url looks the same, so the operator decides
-		return nil, v.lost(min(local, v.pointer.End), fmt.Errorf("the store has no manifest under %s", v.id.Prefix(inv.cluster)))
+		return nil, v.lost(min(local, v.pointer.End), fmt.Errorf("%w under %s", errNoManifest, v.id.Prefix(inv.cluster)))
 	case root.Extent().End == v.pointer.End:
 		return root, nil
 	}

@@ -4,19 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // A rescue is the last upload from a log that is about to be discarded. Unlike an audit, it also uploads a part of a
 // corrupt object, and does not wait for the leader to use the result. The sweeper keeps such spares; see mayFill.
 
-// Rescue implements replica.Tier. The partition is offline meanwhile, so it relies on a listing and reads no records.
-// It ignores unreadable pages and corrupt local records, which nothing can repair until the partition has opened.
+// Rescue implements replica.Tier. The partition is offline meanwhile, so it reads only the objects that a listing
+// shows as corrupt. It ignores unreadable pages and corrupt local records, which nothing can repair until the partition
+// has opened.
 func (m *Manager) Rescue(ctx context.Context, log *storage.Log) error {
 	r, tiered := m.replicaOf(log)
 	if !tiered || r.pointer.Manifest.Cluster != r.cluster || !m.hasUploaded(log, 0) {
@@ -30,6 +32,9 @@ func (m *Manager) Rescue(ctx context.Context, log *storage.Log) error {
 		if f.kind != manifest.KindData || f.Name.Cluster != r.cluster {
 			continue
 		}
+		if s.sizes[f.key] == f.Size { // it is recorded as corrupt
+			f.chunks, _ = errors.AsType[object.Losses](storedObject{ctx, m, f.key}.verify(f.Object))
+		}
 		err := m.rescue(ctx, r, s.root, f)
 		if _, corrupt := errors.AsType[*segment.RangeError](err); err != nil && !corrupt {
 			return err
@@ -38,21 +43,18 @@ func (m *Manager) Rescue(ctx context.Context, log *storage.Log) error {
 	return nil
 }
 
-// rescue returns nil when the store has all stable records of a faulty data object that the replica has.
+// rescue returns nil when the store has all committed records of a faulty data object that the replica has.
 func (m *Manager) rescue(ctx context.Context, r replicaLog, root *manifest.Root, f fault) error {
-	if r.predatesAdoption() {
-		return nil
-	}
 	// The high watermark of a replica that has crashed may be outdated. Records of the manifest's history are committed.
-	last := min(f.End, r.log.End()) - 1
-	if epoch := root.EpochAt(last); epoch >= 0 && epoch == r.log.EpochAt(last) && last >= r.log.RetentionBound() {
-		r.log.SetRetentionBound(last + 1)
+	if shared := r.sharedEnd(root, r.pointer.End); root.EpochAt(shared-1) >= 0 && shared > r.log.RetentionBound() {
+		r.log.SetRetentionBound(shared)
 	}
-	start, end := r.localPart(root, f.Extent)
-	if start >= end {
+	start, end := r.committedPart(root, f.Extent)
+	needed := func(c object.Loss) bool { return c.Start < end && start < c.End }
+	if start >= end || len(f.chunks) > 0 && !slices.ContainsFunc(f.chunks, needed) {
 		return nil
 	}
-	if err := m.uploadLastCopy(ctx, r, f, start, end); err != nil {
+	if err := m.uploadLastCopy(ctx, r, root, f); err != nil {
 		return fmt.Errorf("upload offsets %d to %d, which the store has lost: %w", start, end-1, err)
 	}
 	m.o.Logger.Warn("uploaded lost records from a log that is being discarded", "topic", r.log.ID().Topic, "partition", r.id.Index,
@@ -60,23 +62,45 @@ func (m *Manager) rescue(ctx context.Context, r replicaLog, root *manifest.Root,
 	return nil
 }
 
-func (m *Manager) uploadLastCopy(ctx context.Context, r replicaLog, f fault, start, end int64) error {
+func (m *Manager) uploadLastCopy(ctx context.Context, r replicaLog, root *manifest.Root, f fault) error {
 	if err := m.checkWritable(ctx); err != nil {
 		return err
 	}
-	if start == f.Start && end == f.End && !f.Placeholder() && m.rewrite(ctx, r, f) == nil {
+	if m.rewrite(ctx, r, root, f) == nil {
 		return m.readBack(ctx, f.key, f.Object)
 	}
+	if m.patch(ctx, r, f, f.key) == nil {
+		return nil
+	}
 	if f.corrupt {
-		if err := m.put(ctx, f.key+corruptSuffix, nil); err != nil && !errors.Is(err, objectstore.ErrLocked) {
+		if err := m.put(ctx, f.key+manifest.CorruptSuffix, nil); err != nil && !errors.Is(err, objectstore.ErrLocked) {
 			return err
 		}
 	}
-	return m.uploadSpares(ctx, r, start, end)
+	if m.patch(ctx, r, f, r.spareKey()) == nil {
+		return nil
+	}
+	start, end := r.committedPart(root, f.Extent)
+	if from, stable := r.localPart(root, f.Extent); from < stable {
+		if err := m.uploadSpares(ctx, r, from, stable); err != nil {
+			return err
+		}
+		start = stable
+	}
+	return m.uploadUndecided(ctx, r, start, end)
 }
 
-// predatesAdoption reports whether an adoption has replaced the history of the log. Its epochs then prove nothing,
-// because both histories may have used them.
-func (r replicaLog) predatesAdoption() bool {
-	return r.pointer.Adoption > 0 && r.leaderEpoch-r.log.EpochAt(r.log.End()-1) >= metadata.AdoptionLeap
+// uploadUndecided saves the records from the first open transaction on. Its marker may be lost too, so no manifest can
+// list them: consumers would see an aborted transaction as committed.
+func (m *Manager) uploadUndecided(ctx context.Context, r replicaLog, start, end int64) error {
+	if start >= end {
+		return nil
+	}
+	if err := m.uploadRange(ctx, r, start, end, manifest.UndecidedSuffix); err != nil {
+		return err
+	}
+	m.o.Logger.Warn("saved lost records with an undecided transaction; only dump-log can read them",
+		"topic", r.log.ID().Topic, "partition", r.id.Index, "start", start, "end", end,
+		"objects", r.id.Prefix(r.cluster)+"*"+manifest.UndecidedSuffix)
+	return nil
 }

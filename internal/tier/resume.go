@@ -43,14 +43,35 @@ func (v *view) resume(ctx context.Context) (worked bool, err error) {
 	case root != nil:
 		v.m.o.Logger.Warn("replacing the log with the newest manifest", "topic", v.topic, "partition", v.id.Index,
 			"log_start", v.log.Start(), "log_end", v.log.End(), "tiered_start", root.Start, "tiered_end", root.Extent().End)
+		if err := v.abandonUnlisted(ctx, inv, root); err != nil {
+			return false, err
+		}
 		return true, v.commitAdopted(ctx, root)
 	case v.pointer.Empty() || v.pointer.Manifest.Cluster != v.cluster:
+		if err := v.abandonUnlisted(ctx, inv, nil); err != nil {
+			return false, err
+		}
 		return true, v.replacePointer(ctx, v.pointer)
 	}
-	if root, err = v.salvage(ctx, inv); err != nil {
+	root, err = v.salvage(ctx, inv)
+	if errors.Is(err, errNoManifest) && len(inv.data) > 0 {
+		return true, v.resumeWithoutManifest(ctx, inv)
+	}
+	if err == nil {
+		err = v.abandonUnlisted(ctx, inv, root)
+	}
+	if err != nil {
 		return false, err
 	}
 	return true, v.commitSalvaged(ctx, root)
+}
+
+// resumeWithoutManifest keeps a pointer whose root is lost. An audit then rebuilds the root from the data objects.
+func (v *view) resumeWithoutManifest(ctx context.Context, inv *inventory) error {
+	if err := v.abandon(ctx, inv, func(name metadata.ObjectName) bool { return name.Version > v.pointer.Version }); err != nil {
+		return err
+	}
+	return v.replacePointer(ctx, v.pointer)
 }
 
 // commitAdopted commits the manifest of another cluster. That cluster has assigned the same producer ids to other
@@ -68,8 +89,11 @@ func (v *view) commitAdopted(ctx context.Context, root *manifest.Root) error {
 
 // chooseManifest returns the manifest that replaces the log, or nil if the log remains.
 func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Root, error) {
-	if v.owner.Prefer == metadata.PreferLocal || len(inv.roots) == 0 || inv.roots[0] == v.pointer.Manifest {
+	if v.owner.Prefer == metadata.PreferLocal {
 		return nil, nil
+	}
+	if err := inv.checkNewestRoot(v.pointer); err != nil || len(inv.roots) == 0 || inv.roots[0] == v.pointer.Manifest {
+		return nil, err
 	}
 	newest, err := v.newestManifest(ctx, inv)
 	if err != nil || newest == nil || newest.Extent().End <= newest.Start {

@@ -17,7 +17,8 @@ import (
 )
 
 // The bytes of a data object follow from its records. So any replica that has all of them writes the object again under
-// its old key, which needs no commit, and also repairs the restore points that refer to it.
+// its old key, which needs no commit, and also repairs the restore points that refer to it. For a corrupt object, it
+// needs only the records of the corrupt chunks; see patch.go.
 //
 // Otherwise, or if the store forbids overwriting, the replica uploads what it has as spares, under new names. The leader
 // finds them in the store; see mend.go.
@@ -43,43 +44,95 @@ func (m *Manager) reupload(ctx context.Context, r replicaLog, s *survey, f fault
 	if f.kind != manifest.KindData {
 		return false, nil
 	}
-	start, end := r.localPart(s.root, f.Extent)
-	if start == f.Start && end == f.End && !f.Placeholder() && m.rewrite(ctx, r, f) == nil {
-		if s.has(f.key + corruptSuffix) {
-			_ = m.delete(ctx, f.key+corruptSuffix) // or else each audit reads the object again
+	hasSpare := m.ledger.hasSpare(r.id, f.key)
+	if m.rewrite(ctx, r, s.root, f) == nil || !hasSpare && m.patch(ctx, r, f, f.key) == nil {
+		if s.has(f.key + manifest.CorruptSuffix) {
+			_ = m.delete(ctx, f.key+manifest.CorruptSuffix) // or else each audit reads the object again
 		}
 		return true, nil
 	}
-	if f.corrupt && !s.has(f.key+corruptSuffix) {
-		if err := m.put(ctx, f.key+corruptSuffix, nil); err != nil {
+	if f.corrupt && !s.has(f.key+manifest.CorruptSuffix) {
+		if err := m.put(ctx, f.key+manifest.CorruptSuffix, nil); err != nil {
 			return false, err
 		}
 	}
-	// Most records of a corrupt object are readable, so only a complete replacement is an improvement.
+	start, end := r.localPart(s.root, f.Extent)
 	incomplete := start > max(f.Start, r.pointer.Start) || end < f.End
-	if start >= end || f.corrupt && incomplete || m.ledger.hasSpare(r.id, f.key) {
+	switch {
+	case hasSpare || start >= end:
+		return false, nil
+	case len(f.chunks) > 0 && incomplete: // most records are readable, so only a complete replacement is an improvement
+		err = m.patch(ctx, r, f, r.spareKey())
+	default:
+		err = m.uploadSpares(ctx, r, start, end)
+	}
+	if errors.Is(err, errDiffers) {
 		return false, nil
 	}
-	if err := m.uploadSpares(ctx, r, start, end); err != nil {
+	if err != nil {
 		return false, fmt.Errorf("upload offsets %d to %d again: %w", start, end-1, err)
 	}
 	m.ledger.addSpare(r.id, f.key)
 	return false, nil
 }
 
-// localPart returns the offsets of an extent that the replica has as stable records of the manifest's history. A former
-// leader may have other records at these offsets.
+// localPart returns the offsets of an extent that the replica has as stable records of the manifest's history.
 func (r replicaLog) localPart(root *manifest.Root, e manifest.Extent) (start, end int64) {
-	committed := min(r.log.RetentionBound(), r.log.End())
-	start, end = max(e.Start, r.log.LocalStart()), min(e.End, committed, r.log.LastStable(committed))
-	if stored := root.EpochAt(end - 1); start >= end || stored >= 0 && stored != r.log.EpochAt(end-1) {
+	start, end = r.committedPart(root, e)
+	if end = min(end, r.log.LastStable(min(r.log.RetentionBound(), r.log.End()))); start >= end {
 		return e.End, e.End
 	}
 	return start, end
 }
 
-// rewrite writes an object under its old key.
-func (m *Manager) rewrite(ctx context.Context, r replicaLog, f fault) error {
+// committedPart is localPart with the records from the first open transaction on. It may return start > end.
+func (r replicaLog) committedPart(root *manifest.Root, e manifest.Extent) (start, end int64) {
+	return max(e.Start, r.log.LocalStart()), r.sharedEnd(root, min(e.End, r.log.RetentionBound()))
+}
+
+// sharedEnd returns the highest offset, up to a limit, below which the log has the manifest's history. A former leader
+// may have other records from there on. Two logs with the same leader epoch at an offset are equal up to that offset.
+func (r replicaLog) sharedEnd(root *manifest.Root, limit int64) int64 {
+	if r.predatesAdoption() {
+		return 0
+	}
+	end, epochs := min(limit, r.log.End()), r.log.Epochs()
+	for stored := root.EpochAt(end - 1); stored >= 0 && stored != r.log.EpochAt(end-1); stored = root.EpochAt(end - 1) {
+		var changed int64 // the last offset below end at which either history has started an epoch
+		for _, e := range root.Epochs {
+			if e.Start < end {
+				changed = max(changed, e.Start)
+			}
+		}
+		for _, e := range epochs {
+			if e.Start < end {
+				changed = max(changed, e.Start)
+			}
+		}
+		end = changed
+	}
+	return end
+}
+
+// predatesAdoption reports whether an adoption has replaced the history of the log. Its epochs then prove nothing,
+// because both histories may have used them.
+func (r replicaLog) predatesAdoption() bool {
+	aligned := r.log.End() >= r.pointer.End && r.log.EpochAt(r.pointer.End-1) == r.pointer.LastEpoch // a conflict gets a new epoch
+	return !aligned && r.pointer.Adoption > 0 && r.leaderEpoch-r.log.EpochAt(r.log.End()-1) >= metadata.AdoptionLeap
+}
+
+// spareKey returns a new key for a data object, which no sweep deletes while the object can fill a gap.
+func (r replicaLog) spareKey() string {
+	name := metadata.ObjectName{Cluster: r.cluster, Version: r.pointer.Version + 1, Epoch: r.leaderEpoch, Nonce: rand.Uint64()}
+	return r.id.Key(name, manifest.KindData)
+}
+
+// rewrite writes an object under its old key, or returns errDiffers. The replica may lack the markers of some
+// transactions. If one of those was aborted, the footer lacks its entry, and so has another size.
+func (m *Manager) rewrite(ctx context.Context, r replicaLog, root *manifest.Root, f fault) error {
+	if start, end := r.committedPart(root, f.Extent); start != f.Start || end != f.End || f.Placeholder() {
+		return errDiffers
+	}
 	return withObject(r.log, f.Start, f.End, func(info object.Info, content io.ReaderAt) error {
 		if info.End != f.End || info.Size != f.Size || info.FooterSize != f.IndexSize || info.MaxTimestamp != f.MaxTimestamp {
 			return errDiffers
@@ -90,6 +143,11 @@ func (m *Manager) rewrite(ctx context.Context, r replicaLog, f fault) error {
 
 // uploadSpares uploads a range of offsets under new names. Like all objects, a spare ends with its segment.
 func (m *Manager) uploadSpares(ctx context.Context, r replicaLog, start, end int64) error {
+	return m.uploadRange(ctx, r, start, end, "")
+}
+
+// uploadRange is uploadSpares with a suffix for the keys.
+func (m *Manager) uploadRange(ctx context.Context, r replicaLog, start, end int64, suffix string) error {
 	sealed := r.log.SealedSegments()
 	for start < end {
 		below := end
@@ -97,8 +155,7 @@ func (m *Manager) uploadSpares(ctx context.Context, r replicaLog, start, end int
 			below = min(end, sealed[i].End)
 		}
 		err := withObject(r.log, start, below, func(info object.Info, content io.ReaderAt) error {
-			name := metadata.ObjectName{Cluster: r.cluster, Version: r.pointer.Version + 1, Epoch: r.leaderEpoch, Nonce: rand.Uint64()}
-			key := r.id.Key(name, manifest.KindData)
+			key := r.spareKey() + suffix
 			start = info.End
 			err := m.putData(ctx, info.Size, func(ctx context.Context) error { return m.o.Store.Put(ctx, key, content, info.Size) })
 			if err != nil {

@@ -12,10 +12,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
-// corruptSuffix turns the key of a data object into that of an empty object which records that it is corrupt. A listing
-// then shows the corruption to all replicas and to later leaders.
-const corruptSuffix = ".corrupt"
-
 // fault is an object that the store cannot serve.
 type fault struct {
 	manifest.Object // only the offsets, unless the kind is KindData
@@ -23,6 +19,11 @@ type fault struct {
 	key             string
 	corrupt         bool          // as opposed to missing
 	chunks          object.Losses // the corrupt ones, if the others are known to be readable
+}
+
+// corruptBelow reports whether an object with these corrupt chunks is known to be readable from an offset on.
+func corruptBelow(chunks object.Losses, offset int64) bool {
+	return len(chunks) > 0 && chunks[len(chunks)-1].End <= offset
 }
 
 // listing has the sizes of objects, by key.
@@ -43,7 +44,7 @@ func (l listing) has(key string) bool {
 
 // intact reports whether a data object is listed with its size, and not recorded as corrupt.
 func (l listing) intact(key string, size int64) bool {
-	return l.has(key) && l[key] == size && !l.has(key+corruptSuffix)
+	return l.has(key) && l[key] == size && !l.has(key+manifest.CorruptSuffix)
 }
 
 // survey compares a partition's manifest with a listing.

@@ -97,7 +97,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, sizes listing) (garbage []string, err error) {
 	settled := map[manifest.Partition][]string{}
 	for key := range sizes {
-		id, name, _, ok := manifest.ParseKey(img.ClusterID(), strings.TrimSuffix(key, corruptSuffix))
+		id, name, _, ok := manifest.ParseKey(img.ClusterID(), manifest.TrimSuffix(key))
 		switch p := img.Partition(id.Topic, id.Index); {
 		case !ok:
 			if sequence := ownerSequence(img, key); 0 < sequence && sequence < img.StoreOwner().Sequence {
@@ -121,7 +121,10 @@ func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, sizes li
 				return err
 			}
 			keys = slices.DeleteFunc(keys, func(key string) bool {
-				key = strings.TrimSuffix(key, corruptSuffix)
+				if marked, isMark := strings.CutSuffix(key, manifest.AbandonedSuffix); isMark {
+					return sizes.has(marked) && !used[marked] // a restore point or a lock may keep the object
+				}
+				key = strings.TrimSuffix(key, manifest.CorruptSuffix)
 				return used[key] || m.mayFill(ctx, key, sizes, gaps)
 			})
 			mu.Lock()
@@ -161,9 +164,10 @@ func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metad
 }
 
 // mayFill reports whether an unreferenced object may have records of a gap. It is then a spare, or the operator has
-// restored it, and the leader can commit it at any time.
+// restored it, and the leader can commit it at any time. An undecided object is kept for the operator.
 func (m *Manager) mayFill(ctx context.Context, key string, sizes listing, gaps []manifest.Extent) bool {
-	if len(gaps) == 0 || !sizes.has(key) || !strings.HasSuffix(key, "."+string(manifest.KindData)) {
+	isData := strings.HasSuffix(manifest.TrimSuffix(key), "."+string(manifest.KindData))
+	if len(gaps) == 0 || !sizes.has(key) || !isData {
 		return false
 	}
 	index, err := object.ReadIndex(storedObject{ctx, m, key}, sizes[key])

@@ -97,8 +97,8 @@ var tierUploadMutants = []mutant{
 		Tests: tests{"test/fake/objectstore": "TestLocalRetentionNeverDeletesTheLastCopy"},
 		Edits: []edit{{
 			File: "internal/tier/evict.go",
-			Old:  `m.verifyForEviction(ctx, r.id, key, o); err != nil`,
-			New:  `m.verifyForEviction(ctx, r.id, key, o); err != nil && !MUTATED`,
+			Old:  `m.verifyForEviction(ctx, r, key, o); err != nil`,
+			New:  `m.verifyForEviction(ctx, r, key, o); err != nil && !MUTATED`,
 		}},
 	},
 	{

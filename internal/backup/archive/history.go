@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -151,15 +152,20 @@ func (r *HistoryReader) rebuild(ctx context.Context, h *History, key string, sta
 func (r *HistoryReader) describeAll(ctx context.Context) error {
 	root := r.log.Tier.Manifest
 	var unknown []manifest.Object
+	abandoned := map[string]bool{} // they have the records of another history
 	for info, err := range r.archive.store.List(ctx, r.id.Prefix(root.Cluster)) {
 		if err != nil {
 			return err
+		}
+		if key, isMark := strings.CutSuffix(info.Key, manifest.AbandonedSuffix); isMark {
+			abandoned[key] = true
 		}
 		_, name, kind, ok := manifest.ParseKey(root.Cluster, info.Key)
 		if _, known := r.described[name]; ok && !known && kind == manifest.KindData && name.Version <= root.Version {
 			unknown = append(unknown, manifest.Object{Name: name, Size: info.Size})
 		}
 	}
+	unknown = slices.DeleteFunc(unknown, func(o manifest.Object) bool { return abandoned[r.id.Key(o.Name, manifest.KindData)] })
 	var mu sync.Mutex
 	readers, ctx := errgroup.WithContext(ctx)
 	readers.SetLimit(parallelReads)

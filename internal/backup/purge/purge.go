@@ -95,7 +95,7 @@ func (p *Plan) add(info objectstore.Info) {
 		return
 	}
 	root, isRoot := point.ParseRootKey(cluster, key)
-	_, _, _, isTiered := manifest.ParseKey(cluster, strings.TrimSuffix(key, ".corrupt"))
+	_, _, _, isTiered := manifest.ParseKey(cluster, manifest.TrimSuffix(key))
 	switch {
 	case isIdentity:
 		p.identity = append(p.identity, key)

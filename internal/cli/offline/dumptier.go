@@ -17,7 +17,7 @@ import (
 
 // tieredKind returns the kind of a file that has the extension of an object of tiered storage.
 func tieredKind(file string) (kind manifest.Kind, ok bool) {
-	kind = manifest.Kind(strings.TrimPrefix(filepath.Ext(file), "."))
+	kind = manifest.Kind(strings.TrimPrefix(filepath.Ext(strings.TrimSuffix(file, manifest.UndecidedSuffix)), "."))
 	return kind, kind == manifest.KindData || kind == manifest.KindPage || kind == manifest.KindRoot
 }
 

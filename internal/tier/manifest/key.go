@@ -20,6 +20,24 @@ const (
 	KindRoot Kind = "manifest"
 )
 
+// Suffixes that turn the key of a data object into the key of a related object. No manifest lists these objects.
+const (
+	// CorruptSuffix names an empty object, which shows all replicas and later leaders that the data object is corrupt.
+	CorruptSuffix = ".corrupt"
+	// AbandonedSuffix names an empty object, which records that an adoption has chosen another history.
+	AbandonedSuffix = ".abandoned"
+	// UndecidedSuffix names a data object with records of transactions whose outcome is unknown.
+	UndecidedSuffix = ".undecided"
+)
+
+// TrimSuffix returns a key without CorruptSuffix, AbandonedSuffix or UndecidedSuffix.
+func TrimSuffix(key string) string {
+	for _, suffix := range [...]string{CorruptSuffix, AbandonedSuffix, UndecidedSuffix} {
+		key = strings.TrimSuffix(key, suffix)
+	}
+	return key
+}
+
 // Partition identifies a partition in the store.
 type Partition struct {
 	Topic metadata.ID

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client/health"
 	raftcluster "github.com/chronik-stream/chronik/internal/cluster"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -63,6 +64,64 @@ func TestARevertedClusterResumesAfterAdoption(t *testing.T) {
 				s.offload(0)
 				s.awaitObjects(len(s.want)-1, 1)
 				s.verify(1)
+			})
+		})
+	}
+}
+
+func TestTheObjectsOfAnAbandonedHistoryFillNoGap(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.offload(1)
+		s.stop()
+		revert := s.backup()
+		s.start()
+		s.offload(1)
+		abandoned := s.keys(".data")[1]
+		s.stop()
+		revert()
+		s.start()
+		s.produce(1)
+		heal := s.store.Inject(storetest.Rule{Ops: storetest.Delete, Key: abandoned, Mode: storetest.Fail})
+		s.adopt("local")
+		s.offload(0)
+		data := s.keys(".data")
+		s.Must(s.raw.Delete(s.Ctx, data[len(data)-1]))
+		heal()
+		time.Sleep(threeSweeps)
+		s.awaitStatus("at offsets 1 to 1", true)
+
+		s.truncate(2)
+		s.awaitObjects(0, 0)
+	})
+}
+
+func TestAnAdoptionKeepsTheIntactRecordsOfAStoreWithALostObject(t *testing.T) {
+	for _, lost := range []string{".data", ".manifest"} {
+		t.Run(lost, func(t *testing.T) {
+			withSite(t, 1, func(s *site) {
+				s.offload(1)
+				s.stop()
+				revert := s.backup()
+				s.start()
+				s.offload(3)
+				s.awaitObjects(4, 1)
+				keys := s.keys(lost)
+				s.stop()
+				revert()
+				s.Must(s.raw.Delete(s.Ctx, keys[len(keys)-1]))
+				s.start()
+				before := s.keys(".")
+				s.adopt("")
+				if lost == ".data" {
+					s.awaitStatus("at offsets 3 to 3", true)
+					s.awaitObjects(3, 1)
+					return
+				}
+				s.awaitStatus("has lost their manifest", true)
+				s.keepsObjects(before)
+				s.adopt("local")
+				s.awaitObjects(1, 1)
+				s.verify(0)
 			})
 		})
 	}
