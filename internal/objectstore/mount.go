@@ -2,8 +2,6 @@ package objectstore
 
 import (
 	"fmt"
-	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"strings"
@@ -24,7 +22,7 @@ type mount struct {
 
 // sighting identifies the directory at the last listing that found an object.
 type sighting struct {
-	dir   fs.FileInfo
+	dir   vfs.FileID
 	entry string // the first element of that object's key
 }
 
@@ -61,10 +59,9 @@ func (m *mount) check() error {
 // observe records the identity of the directory, which has an object with this key.
 func (m *mount) observe(key string) {
 	entry, _, _ := strings.Cut(key, "/")
-	info, err := os.Stat(m.dir)
-	// The comparison makes Windows read the identity now. The entry proves that the directory is still the listed one.
-	if err == nil && os.SameFile(info, info) && m.has(entry) {
-		m.seen.Store(&sighting{info, entry})
+	info, err := m.fs.Stat(m.dir)
+	if err == nil && m.has(entry) { // the directory is still the listed one
+		m.seen.Store(&sighting{info.ID, entry})
 	}
 }
 
@@ -74,7 +71,7 @@ func (m *mount) checkIdentity() error {
 	if seen == nil || m.has(seen.entry) {
 		return nil
 	}
-	if info, err := os.Stat(m.dir); err == nil && !os.SameFile(info, seen.dir) {
+	if info, err := m.fs.Stat(m.dir); err == nil && info.ID != seen.dir {
 		return fmt.Errorf("%w: %s has been replaced by a directory without its objects; mount it again, or restart the node "+
 			"to use the new directory", ErrNoBucket, m.dir)
 	}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -106,6 +107,9 @@ func TestAnUnmountedDirectoryHasNoMissingObjects(t *testing.T) {
 }
 
 func TestADirectoryThatWasReplacedHasNoMissingObjects(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no inode numbers")
+	}
 	parent := t.TempDir()
 	root, share := filepath.Join(parent, "root"), filepath.Join(parent, "share")
 	must(t, os.Mkdir(root, 0o700))

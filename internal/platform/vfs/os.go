@@ -96,7 +96,9 @@ func (OS) Stat(name string) (FileInfo, error) {
 
 func fileInfo(name string, info fs.FileInfo) FileInfo {
 	special := !info.IsDir() && !info.Mode().IsRegular()
-	return FileInfo{Name: name, Size: info.Size(), IsDir: info.IsDir(), Special: special, Shared: shared(info), ModTime: info.ModTime()}
+	return FileInfo{
+		Name: name, Size: info.Size(), IsDir: info.IsDir(), Special: special, Shared: shared(info), ModTime: info.ModTime(), ID: fileID(info),
+	}
 }
 
 // SyncDir implements FS. Where the system cannot sync a directory (Windows), it does nothing.

@@ -47,7 +47,11 @@ type FileInfo struct {
 	Symlink bool // the other fields describe its target; only ReadDir sets it
 	Shared  bool // a file with more than one hard link
 	ModTime time.Time
+	ID      FileID
 }
+
+// FileID distinguishes the files that have had one name. It is zero if the system has no inode numbers.
+type FileID struct{ Device, Inode uint64 }
 
 // File is an open file. It has no position: all reads and writes are at explicit offsets.
 type File interface {
