@@ -208,6 +208,7 @@ func TestAReplicaWithAPartOfACorruptObjectRepairsThatPartAndEvictsIt(t *testing.
 func TestAFormerLeaderUploadsLostRecordsUpToItsDivergence(t *testing.T) {
 	withLastCopy(t, func(c *lastCopy) {
 		c.joinSegments()
+		c.set("log.roll.ms", "3600000", c.follower.ID) // or else it may upload the diverging record
 		c.configure("unclean.leader.election.enable", "true")
 		c.append(2)
 		c.Must(c.leader.Stop())
