@@ -99,9 +99,18 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 	for _, note := range slices.Concat(m.Unmirrored(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range unaudited(m.Topics) {
+	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics)) {
 		t.Line("%s", line)
 	}
+}
+
+// neverComplete returns a line about the topics whose lag time is unknown, if there are any.
+func neverComplete(topics []mirrors.Topic) []string {
+	incomplete := slices.DeleteFunc(slices.Clone(topics), func(t mirrors.Topic) bool { return t.Seconds != nil })
+	if len(incomplete) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("No complete copy of %s is known, so records of any age may be missing.", client.Some(topicNames(incomplete)))}
 }
 
 func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, action clusterv1.ChangeMirror_Action) error {
@@ -220,6 +229,9 @@ func cutoverTable(t *command.Table, m mirrors.Mirror) {
 	}
 	if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.FailedOver }) {
 		t.Line("Writes that the source accepted within the lag time before the failover may be missing, even if the lag is 0.")
+	}
+	for _, line := range neverComplete(m.Topics) {
+		t.Line("%s", line)
 	}
 	newIDLine(t, m.Topics)
 	if m.Schemas.Exist() {

@@ -73,6 +73,9 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 		if err != nil {
 			return err
 		}
+		if err := r.request(ctx, func(ctx context.Context) error { return r.checkReplicas(ctx, result.Topics) }); err != nil {
+			return err
+		}
 		if r.accept && len(result.Topics) > 0 {
 			if err := r.apply(ctx, result); err != nil {
 				return err
@@ -208,6 +211,22 @@ func (r *reverser) read(ctx context.Context, p *losses.Partition, l *loss) error
 	})
 	l.Files = slices.DeleteFunc([]savedFile{lost, deleted}, func(f savedFile) bool { return f.Records == 0 })
 	return err
+}
+
+// checkReplicas reports offline replicas. An undo does not start without them, because it would leave the standby
+// with emptied topics, and without a running copy.
+func (r *reverser) checkReplicas(ctx context.Context, topics []string) error {
+	nodes, err := mirrors.OfflineNodes(ctx, r.Admin, topics...)
+	if err != nil || len(nodes) == 0 {
+		return err
+	}
+	problem := fmt.Sprintf("node %s has offline replicas, and the truncated topics copy nothing without them; start it, or move the replicas",
+		client.IDs(nodes))
+	if r.undo && r.accept {
+		return errors.New("nothing was changed: " + problem)
+	}
+	r.Warn(problem)
+	return nil
 }
 
 // apply reverses the topics of the preview, and no others.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -110,4 +111,15 @@ func CompactedTopics(ctx context.Context, admin *kadm.Client, topics ...string) 
 		}
 	}
 	return compacted, err
+}
+
+// OfflineNodes returns the nodes with an offline replica of the topics. A truncation does not end without them.
+func OfflineNodes(ctx context.Context, admin *kadm.Client, topics ...string) (nodes []int32, _ error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	described, err := admin.ListTopics(ctx, topics...)
+	described.EachPartition(func(p kadm.PartitionDetail) { nodes = append(nodes, p.OfflineReplicas...) })
+	slices.Sort(nodes)
+	return slices.Compact(nodes), err
 }

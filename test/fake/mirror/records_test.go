@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -224,6 +225,12 @@ func TestFailbackTruncatesEveryReplicaFirst(t *testing.T) {
 		})
 		a.AwaitImage("the confirmations of the running replicas", func(img *metadata.Image) bool {
 			return slices.Equal(img.TopicByName("t").Partitions[0].Mirror().GetUnconfirmed(), []int32{late.ID})
+		})
+		wait.For(t, "the report of the offline node", func() error {
+			if nodes, err := mirrors.OfflineNodes(a.Ctx, a.Admin, topics...); !slices.Equal(nodes, []int32{late.ID}) {
+				return fmt.Errorf("the offline nodes are %v, with the error %v", nodes, err)
+			}
+			return nil
 		})
 		time.Sleep(5 * time.Second)
 		if log, err := readLog(a.Nodes[0], "t", 0); err != nil || len(log.batches) != 1 {
