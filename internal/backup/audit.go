@@ -31,7 +31,7 @@ const (
 	parallelProbes = 16
 
 	// corruptSuffix turns the key of an object into the key of a marker which records that the object is corrupt. Replicas
-	// mark tiered objects, and the operator marks backup objects.
+	// mark tiered objects, and the scrub or the operator marks backup objects.
 	corruptSuffix = ".corrupt"
 )
 

@@ -12,6 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // minScrubBytes is what the scrub charges for a small extent, which bounds its requests.
@@ -79,6 +81,9 @@ func (m *Manager) scrub(ctx context.Context, p metadata.BackupPoint) {
 				name = point.IndexOf(p)
 			}
 			corrupt[name] = true
+			if errors.Is(err, object.ErrCorrupt) {
+				m.markCorrupt(ctx, bad.Key)
+			}
 		}
 		return err == nil || archive.IsFault(err)
 	}
@@ -106,5 +111,18 @@ func (m *Manager) scrub(ctx context.Context, p metadata.BackupPoint) {
 				}
 			}
 		}
+	}
+}
+
+// markCorrupt records a corrupt data object in the store. It still appears in listings, so the next coordinator would
+// otherwise build points on it.
+func (m *Manager) markCorrupt(ctx context.Context, key string) {
+	marker := key + corruptSuffix
+	err := m.find(ctx, marker)
+	if errors.Is(err, objectstore.ErrNotFound) {
+		err = m.putBytes(ctx, marker, nil)
+	}
+	if err != nil {
+		m.o.Logger.Warn("cannot mark a corrupt backup object", "key", key, "error", err)
 	}
 }

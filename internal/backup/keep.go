@@ -11,6 +11,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
+// keptMarkers is the number of markers of a kept point. The loss of a single one would look like a release.
+const keptMarkers = 2
+
 // Keep exempts a point from thinning and expiry. It does nothing if the point is kept already.
 func (m *Manager) Keep(ctx context.Context, id int64) error {
 	// The sweeper of release 0.4.0 would ignore the marker.
@@ -26,8 +29,10 @@ func (m *Manager) Keep(ctx context.Context, id int64) error {
 		return metadata.Errorf(metadata.CodeInvalidRequest, "cannot keep restore point %d, because it has expired, and a sweep "+
 			"may be deleting it; keep another point", id)
 	}
-	if err := m.putBytes(ctx, point.KeepKey(found.BackupPoint, rand.Uint64()), nil); err != nil {
-		return storeError(err)
+	for range keptMarkers {
+		if err := m.putBytes(ctx, point.KeepKey(found.BackupPoint, rand.Uint64()), nil); err != nil {
+			return storeError(err)
+		}
 	}
 	m.o.Logger.Info("exempted a restore point from expiry", "point", id)
 	return nil

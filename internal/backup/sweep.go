@@ -58,9 +58,10 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	if err := m.replaceKeptRoots(ctx, kept, points); err != nil {
 		return nil, err
 	}
+	newestIsBroken := m.damage.affects(state.Complete) // so an earlier complete point may be the last intact one
 	if m.o.Replicas.Directory().ClockReliable() {
 		for _, p := range point.Expired(points, m.o.Clock.NowMillis(), m.o.Settings().Retention) {
-			if !slices.Contains(pinned, p) && !kept.Has(p) {
+			if !slices.Contains(pinned, p) && !kept.Has(p) && (p.Partial || !newestIsBroken) {
 				garbage = append(garbage, point.RootKey(p))
 			}
 		}

@@ -88,7 +88,11 @@ func (p *Plan) checkPoints(ctx context.Context, other string) error {
 	if err != nil {
 		return err
 	}
-	for _, summary := range a.Summaries(ctx, points) {
+	kept, err := a.Kept(ctx)
+	if err != nil {
+		return err
+	}
+	for _, summary := range a.Summaries(ctx, kept.With(points)) {
 		needs, err := p.neededBy(ctx, a, summary)
 		if err != nil && !archive.IsFault(err) {
 			return err
@@ -104,8 +108,8 @@ func (p *Plan) checkPoints(ctx context.Context, other string) error {
 
 // neededBy reports whether a point refers to a tiered object of the cluster.
 func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, summary archive.Summary) (bool, error) {
-	// A point with a corrupt root can still be restored.
-	if !summary.Borrows && !errors.Is(summary.Err, point.ErrCorrupt) {
+	// A point with a missing or corrupt root can still be restored.
+	if !summary.Borrows && !archive.IsFault(summary.Err) {
 		return false, summary.Err
 	}
 	index, err := a.Load(ctx, summary.BackupPoint)

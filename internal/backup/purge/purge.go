@@ -66,11 +66,8 @@ func New(ctx context.Context, o Options) (*Plan, error) {
 		}
 		p.add(info)
 	}
-	kept := point.KeptAmong(o.Cluster, p.contents)
+	p.Kept = len(point.KeptAmong(o.Cluster, p.contents)) // also those whose roots are lost
 	for _, name := range p.points {
-		if kept.Has(name) {
-			p.Kept++
-		}
 		p.LastWrite = max(p.LastWrite, name.Time)
 	}
 	if p.Points = len(p.points); p.Empty() {

@@ -72,6 +72,7 @@ func TestObstacles(t *testing.T) {
 		"an owner without a time": {ownerKey("dead", 2), `{}`, day, "does not show when it last ran"},
 		"no check of activity":    {point.RootKey(recent), "", Options{}, ""},
 		"a kept point":            {point.KeepKey(deadPoint, 1), "", Options{}, "--delete-kept"},
+		"a kept point, no root":   {point.KeepKey(recent, 1), "", Options{}, "--delete-kept"},
 		"a kept point on request": {point.KeepKey(deadPoint, 1), "", Options{DeleteKept: true}, ""},
 		"a reader without points": {ownerKey("reader", 1), borrows(hour), Options{}, "cluster reader was copying"},
 		"a stopped reader":        {ownerKey("reader", 1), borrows(900 * hour), day, "cluster reader was copying"},

@@ -2,8 +2,10 @@ package objectstore
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -70,5 +72,32 @@ func TestACorruptTieredObjectIsNeitherForgottenNorHidesNewRecords(t *testing.T) 
 		c.Node(1).Properties = map[string]string{"restore.point": fmt.Sprint(complete.ID)}
 		c.StartAll()
 		c.wantKeys("plain", 0, "old")
+	})
+}
+
+func TestACorruptBackupObjectIsNeitherForgottenNorCostsTheLastIntactPoint(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, fullScrub, "backup.enable=false")
+		w.CreateTopic("t", 1, 1)
+		for _, key := range []string{"a", "b"} {
+			w.Produce("t", 0, key)
+			w.backUp()
+		}
+		points := w.points()
+		w.store.corrupt(t, w.archive.Ranges(w.log(points[1], "t", 0), 1)[0].Key)
+		w.awaitStored(".corrupt", 1)
+		w.set("backup.retention.ms", "1")
+		time.Sleep(time.Minute)
+		if !slices.Equal(w.points(), points) {
+			t.Errorf("of the points %v, %v remain", points, w.points())
+		}
+
+		w.Node(1).Properties = map[string]string{"remote.storage.sweep.interval.ms": "3600000"}
+		w.Kill()
+		w.StartAll()
+		w.backUp()
+		if faults := w.faults(w.Image().Backup().Complete); faults != nil {
+			t.Errorf("after a restart, a new point needs %q", faults)
+		}
 	})
 }

@@ -28,9 +28,10 @@ func TestAKeptPointOutlastsTheRetention(t *testing.T) {
 			w.Must(backups.Keep(w.Ctx, w.Kafka, kept.ID))
 			markers = append(markers, w.store.keys(t, point.KeptPrefix(kept.Cluster))...)
 		}
-		if len(markers) != 2 || markers[0] == markers[1] {
-			t.Errorf("the markers were %q, want one new key each time", markers)
+		if len(markers) != 4 || len(slices.Compact(slices.Sorted(slices.Values(markers)))) != 4 {
+			t.Fatalf("the markers were %q, want two new keys each time", markers)
 		}
+		w.store.remove(t, markers[3])
 		_, err := w.Admin.DeleteTopics(w.Ctx, "history")
 		w.Must(err)
 		expired := w.backUp().GetId()
