@@ -94,6 +94,9 @@ func (m *Manager) Status(ctx context.Context) *adminv1.BackupStatusResponse {
 	if s.GetError() == "" && unconfirmed != nil {
 		s.Error = strings.ToValidUTF8("cannot confirm that the store has the newest restore point: "+unconfirmed.Error(), "?")
 	}
+	if s.GetError() == "" && !m.o.Owner.Owned() { // no attempt reports that while backups are disabled
+		s.Error = errNotOwned.Error()
+	}
 	return s
 }
 
@@ -102,7 +105,11 @@ func (m *Manager) addPoints(ctx context.Context, img *metadata.Image, s *adminv1
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	state := img.Backup()
-	if m.store != nil {
+	switch {
+	case m.store == nil:
+	case state.Latest.ID == 0 && !m.o.Owner.Owned(): // the disks may have lost the points that the store has
+		state, err = m.listedState(ctx, state)
+	default:
 		state, err = m.storedState(ctx, state)
 	}
 	s.Newest, s.NewestComplete = describe(state.Latest), describe(state.Complete)

@@ -25,13 +25,18 @@ func (m *Manager) storedState(ctx context.Context, state metadata.BackupState) (
 		if !errors.Is(err, objectstore.ErrNotFound) {
 			return state, err
 		}
-		points, err := a.Points(ctx)
-		if err != nil {
-			return state, err
-		}
-		stored := stateWith(state, points)
-		state.Latest, state.Complete = stored.Latest, stored.Complete
-		break
+		return m.listedState(ctx, state)
 	}
+	return state, nil
+}
+
+// listedState returns state with the newest points in a listing of the store. With an error, the result is state.
+func (m *Manager) listedState(ctx context.Context, state metadata.BackupState) (metadata.BackupState, error) {
+	points, err := m.Points(ctx)
+	if err != nil {
+		return state, err
+	}
+	stored := stateWith(state, points)
+	state.Latest, state.Complete = stored.Latest, stored.Complete
 	return state, nil
 }

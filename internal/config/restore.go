@@ -14,7 +14,7 @@ const (
 )
 
 const (
-	// RestoreIgnoreClusters lists the clusters whose newer points do not prevent a restore.
+	// RestoreIgnoreClusters lists the clusters whose points do not prevent a restore.
 	RestoreIgnoreClusters = "restore.ignore.clusters"
 	// AllClusters in that list stands for every cluster.
 	AllClusters = "*"

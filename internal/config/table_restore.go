@@ -31,7 +31,7 @@ func restoreProperties() []Property {
 		},
 		{
 			Name: RestoreIgnoreClusters, Type: List, Unset: true, Own: true, Limit: checked("cluster IDs, or *", checkIgnoredCluster),
-			Doc: "A restore is rejected if a cluster that was restored from the same source has a newer point, in restore.from or in " +
+			Doc: "A restore is rejected if a cluster that was restored from the same source has points, in restore.from or in " +
 				"remote.storage.url. The clusters in this list do not count. * stands for all; use it only for repeated drills.",
 			field: func(s *Settings) any { return &s.Restore.IgnoredClusters },
 		},

@@ -16,7 +16,7 @@ import (
 // point of the first restore, and everything since would be lost. The store cannot tell that from a drill, so the operator
 // decides. The exception names clusters, so that one that is left in the configuration does not cover the next loss.
 
-// checkDescendants returns an error if a cluster that was restored from the same source has a newer point than selected.
+// checkDescendants returns an error if a cluster that was restored from the same source has points.
 func checkDescendants(ctx context.Context, o Options, selected metadata.BackupPoint) error {
 	ignoreAll := slices.Contains(o.IgnoredClusters, config.AllClusters)
 	clusters, locations, err := relatives(ctx, o)
@@ -24,20 +24,19 @@ func checkDescendants(ctx context.Context, o Options, selected metadata.BackupPo
 		return fmt.Errorf("cannot check for newer restore points: %w; to restore without that check, set %s=%s",
 			err, config.RestoreIgnoreClusters, config.AllClusters)
 	}
-	newer := func(c lineage.Cluster) bool {
-		return c.Newest.Time > selected.Time && !ignoreAll && !slices.Contains(o.IgnoredClusters, c.ID)
-	}
+	ignored := func(c lineage.Cluster) bool { return ignoreAll || slices.Contains(o.IgnoredClusters, c.ID) }
 	for _, c := range clusters {
 		// The same number may name an early point of the restored cluster.
-		if c.ID == selected.Cluster && o.Point == strconv.FormatInt(c.Origin.ID, 10) && newer(c) {
+		if c.ID == selected.Cluster && o.Point == strconv.FormatInt(c.Origin.ID, 10) && c.Newest.Time > selected.Time && !ignored(c) {
 			return fmt.Errorf("restore.point=%s seems to be left from the restore of cluster %s; to restore its newest point, remove "+
 				"restore.point; to restore its point %s, add %s to %s", o.Point, c, o.Point, c.ID, config.RestoreIgnoreClusters)
 		}
 	}
 	for _, c := range lineage.Descendants(clusters, selected.Cluster) {
-		if newer(c) {
-			return fmt.Errorf("point %d of cluster %s (%s) is older than the backup of cluster %s; to restore that backup, "+
-				"set restore.from=%s and restore.cluster.id=%s, and remove restore.point; to restore the older point anyway, "+
+		// The times do not matter: a source that has kept running has newer points, which lack the descendant's records.
+		if !ignored(c) {
+			return fmt.Errorf("point %d of cluster %s (%s) lacks the records in the backup of cluster %s; to restore that backup, "+
+				"set restore.from=%s and restore.cluster.id=%s, and remove restore.point; to restore this point anyway, "+
 				"as in a drill, add %s to %s", selected.ID, selected.Cluster, point.FormatTime(selected), c,
 				locations[c.ID], c.ID, c.ID, config.RestoreIgnoreClusters)
 		}

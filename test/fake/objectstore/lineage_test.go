@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/client/backups"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -158,6 +160,47 @@ func TestTheSourceIsNeededForADeletedTopic(t *testing.T) {
 		c.Must(err)
 		if r := c.restoredFrom(); !r.GetSourceNeeded() {
 			t.Errorf("the origin is %v", r)
+		}
+	})
+}
+
+func TestASecondLossDoesNotReturnToASourceThatKeptRunning(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		old, own := newStore("old"), newStore("own")
+		first := start(t, setup{store: old})
+		first.backUp()
+		second := start(t, withProperties(setup{store: own, from: old}, "cluster.id", "second"))
+		second.backUp()
+		second.Kill()
+		time.Sleep(time.Second)
+		first.backUp()
+
+		c := newCluster(t, setup{store: own, from: old})
+		c.rejects(nil, "set restore.from="+own.url+" and restore.cluster.id=second")
+		c.Node(1).Properties = map[string]string{"restore.ignore.clusters": "second"}
+		c.StartAll()
+	})
+}
+
+func TestRevertedDisksDegradeDisabledBackups(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false")
+		node := w.Node(1)
+		var reverts []func()
+		for range 2 { // the first snapshot knows no point
+			w.Must(node.Stop())
+			reverts = append(reverts, node.Backup())
+			w.StartAll()
+			w.backUp()
+		}
+		for _, revert := range slices.Backward(reverts) {
+			w.Must(node.Stop())
+			revert()
+			w.StartAll()
+			time.Sleep(time.Minute)
+			if status := w.backupStatus(); !health.BackupOf(status).Degraded {
+				t.Errorf("the status is %v", status)
+			}
 		}
 	})
 }

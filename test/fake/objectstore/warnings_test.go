@@ -2,9 +2,12 @@ package objectstore
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -57,6 +60,48 @@ func TestARestoreWarnsAboutPartialPoints(t *testing.T) {
 		c.wantWarnings(&restoreRequest{Topic: "offline", NewName: "stale", AllowPartial: true}, "an earlier state of 1 of")
 		if _, err := c.tryRestore(c.Kafka, &restoreRequest{Topic: "late", NewName: "copy"}); err == nil || !strings.Contains(err.Error(), "--allow-partial") {
 			t.Errorf("a topic that only partial points contain: %v", err)
+		}
+	})
+}
+
+// lockedLog collects the log of a cluster.
+type lockedLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *lockedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *lockedLog) contains(text string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Contains(l.text.String(), text)
+}
+
+func TestAClusterRestoreWarnsAboutPartialPointsUpToItsTime(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups := newStore("backups")
+		source := start(t, setup{store: backups, Options: testcluster.Options{Nodes: 3}})
+		source.CreateTopic("offline", 1, 1)
+		source.CreateTopic("online", 1, 3)
+		complete := source.backUp()
+		source.set("backup.interval.ms", "1000")
+		source.Node(source.Image().TopicByName("offline").Partitions[0].Leader).Kill()
+		source.AwaitImage("an offline partition", func(img *metadata.Image) bool { return img.TopicByName("offline").Partitions[0].Leader < 0 })
+		partial := source.backUp()
+		source.Kill()
+		for millis, want := range map[int64]bool{complete.GetTime(): false, partial.GetTime(): true} {
+			log := &lockedLog{}
+			s := withProperties(setup{from: backups}, "restore.point", time.UnixMilli(millis).UTC().Format(time.RFC3339))
+			s.Logger = slog.New(slog.NewTextHandler(log, nil))
+			start(t, s).Kill()
+			if got := log.contains("skipped newer partial restore points"); got != want {
+				t.Errorf("with %v, the warning is %t", s.Properties, got)
+			}
 		}
 	})
 }
