@@ -210,7 +210,7 @@ func (m *Manager) putMarker(ctx context.Context, cluster string) error {
 }
 
 func (m *Manager) writer() *point.Writer {
-	return &point.Writer{Origin: point.OriginOf(m.o.Cluster.Image()), Scheduled: m.Enabled()}
+	return &point.Writer{Origin: point.OriginOf(m.o.Cluster.Image()), Scheduled: m.Enabled(), Defaults: point.RetentionOf(m.o.Resolve(nil))}
 }
 
 // publishPending writes the root of the newest point, if the store lacks it. That must precede the next commit: the

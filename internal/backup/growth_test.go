@@ -74,6 +74,7 @@ func newTrickle(t *testing.T, store objectstore.Store, partitions int32, catalog
 	c.manager = New(Options{
 		NodeID: 1, Store: c.store, Owner: c, Cluster: c, CatalogBytes: catalogBytes,
 		Settings: func() config.Backup { return settings },
+		Resolve:  func(map[string]string) config.Topic { return config.DefaultTopic() },
 		Clock:    clock.Wall{}, Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
 	})
 	return c

@@ -29,7 +29,7 @@ func mirrorProperties() []Property {
 		field: func(s *Settings) any { return &s.MirrorSyncInterval },
 	}, {
 		Name: "mirror.disk.reserve.bytes", Type: Long, Default: "-1", Own: true, Limit: atLeast(-1), Change: ClusterWide,
-		Doc: "The free disk space that mirrored topics leave to the other topics. A copy pauses while a broker has less. " +
+		Doc: "The free disk space that mirrored topics and topic restores leave to the other topics. A copy pauses while a broker has less. " +
 			"-1 means 10% of the disk, but at most 10 GiB.",
 		field: func(s *Settings) any { return &s.MirrorDiskReserve },
 	}}

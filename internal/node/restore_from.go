@@ -36,7 +36,7 @@ func (n *Node) loadRestorePoint(ctx context.Context) (*seed.Point, error) {
 	defer release()
 	o := seed.Options{
 		Restore: n.cfg.Restore, Store: store,
-		NewClusterID: n.cfg.ClusterID, BackupsConfigured: n.cfg.Given("backup.enable"), Logger: n.loggers.Logger("cluster"),
+		NewClusterID: n.cfg.ClusterID, Given: n.cfg.Given, Logger: n.loggers.Logger("cluster"),
 	}
 	options, unavailable := n.cfg.Tiering.Store()
 	if unavailable == nil && options.Location() != n.cfg.Restore.Source.Location() {

@@ -177,6 +177,7 @@ func (n *Node) buildRestores() {
 	n.stores.restores = restore.New(restore.Options{
 		NodeID: n.cfg.NodeID, Store: n.stores.archive,
 		Cluster: n.cluster, Replicas: n.replicas, Tier: n.stores.tier, Pause: n.restorePause,
+		Resolve: n.live.Topic, Schemas: n.lookUpSchema, NewRegistry: newReplayedRegistry,
 		Clock: n.env.Clock, Logger: n.loggers.Logger("backup"),
 	})
 	if n.stores.tier != nil {

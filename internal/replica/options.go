@@ -35,13 +35,15 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 		o.RetentionMillis, o.RetentionBytes = retention(t.RetentionMillis), retention(t.RetentionBytes)
 	}
 	img := m.img.Load()
-	if topic := img.TopicByName(name); topic != nil && topic.Restore != nil {
+	topic := img.TopicByName(name)
+	if topic != nil && topic.Restore != nil {
 		o.RetainUntil = topic.Restore.PausedUntil(m.opts.RestorePause())
 	}
 	if w.state.ReadOnly() { // a mirror's log start offset follows its source's, so retention must delete nothing
 		o.RetainUntil = math.MaxInt64
 	}
-	o.Mirrored = w.state.Access() == metadata.AccessReadOnly
+	// A topic restore must leave disk space to the producers too. In a cluster restore, all topics are being filled.
+	o.Mirrored = w.state.Access() == metadata.AccessReadOnly || topic != nil && topic.Restore.Active() && !topic.Restore.WholeCluster
 	if img.IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom
 		o.HoldImported = name == metadata.TransactionStateTopic // compaction would remove records that name the partitions that may lack a marker

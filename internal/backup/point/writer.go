@@ -11,6 +11,8 @@ type Writer struct {
 	Origin Origin
 	// Scheduled is the value of backup.enable. The point's metadata has it only if it was set dynamically.
 	Scheduled bool
+	// Defaults applies to the topics that do not override it. The metadata has only its dynamic settings, too.
+	Defaults Retention
 }
 
 // Origin is the point that a cluster was restored from.
@@ -32,7 +34,10 @@ func (w *Writer) message() *backupv1.Writer {
 		return nil
 	}
 	o := w.Origin
-	return &backupv1.Writer{Scheduled: w.Scheduled, OriginStore: o.Store, OriginCluster: o.Cluster, OriginPoint: o.ID, OriginTime: o.Time}
+	return &backupv1.Writer{
+		Scheduled: w.Scheduled, Defaults: w.Defaults.message(),
+		OriginStore: o.Store, OriginCluster: o.Cluster, OriginPoint: o.ID, OriginTime: o.Time,
+	}
 }
 
 func writerOf(m *backupv1.Writer) *Writer {
@@ -41,6 +46,7 @@ func writerOf(m *backupv1.Writer) *Writer {
 	}
 	return &Writer{
 		Scheduled: m.GetScheduled(),
+		Defaults:  retentionOf(m.GetDefaults()),
 		Origin:    Origin{Store: m.GetOriginStore(), Cluster: m.GetOriginCluster(), ID: m.GetOriginPoint(), Time: m.GetOriginTime()},
 	}
 }

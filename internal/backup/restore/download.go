@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -15,6 +16,9 @@ import (
 )
 
 const appendBytes = 4 << 20
+
+var errNoRoom = errors.New("the restore is paused, because the leader's disk keeps its remaining space for the other topics " +
+	"(mirror.disk.reserve.bytes); add space, or delete topics")
 
 // download appends the batches of a point to a log. It reads ahead while the ISR flushes an append.
 //
@@ -94,6 +98,9 @@ func (d *download) flush(ctx context.Context) error {
 		return err
 	}
 	write, err := d.to.Append(d.batches)
+	if errors.Is(err, syscall.ENOSPC) && !d.job.restore.WholeCluster {
+		return errNoRoom
+	}
 	if err != nil {
 		return err
 	}

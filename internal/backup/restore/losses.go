@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -93,6 +95,19 @@ func (j *job) explain(ctx context.Context, cause error, ranges []archive.Range, 
 		return err
 	}
 	return cmp.Or(j.requireConsent(ownLosses(all)), j.requireConsent(ownLosses(first)), errInterrupted)
+}
+
+// locateBorrowed adds where to find a missing object that the point's cluster had yet to copy from its own source. The
+// restore does not read that store, and the operator would skip intact records.
+func (j *job) locateBorrowed(err error, c *contents) error {
+	bad, named := errors.AsType[*archive.ObjectError](err)
+	store := c.image.RestoreOrigin().GetStore()
+	if !named || !archive.IsFault(err) || store == "" || strings.HasPrefix(bad.Key, manifest.ClusterPrefix(j.source.name.Cluster)) {
+		return err
+	}
+	directory, _, _ := strings.Cut(bad.Key, "/")
+	return fmt.Errorf("%w; cluster %s was restored from %s, which may still have these records; before you skip them, copy its "+
+		"directory %s/ into the store of the point", err, j.source.name.Cluster, store, directory)
 }
 
 // survey returns the losses between two offsets. It reads an intact range only once during a job.

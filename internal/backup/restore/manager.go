@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
@@ -42,6 +43,11 @@ type Options struct {
 	Tier *tier.Manager
 	// Pause returns the current restore.retention.pause.ms.
 	Pause func() time.Duration
+	// Resolve returns a topic's settings.
+	Resolve func(overrides map[string]string) config.Topic
+	Schemas Schemas
+	// NewRegistry returns an empty registry.
+	NewRegistry func() Registry
 
 	Clock  clock.Clock
 	Logger *slog.Logger

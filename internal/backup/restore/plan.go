@@ -47,13 +47,24 @@ func (m *Manager) Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*
 		cmd.ReplicationFactor = max(cmd.ReplicationFactor, int32(len(p.Target())))
 		cmd.LeaderEpoch = max(cmd.LeaderEpoch, p.LeaderEpoch, logs[i].LastEpoch)
 	}
-	for _, setting := range slices.Sorted(maps.Keys(t.Configs)) {
+	configs, added, err := m.topicConfigs(ctx, s, c, t)
+	if err != nil {
+		return nil, nil, clientError(err)
+	}
+	for _, setting := range slices.Sorted(maps.Keys(configs)) {
 		if !strings.HasSuffix(setting, ".replication.throttled.replicas") { // it names the brokers of the source
-			cmd.Configs = append(cmd.Configs, &clusterv1.RestoreTopic_Config{Name: setting, Value: t.Configs[setting]})
+			cmd.Configs = append(cmd.Configs, &clusterv1.RestoreTopic_Config{Name: setting, Value: configs[setting]})
 		}
 	}
 	resp := &adminv1.RestoreTopicResponse{SourceReplicationFactor: cmd.ReplicationFactor, Excluded: logs[0].Excluded}
-	resp.Warnings = slices.Concat(warnings, staleWarnings(logs), schemaWarnings(c.image, img))
+	resp.Warnings = slices.Concat(warnings, staleWarnings(logs), added)
+	if !req.GetAllowSchemaMismatch() {
+		unchecked, err := m.checkSchemas(ctx, s, c, logs)
+		if err != nil {
+			return nil, nil, err
+		}
+		resp.Warnings = append(resp.Warnings, unchecked...)
+	}
 	if req.GetOffsets() {
 		if err := addOffsets(ctx, resp, s, c, req); err != nil {
 			return nil, nil, clientError(err)

@@ -51,17 +51,6 @@ func (s *source) topicID(ctx context.Context, topic string) metadata.ID {
 	return c.image.TopicByName(topic).ID
 }
 
-// schemaWarnings reports that the point has another schema registry than the cluster. A restored cluster keeps the topic
-// ID of its source's registry, and reuses none of its schema IDs.
-func schemaWarnings(source, cluster *metadata.Image) []string {
-	theirs, ours := source.TopicByName(metadata.SchemaRegistryTopic), cluster.TopicByName(metadata.SchemaRegistryTopic)
-	if theirs == nil || ours != nil && ours.ID == theirs.ID {
-		return nil
-	}
-	return []string{"the point has another schema registry than this cluster, so schema IDs in the records may be unknown here, or name " +
-		"other schemas; before consumers start, restore the point on a temporary node, and run 'chronik-server schema copy' from there"}
-}
-
 // staleWarnings reports the partitions that were offline at a partial point.
 func staleWarnings(logs []*point.Log) []string {
 	var stale []int32

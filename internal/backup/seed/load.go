@@ -25,9 +25,9 @@ type Options struct {
 	// Own is the store at OwnLocation, to which the restored cluster writes. It is nil if that is Store, or if there is none.
 	Own         objectstore.Store
 	OwnLocation string
-	// BackupsConfigured reports whether the node's static configuration has backup.enable.
-	BackupsConfigured bool
-	Logger            *slog.Logger
+	// Given reports whether the node's static configuration has a property.
+	Given  func(name string) bool
+	Logger *slog.Logger
 }
 
 // Point is a restore point whose partitions have yet to be placed.
@@ -37,8 +37,8 @@ type Point struct {
 	index *point.Index
 	image *metadata.Image
 	log   *slog.Logger
-	// enableBackups is set if the source wrote points on a schedule, and the new nodes do not say otherwise.
-	enableBackups bool
+	// inherited has the static settings of the source that the new cluster gets as dynamic ones.
+	inherited map[string]string
 }
 
 // Load selects a point and reads its index.
@@ -74,12 +74,11 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 	}
 	p := &Point{name: candidates[0], store: o.Source.Location(), log: o.Logger}
 	// An unreadable point is not skipped: only the operator can accept the loss that an earlier one means.
-	if err := p.read(ctx, a); errors.Is(err, point.ErrNewer) {
+	if err := p.read(ctx, a, o.Given); errors.Is(err, point.ErrNewer) {
 		return nil, fmt.Errorf("point %d: %w", p.name.ID, err)
 	} else if err != nil {
 		return nil, fmt.Errorf("point %d: %w; 'chronik-server backup verify' checks the points, and restore.point selects another one", p.name.ID, err)
 	}
-	p.enableBackups = p.enableBackups && !o.BackupsConfigured
 	p.log.Info("selected restore point", "store", p.store, "source_cluster_id", cluster, "point", p.name.ID, "time", point.FormatTime(p.name), "partial", p.name.Partial)
 	if newest := withPartial[0]; newest != p.name {
 		p.log.Warn("skipped newer partial restore points", "newest_point", newest.ID, "time", point.FormatTime(newest),
@@ -135,7 +134,7 @@ func selectCluster(ctx context.Context, o Options) (string, error) {
 	return "", fmt.Errorf("%s has %s; set restore.cluster.id to one of %s", o.Source, reason, lineage.Join(described))
 }
 
-func (p *Point) read(ctx context.Context, a *archive.Archive) (err error) {
+func (p *Point) read(ctx context.Context, a *archive.Archive, given func(string) bool) (err error) {
 	// The root may have a newer format than the index. A restore can do without the rest of its content.
 	root, err := a.Root(ctx, p.name)
 	if errors.Is(err, point.ErrCorrupt) {
@@ -143,7 +142,7 @@ func (p *Point) read(ctx context.Context, a *archive.Archive) (err error) {
 	} else if err != nil {
 		return err
 	}
-	p.enableBackups = root.Writer != nil && root.Writer.Scheduled
+	p.inherited = inheritedSettings(root.Writer, given)
 	if p.index, err = a.Load(ctx, p.name); err != nil {
 		return err
 	}

@@ -90,9 +90,11 @@ func (t *translator) cluster() {
 
 func (t *translator) brokerDefaults(settings map[string]string) {
 	const backup = "backup.enable"
-	if _, set := settings[backup]; !set && t.enableBackups {
-		t.log.Info("enabling backups, as in the source's static configuration")
-		settings[backup] = "true"
+	for _, name := range slices.Sorted(maps.Keys(t.inherited)) {
+		if _, set := settings[name]; !set {
+			t.log.Info("using a setting of the source's static configuration", "name", name, "value", t.inherited[name])
+			settings[name] = t.inherited[name]
+		}
 	}
 	if _, set := settings[backup]; set && t.requireStore() != nil {
 		t.log.Warn("restored cluster writes no backups", "reason", t.requireStore(), "advice", "then set "+backup+"=true")

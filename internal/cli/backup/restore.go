@@ -61,6 +61,7 @@ func (c *connection) restore() *cobra.Command {
 	flags.BoolVar(&req.Offsets, "offsets", false, "also restore the offsets of consumer groups and share groups that have no members")
 	flags.BoolVar(&req.AllowLostOffsets, "allow-lost-offsets", false, "with --offsets, use the last intact offsets if objects of the coordinators are missing or corrupt")
 	flags.BoolVar(&req.AllowPartial, "allow-partial", false, "permit a partial point, which has an earlier state of some partitions")
+	flags.BoolVar(&req.AllowSchemaMismatch, "allow-schema-mismatch", false, "permit records whose schema IDs are unknown in this cluster, or name other schemas")
 	flags.BoolVar(&noWait, "no-wait", false, "return as soon as the topic is created")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := command.Filled(cmd, "as", "point", "from"); err != nil {

@@ -41,8 +41,10 @@ type RestoreTopicRequest struct {
 	Offsets bool `protobuf:"varint,7,opt,name=offsets,proto3" json:"offsets,omitempty"`
 	// Permits offsets from coordinator logs with missing or corrupt objects. Groups may then get earlier offsets, or none.
 	AllowLostOffsets bool `protobuf:"varint,8,opt,name=allow_lost_offsets,json=allowLostOffsets,proto3" json:"allow_lost_offsets,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Permits records whose schema IDs are unknown in this cluster, or name other schemas.
+	AllowSchemaMismatch bool `protobuf:"varint,9,opt,name=allow_schema_mismatch,json=allowSchemaMismatch,proto3" json:"allow_schema_mismatch,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *RestoreTopicRequest) Reset() {
@@ -127,6 +129,13 @@ func (x *RestoreTopicRequest) GetOffsets() bool {
 func (x *RestoreTopicRequest) GetAllowLostOffsets() bool {
 	if x != nil {
 		return x.AllowLostOffsets
+	}
+	return false
+}
+
+func (x *RestoreTopicRequest) GetAllowSchemaMismatch() bool {
+	if x != nil {
+		return x.AllowSchemaMismatch
 	}
 	return false
 }
@@ -809,7 +818,7 @@ var File_chronik_admin_v1_restore_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/admin/v1/restore.proto\x12\x10chronik.admin.v1\"\x82\x02\n" +
+	"\x1echronik/admin/v1/restore.proto\x12\x10chronik.admin.v1\"\xb6\x02\n" +
 	"\x13RestoreTopicRequest\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\x12\x14\n" +
@@ -819,7 +828,8 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\acluster\x18\x05 \x01(\tR\acluster\x12#\n" +
 	"\rallow_partial\x18\x06 \x01(\bR\fallowPartial\x12\x18\n" +
 	"\aoffsets\x18\a \x01(\bR\aoffsets\x12,\n" +
-	"\x12allow_lost_offsets\x18\b \x01(\bR\x10allowLostOffsets\"\xcb\x04\n" +
+	"\x12allow_lost_offsets\x18\b \x01(\bR\x10allowLostOffsets\x122\n" +
+	"\x15allow_schema_mismatch\x18\t \x01(\bR\x13allowSchemaMismatch\"\xcb\x04\n" +
 	"\x14RestoreTopicResponse\x128\n" +
 	"\arestore\x18\x01 \x01(\v2\x1e.chronik.admin.v1.TopicRestoreR\arestore\x12-\n" +
 	"\x12replication_factor\x18\x02 \x01(\x05R\x11replicationFactor\x12:\n" +

@@ -129,6 +129,8 @@ type Writer struct {
 	OriginCluster string `protobuf:"bytes,3,opt,name=origin_cluster,json=originCluster,proto3" json:"origin_cluster,omitempty"`
 	OriginPoint   int64  `protobuf:"varint,4,opt,name=origin_point,json=originPoint,proto3" json:"origin_point,omitempty"`
 	OriginTime    int64  `protobuf:"varint,5,opt,name=origin_time,json=originTime,proto3" json:"origin_time,omitempty"`
+	// The defaults of topics. The point's metadata has them only if they were set dynamically.
+	Defaults      *Retention `protobuf:"bytes,6,opt,name=defaults,proto3" json:"defaults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -198,6 +200,74 @@ func (x *Writer) GetOriginTime() int64 {
 	return 0
 }
 
+func (x *Writer) GetDefaults() *Retention {
+	if x != nil {
+		return x.Defaults
+	}
+	return nil
+}
+
+// Retention has the topic settings cleanup.policy, retention.ms and retention.bytes.
+type Retention struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	CleanupPolicy string                 `protobuf:"bytes,1,opt,name=cleanup_policy,json=cleanupPolicy,proto3" json:"cleanup_policy,omitempty"`
+	Ms            int64                  `protobuf:"zigzag64,2,opt,name=ms,proto3" json:"ms,omitempty"`
+	Bytes         int64                  `protobuf:"zigzag64,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Retention) Reset() {
+	*x = Retention{}
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Retention) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Retention) ProtoMessage() {}
+
+func (x *Retention) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Retention.ProtoReflect.Descriptor instead.
+func (*Retention) Descriptor() ([]byte, []int) {
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Retention) GetCleanupPolicy() string {
+	if x != nil {
+		return x.CleanupPolicy
+	}
+	return ""
+}
+
+func (x *Retention) GetMs() int64 {
+	if x != nil {
+		return x.Ms
+	}
+	return 0
+}
+
+func (x *Retention) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // Index lists the content of a point. A base has only the logs' identities and chains.
 type Index struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -211,7 +281,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[2]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +293,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[2]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +306,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{2}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Index) GetMetadata() []byte {
@@ -271,7 +341,7 @@ type Name struct {
 
 func (x *Name) Reset() {
 	*x = Name{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[3]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -283,7 +353,7 @@ func (x *Name) String() string {
 func (*Name) ProtoMessage() {}
 
 func (x *Name) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[3]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -296,7 +366,7 @@ func (x *Name) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Name.ProtoReflect.Descriptor instead.
 func (*Name) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{3}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Name) GetSequence() int64 {
@@ -334,7 +404,7 @@ type Log struct {
 
 func (x *Log) Reset() {
 	*x = Log{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[4]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -346,7 +416,7 @@ func (x *Log) String() string {
 func (*Log) ProtoMessage() {}
 
 func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[4]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -359,7 +429,7 @@ func (x *Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Log.ProtoReflect.Descriptor instead.
 func (*Log) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{4}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Log) GetTopicId() []byte {
@@ -461,7 +531,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[5]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -473,7 +543,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[5]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -486,7 +556,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{5}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Position) GetStart() int64 {
@@ -548,7 +618,7 @@ type Chain struct {
 
 func (x *Chain) Reset() {
 	*x = Chain{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +630,7 @@ func (x *Chain) String() string {
 func (*Chain) ProtoMessage() {}
 
 func (x *Chain) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +643,7 @@ func (x *Chain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chain.ProtoReflect.Descriptor instead.
 func (*Chain) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{6}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Chain) GetPosition() *Position {
@@ -643,7 +713,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -655,7 +725,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -668,7 +738,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{7}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Extent) GetSequence() int64 {
@@ -748,14 +818,19 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"\x05stale\x18\x04 \x01(\x05R\x05stale\x12\x14\n" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x18\n" +
 	"\aborrows\x18\x06 \x01(\bR\aborrows\x121\n" +
-	"\x06writer\x18\x14 \x01(\v2\x19.chronik.backup.v1.WriterR\x06writer\"\xb4\x01\n" +
+	"\x06writer\x18\x14 \x01(\v2\x19.chronik.backup.v1.WriterR\x06writer\"\xee\x01\n" +
 	"\x06Writer\x12\x1c\n" +
 	"\tscheduled\x18\x01 \x01(\bR\tscheduled\x12!\n" +
 	"\forigin_store\x18\x02 \x01(\tR\voriginStore\x12%\n" +
 	"\x0eorigin_cluster\x18\x03 \x01(\tR\roriginCluster\x12!\n" +
 	"\forigin_point\x18\x04 \x01(\x03R\voriginPoint\x12\x1f\n" +
 	"\vorigin_time\x18\x05 \x01(\x03R\n" +
-	"originTime\"|\n" +
+	"originTime\x128\n" +
+	"\bdefaults\x18\x06 \x01(\v2\x1c.chronik.backup.v1.RetentionR\bdefaults\"X\n" +
+	"\tRetention\x12%\n" +
+	"\x0ecleanup_policy\x18\x01 \x01(\tR\rcleanupPolicy\x12\x0e\n" +
+	"\x02ms\x18\x02 \x01(\x12R\x02ms\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x12R\x05bytes\"|\n" +
 	"\x05Index\x12\x1a\n" +
 	"\bmetadata\x18\x01 \x01(\fR\bmetadata\x12*\n" +
 	"\x04logs\x18\x02 \x03(\v2\x16.chronik.backup.v1.LogR\x04logs\x12+\n" +
@@ -820,34 +895,36 @@ func file_chronik_backup_v1_point_proto_rawDescGZIP() []byte {
 	return file_chronik_backup_v1_point_proto_rawDescData
 }
 
-var file_chronik_backup_v1_point_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_chronik_backup_v1_point_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_chronik_backup_v1_point_proto_goTypes = []any{
 	(*Root)(nil),           // 0: chronik.backup.v1.Root
 	(*Writer)(nil),         // 1: chronik.backup.v1.Writer
-	(*Index)(nil),          // 2: chronik.backup.v1.Index
-	(*Name)(nil),           // 3: chronik.backup.v1.Name
-	(*Log)(nil),            // 4: chronik.backup.v1.Log
-	(*Position)(nil),       // 5: chronik.backup.v1.Position
-	(*Chain)(nil),          // 6: chronik.backup.v1.Chain
-	(*Extent)(nil),         // 7: chronik.backup.v1.Extent
-	(*v1.BackupPoint)(nil), // 8: chronik.cluster.v1.BackupPoint
-	(*v1.TierPointer)(nil), // 9: chronik.cluster.v1.TierPointer
+	(*Retention)(nil),      // 2: chronik.backup.v1.Retention
+	(*Index)(nil),          // 3: chronik.backup.v1.Index
+	(*Name)(nil),           // 4: chronik.backup.v1.Name
+	(*Log)(nil),            // 5: chronik.backup.v1.Log
+	(*Position)(nil),       // 6: chronik.backup.v1.Position
+	(*Chain)(nil),          // 7: chronik.backup.v1.Chain
+	(*Extent)(nil),         // 8: chronik.backup.v1.Extent
+	(*v1.BackupPoint)(nil), // 9: chronik.cluster.v1.BackupPoint
+	(*v1.TierPointer)(nil), // 10: chronik.cluster.v1.TierPointer
 }
 var file_chronik_backup_v1_point_proto_depIdxs = []int32{
-	8, // 0: chronik.backup.v1.Root.point:type_name -> chronik.cluster.v1.BackupPoint
-	1, // 1: chronik.backup.v1.Root.writer:type_name -> chronik.backup.v1.Writer
-	4, // 2: chronik.backup.v1.Index.logs:type_name -> chronik.backup.v1.Log
-	3, // 3: chronik.backup.v1.Index.base:type_name -> chronik.backup.v1.Name
-	9, // 4: chronik.backup.v1.Log.tier:type_name -> chronik.cluster.v1.TierPointer
-	6, // 5: chronik.backup.v1.Log.chain:type_name -> chronik.backup.v1.Chain
-	6, // 6: chronik.backup.v1.Log.next:type_name -> chronik.backup.v1.Chain
-	5, // 7: chronik.backup.v1.Chain.position:type_name -> chronik.backup.v1.Position
-	7, // 8: chronik.backup.v1.Chain.extents:type_name -> chronik.backup.v1.Extent
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	9,  // 0: chronik.backup.v1.Root.point:type_name -> chronik.cluster.v1.BackupPoint
+	1,  // 1: chronik.backup.v1.Root.writer:type_name -> chronik.backup.v1.Writer
+	2,  // 2: chronik.backup.v1.Writer.defaults:type_name -> chronik.backup.v1.Retention
+	5,  // 3: chronik.backup.v1.Index.logs:type_name -> chronik.backup.v1.Log
+	4,  // 4: chronik.backup.v1.Index.base:type_name -> chronik.backup.v1.Name
+	10, // 5: chronik.backup.v1.Log.tier:type_name -> chronik.cluster.v1.TierPointer
+	7,  // 6: chronik.backup.v1.Log.chain:type_name -> chronik.backup.v1.Chain
+	7,  // 7: chronik.backup.v1.Log.next:type_name -> chronik.backup.v1.Chain
+	6,  // 8: chronik.backup.v1.Chain.position:type_name -> chronik.backup.v1.Position
+	8,  // 9: chronik.backup.v1.Chain.extents:type_name -> chronik.backup.v1.Extent
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_chronik_backup_v1_point_proto_init() }
@@ -861,7 +938,7 @@ func file_chronik_backup_v1_point_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_backup_v1_point_proto_rawDesc), len(file_chronik_backup_v1_point_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,212 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/tier/object"
+)
+
+// Restored records keep their schema IDs, so consumers decode them with the schemas that have those IDs in this cluster.
+// Usually, all of the point's IDs mean the same here. Otherwise, only the records show whether the topic is affected.
+
+// maxSearchBytes bounds the records that a request reads to find their schema IDs.
+const maxSearchBytes = 1 << 30
+
+var (
+	errOtherSchema   = errors.New("names another schema in this cluster")
+	errUnknownSchema = errors.New("is unknown in this cluster")
+	errLostSchema    = errors.New("may be among the schemas that the point has lost")
+)
+
+// Schema is what a consumer decodes records with.
+type Schema struct {
+	Type         schema.Type
+	Text         string
+	Dependencies []schema.Dependency
+}
+
+// Schemas returns a schema of this cluster's registry, or nil if it is unknown.
+type Schemas func(context.Context, schema.Key) (*Schema, error)
+
+// Registry is the state that results from the records of metadata.SchemaRegistryTopic.
+type Registry interface {
+	// Apply adds a record. It returns the ID whose schema the record stores, or 0.
+	Apply(key, value []byte) (id int32, err error)
+	// LookUp returns nil if the schema is unknown.
+	LookUp(schema.Key) (*Schema, error)
+}
+
+// checkSchemas returns an error unless consumers will decode the records of logs as they did at the point.
+func (m *Manager) checkSchemas(ctx context.Context, s *source, c *contents, logs []*point.Log) (warnings []string, _ error) {
+	registry := c.coordinatorLogs(metadata.SchemaRegistryTopic)
+	if len(registry) == 0 {
+		return nil, nil
+	}
+	img := m.o.Cluster.Image()
+	check := &schemaCheck{archive: s.archive, ours: m.o.Schemas, same: map[schema.Key]bool{}}
+	check.theirs = pointRegistry{m.o.NewRegistry(), map[int32]bool{}}
+	if ours := img.TopicByName(metadata.SchemaRegistryTopic); ours == nil {
+		check.ours = func(context.Context, schema.Key) (*Schema, error) { return nil, nil }
+	} else {
+		check.own = ours.ID == registry[0].Topic && s.name.Cluster == img.ClusterID()
+	}
+	switch err := check.run(ctx, registry[0], logs); {
+	case err == nil:
+		return nil, nil
+	case check.own && !errors.Is(err, errOtherSchema): // an outage of the registry must not prevent the restore
+		return []string{fmt.Sprintf("cannot compare the point's schemas with this cluster's: %v", err)}, nil
+	default:
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "consumers may be unable to decode the topic, or decode it wrongly: %v; "+
+			"restore the point on a temporary node and run 'chronik-server schema copy' from there, or add --allow-schema-mismatch "+
+			"if the consumers use another registry or none", err)
+	}
+}
+
+// schemaCheck compares the registry of a point with this cluster's.
+type schemaCheck struct {
+	archive *archive.Archive
+	ours    Schemas
+	// own is set if the point has an earlier state of this very registry. Only a reverted disk can give an ID another
+	// meaning then, and a schema that is unknown was deleted on purpose.
+	own bool
+
+	theirs     pointRegistry
+	incomplete bool // theirs may lack schemas
+	same       map[schema.Key]bool
+}
+
+func (c *schemaCheck) run(ctx context.Context, registry *point.Log, logs []*point.Log) error {
+	r := newReplay(registry, &c.theirs)
+	if err := r.run(ctx, c.archive); err != nil {
+		return fmt.Errorf("cannot read the point's %s: %w", metadata.SchemaRegistryTopic, err)
+	}
+	c.incomplete = !c.own && (registry.Stale || len(r.lost) > 0)
+	difference := c.compareAll(ctx)
+	if difference == nil {
+		return nil
+	}
+	var size int64
+	for _, l := range logs {
+		size += l.Bytes()
+	}
+	if size > maxSearchBytes {
+		return fmt.Errorf("%w, and the topic is too large to check whether its records use it", difference)
+	}
+	for _, l := range logs {
+		if err := c.search(ctx, l); err != nil {
+			return fmt.Errorf("partition %d: %w", l.Index, err)
+		}
+	}
+	return nil
+}
+
+// compareAll returns the first difference between the registries.
+func (c *schemaCheck) compareAll(ctx context.Context) error {
+	for _, id := range slices.Sorted(maps.Keys(c.theirs.assigned)) {
+		if err := c.compare(ctx, schema.Key{ID: id}); err != nil {
+			return err
+		}
+	}
+	if c.incomplete {
+		return fmt.Errorf("a schema %w", errLostSchema)
+	}
+	return nil
+}
+
+// compare returns an error if a key has another meaning here. A key that the point's registry has never assigned is just
+// data that resembles a prefix.
+func (c *schemaCheck) compare(ctx context.Context, key schema.Key) error {
+	if c.same[key] {
+		return nil
+	}
+	theirs, err := c.theirs.LookUp(key)
+	deleted := theirs == nil && !c.own && c.theirs.assigned[key.ID]
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot read schema %s of the point: %w", key, err)
+	case theirs != nil, deleted:
+	case c.incomplete:
+		return fmt.Errorf("schema %s %w", key, errLostSchema)
+	default:
+		return nil
+	}
+	switch ours, err := c.ours(ctx, key); {
+	case err != nil:
+		return fmt.Errorf("cannot look up schema %s in this cluster: %w", key, err)
+	case ours == nil && !c.own && !deleted:
+		return fmt.Errorf("schema %s %w", key, errUnknownSchema)
+	case ours == nil:
+	case deleted:
+		return fmt.Errorf("schema %s was deleted before the point, so its ID may name another schema in this cluster", key)
+	case ours.Type != theirs.Type || ours.Text != theirs.Text || !slices.Equal(ours.Dependencies, theirs.Dependencies):
+		return fmt.Errorf("ID %s %w", key, errOtherSchema)
+	}
+	c.same[key] = true
+	return nil
+}
+
+// search compares the schemas of a log's records.
+func (c *schemaCheck) search(ctx context.Context, l *point.Log) error {
+	ranges := c.archive.Ranges(l, 0)
+	if !l.Tier.Empty() {
+		history, err := c.archive.HistoryReader(l).Read(ctx)
+		if err != nil {
+			return err
+		}
+		ranges = append(history.Ranges, ranges...)
+	}
+	for b, err := range c.archive.Salvage(ctx, ranges, l.Start, l.End) {
+		if _, isLoss := errors.AsType[object.Loss](err); isLoss { // the restore reports it
+			continue
+		}
+		if err == nil && !b.IsControl() {
+			err = b.Walk(maxCoordinatorBatch, func(r record.Record) error { return c.compareRecord(ctx, r) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *schemaCheck) compareRecord(ctx context.Context, r record.Record) error {
+	if err := c.compareField(ctx, r.Headers.Last(schema.KeyHeader), r.Key); err != nil {
+		return err
+	}
+	return c.compareField(ctx, r.Headers.Last(schema.ValueHeader), r.Value)
+}
+
+func (c *schemaCheck) compareField(ctx context.Context, header, data []byte) error {
+	frame, _, err := schema.ParseFrame(header, data)
+	if errors.Is(err, schema.ErrNoFrame) {
+		return nil
+	}
+	return c.compare(ctx, frame.Key)
+}
+
+// pointRegistry is the coordinatorState of metadata.SchemaRegistryTopic.
+type pointRegistry struct {
+	Registry
+	assigned map[int32]bool
+}
+
+func (p *pointRegistry) apply(_ record.Batch, r record.Record) error {
+	id, err := p.Apply(r.Key, r.Value)
+	if id != 0 {
+		p.assigned[id] = true
+	}
+	return err
+}
+
+func (*pointRegistry) end(int64, bool) {}
+
+func (*pointRegistry) skip() {}
