@@ -29,6 +29,7 @@ func findDiverged(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_T
 		switch here, there, err := open(byName[d.Topic], d).LastShared(ctx); {
 		case client.Denied(err): // the count of the lost records reports it
 		case errors.Is(err, kerr.OffsetOutOfRange): // retention has just deleted the batch
+		case errors.Is(err, kerr.ResourceNotFound): // a broker of release 0.4.0 reads only the sources of its mirrored topics
 		case err != nil:
 			return nil, fmt.Errorf("cannot compare %s-%d with the other cluster, and nothing was changed: %w", d.Topic, d.Partition, err)
 		case mirror.Differ(here, there):

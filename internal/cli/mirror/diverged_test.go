@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -33,6 +35,7 @@ func TestTopicsThatDifferBelowTheCutAreSkipped(t *testing.T) {
 		"equal":     oneBatch(t, 0, "a", "b"),
 		"expired":   oneBatch(t, 0, "x", "y"),
 		"longer":    oneBatch(t, 0, "a", "b", "c"),
+		"old":       func(context.Context, int64) ([]byte, error) { return nil, kerr.ResourceNotFound },
 		"replaced":  oneBatch(t, 0, "a", "x"),
 	}
 	plan := &adminv1.ReverseMirrorResponse{}
@@ -52,7 +55,7 @@ func TestTopicsThatDifferBelowTheCutAreSkipped(t *testing.T) {
 		t.Fatalf("the diverged topics are %v, with the error %v", got, err)
 	}
 	strand(plan, reasons)
-	if len(plan.Topics) != 3 || len(plan.Stranded) != 2 || plan.Stranded[0].GetPoints()[0].GetOffset() != 0 {
+	if len(plan.Topics) != 4 || len(plan.Stranded) != 2 || plan.Stranded[0].GetPoints()[0].GetOffset() != 0 {
 		t.Errorf("the plan is %v", plan)
 	}
 }
