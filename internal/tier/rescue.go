@@ -16,9 +16,8 @@ import (
 // A rescue is the last upload from a log that is about to be discarded. Unlike an audit, it also uploads a part of a
 // corrupt object, and does not wait for the leader to use the result. The sweeper keeps such spares; see mayFill.
 
-// Rescue implements replica.Tier. The partition is offline meanwhile, so it reads only the objects that a listing
-// shows as corrupt. It ignores unreadable pages and corrupt local records, which nothing can repair until the partition
-// has opened.
+// Rescue implements replica.Tier. The partition is offline meanwhile. So it ignores unreadable pages and corrupt local
+// records, which nothing can repair until the partition has opened, and archived objects.
 func (m *Manager) Rescue(ctx context.Context, log *storage.Log) error {
 	r, tiered := m.replicaOf(log)
 	if !tiered || r.pointer.Manifest.Cluster != r.cluster || !m.hasUploaded(log, 0) {
@@ -28,11 +27,23 @@ func (m *Manager) Rescue(ctx context.Context, log *storage.Log) error {
 	if err != nil {
 		return err
 	}
+	for _, o := range s.objects {
+		if start, end := max(o.Start, log.LocalStart()), min(o.End, log.End()); start >= end || o.Name.Cluster != r.cluster {
+			continue
+		}
+		key := r.id.Key(o.Name, manifest.KindData)
+		switch err := m.readBack(ctx, key, o); {
+		case isFault(err):
+			s.faults = append(s.faults, fault{Object: o, kind: manifest.KindData, key: key, corrupt: isCorrupt(err)})
+		case err != nil && !errors.Is(err, objectstore.ErrArchived):
+			return err
+		}
+	}
 	for _, f := range s.faults {
 		if f.kind != manifest.KindData || f.Name.Cluster != r.cluster {
 			continue
 		}
-		if s.sizes[f.key] == f.Size { // it is recorded as corrupt
+		if s.sizes[f.key] == f.Size { // it is corrupt
 			f.chunks, _ = errors.AsType[object.Losses](storedObject{ctx, m, f.key}.verify(f.Object))
 		}
 		err := m.rescue(ctx, r, s.root, f)

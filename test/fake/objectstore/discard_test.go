@@ -120,7 +120,7 @@ func TestADeletedTopicReleasesTheLogOfARemovedReplica(t *testing.T) {
 func TestAnUncleanLeaderUploadsLostRecordsBeforeItDiscardsThem(t *testing.T) {
 	withLastCopy(t, func(c *lastCopy) {
 		c.fallBehind()
-		c.store.remove(c.T, c.objectAt(c.store, 1))
+		c.loseObjects()
 		c.configure("unclean.leader.election.enable", "true")
 		c.leader.Kill()
 		c.follower.Start()
