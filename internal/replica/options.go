@@ -43,7 +43,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 		o.RetainUntil = math.MaxInt64
 	}
 	// A topic restore must leave disk space to the producers too. In a cluster restore, all topics are being filled.
-	o.Mirrored = w.state.Access() == metadata.AccessReadOnly || topic != nil && topic.Restore.Active() && !topic.Restore.WholeCluster
+	o.Copied = w.state.Access() == metadata.AccessReadOnly || topic != nil && topic.Restore.Active() && !topic.Restore.WholeCluster
 	if img.IsInternalTopic(name) {
 		o.Internal, o.CompactActiveFrom = true, compactInternalFrom
 		o.HoldImported = name == metadata.TransactionStateTopic // compaction would remove records that name the partitions that may lack a marker

@@ -116,7 +116,7 @@ func (l *Log) leaderAppendLocked(epoch int32, batches []Append, now int64) error
 	for i := range batches {
 		a := &batches[i]
 		a.LogStart, a.LogAppendTime = l.Start(), record.NoTimestamp
-		if !l.decideLocked(a, o, next) {
+		if !l.decideLocked(a, o) {
 			continue
 		}
 		a.BaseOffset = next
@@ -166,7 +166,7 @@ func (l *Log) abandonLocked() {
 }
 
 // decideLocked reports whether a batch should be appended. If not, it sets the batch's Err or Duplicate.
-func (l *Log) decideLocked(a *Append, o *LogOptions, next int64) bool {
+func (l *Log) decideLocked(a *Append, o *LogOptions) bool {
 	// Control batches and batches of internal topics are exempt from the size check: they have other size
 	// limits, and the broker cannot work without them.
 	if len(a.Batch) > int(o.SegmentBytes) && !o.Internal && !a.Batch.IsControl() {

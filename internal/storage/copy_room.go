@@ -11,7 +11,7 @@ import (
 )
 
 // A mirror can fill a disk much faster than producers do, and loses nothing by waiting. So the logs with
-// LogOptions.Mirrored stop at a reserve of free space, which remains for the other logs.
+// LogOptions.Copied stop at a reserve of free space, which remains for the other logs.
 
 // minEarlyRoll is the smallest active segment that makeRoomForCopies rolls. A smaller one frees too little
 // space to be worth an object in the object store.
@@ -98,7 +98,7 @@ func (d *Directory) makeRoomForCopies() {
 	var candidates []candidate
 	for _, l := range d.Logs() {
 		o, active := l.options.Load(), l.active()
-		if !o.Mirrored || !o.Tiered {
+		if !o.Copied || !o.Tiered {
 			continue
 		}
 		size, _ := active.extent()

@@ -10,7 +10,7 @@ import (
 
 func TestOnlyMirroredLogsStopAtTheReserve(t *testing.T) {
 	d, errPaused := memDirectory(t, vfstest.NewMem()), errors.New("paused")
-	copied, own := createLog(t, d, "copied", LogOptions{Mirrored: true}), createLog(t, d, "own", LogOptions{})
+	copied, own := createLog(t, d, "copied", LogOptions{Copied: true}), createLog(t, d, "own", LogOptions{})
 	follow := func(l *Log) error {
 		b := makeBatch(batchSpec{valueSize: 40_000})
 		b.SetBaseOffset(l.End())

@@ -60,8 +60,8 @@ type LogOptions struct {
 	// Tiered makes retention request the eviction of uploaded segments instead of deleting records; see
 	// eviction.go. RetentionMillis and RetentionBytes then hold local.retention.ms and local.retention.bytes.
 	Tiered bool
-	// Mirrored marks a log that is being copied from another cluster or a backup. See Directory.LimitCopies.
-	Mirrored bool
+	// Copied marks a log that is being copied from another cluster or a backup. See Directory.LimitCopies.
+	Copied bool
 
 	// WriteCaching defers the flush of an append by up to 100 ms, or until 256 KiB (4 MiB on a follower) have
 	// been appended. FlushMessages, FlushMillis or a transaction marker can trigger the flush sooner. Without

@@ -126,7 +126,7 @@ func (l *Log) followerAppendLocked(leaderEpoch int32, batches []record.Batch, no
 	if err := l.roomFor(o.Internal || !slices.ContainsFunc(batches, isData), false); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrStorage, l.id, err)
 	}
-	if o.Mirrored {
+	if o.Copied {
 		l.dir.copyRoom.Load().charge(batches)
 	}
 	if len(batches) > 0 && batches[0].LeaderEpoch() < l.LatestEpoch() {

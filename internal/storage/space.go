@@ -44,7 +44,7 @@ func (l *Log) roomFor(essential, leads bool) error {
 		return errDiskFull
 	case lack != nil && (leads || lack.space == SpaceForNone) && !essential && l.replicated.Load():
 		return lack.why
-	case !essential && l.options.Load().Mirrored:
+	case !essential && l.options.Load().Copied:
 		return l.dir.copyRoom.Load().check()
 	}
 	return nil

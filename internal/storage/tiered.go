@@ -156,7 +156,7 @@ func (d *Directory) oldestUploaded(bytes int64) (starts map[*Log]int64, lacking 
 		segments, bound, written := *l.segments.Load(), l.evictable(), int64(0)
 		for i := 1; i < len(segments) && segments[i].base <= bound && l.Err() == nil; i++ {
 			size, _ := segments[i-1].extent()
-			if !l.options.Load().Mirrored {
+			if !l.options.Load().Copied {
 				written = max(written, segments[i-1].written()) // keeps the segments of a log in order
 			}
 			all = append(all, uploaded{l, segments[i].base, size, written})
