@@ -872,6 +872,7 @@ func TestWritesDoNotWaitForCuts(t *testing.T) {
 		for _, id := range []metadata.ID{cut, other} {
 			b.lead(id, 2)
 		}
+		synctest.Wait() // all brokers have applied both changes of leader
 		stall := b.nodes[1].disk.Inject(vfstest.Rule{Ops: vfstest.OpTruncate, Path: "cut-0/*.log", Stall: true})
 		defer stall.Heal()
 		b.rejoin(1)
