@@ -132,7 +132,8 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 		Accepted   bool
 		Partitions []struct{ DiscardedOffsets int64 }
 	}
-	if a.decode(&reversed, 0, "mirror reverse back --accept --save", saved); !reversed.Accepted || len(reversed.Partitions) != 1 || reversed.Partitions[0].DiscardedOffsets != 2 {
+	a.decode(&reversed, 0, "mirror reverse back --accept --save", saved)
+	if !reversed.Accepted || len(reversed.Partitions) != 1 || reversed.Partitions[0].DiscardedOffsets != 2 {
 		t.Errorf("reverse returned %+v", reversed)
 	}
 	a.expect(0, "already reversed: orders", "mirror reverse back --accept")

@@ -43,7 +43,8 @@ func TestAnAuditFindsTheSameValuesWithLittleMemory(t *testing.T) {
 			}
 			found, passes = append(found, a.Suspects()...), passes+1
 		}
-		if slices.Sort(found); !slices.Equal(found, []int64{10, 99}) || (passes > 1) != (limit < 90) {
+		slices.Sort(found)
+		if !slices.Equal(found, []int64{10, 99}) || (passes > 1) != (limit < 90) {
 			t.Errorf("with a limit of %d, %d passes find the offsets %v; want 10 and 99", limit, passes, found)
 		}
 	}

@@ -412,7 +412,7 @@ func (m *Manager) lost(p *Partition, w *want) error {
 // SetStraysAside sets aside the logs that img does not assign to this broker, such as those of topics that were
 // deleted while it was down. img must be at least as new as this broker's registration. Three kinds of logs stay
 // in place: a log without a topic id, an operator's copy of a log under another name, and a log with the wrong
-// topic id whose name is that of a replica that this broker has created (see created). A log with
+// topic id that has the name of a replica that this broker has created (see created). A log with
 // uploaded records is deleted later; see discard.go.
 func (m *Manager) SetStraysAside(img *metadata.Image) error {
 	for _, log := range m.dir.Logs() {

@@ -165,7 +165,7 @@ type corruptEpochs struct {
 }
 
 // adjust returns a batch's epoch and start offset. If an earlier batch had an impossible epoch, it lowers the
-// start offset to that of the first such batch. Callers use it only while they have found no epoch.
+// start offset to the first such batch's offset. Callers use it only while they have found no epoch.
 func (c *corruptEpochs) adjust(batch Epoch) Epoch {
 	if batch.Epoch < record.NoLeaderEpoch && !c.found {
 		c.found, c.start = true, batch.Start

@@ -79,7 +79,8 @@ func (m *Manager) reupload(ctx context.Context, r replicaLog, s *survey, f fault
 // localPart returns the offsets of an extent that the replica has as stable records of the manifest's history.
 func (r replicaLog) localPart(root *manifest.Root, e manifest.Extent) (start, end int64) {
 	start, end = r.committedPart(root, e)
-	if end = min(end, r.log.LastStable(min(r.log.RetentionBound(), r.log.End()))); start >= end {
+	end = min(end, r.log.LastStable(min(r.log.RetentionBound(), r.log.End())))
+	if start >= end {
 		return e.End, e.End
 	}
 	return start, end

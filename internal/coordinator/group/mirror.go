@@ -161,7 +161,8 @@ func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, 
 			}
 		}
 		slices.Sort(copied.Topics)
-		if copied.Topics = slices.Compact(copied.Topics); len(copied.Topics)+len(copied.Shared) > 0 {
+		copied.Topics = slices.Compact(copied.Topics)
+		if len(copied.Topics)+len(copied.Shared) > 0 {
 			groups = append(groups, copied)
 		}
 	}

@@ -171,7 +171,7 @@ func (m *merger) mark(subject string, follows bool) {
 func (m *merger) sameConfig(subject string) bool {
 	ours, _ := m.local.OwnConfig(subject)
 	theirs, _ := m.from.OwnConfig(subject)
-	// A level that neither sets is that of each cluster's configuration, which the records do not show.
+	// If neither side sets a level, each cluster uses its configured level, which the records do not show.
 	unset := &Config{}
 	if cmp.Or(m.local.configs.get(subject), unset).Level == cmp.Or(m.from.configs.get(subject), unset).Level {
 		ours.Level = theirs.Level
