@@ -90,10 +90,13 @@ func (p *plan) drawReplicated(a *testcluster.Node) (partition, []*storage.Log) {
 		return partition{}, nil
 	}
 	topics := slices.SortedFunc(a.Node().Image().Topics(), func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) })
+	if len(topics) == 0 { // a mirror before its first copy
+		return partition{}, nil
+	}
 	topic := topics[p.rng.IntN(len(topics))]
 	state := topic.Partitions[p.rng.IntN(len(topic.Partitions))]
 	logs := (&replicas{c: p.c}).logs(topic, &metadata.Partition{Index: state.Index, Replicas: slices.Sorted(slices.Values(state.ISR))})
-	if len(logs) < len(p.c.Nodes) || slices.Contains(logs, nil) || p.w.Moves(topic.Name) {
+	if len(logs) < len(p.c.Nodes) || slices.Contains(logs, nil) || p.moves(topic.Name) {
 		return partition{}, nil
 	}
 	return partition{topic.ID, state.Index}, logs

@@ -25,6 +25,7 @@
 // and the keys that a compacted topic had.
 //
 // With TEST_MIRROR=1, two clusters mirror each other in turn, with faults in both and on the link between them.
+// Both have reassignments and corrupt batches, and every seed requires a completed reassignment and a repair in each.
 // Package cutover describes that load and its checks.
 //
 // A schedule follows from its seed; the interleaving of goroutines does not, so a

@@ -40,6 +40,7 @@ type plan struct {
 	older     *olderDisk // nil: no disk is replaced by an older copy of itself
 	clones    clones
 	remote    *testcluster.Cluster            // the other cluster of a mirror
+	moves     func(topic string) bool         // its partitions may be reassigned
 	corrupted map[partition][]int64           // the end offsets of the batches that corrupt has hit; nil disables it
 	damaged   map[*testcluster.Node]time.Time // when the disk of a node has failed; logs that it hit refuse writes until a restart
 
@@ -90,7 +91,7 @@ var workloadFaults = []faultKind{
 }
 
 func newPlan(rng *rand.Rand, c *testcluster.Cluster, w *history.Workload, m *mover, stop func(*testcluster.Node)) *plan {
-	p := &plan{rng: rng, c: c, w: w, mover: m, stop: stop, damaged: map[*testcluster.Node]time.Time{}}
+	p := &plan{rng: rng, c: c, w: w, mover: m, moves: w.Moves, stop: stop, damaged: map[*testcluster.Node]time.Time{}}
 	p.include(machineFaults)
 	if m != nil {
 		p.include(workloadFaults)

@@ -51,7 +51,13 @@ func mirrorSchedule(t *testing.T, seed uint64, duration time.Duration) {
 	drill := cutover.New(east.forDrill(), west.forDrill(), cutover.Options{Seed: seed, Period: period, Pace: 80 * time.Millisecond})
 	defer drill.Close()
 	longest := []int{300, 1500}[rng.IntN(2)] // pause between two faults, in milliseconds
-	for _, step := range drill.Steps() {
+	east.faults.moves, west.faults.moves = drill.Moves, drill.Moves
+	steps := drill.Steps()
+	for i, step := range steps {
+		if i == len(steps)-1 {
+			east.corruptAndRepair(t, events)
+			west.corruptAndRepair(t, events)
+		}
 		events.add("STEP: " + step.Name)
 		running := startStep(step)
 		for began := time.Now(); step.Disturbed && time.Since(began) < period && !t.Failed(); {
@@ -77,6 +83,7 @@ func mirrorSchedule(t *testing.T, seed uint64, duration time.Duration) {
 	events.add(drill.String())
 	for _, s := range sites {
 		s.invariants.settled(t)
+		s.replicas.awaitRepairs(t)
 		s.replicas.equal(t)
 	}
 }
@@ -132,6 +139,7 @@ func newSite(t *testing.T, name string, beside *testcluster.Cluster, rng *rand.R
 			"raft.snapshot.interval.ms":    "1000",
 			"offsets.topic.num.partitions": "1",
 			"log.cleaner.backoff.ms":       "500",
+			"min.insync.replicas":          "2",
 
 			"transaction.state.log.num.partitions":    "1",
 			"replica.lag.time.max.ms":                 []string{"500", "2000", "10000"}[rng.IntN(3)],
@@ -150,6 +158,7 @@ func newSite(t *testing.T, name string, beside *testcluster.Cluster, rng *rand.R
 		}
 	})
 	s.faults.include(mirrorFaults)
+	s.faults.corrupted = s.replicas.corrupted
 	if rng.IntN(3) == 0 {
 		s.faults.older = &olderDisk{node: c.Nodes[rng.IntN(len(c.Nodes))]}
 	}
@@ -176,7 +185,28 @@ func (s *site) look(t *testing.T) bool {
 	return !t.Failed()
 }
 
+// corruptAndRepair corrupts batches of a healthy site until a repair follows, since a seed may never draw that fault.
+// Then it waits until all batches that the seed has corrupted are intact.
+func (s *site) corruptAndRepair(t *testing.T, events *timeline) {
+	repairs := func() float64 { return s.Counter("chronik_log_repaired_ranges_total") }
+	for draw, repaired := 0, false; !repaired; draw++ {
+		if draw == maxDraws {
+			t.Fatalf("%s has repaired nothing after %d corruptions", s.name, draw)
+		}
+		s.invariants.settled(t)
+		e := s.faults.corrupt(s.Nodes[draw%len(s.Nodes)])
+		events.add(e.name)
+		before := repairs()
+		e.do()
+		repaired = soon(func() bool { return s.look(t) && repairs() > before })
+	}
+	s.invariants.settled(t)
+	s.replicas.awaitRepairs(t)
+	events.add(fmt.Sprintf("%s has intact batches again in %d corrupted partitions", s.name, len(s.replicas.corrupted)))
+}
+
 var mirrorFaults = []faultKind{
+	{8, false, (*plan).corrupt, causesRepairs},
 	{3, false, (*plan).goBack, losesNewFiles},
 	{3, false, (*plan).loseDisk, losesNewFiles},
 	{6, false, (*plan).cutClusters, nil},

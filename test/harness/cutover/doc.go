@@ -4,6 +4,7 @@
 // Idempotent and transactional producers write to the primary cluster. They abort, time out and fence each other. One
 // topic is compacted, and DeleteRecords trims another. Twice, the mirror is promoted or fails over, takes the load,
 // and is mirrored back to the former primary. After a failover, the old producers keep writing until that reversal.
+// Throughout, reassignments remove replicas at both sites, and add them again.
 //
 // The checks are:
 //
@@ -12,5 +13,6 @@
 //   - A failover skips no work: it keeps the writes that preceded the commit of the offset that a group has afterward.
 //   - No record is lost that was acknowledged after a cutover, and none is acknowledged before it.
 //   - No aborted record is visible, and no transaction stays open in a partition or in a coordinator.
+//   - Reassignments complete at both sites.
 //   - After the last failback, both clusters have the same batches and the same live keys.
 package cutover

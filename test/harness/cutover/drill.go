@@ -27,7 +27,8 @@ type Step struct {
 
 // Options of a drill.
 type Options struct {
-	// Seed selects the kinds of the two cutovers. Four consecutive seeds have all combinations.
+	// Seed selects the kinds of the two cutovers. Four consecutive seeds have all combinations. In every other
+	// four, the mirror catches up once before a failover.
 	Seed   uint64
 	Period time.Duration
 	// Pace is the pause between two writes of the idempotent producer.
@@ -39,6 +40,7 @@ type Drill struct {
 	o      Options
 	rng    *rand.Rand
 	mirror mirror
+	movers []*mover
 
 	load, previous *load
 	// inherited are the writes of earlier loads that the source must have.
@@ -64,24 +66,34 @@ func (d *Drill) Close() {
 			l.stop()
 		}
 	}
+	for _, m := range d.movers {
+		m.stop()
+	}
 	d.mirror.source.k.Close()
 	d.mirror.target.k.Close()
 }
 
-// String summarizes what was checked.
+// String summarizes what was checked. It is valid after the last step.
 func (d *Drill) String() string {
-	return fmt.Sprintf("%d batches compared, %d writes verified, trimmed to offset %d; failovers lost %d writes and aborted %d transactions, "+
+	summary := fmt.Sprintf("%d batches compared, %d writes verified, trimmed to offset %d; failovers lost %d writes and aborted %d transactions, "+
 		"and kept the %d writes before their groups' offsets",
 		d.compared, d.verified, d.trimmedTo, d.lost, d.aborts, d.unskipped)
+	for _, m := range d.movers {
+		summary += fmt.Sprintf("; reassignments rebuilt %d replicas at %s", m.rebuilt, m.site.Name)
+	}
+	return summary
 }
 
-// Steps returns the steps, which must run in order.
+// Steps returns the steps, which must run in order. The last one compares the sites.
 func (d *Drill) Steps() []Step {
 	steps := []Step{{"start the load", false, d.start}, {"create the mirror", true, d.create}}
 	for round := range 2 {
 		name, action := "promote", clusterv1.ChangeMirror_ACTION_PROMOTE
 		if d.o.Seed>>round&1 == 1 {
 			name, action = "failover", clusterv1.ChangeMirror_ACTION_FAILOVER
+			if d.o.Seed>>2&1 == 0 {
+				steps = append(steps, Step{"catch up", false, d.catchUp})
+			}
 		}
 		steps = append(steps,
 			Step{"mirror", true, d.watch},
@@ -89,7 +101,7 @@ func (d *Drill) Steps() []Step {
 			Step{"check the " + name, false, func(ctx context.Context) error { return d.checkCutover(ctx, action) }},
 			Step{"reverse", true, d.reverse})
 	}
-	return append(steps, Step{"compare", false, d.finish})
+	return append(steps, Step{"finish the reassignments", false, d.finishMoves}, Step{"compare", false, d.finish})
 }
 
 func (d *Drill) start(ctx context.Context) error {
@@ -97,6 +109,7 @@ func (d *Drill) start(ctx context.Context) error {
 		return err
 	}
 	d.load = startLoad(d.mirror.source, "load", d.o.Pace)
+	d.movers = []*mover{d.startMover(d.mirror.source), d.startMover(d.mirror.target)}
 	return until(ctx, d.loadIsRunning)
 }
 
@@ -122,6 +135,20 @@ func (d *Drill) awaitFaults(ctx context.Context) {
 func (d *Drill) create(ctx context.Context) error {
 	d.awaitFaults(ctx)
 	return d.mirror.create(ctx)
+}
+
+// catchUp waits until the mirror has an offset that checkNothingSkipped can judge. Under faults, few seeds get that far.
+func (d *Drill) catchUp(ctx context.Context) error {
+	return until(ctx, func(ctx context.Context) error {
+		if !d.load.caughtUp.Load() {
+			d.load.caughtUp.Store(d.mirror.caughtUp(ctx))
+		}
+		offset, err := d.mirror.target.committedOffset(ctx, d.load.name)
+		if err == nil && offset.Metadata == "" {
+			err = fmt.Errorf("the mirror has offset %d of group %s; caught up: %v", offset.At, d.load.name, d.load.caughtUp.Load())
+		}
+		return err
+	})
 }
 
 // watch compares the sites until the period is over. It trims the source only below what the mirror has, because the

@@ -34,7 +34,7 @@ var partitions = []partition{{plain, 0}, {plain, 1}, {trimmed, 0}, {compacted, 0
 // Topics returns the topics whose replicas have the same segments.
 func Topics() []string { return []string{plain} }
 
-// Site is a cluster with at least three brokers.
+// Site is a cluster with the brokers 1 to 3, and with min.insync.replicas=2.
 type Site struct {
 	// Name is also the name of the other cluster's mirror, for which its nodes need a source file.
 	Name   string

@@ -29,6 +29,7 @@ func mirrorSchedule(t *testing.T, seed int, duration time.Duration) {
 		"mirror.source.dir":            sources,
 		"offsets.topic.num.partitions": "2",
 		"log.cleaner.backoff.ms":       "500",
+		"min.insync.replicas":          "2",
 		"replica.lag.time.max.ms":      []string{"500", "2000", "10000"}[rng.IntN(3)],
 
 		"transaction.state.log.num.partitions": "2",
@@ -41,7 +42,12 @@ func mirrorSchedule(t *testing.T, seed int, duration time.Duration) {
 		cutover.Options{Seed: uint64(seed), Period: period, Pace: 20 * time.Millisecond})
 	defer drill.Close()
 
-	for _, step := range drill.Steps() {
+	steps := drill.Steps()
+	for i, step := range steps {
+		if i == len(steps)-1 {
+			east.corruptAndRepair(t, rng, events, cutover.Topics()[0])
+			west.corruptAndRepair(t, rng, events, cutover.Topics()[0])
+		}
 		events.add("STEP: %s", step.Name)
 		ctx, cancel := context.WithCancel(t.Context())
 		result := make(chan error, 1)
@@ -88,6 +94,10 @@ func disturbPair(t *testing.T, rng *rand.Rand, events *timeline, east, west *mac
 		m, other = west, east
 	}
 	events.add("faults at the hosts from %d on", m.Host(m.Nodes[0]))
+	if rng.IntN(3) == 0 {
+		m.victim().Kill9()
+		m.corrupt(t, rng, events, cutover.Topics()[0])
+	}
 	from := m.Nodes[:[]int{0, 0, 1, nodes}[rng.IntN(4)]]
 	var undo []func() error
 	for _, a := range from {

@@ -1,0 +1,141 @@
+//go:build chaos
+
+package chaos
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
+)
+
+// crcAt is the position of the CRC in a batch. The CRC covers all bytes that follow it.
+const crcAt = 17
+
+// victim is the only node whose logs are corrupted, so that every record keeps an intact copy.
+func (m *machines) victim() *proctest.Node { return m.Nodes[0] }
+
+// corrupt flips a bit in each partition of a topic while the victim is down. It returns the number of flips.
+func (m *machines) corrupt(t *testing.T, rng *rand.Rand, events *timeline, topic string) (flips int) {
+	t.Helper()
+	defer m.supervise(t)
+	dirs, err := filepath.Glob(filepath.Join(m.victim().DataDir, topic+"-[0-9]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range dirs {
+		name := filepath.Join(filepath.Base(dir), "00000000000000000000.log")
+		segment := m.replicatedPart(name)
+		var positions []int
+		for b, rest, err := record.Next(segment); err == nil; b, rest, err = record.Next(rest) {
+			positions = append(positions, len(segment)-len(rest)-1-rng.IntN(len(b)-crcAt))
+		}
+		if len(positions) == 0 {
+			continue
+		}
+		at := positions[rng.IntN(len(positions))]
+		f, err := os.OpenFile(filepath.Join(m.victim().DataDir, name), os.O_WRONLY|os.O_SYNC, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt([]byte{segment[at] ^ 1<<rng.IntN(8)}, int64(at))
+		if err = errors.Join(err, f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		events.add("host %d: flipped a bit in byte %d of %s", m.Host(m.victim()), at, name)
+		flips++
+	}
+	return flips
+}
+
+// replicatedPart returns the older half of a segment of the victim, as far as another node has the same bytes. The
+// newer half may not be flushed there yet.
+func (m *machines) replicatedPart(name string) []byte {
+	ours, _ := os.ReadFile(filepath.Join(m.victim().DataDir, name)) // a reassignment may have removed it
+	for size := len(ours) / 2; size > 0; size /= 2 {
+		for _, n := range m.Nodes[1:] {
+			theirs, _ := os.ReadFile(filepath.Join(n.DataDir, name))
+			if bytes.HasPrefix(theirs, ours[:size]) {
+				return ours[:size]
+			}
+		}
+	}
+	return nil
+}
+
+var repairedRanges = regexp.MustCompile(`(?m)^chronik_log_repaired_ranges_total [1-9].*`)
+
+// corruptAndRepair corrupts a topic of a healthy cluster, and requires a repair. The victim becomes the leader and
+// serves the whole topic, because only the weekly scrub reads the log of a follower.
+func (m *machines) corruptAndRepair(t *testing.T, rng *rand.Rand, events *timeline, topic string) {
+	t.Helper()
+	if err := m.victim().Stop(); err != nil { // after a kill, the write-ahead log could restore the bytes
+		t.Fatal(err)
+	}
+	if m.corrupt(t, rng, events, topic) == 0 {
+		t.Fatalf("%s has no batch to corrupt", topic)
+	}
+	ready(t, m.Cluster)
+	m.inSync(t, events)
+	ctx, cancel := context.WithTimeout(t.Context(), settleTime)
+	defer cancel()
+	for err := m.readFromVictim(ctx, topic); err != nil; err = m.readFromVictim(ctx, topic) {
+		if ctx.Err() != nil {
+			t.Fatalf("read the corrupted topic: %v\n%s", err, m.state())
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	metrics, err := m.victim().Metrics(ctx)
+	if !repairedRanges.MatchString(metrics) {
+		t.Fatalf("the node has served a corrupted topic without a repair (%v)", err)
+	}
+	events.add("host %d: %s", m.Host(m.victim()), repairedRanges.FindString(metrics))
+}
+
+// readFromVictim elects the victim, which must be the preferred leader, and reads a topic to its end.
+func (m *machines) readFromVictim(ctx context.Context, topic string) error {
+	k := m.client(nil, kgo.KeepControlRecords())
+	defer k.Close()
+	admin := kadm.NewClient(k)
+	if _, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
+		return err
+	}
+	topics, err := admin.ListTopics(ctx, topic)
+	if err != nil {
+		return err
+	}
+	partitions := topics[topic].Partitions.Sorted()
+	if slices.ContainsFunc(partitions, func(p kadm.PartitionDetail) bool { return int(p.Leader) != m.victim().ID }) {
+		return fmt.Errorf("another node leads: %+v", partitions)
+	}
+	ends, err := admin.ListEndOffsets(ctx, topic)
+	if err = errors.Join(err, ends.Error()); err != nil {
+		return err
+	}
+	k.AddConsumeTopics(topic)
+	for unread := ends[topic]; len(unread) > 0; {
+		fetches := k.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		for r := range fetches.RecordsAll() {
+			if r.Offset+1 >= unread[r.Partition].Offset {
+				delete(unread, r.Partition)
+			}
+		}
+	}
+	return nil
+}
