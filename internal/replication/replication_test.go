@@ -868,7 +868,7 @@ func TestWritesDoNotWaitForCuts(t *testing.T) {
 		b.acked(other, "other", "a")
 		b.disconnectFor(1)
 		b.write(1, "cut", "lost")
-		time.Sleep(time.Second)
+		time.Sleep(50 * time.Millisecond) // too short for broker 1 to leave the ISR
 		for _, id := range []metadata.ID{cut, other} {
 			b.lead(id, 2)
 		}
@@ -890,6 +890,11 @@ func TestWritesDoNotWaitForCuts(t *testing.T) {
 		}
 		stall.Heal()
 		b.acked(cut, "cut", "b")
+		for _, id := range []metadata.ID{cut, other} {
+			if isr := b.image().Partition(id, 0).ISR; len(isr) != 3 {
+				t.Fatalf("the ISR is %v, so the writes did not depend on broker 1", isr)
+			}
+		}
 		b.equal("cut", "a", "b")
 		b.equal("other", "a", "b", "c")
 	})
