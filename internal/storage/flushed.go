@@ -35,7 +35,7 @@ type flushedOffsets struct {
 	file     vfs.File   // nil if the file is unusable; recovery then relies on the recovery points alone
 	size     int64      // the number of slots in the file
 	free     []int64
-	previous map[flushedKey]flushedEntry // the entries that the previous process left
+	previous map[flushedKey]flushedEntry // the entries that the previous process or a failed removal left
 	// forgotten has the logs whose entries were removed since the last sync, with the sequence number of each
 	// removal.
 	forgotten  map[flushedKey]uint64
@@ -234,8 +234,9 @@ func (o *flushedOffsets) forget(l *Log) {
 	}
 }
 
-// remove clears a log's entry in the file, and frees its slot unless that write fails. It returns the number of
-// logs whose removal is not synced yet, or 0 if the log has no slot.
+// remove clears a log's entry in the file, and frees its slot. If that write fails, begin repeats it before a log
+// with the same id is created. remove returns the number of logs whose removal is not synced yet, or 0 if the
+// log has no slot.
 func (o *flushedOffsets) remove(l *Log) (unsynced int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -248,6 +249,8 @@ func (o *flushedOffsets) remove(l *Log) (unsynced int) {
 		delete(o.previous, key)
 		o.removals++
 		o.forgotten[key] = o.removals
+	} else {
+		o.previous[key] = flushedEntry{slot: l.flushedSlot - 1, offset: l.Flushed()}
 	}
 	l.flushedSlot = 0
 	return len(o.forgotten)

@@ -164,3 +164,26 @@ func TestFlushedOffsetOfALogThatWasRemovedBeforeARestart(t *testing.T) {
 		}
 	}
 }
+
+func TestANewLogDoesNotInheritAFlushedOffsetThatCouldNotBeCleared(t *testing.T) {
+	mem := vfstest.NewMem()
+	faults := vfstest.NewFaults(mem)
+	d := memDirectory(t, faults)
+	l := createLog(t, d, "a", LogOptions{})
+	mustAppend(t, l, 0, simpleBatch(9, 100))
+	mustFlush(t, d)
+	failure := faults.Inject(vfstest.Rule{Path: flushedName, Ops: vfstest.OpWrite, Err: syscall.EIO})
+	if err := d.Delete(l); err != nil {
+		t.Fatal(err)
+	}
+	failure.Heal()
+	createLog(t, d, "a", LogOptions{})
+	o, err := openFlushed(mem.Kill(), dataDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer o.close()
+	if e := o.previous[l.id.flushedKey()]; e.offset != 0 {
+		t.Errorf("the empty log has the flushed offset %d", e.offset)
+	}
+}

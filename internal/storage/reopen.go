@@ -66,6 +66,12 @@ func (d *Directory) Reopen(old *Log) *Log {
 			_ = l.fence("lower the clean point", err)
 		}
 	}
+	// A stored high watermark above the log end would cover new records after a crash, even uncommitted ones.
+	if l.Err() == nil && d.watermarks.stored(l.id.String()) > l.End() {
+		if err := d.watermarks.save(); err != nil {
+			_ = l.fence("lower the high watermark", err)
+		}
+	}
 	d.checkpoints.enqueue(l)
 	if l.NeedsRepair() && d.onCorruption != nil {
 		d.onCorruption()

@@ -522,7 +522,9 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 	if len(moved) > 0 {
 		err := retryTooManyFiles(ctx, func() error { return d.checkpoints.save(true) })
 		for _, cut := range moved {
-			cut.log.offsets.durableStart.Store(cut.start)
+			if err == nil {
+				cut.log.offsets.durableStart.Store(cut.start)
+			}
 			cut.failed(err)
 		}
 	}

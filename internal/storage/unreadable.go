@@ -179,10 +179,11 @@ func (l *Log) recheck() bool {
 	return true
 }
 
+// check verifies a range of records. Records that no longer exist count as readable.
 func (l *Log) check(from int64, bytes int) error {
 	s, err := l.ReadVerified(from, l.End(), bytes, true)
 	s.Release()
-	if errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrClosed) || tooManyFiles(err) {
+	if errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrClosed) {
 		return nil
 	}
 	return err

@@ -422,3 +422,21 @@ func TestAReadableLogIsCheckedForNothing(t *testing.T) {
 		t.Error("it is looked at again and again")
 	}
 }
+
+func TestRecordsStayUnreadableWhileNoFileCanBeOpened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		faults := vfstest.NewFaults(vfstest.NewMem())
+		l, _, _ := segmented(t, faults)
+		rule := vfstest.Rule{Ops: vfstest.OpOpen, Path: "00000000000000000008.log", Err: fs.ErrPermission}
+		faults.Inject(rule)
+		cannotRead(t, l, 1<<30, ErrStorage)
+		time.Sleep(time.Minute)
+		faults.Heal()
+		rule.Err = syscall.EMFILE
+		faults.Inject(rule)
+		time.Sleep(time.Minute)
+		if l.Unreadable() == nil {
+			t.Error("the records count as readable, although they were not read")
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -126,6 +127,20 @@ func TestStoredWatermarksAreNotTooHigh(t *testing.T) {
 		"truncation": func(fsys *vfstest.Mem, _ *Directory, l *Log) *vfstest.Mem {
 			if err := l.TruncateTo(4); err != nil {
 				t.Fatal(err)
+			}
+			return fsys
+		},
+		"records that a reopened log has lost": func(fsys *vfstest.Mem, d *Directory, l *Log) *vfstest.Mem {
+			_ = l.fence("write", syscall.EIO)
+			file, err := vfs.OpenOrCreate(fsys, dataDir+"/orders-0/00000000000000000000.log")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := errors.Join(file.Truncate(int64(len(simpleBatch(4, 10)))), file.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if l = d.Reopen(l); l.Err() != nil || l.End() != 4 {
+				t.Fatalf("the log ends at %d: %v", l.End(), l.Err())
 			}
 			return fsys
 		},
