@@ -47,7 +47,8 @@ func (s balanceService) Preview(ctx context.Context, change *clusterv1.BalanceCh
 
 // DiskUsage implements clusterv1.BalanceServer.
 func (s balanceService) DiskUsage(_ context.Context, req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error) {
-	return s.cluster.opts.DiskUsage(req), nil
+	usage, err := s.cluster.opts.DiskUsage(req)
+	return usage, unavailable(err)
 }
 
 // BalanceStatus returns the states of the nodes and the balancer's progress. It retries until ctx ends, like Submit.
@@ -100,7 +101,7 @@ func callController[T any](ctx context.Context, c *Cluster, call func(ctx contex
 // DiskUsage implements balancer.Nodes.
 func (n nodes) DiskUsage(ctx context.Context, node int32, req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error) {
 	if node == n.cluster.opts.NodeID {
-		return n.cluster.opts.DiskUsage(req), nil
+		return n.cluster.opts.DiskUsage(req)
 	}
 	return clusterv1.NewBalanceClient(n.cluster.conn(node)).DiskUsage(ctx, req)
 }

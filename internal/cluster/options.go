@@ -151,9 +151,9 @@ type Options struct {
 	TopicDefaults func() config.Topic
 	// CopyRate returns the current replica.copy.rate. Default: 0.
 	CopyRate func() int64
-	// DiskUsage reports the usage of this node's volume and the sizes of its logs to the balancer. Default: an
-	// empty response.
-	DiskUsage func(*clusterv1.DiskUsageRequest) *clusterv1.DiskUsageResponse
+	// DiskUsage reports the usage of this node's volume and the sizes of its logs to the balancer. It fails
+	// while they are unknown. Default: an empty response.
+	DiskUsage func(*clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error)
 
 	// LogEnd returns the end of this node's log of a partition. Default: every log is reported as failed.
 	LogEnd func(topic metadata.ID, partition int32) LogEnd
@@ -285,7 +285,9 @@ func (o *Options) setDefaults() {
 		o.CopyRate = func() int64 { return 0 }
 	}
 	if o.DiskUsage == nil {
-		o.DiskUsage = func(*clusterv1.DiskUsageRequest) *clusterv1.DiskUsageResponse { return &clusterv1.DiskUsageResponse{} }
+		o.DiskUsage = func(*clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error) {
+			return &clusterv1.DiskUsageResponse{}, nil
+		}
 	}
 	if o.HighWatermark == nil {
 		o.HighWatermark = func(metadata.ID, int32) int64 { return -1 }

@@ -117,6 +117,7 @@ type lifecycle struct {
 	incarnation [16]byte // drawn at the start
 	components  []component
 	parts       *parts
+	reconciled  atomic.Bool            // the partitions have been reconciled with the metadata once
 	phase       atomic.Pointer[string] // the step of the start that is in progress; "" when the node is ready
 	epoch       int64                  // the broker epoch of this run, 0 before it is registered
 	storageErr  atomic.Pointer[error]  // why the data directory has failed
@@ -323,6 +324,7 @@ func (n *Node) startSteps(ctx context.Context) error {
 	if err := n.replicas.Wait(ctx); err != nil {
 		return err
 	}
+	n.life.reconciled.Store(true)
 	n.startComponents(reconciled)
 	n.cluster.Serve()
 	n.setPhase("the controller unfences the broker")

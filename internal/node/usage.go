@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 
@@ -11,8 +12,12 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// diskUsage reports the data volume and the sizes of the requested logs to the balancer.
-func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) *clusterv1.DiskUsageResponse {
+// diskUsage reports the data volume and the sizes of the requested logs to the balancer. It fails until the logs
+// are reconciled with the metadata, because the balancer would unregister a departing node that appears empty.
+func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageResponse, error) {
+	if !n.life.reconciled.Load() {
+		return nil, errors.New("the node is still opening its logs")
+	}
 	resp := &clusterv1.DiskUsageResponse{Volume: &clusterv1.DiskUsageResponse_Volume{}}
 	if total, free, err := n.env.FS.Usage(n.cfg.DataDir); err == nil {
 		resp.Volume.Capacity, resp.Volume.Free = int64(min(total, math.MaxInt64)), int64(min(free, math.MaxInt64))
@@ -54,5 +59,5 @@ func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) *clusterv1.DiskUsageRe
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	return resp
+	return resp, nil
 }

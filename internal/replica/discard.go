@@ -42,11 +42,7 @@ func hasUploaded(img *metadata.Image, log *storage.Log) bool {
 }
 
 // UploadedLogs returns the logs with uploaded records, including those of removed replicas that await their verification.
-// It returns nil before Open.
 func (m *Manager) UploadedLogs() []*storage.Log {
-	if !m.hasDir.Load() {
-		return nil
-	}
 	img := m.img.Load()
 	return slices.DeleteFunc(slices.Clone(m.dir.Logs()), func(log *storage.Log) bool { return !hasUploaded(img, log) })
 }

@@ -119,8 +119,6 @@ type Manager struct {
 	// it.
 	unopened map[*Partition]string
 	renewals map[*Partition]*renewal // only Run uses it
-
-	hasDir atomic.Bool // Open has set dir
 }
 
 // topic holds this broker's replicas of one topic.
@@ -153,7 +151,6 @@ func New(o Options) (*Manager, error) {
 // OnFail must be the manager's. Open must be called before the first OnImage.
 func (m *Manager) Open(dir *storage.Directory) {
 	m.dir = dir
-	m.hasDir.Store(true)
 }
 
 // Directory returns the data directory that holds the logs.
