@@ -113,19 +113,23 @@ func (m *Manager) runDiscards(ctx context.Context) {
 
 // verifyDiscards gives each waiting log one turn, and reports whether any needs another.
 func (m *Manager) verifyDiscards(ctx context.Context) (more bool) {
-	checkStore := sync.OnceValue(func() error { return m.checkWritable(ctx) })
+	waiting := m.discards.pending()
+	maps.DeleteFunc(waiting, func(log *storage.Log, d discard) bool { return !m.hasUploaded(log, d.verified) })
+	if len(waiting) == 0 {
+		return false
+	}
+	if err := m.checkWritable(ctx); err != nil {
+		for log, d := range waiting {
+			m.discards.record(log, d.verified, err)
+		}
+		return false
+	}
 	var unfinished atomic.Bool
 	var workers errgroup.Group
 	workers.SetLimit(evictionWorkers)
-	for log, d := range m.discards.pending() {
-		if !m.hasUploaded(log, d.verified) {
-			continue
-		}
+	for log, d := range waiting {
 		workers.Go(func() error {
-			verified, err := d.verified, checkStore()
-			if err == nil {
-				verified, err = m.verifyDiscard(ctx, log, d.verified)
-			}
+			verified, err := m.verifyDiscard(ctx, log, d.verified)
 			m.discards.record(log, verified, err)
 			if err == nil && verified > d.verified {
 				unfinished.Store(true)

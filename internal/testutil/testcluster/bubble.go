@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -77,9 +79,18 @@ func watch(name string, seconds *atomic.Int64, off <-chan struct{}) {
 		if now == last {
 			stacks := make([]byte, 8<<20)
 			stacks = stacks[:runtime.Stack(stacks, true)]
-			fmt.Fprintf(os.Stderr, "%s\n\n%s: the bubble's clock has stood still at second %d for %v of real time; look for a goroutine that is not durably blocked\n", stacks, name, now, standstill)
+			fmt.Fprintf(os.Stderr, "%s\n\n%s: the bubble's clock has stood still at second %d for %v of real time\n", stacks, name, now, standstill)
+			fmt.Fprintf(os.Stderr, "These goroutines are not durably blocked:\n\n%s\n", strings.Join(stoppingClocks(string(stacks)), "\n\n"))
 			os.Exit(2)
 		}
 		last = now
 	}
+}
+
+// stoppingClocks returns the stacks of the goroutines that keep the clocks of their bubbles from advancing.
+func stoppingClocks(stacks string) []string {
+	return slices.DeleteFunc(strings.Split(stacks, "\n\n"), func(stack string) bool {
+		state, _, _ := strings.Cut(stack, "\n")
+		return !strings.Contains(state, "synctest bubble") || strings.Contains(state, "(durable)")
+	})
 }
