@@ -78,7 +78,7 @@ func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *met
 		return
 	}
 	p = &Partition{Topic: t.Name, TopicID: t.ID, Index: part.Index, manager: m, copyEpoch: noEpoch}
-	p.view.Store(&view{err: ErrOpening, leader: metadata.NoLeader, epoch: -1})
+	p.view.Store(&view{err: ErrOpening, leader: metadata.NoLeader, epoch: -1, topic: resolve()})
 	p.update(n, part, directory, resolve())
 	m.enter(t, p)
 }

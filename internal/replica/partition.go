@@ -102,7 +102,7 @@ type registered struct {
 	all    bool // wait for the high watermark instead of the local flush
 }
 
-// Config returns the topic's settings. They are shared and must not be changed.
+// Config returns the topic's settings, also before the log is open. They are shared and must not be changed.
 func (p *Partition) Config() *config.Topic { return p.view.Load().topic }
 
 // leaderLog returns the partition's log, or why appends and reads cannot use it.
