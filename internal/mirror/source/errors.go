@@ -13,6 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+const checkNetwork = "check that the source is running, and that this node can reach its bootstrap servers and advertised addresses"
+
+// unanswered is a request whose connection has closed. That also happens when another request on it times out, and the
+// library's message then promises a retry that it no longer makes.
+type unanswered struct{ err error }
+
+func (unanswered) Error() string { return "the source did not respond before the connection closed" }
+
+func (e unanswered) Unwrap() error { return e.err }
+
 // handshakeError is a failed TLS handshake.
 type handshakeError struct {
 	address string
@@ -44,6 +54,9 @@ func Explain(err error) error {
 	if remedy := remedy(err); remedy != "" {
 		return &explained{err, remedy}
 	}
+	if kgo.IsRetryableBrokerErr(err) && !is[*net.OpError](err) {
+		return &explained{unanswered{err}, checkNetwork}
+	}
 	return err
 }
 
@@ -71,8 +84,8 @@ func remedy(err error) string {
 		return "on the source, grant the mirror's user DESCRIBE on the group"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return "on the source, grant the mirror's user DESCRIBE and DESCRIBE_CONFIGS on the cluster"
-	case op != nil && op.Op == "dial", errors.Is(err, context.DeadlineExceeded):
-		return "check that the source is running, and that this node can reach its bootstrap servers and advertised addresses"
+	case op != nil && (op.Op == "dial" || op.Timeout()), errors.Is(err, context.DeadlineExceeded):
+		return checkNetwork
 	}
 	return ""
 }
