@@ -63,6 +63,7 @@ func (n *Node) buildMirrorSync() {
 		Sync:        func(mirror string) *mirrorv1.SyncStatus { return n.mirrors.metadata.Status(mirror) },
 		Schemas:     n.registry.follower.Status,
 		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
+		RevertOffsets: n.groups.RevertOffsets, PreviewSchemas: n.registry.follower.Preview,
 	})
 	n.mirrors.metadata = metasync.New(metasync.Options{
 		NodeID: n.cfg.NodeID, Client: n.mirrors.sources.Client, Nodes: n.mirrors.nodes, Submit: n.cluster.Submit,
@@ -83,8 +84,8 @@ func (n *Node) buildMirrorService() {
 		Local: func(mirror string) *mirrorv1.StatusResponse {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},
-		Gather: n.mirrors.nodes.Status,
-		Clock:  n.env.Clock, Registerer: n.env.Registry,
+		Gather: n.mirrors.nodes.Status, RevertOffsets: n.mirrors.nodes.RevertOffsets, PreviewSchemas: n.mirrors.nodes.PreviewSchemas,
+		Clock: n.env.Clock, Registerer: n.env.Registry,
 	})
 	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())
 }

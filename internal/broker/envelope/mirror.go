@@ -19,6 +19,7 @@ type Mirrors interface {
 	PlanCreate(ctx context.Context, req *adminv1.CreateMirrorRequest) (*clusterv1.Command, *adminv1.CreateMirrorResponse, error)
 	PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
 	PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
+	PrepareUndo(ctx context.Context, plan *adminv1.ReverseMirrorResponse) error
 	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
 	Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error)
 	Origins(name string) ([]*adminv1.MirrorDescription, error)
@@ -81,40 +82,70 @@ func (s *Server) resyncMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 
 func (s *Server) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	r := req.GetReverseMirror()
-	return c.reverse(r.GetTopics(), r.GetAccept(), func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
+	commands, result, err := c.planReversal(r.GetTopics(), func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 		return s.Mirrors.PlanReverse(c.ctx, r)
 	})
+	if err == nil && r.GetAccept() {
+		err = c.submitAll(commands...)
+	}
+	return &adminv1.Response{Result: &adminv1.Response_ReverseMirror{ReverseMirror: result}}, err
 }
 
 func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	r := req.GetUndoCutover()
-	return c.reverse(r.GetTopics(), r.GetAccept(), func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
+	commands, result, err := c.planReversal(r.GetTopics(), func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 		return s.Mirrors.PlanUndo(c.ctx, r)
 	})
+	if err != nil {
+		return nil, err
+	}
+	resp := &adminv1.Response{Result: &adminv1.Response_ReverseMirror{ReverseMirror: result}}
+	if !r.GetAccept() {
+		return resp, nil
+	}
+	if active := result.GetActiveGroups(); len(active) > 0 {
+		return nil, metadata.Errorf(metadata.CodePolicyViolation, "group %q still consumes the topics here; stop it, and repeat the command", active[0])
+	}
+	if err := s.Mirrors.PrepareUndo(c.ctx, result); err != nil {
+		return nil, err
+	}
+	return resp, c.submitAll(commands...)
 }
 
-// reverse serves a request that makes writable topics copies of another cluster's.
-func (c *call) reverse(topics []string, accept bool, plan func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)) (*adminv1.Response, error) {
+// planReversal authorizes and plans a request that makes writable topics copies of another cluster's.
+func (c *call) planReversal(topics []string, plan func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error),
+) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 	for _, name := range topics {
 		if err := c.Authorize(acl.Describe, acl.Topic, name); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	commands, result, err := plan()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	hidden := func(t *adminv1.ReverseMirrorResponse_Topic) bool { return c.hidesTopic(t.GetName()) }
 	if slices.ContainsFunc(result.Topics, hidden) { // a topic that the preview omits must not be truncated
-		return nil, metadata.Errorf(codeTopicAuthorizationFailed, "the request includes a topic on which you lack DESCRIBE permission; name the topics")
+		return nil, nil, metadata.Errorf(codeTopicAuthorizationFailed, "the request includes a topic on which you lack DESCRIBE permission; name the topics")
 	}
 	result.Reversed, result.LocalOnly = slices.DeleteFunc(result.Reversed, c.hidesTopic), slices.DeleteFunc(result.LocalOnly, c.hidesTopic)
 	result.Stranded = slices.DeleteFunc(result.Stranded, hidden)
 	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
-	if accept {
-		err = c.submitAll(commands...)
+	result.RevertedGroups, result.ActiveGroups = c.maskGroups(result.RevertedGroups), c.maskGroups(result.ActiveGroups)
+	if c.hidesTopic(metadata.SchemaRegistryTopic) {
+		result.SchemaChanges = hideSubjects(result.SchemaChanges)
 	}
-	return &adminv1.Response{Result: &adminv1.Response_ReverseMirror{ReverseMirror: result}}, err
+	return commands, result, nil
+}
+
+// maskGroups replaces the groups that the caller may not describe with one placeholder.
+func (c *call) maskGroups(groups [][]byte) [][]byte {
+	count := len(groups)
+	groups = slices.DeleteFunc(groups, c.hidesGroup)
+	if len(groups) < count {
+		groups = append(groups, []byte("(hidden without DESCRIBE permission)"))
+	}
+	return groups
 }
 
 func (s *Server) describeMirrors(c *call, req *adminv1.Request) (*adminv1.Response, error) {
@@ -167,16 +198,17 @@ func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
 
 // withoutSubjects returns a copy of a status whose findings name no subject.
 func withoutSubjects(s *mirrorv1.SchemaStatus) *mirrorv1.SchemaStatus {
-	hide := func(findings [][]byte) [][]byte {
-		if len(findings) == 0 {
-			return nil
-		}
-		return [][]byte{[]byte("the details require DESCRIBE permission on topic " + metadata.SchemaRegistryTopic)}
-	}
 	return &mirrorv1.SchemaStatus{
 		State: s.GetState(), Topic: s.GetTopic(), LagMs: s.GetLagMs(), Subjects: s.GetSubjects(), Versions: s.GetVersions(),
-		Reason: s.GetReason(), Conflicts: hide(s.GetConflicts()), Notes: hide(s.GetNotes()),
+		Reason: s.GetReason(), Conflicts: hideSubjects(s.GetConflicts()), Notes: hideSubjects(s.GetNotes()),
 	}
+}
+
+func hideSubjects(findings [][]byte) [][]byte {
+	if len(findings) == 0 {
+		return nil
+	}
+	return [][]byte{[]byte("the details require DESCRIBE permission on topic " + metadata.SchemaRegistryTopic)}
 }
 
 func (s *Server) describeCutovers(c *call, req *adminv1.Request) (*adminv1.Response, error) {

@@ -36,6 +36,11 @@ type reversal struct {
 	LocalOnly         []string `json:"localOnlyTopics"`
 	// Deletions describes what the other cluster has deleted since its cutover, and this cluster still has.
 	Deletions []string `json:"deletions"`
+	// SchemaChanges describes the versions that leave their subjects.
+	SchemaChanges []string `json:"schemaChanges"`
+	// RevertedGroups lose the commits of a drill. ActiveGroups must stop before an undo.
+	RevertedGroups []string `json:"revertedGroups"`
+	ActiveGroups   []string `json:"activeGroups"`
 
 	undo bool
 }
@@ -69,6 +74,11 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 	}
 	r.Alters = true
 	return r.run(cmd, true, func(ctx context.Context) error {
+		if r.undo && r.accept {
+			if err := r.awaitGroups(ctx, cmd, topics); err != nil {
+				return err
+			}
+		}
 		result, err := r.preview(ctx, name, topics)
 		if err != nil {
 			return err
@@ -111,6 +121,8 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		Name: name, SourceClusterID: cmp.Or(plan.GetSourceClusterId(), plan.GetMirror().GetSourceClusterId()),
 		Settings: mirrors.SettingsOf(plan.GetMirror()), Topics: []string{}, AlreadyReversed: client.NonNil(plan.GetReversed()),
 		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: client.NonNil(plan.GetDeletions()), undo: r.undo,
+		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
+		ActiveGroups: mirrors.Texts(plan.GetActiveGroups()),
 	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))

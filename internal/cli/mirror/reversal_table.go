@@ -44,12 +44,26 @@ func (r *reversal) table(t *command.Table) {
 	for _, line := range r.Deletions {
 		t.Line("%s", line)
 	}
+	for _, line := range r.SchemaChanges {
+		t.Line("schemas: %s", line)
+	}
+	for _, group := range r.RevertedGroups {
+		t.Line("group %s loses the offsets that it has committed here", group)
+	}
+	if len(r.ActiveGroups) > 0 {
+		t.Line("%s", activeText(r.ActiveGroups))
+	}
 	for _, l := range slices.Concat(r.Partitions, r.SkippedPartitions) {
 		for _, f := range l.Files {
 			t.Line("saved %s to %s", client.Plural(f.Records, "record"), f.Path)
 		}
 	}
 	r.summary(t)
+}
+
+func activeText(groups []string) string {
+	return fmt.Sprintf("these groups still consume the topics here, and would skip input after the next failover: %s; "+
+		"stop their members, or wait until the sessions and transactions of killed ones expire", client.Some(groups))
 }
 
 func (r *reversal) skippedTable(t *command.Table) {

@@ -34,7 +34,7 @@ func schemasOf(status *mirrorv1.SchemaStatus) *Schemas {
 	}
 	s := &Schemas{
 		State: enumName(status.GetState(), "STATE_"), Topic: status.GetTopic(), Subjects: status.GetSubjects(), Versions: status.GetVersions(),
-		Reason: string(status.GetReason()), Conflicts: texts(status.GetConflicts()), Notes: texts(status.GetNotes()),
+		Reason: string(status.GetReason()), Conflicts: Texts(status.GetConflicts()), Notes: Texts(status.GetNotes()),
 	}
 	if status.GetLagMs() >= 0 {
 		s.LagMillis = new(status.GetLagMs())
@@ -42,7 +42,8 @@ func schemasOf(status *mirrorv1.SchemaStatus) *Schemas {
 	return s
 }
 
-func texts(list [][]byte) []string {
+// Texts converts the strings that a response has as bytes. The result is not nil.
+func Texts(list [][]byte) []string {
 	converted := make([]string, len(list))
 	for i, text := range list {
 		converted[i] = string(text)

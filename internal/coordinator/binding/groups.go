@@ -71,7 +71,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		Deleted:               g.isDeleted,
 		PausedUntil:           g.pausedUntil,
 		Mirrored:              g.mirrored.Load,
-		Copying:               g.isCopying,
+		Mirroring:             g.mirroring,
 		NewID:                 NewMemberID,
 		View:                  g.view,
 		ChangeShareState:      g.changeShareState,

@@ -53,18 +53,18 @@ func hasMirrors(img *metadata.Image, d *metadata.Delta) bool {
 	})
 }
 
-// isCopying reports whether a mirror is copying a partition.
-func (g *Groups) isCopying(topic string, partition int32) bool {
+// mirroring reports whether a partition belongs to an existing mirror, and whether it is being copied.
+func (g *Groups) mirroring(topic string, partition int32) (mirrored, copying bool) {
 	if !g.mirrored.Load() {
-		return false
+		return false, false
 	}
 	img := g.Image()
 	t := img.TopicByName(topic)
-	if t == nil {
-		return false
+	if t == nil || img.Mirror(t.Mirror.GetMirror()) == nil {
+		return false, false
 	}
 	p := img.Partition(t.ID, partition)
-	return p != nil && p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
+	return true, p != nil && p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
 }
 
 // CopyOffsets stores the offsets of a mirror's source in the groups that this broker coordinates.
@@ -189,8 +189,8 @@ func delivered(img *metadata.Image, key sharestate.Key, s sharestate.Summary) bo
 	return p != nil && s.LeaderEpoch > p.Mirror().GetTruncatedEpoch()
 }
 
-// ListCopied returns the groups that have offsets in the topics which a mirror is copying, unless they have made that
-// progress here. It covers some partitions of __consumer_offsets, which this broker must lead.
+// ListCopied returns the groups that have offsets in the topics which a mirror is copying, except those that have only ever
+// consumed here. It covers some partitions of __consumer_offsets, which this broker must lead.
 func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mirrorv1.ListResponse, error) {
 	img, topics := g.Image(), map[string]bool{}
 	for t := range img.MirrorTopics(req.GetMirror()) {
@@ -210,8 +210,8 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 					copied.Topics = append(copied.Topics, t.Name)
 				}
 			}
-			if len(copied.Topics) > 0 {
-				resp.Groups = append(resp.Groups, &mirrorv1.ListResponse_Group{Id: []byte(copied.ID), Topics: copied.Topics})
+			if len(copied.Topics) > 0 || copied.Moved {
+				resp.Groups = append(resp.Groups, &mirrorv1.ListResponse_Group{Id: []byte(copied.ID), Topics: copied.Topics, Moved: copied.Moved})
 			}
 		}
 	}

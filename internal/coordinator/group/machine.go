@@ -41,8 +41,8 @@ type Options struct {
 	PausedUntil func(topic string) int64
 	// Mirrored reports whether the cluster has mirrored another one, whose group members may arrive. nil: it has not.
 	Mirrored func() bool
-	// Copying reports whether a mirror is copying a partition. nil: none is.
-	Copying func(topic string, partition int32) bool
+	// Mirroring reports whether a partition belongs to a mirror, and whether it is being copied. nil: none does.
+	Mirroring func(topic string, partition int32) (mirrored, copying bool)
 	// View returns the current topics, ACLs and settings. Classic groups do not use it.
 	View func() View
 	// ChangeShareState reaches the coordinators of share state. Only share groups use it.

@@ -119,14 +119,14 @@ func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	beyond := func(c *Committed) bool {
 		offset, _ := limit(c)
-		return c.Offset > offset || c.Local && offset < math.MaxInt64
+		return c.Offset > offset || (c.Local || c.Replaced != nil) && offset < math.MaxInt64
 	}
 	for _, id := range m.sorted() {
 		for _, c := range m.groups[id].sortedOffsets(beyond) {
 			if offset, epoch := limit(&c); c.Offset > offset {
 				c.Offset, c.LeaderEpoch = offset, epoch
 			}
-			c.Local = false
+			c.Local, c.Replaced = false, nil
 			rec := OffsetRecord(id, c)
 			size += coordinator.Size([]coordinator.Record{rec})
 			if m.full(size) {
@@ -145,6 +145,8 @@ type CopiedGroup struct {
 	Topics []string
 	// Shared are the partitions of a share group.
 	Shared consumer.Set
+	// Moved is set if a client has replaced a copied offset.
+	Moved bool
 }
 
 // ListCopied returns the groups that have offsets in some topics, and all share groups.
@@ -159,10 +161,11 @@ func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, 
 			if !c.Local && topics[tp.Topic] {
 				copied.Topics = append(copied.Topics, tp.Topic)
 			}
+			copied.Moved = copied.Moved || c.Local && topics[tp.Topic] && c.wasCopied()
 		}
 		slices.Sort(copied.Topics)
 		copied.Topics = slices.Compact(copied.Topics)
-		if len(copied.Topics)+len(copied.Shared) > 0 {
+		if len(copied.Topics)+len(copied.Shared) > 0 || copied.Moved {
 			groups = append(groups, copied)
 		}
 	}

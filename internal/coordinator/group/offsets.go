@@ -38,9 +38,9 @@ func (m *Machine) commit(now coordinator.Now, req CommitRequest, res *coordinato
 			TopicPartition: TopicPartition{o.Topic, o.Partition}, TopicID: o.TopicID,
 			Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
 			CommitMillis: now.Millis, ExpireMillis: -1,
-			Local: m.o.Copying != nil && m.o.Copying(o.Topic, o.Partition),
 		}
-		if req.RetentionMillis >= 0 && !c.Local { // the record with an expiry time has no room for the mark
+		m.markMirrored(req.Group, &c)
+		if req.RetentionMillis >= 0 && c.Replaced == nil { // the record with an expiry time has no room for tags
 			c.ExpireMillis = now.Millis + req.RetentionMillis
 		}
 		if !m.o.Account.allowsOffset(g, c, size, &req) {

@@ -76,6 +76,7 @@ const (
 	tagAwaitsSync                     uint32 = 0x4348
 	tagNeedsRebalance                 uint32 = 0x4349
 	tagLocal                          uint32 = 0x434a
+	tagReplaced                       uint32 = 0x434b
 )
 
 // errShort refuses a key or value without a version.
@@ -145,7 +146,14 @@ func ParseOffset(b []byte) (Committed, error) {
 	if v.Version == 1 {
 		c.ExpireMillis = v.ExpireTimestamp
 	}
-	v.UnknownTags.Each(func(tag uint32, _ []byte) { c.Local = c.Local || tag == tagLocal })
+	v.UnknownTags.Each(func(tag uint32, value []byte) {
+		switch tag {
+		case tagLocal:
+			c.Local = true
+		case tagReplaced:
+			c.Replaced = parseReplaced(value)
+		}
+	})
 	return c, nil
 }
 
@@ -246,6 +254,9 @@ func OffsetRecord(group string, c Committed) coordinator.Record {
 	}
 	if c.Local {
 		v.UnknownTags.Set(tagLocal, []byte{})
+	}
+	if c.Replaced != nil {
+		v.UnknownTags.Set(tagReplaced, c.Replaced.encode())
 	}
 	return coordinator.Record{Key: offsetKey(group, c.TopicPartition), Value: v.AppendTo(nil)}
 }

@@ -44,6 +44,15 @@ func TestGoldenRecords(t *testing.T) {
 			"0004 000000000000002a ffffffff 01 0000000000000001 00",
 		},
 		{
+			"offset that has replaced a mirrored one",
+			OffsetRecord("g", Committed{
+				TopicPartition: TopicPartition{"t", 3}, Offset: 42, LeaderEpoch: -1, CommitMillis: 2, ExpireMillis: -1,
+				Replaced: &Replaced{Offset: 9, LeaderEpoch: 7, Millis: 1},
+			}),
+			"0001 0001 67 0001 74 00000003",
+			"0004 000000000000002a ffffffff 01 0000000000000002 01 cb8601 14 0000000000000009 00000007 0000000000000001",
+		},
+		{
 			"offset that expires, value version 1",
 			OffsetRecord("g", Committed{TopicPartition: TopicPartition{"t", 3}, Offset: 42, LeaderEpoch: 7, Metadata: "m", CommitMillis: 1, ExpireMillis: 2}),
 			"0001 0001 67 0001 74 00000003",

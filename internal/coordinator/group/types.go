@@ -138,6 +138,8 @@ type Committed struct {
 	ExpireMillis int64 // -1: by the broker's retention
 	// Local is set if a client has committed the offset while the partition was mirrored. The mirror does not replace it.
 	Local bool
+	// Replaced is set if a client has committed the offset in a topic of a mirror, before or after the cutover.
+	Replaced *Replaced
 }
 
 // FetchRequest asks for committed offsets.

@@ -2,7 +2,9 @@
 package mirrorrpc
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/schemasource"
@@ -28,10 +31,14 @@ type Local struct {
 	Sync func(mirror string) *mirrorv1.SyncStatus
 	// Schemas returns nil unless the node copies the mirror's schemas.
 	Schemas func(mirror string) *mirrorv1.SchemaStatus
+	// PreviewSchemas fails unless the node copies schemas.
+	PreviewSchemas func(context.Context, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
 	// CopyOffsets stores offsets in the groups that the node coordinates.
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
 	RewindOffsets func(ctx context.Context, partitions []int32) error
+	// RevertOffsets takes back the commits of a drill, in partitions of __consumer_offsets that the node leads.
+	RevertOffsets func(context.Context, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error)
 	// ListGroups returns the groups with copied offsets, in partitions of __consumer_offsets that the node leads.
 	ListGroups func(context.Context, *mirrorv1.ListRequest) (*mirrorv1.ListResponse, error)
 }
@@ -114,6 +121,18 @@ func (g *Gatherer) statusOf(ctx context.Context, node int32, req *mirrorv1.Statu
 	return mirrorv1.NewMirrorsClient(g.network.Conn(node)).Status(ctx, req)
 }
 
+// PreviewSchemas calls the node that copies the schemas.
+func (g *Gatherer) PreviewSchemas(ctx context.Context, img *metadata.Image, req *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error) {
+	switch node := schemasource.Node(img); node {
+	case metadata.NoLeader:
+		return nil, errors.New("the schema registry has no leader")
+	case g.self:
+		return g.local.PreviewSchemas(ctx, req)
+	default:
+		return mirrorv1.NewMirrorsClient(g.network.Conn(node)).PreviewSchemas(ctx, req)
+	}
+}
+
 // CopyOffsets sends offsets to the node that coordinates their groups.
 func (g *Gatherer) CopyOffsets(ctx context.Context, node int32, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error) {
 	if node == g.self {
@@ -124,6 +143,44 @@ func (g *Gatherer) CopyOffsets(ctx context.Context, node int32, req *mirrorv1.Co
 
 // RewindOffsets returns nil when no group has an offset beyond the point of a partition that is truncating in img.
 func (g *Gatherer) RewindOffsets(ctx context.Context, img *metadata.Image) error {
+	return eachCoordinator(img, func(node int32, partitions []int32) (err error) {
+		req := &mirrorv1.RewindRequest{Partitions: partitions}
+		if node == g.self {
+			_, err = g.local.Rewind(ctx, req)
+		} else {
+			_, err = mirrorv1.NewOffsetsClient(g.network.Conn(node)).Rewind(ctx, req)
+		}
+		return err
+	})
+}
+
+// RevertOffsets sends a request to all coordinators, each with its partitions, and merges their responses.
+func (g *Gatherer) RevertOffsets(ctx context.Context, img *metadata.Image, all *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error) {
+	var mu sync.Mutex
+	merged := &mirrorv1.RevertResponse{}
+	err := eachCoordinator(img, func(node int32, partitions []int32) error {
+		req := proto.CloneOf(all)
+		req.Partitions = partitions
+		resp, err := g.revertOn(ctx, node, req)
+		mu.Lock()
+		defer mu.Unlock()
+		merged.Reverted, merged.Active = append(merged.Reverted, resp.GetReverted()...), append(merged.Active, resp.GetActive()...)
+		return err
+	})
+	slices.SortFunc(merged.Reverted, bytes.Compare)
+	slices.SortFunc(merged.Active, bytes.Compare)
+	return merged, err
+}
+
+func (g *Gatherer) revertOn(ctx context.Context, node int32, req *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error) {
+	if node == g.self {
+		return g.local.Revert(ctx, req)
+	}
+	return mirrorv1.NewOffsetsClient(g.network.Conn(node)).Revert(ctx, req)
+}
+
+// eachCoordinator calls f concurrently for the leaders of __consumer_offsets. It fails if a partition has none.
+func eachCoordinator(img *metadata.Image, f func(node int32, partitions []int32) error) error {
 	t := img.TopicByName(metadata.OffsetsTopic)
 	if t == nil {
 		return nil
@@ -137,13 +194,8 @@ func (g *Gatherer) RewindOffsets(ctx context.Context, img *metadata.Image) error
 	}
 	var calls errgroup.Group
 	for node, partitions := range led {
-		calls.Go(func() (err error) {
-			if req := (&mirrorv1.RewindRequest{Partitions: partitions}); node == g.self {
-				_, err = g.local.Rewind(ctx, req)
-			} else {
-				_, err = mirrorv1.NewOffsetsClient(g.network.Conn(node)).Rewind(ctx, req)
-			}
-			if err != nil {
+		calls.Go(func() error {
+			if err := f(node, partitions); err != nil {
 				return fmt.Errorf("node %d: %w", node, err)
 			}
 			return nil
@@ -202,6 +254,11 @@ func (s *server) Status(_ context.Context, req *mirrorv1.StatusRequest) (*mirror
 	return &mirrorv1.StatusResponse{Partitions: s.local.Partitions(name), Sync: s.local.Sync(name), Schemas: s.local.Schemas(name)}, nil
 }
 
+// PreviewSchemas implements mirrorv1.MirrorsServer.
+func (s *server) PreviewSchemas(ctx context.Context, req *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error) {
+	return s.local.PreviewSchemas(ctx, req)
+}
+
 // Copy implements mirrorv1.OffsetsServer.
 func (s *server) Copy(ctx context.Context, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error) {
 	return s.local.CopyOffsets(ctx, req)
@@ -210,6 +267,11 @@ func (s *server) Copy(ctx context.Context, req *mirrorv1.CopyRequest) (*mirrorv1
 // Rewind implements mirrorv1.OffsetsServer.
 func (s *server) Rewind(ctx context.Context, req *mirrorv1.RewindRequest) (*mirrorv1.RewindResponse, error) {
 	return &mirrorv1.RewindResponse{}, s.local.RewindOffsets(ctx, req.GetPartitions())
+}
+
+// Revert implements mirrorv1.OffsetsServer.
+func (s *server) Revert(ctx context.Context, req *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error) {
+	return s.local.RevertOffsets(ctx, req)
 }
 
 // List implements mirrorv1.OffsetsServer.

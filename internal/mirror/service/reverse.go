@@ -71,6 +71,9 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err := s.checkCompaction(ctx, client, img, name, result.Topics); err != nil {
 		return nil, nil, err
 	}
+	if !req.GetAccept() {
+		s.addSchemaChanges(ctx, img, result)
+	}
 	return commands, result, nil
 }
 
@@ -322,11 +325,7 @@ func addSourceStarts(ctx context.Context, client *source.Client, topics []*admin
 	if len(topics) == 0 {
 		return nil
 	}
-	names := make([]string, len(topics))
-	for i, t := range topics {
-		names[i] = t.GetName()
-	}
-	starts, err := kadm.NewClient(client.Client).ListStartOffsets(ctx, names...)
+	starts, err := kadm.NewClient(client.Client).ListStartOffsets(ctx, topicNames(topics)...)
 	if err != nil {
 		return err
 	}

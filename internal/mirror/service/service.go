@@ -42,9 +42,12 @@ type Options struct {
 	// Local returns what this node knows of a mirror, without blocking.
 	Local func(mirror string) *mirrorv1.StatusResponse
 	// Gather merges what all nodes know of a mirror.
-	Gather     func(ctx context.Context, img *metadata.Image, mirror string) (status *mirrorv1.StatusResponse, unreachable []int32)
-	Clock      clock.Clock
-	Registerer prometheus.Registerer
+	Gather func(ctx context.Context, img *metadata.Image, mirror string) (status *mirrorv1.StatusResponse, unreachable []int32)
+	// RevertOffsets calls all group coordinators, and PreviewSchemas the node that copies the schemas.
+	RevertOffsets  func(context.Context, *metadata.Image, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error)
+	PreviewSchemas func(context.Context, *metadata.Image, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
+	Clock          clock.Clock
+	Registerer     prometheus.Registerer
 }
 
 // Service implements broker.Mirrors and problem.Source.

@@ -75,7 +75,16 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	if err := addSourceStarts(ctx, client, result.Topics); err != nil {
 		return nil, nil, sourceError(m.GetName(), err)
 	}
-	return commands, result, s.checkCompaction(ctx, client, img, m.GetName(), result.Topics)
+	if err := s.checkCompaction(ctx, client, img, m.GetName(), result.Topics); err != nil {
+		return nil, nil, err
+	}
+	if err := s.addGroups(ctx, img, result); err != nil {
+		return nil, nil, err
+	}
+	if !req.GetAccept() {
+		s.addSchemaChanges(ctx, img, result)
+	}
+	return commands, result, nil
 }
 
 // topicsToUndo also returns the topics that an earlier request has undone. A promoted topic must be named, because

@@ -9,13 +9,18 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// relation derives from the topics which cluster's applications use each subject.
-func relation(img *metadata.Image, source string) state.MergeOptions {
-	o := state.MergeOptions{Pair: state.Pair{Cluster: img.ClusterID(), Source: source}}
+// relation derives from the topics which cluster's applications use each subject. It treats the topics in reversed
+// as if they had become copies of the source again.
+func relation(img *metadata.Image, source string, reversed ...string) state.MergeOptions {
+	o := state.MergeOptions{Pair: state.Pair{Cluster: img.ClusterID(), Source: source}, Failback: len(reversed) > 0}
+	isReversed := map[string]bool{}
+	for _, name := range reversed {
+		isReversed[name] = true
+	}
 	others := state.Unclaimed
 	for t := range img.Topics() {
 		switch {
-		case t.Mirror.GetSourceClusterId() != source:
+		case t.Mirror.GetSourceClusterId() != source || isReversed[t.Name]:
 		case !t.Mirroring():
 			others = state.SharedClaim // the applications that have moved here may use any subject
 		case t.Partitions[0].Mirror().GetTruncatedEpoch() > 0:
@@ -26,7 +31,7 @@ func relation(img *metadata.Image, source string) state.MergeOptions {
 		switch t := topicOf(img, subject); {
 		case t == nil:
 			return others
-		case t.Mirroring() && t.Mirror.GetSourceClusterId() == source:
+		case isReversed[t.Name] || t.Mirroring() && t.Mirror.GetSourceClusterId() == source:
 			return state.SourceClaim
 		}
 		return state.LocalClaim

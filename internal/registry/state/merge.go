@@ -48,6 +48,8 @@ type Merge struct {
 	Subjects, Versions int
 	// Conflicts describe the source's IDs that cannot be read here, and Notes the other differences.
 	Conflicts, Notes []string
+	// Removed describes the local versions that Records take out of their subjects.
+	Removed []string
 }
 
 type merger struct {

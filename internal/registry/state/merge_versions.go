@@ -45,12 +45,20 @@ func (m *merger) removeVersions() {
 		case m.local.isReferenced(v.Subject, v.Number): // another version in its place would change the referrer's meaning
 		case deleted:
 			m.write(m.deletion(v)...)
+			m.noteRemoved(v, "is deleted, as in the other cluster")
 		case m.from.has(v.Subject):
 			// The source never had it, or has lost it. Records and producers may still have its ID.
 			if moved := m.displace(v); moved != nil {
 				m.write(moved.record(), v.recordKey().tombstone())
+				m.noteRemoved(v, fmt.Sprintf("moves to subject %q, because the other cluster lacks it", moved.Subject))
 			}
 		}
+	}
+}
+
+func (m *merger) noteRemoved(v *Version, effect string) {
+	if !m.More {
+		m.Removed = append(m.Removed, fmt.Sprintf("version %d of subject %q (ID %d) %s", v.Number, v.Subject, v.ID, effect))
 	}
 }
 

@@ -1172,8 +1172,14 @@ type ReverseMirrorResponse struct {
 	// The selected local topics that the other cluster does not have.
 	LocalOnly       []string `protobuf:"bytes,41,rep,name=local_only,json=localOnly,proto3" json:"local_only,omitempty"`
 	SourceClusterId string   `protobuf:"bytes,42,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The schema versions that leave their subjects, or why they are unknown. Only without accept.
+	SchemaChanges [][]byte `protobuf:"bytes,43,rep,name=schema_changes,json=schemaChanges,proto3" json:"schema_changes,omitempty"`
+	// The groups whose commits an undo takes back.
+	RevertedGroups [][]byte `protobuf:"bytes,44,rep,name=reverted_groups,json=revertedGroups,proto3" json:"reverted_groups,omitempty"`
+	// The groups that prevent an undo, because they still consume its topics here.
+	ActiveGroups  [][]byte `protobuf:"bytes,45,rep,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReverseMirrorResponse) Reset() {
@@ -1260,6 +1266,27 @@ func (x *ReverseMirrorResponse) GetSourceClusterId() string {
 		return x.SourceClusterId
 	}
 	return ""
+}
+
+func (x *ReverseMirrorResponse) GetSchemaChanges() [][]byte {
+	if x != nil {
+		return x.SchemaChanges
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetRevertedGroups() [][]byte {
+	if x != nil {
+		return x.RevertedGroups
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetActiveGroups() [][]byte {
+	if x != nil {
+		return x.ActiveGroups
+	}
+	return nil
 }
 
 // UndoCutoverRequest makes topics copies of their source again. It can be repeated. Its result is a
@@ -2143,7 +2170,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xe6\x05\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xdb\x06\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2153,7 +2180,10 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\bstranded\x18( \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\bstranded\x12\x1d\n" +
 	"\n" +
 	"local_only\x18) \x03(\tR\tlocalOnly\x12*\n" +
-	"\x11source_cluster_id\x18* \x01(\tR\x0fsourceClusterId\x1a\xf5\x01\n" +
+	"\x11source_cluster_id\x18* \x01(\tR\x0fsourceClusterId\x12%\n" +
+	"\x0eschema_changes\x18+ \x03(\fR\rschemaChanges\x12'\n" +
+	"\x0freverted_groups\x18, \x03(\fR\x0erevertedGroups\x12#\n" +
+	"\ractive_groups\x18- \x03(\fR\factiveGroups\x1a\xf5\x01\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06points\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12#\n" +

@@ -81,7 +81,7 @@ func (x SchemaStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SchemaStatus_State.Descriptor instead.
 func (SchemaStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4, 0}
 }
 
 type SyncStatus_Note_Kind int32
@@ -164,7 +164,113 @@ func (x SyncStatus_Note_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SyncStatus_Note_Kind.Descriptor instead.
 func (SyncStatus_Note_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4, 0, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6, 0, 0}
+}
+
+type PreviewSchemasRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The mirror need not exist yet.
+	Mirror          string   `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	SourceClusterId string   `protobuf:"bytes,2,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
+	Topics          []string `protobuf:"bytes,3,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *PreviewSchemasRequest) Reset() {
+	*x = PreviewSchemasRequest{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewSchemasRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewSchemasRequest) ProtoMessage() {}
+
+func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewSchemasRequest.ProtoReflect.Descriptor instead.
+func (*PreviewSchemasRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PreviewSchemasRequest) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *PreviewSchemasRequest) GetSourceClusterId() string {
+	if x != nil {
+		return x.SourceClusterId
+	}
+	return ""
+}
+
+func (x *PreviewSchemasRequest) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+type PreviewSchemasResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each describes a version that leaves its subject.
+	Changes       [][]byte `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewSchemasResponse) Reset() {
+	*x = PreviewSchemasResponse{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewSchemasResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewSchemasResponse) ProtoMessage() {}
+
+func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewSchemasResponse.ProtoReflect.Descriptor instead.
+func (*PreviewSchemasResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PreviewSchemasResponse) GetChanges() [][]byte {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
 }
 
 type StatusRequest struct {
@@ -176,7 +282,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -188,7 +294,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -201,7 +307,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StatusRequest) GetMirror() string {
@@ -225,7 +331,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -237,7 +343,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -250,7 +356,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StatusResponse) GetPartitions() []*PartitionStatus {
@@ -298,7 +404,7 @@ type SchemaStatus struct {
 
 func (x *SchemaStatus) Reset() {
 	*x = SchemaStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -310,7 +416,7 @@ func (x *SchemaStatus) String() string {
 func (*SchemaStatus) ProtoMessage() {}
 
 func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -323,7 +429,7 @@ func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatus.ProtoReflect.Descriptor instead.
 func (*SchemaStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SchemaStatus) GetState() SchemaStatus_State {
@@ -410,7 +516,7 @@ type PartitionStatus struct {
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +528,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +541,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PartitionStatus) GetTopicId() []byte {
@@ -534,7 +640,7 @@ type SyncStatus struct {
 
 func (x *SyncStatus) Reset() {
 	*x = SyncStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +652,7 @@ func (x *SyncStatus) String() string {
 func (*SyncStatus) ProtoMessage() {}
 
 func (x *SyncStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +665,7 @@ func (x *SyncStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus.ProtoReflect.Descriptor instead.
 func (*SyncStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SyncStatus) GetSyncedMs() int64 {
@@ -589,7 +695,7 @@ type SyncStatus_Note struct {
 
 func (x *SyncStatus_Note) Reset() {
 	*x = SyncStatus_Note{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +707,7 @@ func (x *SyncStatus_Note) String() string {
 func (*SyncStatus_Note) ProtoMessage() {}
 
 func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -614,7 +720,7 @@ func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus_Note.ProtoReflect.Descriptor instead.
 func (*SyncStatus_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *SyncStatus_Note) GetKind() SyncStatus_Note_Kind {
@@ -649,7 +755,13 @@ var File_chronik_mirror_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"'\n" +
+	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"s\n" +
+	"\x15PreviewSchemasRequest\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
+	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
+	"\x06topics\x18\x03 \x03(\tR\x06topics\"2\n" +
+	"\x16PreviewSchemasResponse\x12\x18\n" +
+	"\achanges\x18\x01 \x03(\fR\achanges\"'\n" +
 	"\rStatusRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\"\xc2\x01\n" +
 	"\x0eStatusResponse\x12B\n" +
@@ -714,9 +826,10 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"KIND_ERROR\x10\a\x12\x10\n" +
 	"\fKIND_DELETED\x10\x1e\x12\x15\n" +
 	"\x11KIND_OFFSETS_HELD\x10\x1f\x12\x16\n" +
-	"\x12KIND_OFFSETS_AHEAD\x10 2X\n" +
+	"\x12KIND_OFFSETS_AHEAD\x10 2\xbf\x01\n" +
 	"\aMirrors\x12M\n" +
-	"\x06Status\x12 .chronik.mirror.v1.StatusRequest\x1a!.chronik.mirror.v1.StatusResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
+	"\x06Status\x12 .chronik.mirror.v1.StatusRequest\x1a!.chronik.mirror.v1.StatusResponse\x12e\n" +
+	"\x0ePreviewSchemas\x12(.chronik.mirror.v1.PreviewSchemasRequest\x1a).chronik.mirror.v1.PreviewSchemasResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
 	file_chronik_mirror_v1_mirror_proto_rawDescOnce sync.Once
@@ -731,28 +844,32 @@ func file_chronik_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_chronik_mirror_v1_mirror_proto_goTypes = []any{
-	(SchemaStatus_State)(0),   // 0: chronik.mirror.v1.SchemaStatus.State
-	(SyncStatus_Note_Kind)(0), // 1: chronik.mirror.v1.SyncStatus.Note.Kind
-	(*StatusRequest)(nil),     // 2: chronik.mirror.v1.StatusRequest
-	(*StatusResponse)(nil),    // 3: chronik.mirror.v1.StatusResponse
-	(*SchemaStatus)(nil),      // 4: chronik.mirror.v1.SchemaStatus
-	(*PartitionStatus)(nil),   // 5: chronik.mirror.v1.PartitionStatus
-	(*SyncStatus)(nil),        // 6: chronik.mirror.v1.SyncStatus
-	(*SyncStatus_Note)(nil),   // 7: chronik.mirror.v1.SyncStatus.Note
+	(SchemaStatus_State)(0),        // 0: chronik.mirror.v1.SchemaStatus.State
+	(SyncStatus_Note_Kind)(0),      // 1: chronik.mirror.v1.SyncStatus.Note.Kind
+	(*PreviewSchemasRequest)(nil),  // 2: chronik.mirror.v1.PreviewSchemasRequest
+	(*PreviewSchemasResponse)(nil), // 3: chronik.mirror.v1.PreviewSchemasResponse
+	(*StatusRequest)(nil),          // 4: chronik.mirror.v1.StatusRequest
+	(*StatusResponse)(nil),         // 5: chronik.mirror.v1.StatusResponse
+	(*SchemaStatus)(nil),           // 6: chronik.mirror.v1.SchemaStatus
+	(*PartitionStatus)(nil),        // 7: chronik.mirror.v1.PartitionStatus
+	(*SyncStatus)(nil),             // 8: chronik.mirror.v1.SyncStatus
+	(*SyncStatus_Note)(nil),        // 9: chronik.mirror.v1.SyncStatus.Note
 }
 var file_chronik_mirror_v1_mirror_proto_depIdxs = []int32{
-	5, // 0: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
-	6, // 1: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
-	4, // 2: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	7, // 0: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
+	8, // 1: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
+	6, // 2: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
 	0, // 3: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
-	7, // 4: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
+	9, // 4: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
 	1, // 5: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
-	2, // 6: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
-	3, // 7: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
-	7, // [7:8] is the sub-list for method output_type
-	6, // [6:7] is the sub-list for method input_type
+	4, // 6: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
+	2, // 7: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
+	5, // 8: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
+	3, // 9: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
+	8, // [8:10] is the sub-list for method output_type
+	6, // [6:8] is the sub-list for method input_type
 	6, // [6:6] is the sub-list for extension type_name
 	6, // [6:6] is the sub-list for extension extendee
 	0, // [0:6] is the sub-list for field type_name
@@ -769,7 +886,7 @@ func file_chronik_mirror_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_mirror_proto_rawDesc), len(file_chronik_mirror_v1_mirror_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

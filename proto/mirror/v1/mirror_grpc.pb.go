@@ -21,7 +21,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Mirrors_Status_FullMethodName = "/chronik.mirror.v1.Mirrors/Status"
+	Mirrors_Status_FullMethodName         = "/chronik.mirror.v1.Mirrors/Status"
+	Mirrors_PreviewSchemas_FullMethodName = "/chronik.mirror.v1.Mirrors/PreviewSchemas"
 )
 
 // MirrorsClient is the client API for Mirrors service.
@@ -32,6 +33,8 @@ const (
 type MirrorsClient interface {
 	// Status returns what the receiving node knows of a mirror.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
+	// PreviewSchemas returns what the registry loses when topics become copies again. The receiving node must copy the schemas.
+	PreviewSchemas(ctx context.Context, in *PreviewSchemasRequest, opts ...grpc.CallOption) (*PreviewSchemasResponse, error)
 }
 
 type mirrorsClient struct {
@@ -52,6 +55,16 @@ func (c *mirrorsClient) Status(ctx context.Context, in *StatusRequest, opts ...g
 	return out, nil
 }
 
+func (c *mirrorsClient) PreviewSchemas(ctx context.Context, in *PreviewSchemasRequest, opts ...grpc.CallOption) (*PreviewSchemasResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewSchemasResponse)
+	err := c.cc.Invoke(ctx, Mirrors_PreviewSchemas_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MirrorsServer is the server API for Mirrors service.
 // All implementations must embed UnimplementedMirrorsServer
 // for forward compatibility.
@@ -60,6 +73,8 @@ func (c *mirrorsClient) Status(ctx context.Context, in *StatusRequest, opts ...g
 type MirrorsServer interface {
 	// Status returns what the receiving node knows of a mirror.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
+	// PreviewSchemas returns what the registry loses when topics become copies again. The receiving node must copy the schemas.
+	PreviewSchemas(context.Context, *PreviewSchemasRequest) (*PreviewSchemasResponse, error)
 	mustEmbedUnimplementedMirrorsServer()
 }
 
@@ -72,6 +87,9 @@ type UnimplementedMirrorsServer struct{}
 
 func (UnimplementedMirrorsServer) Status(context.Context, *StatusRequest) (*StatusResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
+}
+func (UnimplementedMirrorsServer) PreviewSchemas(context.Context, *PreviewSchemasRequest) (*PreviewSchemasResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewSchemas not implemented")
 }
 func (UnimplementedMirrorsServer) mustEmbedUnimplementedMirrorsServer() {}
 func (UnimplementedMirrorsServer) testEmbeddedByValue()                 {}
@@ -112,6 +130,24 @@ func _Mirrors_Status_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Mirrors_PreviewSchemas_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PreviewSchemasRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MirrorsServer).PreviewSchemas(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Mirrors_PreviewSchemas_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MirrorsServer).PreviewSchemas(ctx, req.(*PreviewSchemasRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Mirrors_ServiceDesc is the grpc.ServiceDesc for Mirrors service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -122,6 +158,10 @@ var Mirrors_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Status",
 			Handler:    _Mirrors_Status_Handler,
+		},
+		{
+			MethodName: "PreviewSchemas",
+			Handler:    _Mirrors_PreviewSchemas_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -199,6 +199,130 @@ func (*RewindResponse) Descriptor() ([]byte, []int) {
 	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3}
 }
 
+type RevertRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	// The topics whose cutovers are undone.
+	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	// Partitions of __consumer_offsets that the receiving node leads.
+	Partitions    []int32 `protobuf:"varint,3,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	ValidateOnly  bool    `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevertRequest) Reset() {
+	*x = RevertRequest{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevertRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevertRequest) ProtoMessage() {}
+
+func (x *RevertRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevertRequest.ProtoReflect.Descriptor instead.
+func (*RevertRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RevertRequest) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *RevertRequest) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+func (x *RevertRequest) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *RevertRequest) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
+type RevertResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The groups whose offsets are reverted. Empty unless the request only validates.
+	Reverted [][]byte `protobuf:"bytes,1,rep,name=reverted,proto3" json:"reverted,omitempty"`
+	// The groups of the source that consume the topics here, and would commit again.
+	Active        [][]byte `protobuf:"bytes,2,rep,name=active,proto3" json:"active,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevertResponse) Reset() {
+	*x = RevertResponse{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevertResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevertResponse) ProtoMessage() {}
+
+func (x *RevertResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevertResponse.ProtoReflect.Descriptor instead.
+func (*RevertResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RevertResponse) GetReverted() [][]byte {
+	if x != nil {
+		return x.Reverted
+	}
+	return nil
+}
+
+func (x *RevertResponse) GetActive() [][]byte {
+	if x != nil {
+		return x.Active
+	}
+	return nil
+}
+
 type CopyRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
@@ -213,7 +337,7 @@ type CopyRequest struct {
 
 func (x *CopyRequest) Reset() {
 	*x = CopyRequest{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -225,7 +349,7 @@ func (x *CopyRequest) String() string {
 func (*CopyRequest) ProtoMessage() {}
 
 func (x *CopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -238,7 +362,7 @@ func (x *CopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
 func (*CopyRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{4}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CopyRequest) GetMirror() string {
@@ -283,7 +407,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -295,7 +419,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -308,7 +432,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Group) GetId() []byte {
@@ -353,7 +477,7 @@ type Offset struct {
 
 func (x *Offset) Reset() {
 	*x = Offset{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +489,7 @@ func (x *Offset) String() string {
 func (*Offset) ProtoMessage() {}
 
 func (x *Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +502,7 @@ func (x *Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offset.ProtoReflect.Descriptor instead.
 func (*Offset) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{6}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Offset) GetTopicId() []byte {
@@ -427,7 +551,7 @@ type CopyResponse struct {
 
 func (x *CopyResponse) Reset() {
 	*x = CopyResponse{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +563,7 @@ func (x *CopyResponse) String() string {
 func (*CopyResponse) ProtoMessage() {}
 
 func (x *CopyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +576,7 @@ func (x *CopyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse.ProtoReflect.Descriptor instead.
 func (*CopyResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{7}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CopyResponse) GetFailures() []*CopyResponse_Failure {
@@ -473,14 +597,16 @@ type ListResponse_Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Without the topics in which the group has only offsets that were committed in this cluster.
-	Topics        []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	// A client has replaced a copied offset in this cluster.
+	Moved         bool `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListResponse_Group) Reset() {
 	*x = ListResponse_Group{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +618,7 @@ func (x *ListResponse_Group) String() string {
 func (*ListResponse_Group) ProtoMessage() {}
 
 func (x *ListResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,6 +648,13 @@ func (x *ListResponse_Group) GetTopics() []string {
 	return nil
 }
 
+func (x *ListResponse_Group) GetMoved() bool {
+	if x != nil {
+		return x.Moved
+	}
+	return false
+}
+
 type CopyResponse_Failure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The position in CopyRequest.groups.
@@ -537,7 +670,7 @@ type CopyResponse_Failure struct {
 
 func (x *CopyResponse_Failure) Reset() {
 	*x = CopyResponse_Failure{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +682,7 @@ func (x *CopyResponse_Failure) String() string {
 func (*CopyResponse_Failure) ProtoMessage() {}
 
 func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +695,7 @@ func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse_Failure.ProtoReflect.Descriptor instead.
 func (*CopyResponse_Failure) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{7, 0}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{9, 0}
 }
 
 func (x *CopyResponse_Failure) GetIndex() int32 {
@@ -602,17 +735,28 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\x05R\n" +
-	"partitions\"~\n" +
+	"partitions\"\x94\x01\n" +
 	"\fListResponse\x12=\n" +
-	"\x06groups\x18\x01 \x03(\v2%.chronik.mirror.v1.ListResponse.GroupR\x06groups\x1a/\n" +
+	"\x06groups\x18\x01 \x03(\v2%.chronik.mirror.v1.ListResponse.GroupR\x06groups\x1aE\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
-	"\x06topics\x18\x02 \x03(\tR\x06topics\"/\n" +
+	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x14\n" +
+	"\x05moved\x18\x03 \x01(\bR\x05moved\"/\n" +
 	"\rRewindRequest\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\x05R\n" +
 	"partitions\"\x10\n" +
-	"\x0eRewindResponse\"\x87\x01\n" +
+	"\x0eRewindResponse\"\x84\x01\n" +
+	"\rRevertRequest\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x16\n" +
+	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x03 \x03(\x05R\n" +
+	"partitions\x12#\n" +
+	"\rvalidate_only\x18\x04 \x01(\bR\fvalidateOnly\"D\n" +
+	"\x0eRevertResponse\x12\x1a\n" +
+	"\breverted\x18\x01 \x03(\fR\breverted\x12\x16\n" +
+	"\x06active\x18\x02 \x03(\fR\x06active\"\x87\x01\n" +
 	"\vCopyRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1a\n" +
@@ -636,10 +780,11 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x18\n" +
 	"\askipped\x18\x03 \x01(\bR\askipped\x12\x1b\n" +
-	"\ttopic_ids\x18\x04 \x03(\fR\btopicIds2\xea\x01\n" +
+	"\ttopic_ids\x18\x04 \x03(\fR\btopicIds2\xb9\x02\n" +
 	"\aOffsets\x12G\n" +
 	"\x04Copy\x12\x1e.chronik.mirror.v1.CopyRequest\x1a\x1f.chronik.mirror.v1.CopyResponse\x12M\n" +
-	"\x06Rewind\x12 .chronik.mirror.v1.RewindRequest\x1a!.chronik.mirror.v1.RewindResponse\x12G\n" +
+	"\x06Rewind\x12 .chronik.mirror.v1.RewindRequest\x1a!.chronik.mirror.v1.RewindResponse\x12M\n" +
+	"\x06Revert\x12 .chronik.mirror.v1.RevertRequest\x1a!.chronik.mirror.v1.RevertResponse\x12G\n" +
 	"\x04List\x12\x1e.chronik.mirror.v1.ListRequest\x1a\x1f.chronik.mirror.v1.ListResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
@@ -654,35 +799,39 @@ func file_chronik_mirror_v1_offsets_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_offsets_proto_rawDescData
 }
 
-var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_chronik_mirror_v1_offsets_proto_goTypes = []any{
 	(*ListRequest)(nil),          // 0: chronik.mirror.v1.ListRequest
 	(*ListResponse)(nil),         // 1: chronik.mirror.v1.ListResponse
 	(*RewindRequest)(nil),        // 2: chronik.mirror.v1.RewindRequest
 	(*RewindResponse)(nil),       // 3: chronik.mirror.v1.RewindResponse
-	(*CopyRequest)(nil),          // 4: chronik.mirror.v1.CopyRequest
-	(*Group)(nil),                // 5: chronik.mirror.v1.Group
-	(*Offset)(nil),               // 6: chronik.mirror.v1.Offset
-	(*CopyResponse)(nil),         // 7: chronik.mirror.v1.CopyResponse
-	(*ListResponse_Group)(nil),   // 8: chronik.mirror.v1.ListResponse.Group
-	(*CopyResponse_Failure)(nil), // 9: chronik.mirror.v1.CopyResponse.Failure
+	(*RevertRequest)(nil),        // 4: chronik.mirror.v1.RevertRequest
+	(*RevertResponse)(nil),       // 5: chronik.mirror.v1.RevertResponse
+	(*CopyRequest)(nil),          // 6: chronik.mirror.v1.CopyRequest
+	(*Group)(nil),                // 7: chronik.mirror.v1.Group
+	(*Offset)(nil),               // 8: chronik.mirror.v1.Offset
+	(*CopyResponse)(nil),         // 9: chronik.mirror.v1.CopyResponse
+	(*ListResponse_Group)(nil),   // 10: chronik.mirror.v1.ListResponse.Group
+	(*CopyResponse_Failure)(nil), // 11: chronik.mirror.v1.CopyResponse.Failure
 }
 var file_chronik_mirror_v1_offsets_proto_depIdxs = []int32{
-	8, // 0: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
-	5, // 1: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
-	6, // 2: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
-	9, // 3: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
-	4, // 4: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
-	2, // 5: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
-	0, // 6: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
-	7, // 7: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
-	3, // 8: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
-	1, // 9: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
-	7, // [7:10] is the sub-list for method output_type
-	4, // [4:7] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	10, // 0: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
+	7,  // 1: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
+	8,  // 2: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
+	11, // 3: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
+	6,  // 4: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
+	2,  // 5: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
+	4,  // 6: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
+	0,  // 7: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
+	9,  // 8: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
+	3,  // 9: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
+	5,  // 10: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
+	1,  // 11: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
+	8,  // [8:12] is the sub-list for method output_type
+	4,  // [4:8] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_offsets_proto_init() }
@@ -696,7 +845,7 @@ func file_chronik_mirror_v1_offsets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_offsets_proto_rawDesc), len(file_chronik_mirror_v1_offsets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

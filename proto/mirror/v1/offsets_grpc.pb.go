@@ -21,6 +21,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Offsets_Copy_FullMethodName   = "/chronik.mirror.v1.Offsets/Copy"
 	Offsets_Rewind_FullMethodName = "/chronik.mirror.v1.Offsets/Rewind"
+	Offsets_Revert_FullMethodName = "/chronik.mirror.v1.Offsets/Revert"
 	Offsets_List_FullMethodName   = "/chronik.mirror.v1.Offsets/List"
 )
 
@@ -34,6 +35,8 @@ type OffsetsClient interface {
 	Copy(ctx context.Context, in *CopyRequest, opts ...grpc.CallOption) (*CopyResponse, error)
 	// Rewind lowers the committed offsets that refer to records which a failback is discarding.
 	Rewind(ctx context.Context, in *RewindRequest, opts ...grpc.CallOption) (*RewindResponse, error)
+	// Revert takes back the commits that clients have made since a cutover, before it is undone.
+	Revert(ctx context.Context, in *RevertRequest, opts ...grpc.CallOption) (*RevertResponse, error)
 	// List returns the groups that have offsets in the topics which a mirror is copying.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
 }
@@ -66,6 +69,16 @@ func (c *offsetsClient) Rewind(ctx context.Context, in *RewindRequest, opts ...g
 	return out, nil
 }
 
+func (c *offsetsClient) Revert(ctx context.Context, in *RevertRequest, opts ...grpc.CallOption) (*RevertResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RevertResponse)
+	err := c.cc.Invoke(ctx, Offsets_Revert_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *offsetsClient) List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListResponse)
@@ -86,6 +99,8 @@ type OffsetsServer interface {
 	Copy(context.Context, *CopyRequest) (*CopyResponse, error)
 	// Rewind lowers the committed offsets that refer to records which a failback is discarding.
 	Rewind(context.Context, *RewindRequest) (*RewindResponse, error)
+	// Revert takes back the commits that clients have made since a cutover, before it is undone.
+	Revert(context.Context, *RevertRequest) (*RevertResponse, error)
 	// List returns the groups that have offsets in the topics which a mirror is copying.
 	List(context.Context, *ListRequest) (*ListResponse, error)
 	mustEmbedUnimplementedOffsetsServer()
@@ -103,6 +118,9 @@ func (UnimplementedOffsetsServer) Copy(context.Context, *CopyRequest) (*CopyResp
 }
 func (UnimplementedOffsetsServer) Rewind(context.Context, *RewindRequest) (*RewindResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Rewind not implemented")
+}
+func (UnimplementedOffsetsServer) Revert(context.Context, *RevertRequest) (*RevertResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Revert not implemented")
 }
 func (UnimplementedOffsetsServer) List(context.Context, *ListRequest) (*ListResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method List not implemented")
@@ -164,6 +182,24 @@ func _Offsets_Rewind_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Offsets_Revert_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RevertRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OffsetsServer).Revert(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Offsets_Revert_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OffsetsServer).Revert(ctx, req.(*RevertRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Offsets_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListRequest)
 	if err := dec(in); err != nil {
@@ -196,6 +232,10 @@ var Offsets_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Rewind",
 			Handler:    _Offsets_Rewind_Handler,
+		},
+		{
+			MethodName: "Revert",
+			Handler:    _Offsets_Revert_Handler,
 		},
 		{
 			MethodName: "List",

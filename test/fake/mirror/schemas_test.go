@@ -20,7 +20,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
-	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -114,6 +113,10 @@ func TestSchemasThroughAFailoverAndAFailback(t *testing.T) {
 		}
 		dst.Produce("orders", 0, "\x00\x00\x00\x00\x01\x00")
 
+		plan, err := src.reverse(false)
+		testcluster.Must(t, err)
+		wantText(t, mirrors.Texts(plan.GetSchemaChanges()), `^\[version 2 of subject "orders-value" \(ID 3\) moves to subject "orders-value.displaced-3"[^"]*$`)
+		src.awaitSchema("/subjects/orders-value/versions/2", "lost")
 		_, err = src.reverse(true)
 		testcluster.Must(t, err)
 		src.awaitSchema("/subjects/orders-value/versions/2", "kept")
@@ -145,7 +148,10 @@ func TestSchemasAfterAnUndoneDrill(t *testing.T) {
 		testcluster.Must(t, json.Unmarshal([]byte(dst.registerSchema("shop.Order", "drill")), &drill))
 		src.registerSchema("shop.Order", "second")
 
-		_, err := mirrors.Undo(dst.Ctx, dst.Kafka, &adminv1.UndoCutoverRequest{Mirror: mirrorName, Accept: true})
+		plan, err := dst.undo(false)
+		testcluster.Must(t, err)
+		wantText(t, mirrors.Texts(plan.GetSchemaChanges()), fmt.Sprintf(`^\[version 2 of subject "shop.Order" \(ID %d\) moves to`, drill.ID))
+		_, err = dst.undo(true)
 		testcluster.Must(t, err)
 		dst.awaitSchema("/subjects/shop.Order/versions/2", "second")
 		dst.awaitSchema(fmt.Sprint("/schemas/ids/", drill.ID), "drill")

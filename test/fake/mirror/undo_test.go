@@ -122,10 +122,10 @@ func TestADrillIsUndone(t *testing.T) {
 		src.Produce("compacted", 0, "shared")
 		src.Produce("t", 0, "shared")
 		src.commitOffset("group", "t", 0)
-		open := src.beginTransaction("txn", "t", "revived")
 		dst.mirrorAll()
-		awaitCopied(src, dst, topics...)
 		dst.awaitOffset("group", "t", 0)
+		open := src.beginTransaction("txn", "t", "revived")
+		awaitCopied(src, dst, topics...)
 		dst.failOver(topics...)
 
 		testcluster.Must(t, open.EndTransaction(src.Ctx, kgo.TryCommit))
@@ -158,6 +158,52 @@ func TestADrillIsUndone(t *testing.T) {
 		testcluster.Must(t, err)
 		awaitCopied(dst, src, topics...)
 		src.expectCommitted("t", "shared", "revived", "real", "kept")
+	})
+}
+
+func TestAnUndoRevertsTheOffsetsOfTheDrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		for _, topic := range []string{"copied", "drilled"} {
+			src.CreateTopic(topic, 1, -1)
+			src.Produce(topic, 0, "a", "b", "c")
+		}
+		src.commitOffset("app", "drilled", 1)
+		src.commitOffset("feeder", "copied", 1)
+		src.commitOffset("moved", "copied", 1)
+		dst.mirrorAll()
+		dst.awaitOffset("app", "drilled", 1)
+		dst.awaitOffset("feeder", "copied", 1)
+		dst.awaitOffset("moved", "copied", 1)
+		dst.commitOffset("moved", "copied", 2)
+		dst.commitOffset("native", "drilled", 2)
+		time.Sleep(time.Second)
+
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "drilled")
+		dst.awaitWritable("drilled")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the mirror replaces no offset
+		for offset := int64(2); offset <= 3; offset++ {
+			dst.commitOffset("app", "drilled", offset)
+			dst.commitOffset("new", "drilled", offset)
+			dst.commitOffset("feeder", "copied", offset)
+			dst.commitOffset("moved", "copied", offset)
+		}
+		dst.Produce("drilled", 0, "drill")
+		member := dst.joinGroup("app", "drilled")
+		_, err := dst.undo(true)
+		wantText(t, err, `group "app" still consumes`)
+		dst.awaitOffset("app", "drilled", 3)
+		member.Close()
+
+		plan, err := dst.undo(true)
+		testcluster.Must(t, err)
+		wantText(t, mirrors.Texts(plan.GetRevertedGroups()), `^\[app feeder new\]$`)
+		dst.awaitOffset("app", "drilled", 1)
+		dst.awaitOffset("new", "drilled", -1)
+		dst.awaitOffset("native", "drilled", 2)
+		dst.awaitOffset("feeder", "copied", 1)
+		dst.awaitOffset("moved", "copied", 3)
+		dst.awaitSyncNote("GROUP_SKIPPED moved", true)
 	})
 }
 

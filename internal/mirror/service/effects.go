@@ -1,0 +1,69 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// This file has the effects of a failback or an undo on groups and schemas.
+
+func topicNames(topics []*adminv1.ReverseMirrorResponse_Topic) []string {
+	names := make([]string, len(topics))
+	for i, t := range topics {
+		names[i] = t.GetName()
+	}
+	return names
+}
+
+// addGroups adds the groups that an undo affects to its plan.
+func (s *Service) addGroups(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
+	groups, err := s.revert(ctx, img, plan, true)
+	plan.RevertedGroups, plan.ActiveGroups = groups.GetReverted(), groups.GetActive()
+	return err
+}
+
+// PrepareUndo reverts the offsets that groups have committed in a drill. It must precede the commands of the plan:
+// these discard the drill's results, and the source may be lost before the mirror has copied its offsets again.
+func (s *Service) PrepareUndo(ctx context.Context, plan *adminv1.ReverseMirrorResponse) error {
+	_, err := s.revert(ctx, s.o.Cluster.Image(), plan, false)
+	return err
+}
+
+func (s *Service) revert(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse, validateOnly bool) (*mirrorv1.RevertResponse, error) {
+	if len(plan.GetTopics()) == 0 {
+		return nil, nil
+	}
+	req := &mirrorv1.RevertRequest{Mirror: plan.GetMirror().GetName(), Topics: topicNames(plan.GetTopics()), ValidateOnly: validateOnly}
+	resp, err := s.o.RevertOffsets(ctx, img, req)
+	if err != nil {
+		return nil, metadata.Errorf(metadata.CodeRequestTimedOut,
+			"cannot reach the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
+	}
+	return resp, nil
+}
+
+// addSchemaChanges reports a failure as a change, because a registry that is unavailable must not prevent a failback.
+func (s *Service) addSchemaChanges(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) {
+	selection, err := mirror.NewSelection(plan.GetMirror())
+	if err != nil || len(plan.GetTopics()) == 0 || !selection.Schemas() || img.TopicByName(metadata.SchemaRegistryTopic) == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(client.MillisLeft(ctx))*time.Millisecond)
+	defer cancel()
+	resp, err := s.o.PreviewSchemas(ctx, img, &mirrorv1.PreviewSchemasRequest{
+		Mirror: plan.GetMirror().GetName(), SourceClusterId: plan.GetSourceClusterId(), Topics: topicNames(plan.GetTopics()),
+	})
+	plan.SchemaChanges = resp.GetChanges()
+	if err != nil {
+		plan.SchemaChanges = [][]byte{fmt.Appendf(nil, "the displaced schema versions are unknown: %s", status.Convert(err).Message())}
+	}
+}
