@@ -265,12 +265,15 @@ func (m Mirror) Unmirrored() (notes []Note) {
 	return notes
 }
 
-// OffsetsAhead returns a note for each topic whose copy may lack results of the input that groups have committed, and
-// for each group whose offsets are not the source's.
+// OffsetsAhead returns a note for each topic whose copy may lack results of the input that groups have committed or
+// that holds their offsets back, and for each group whose offsets are not the source's.
 func (m Mirror) OffsetsAhead() (notes []Note) {
 	for _, n := range m.Notes {
 		switch {
 		case n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_AHEAD):
+			notes = append(notes, n)
+		case n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD):
+			n.Message += "; groups repeat the work since then, and a newer group starts at its auto.offset.reset"
 			notes = append(notes, n)
 		case n.Is(mirrorv1.SyncStatus_Note_KIND_GROUP_SKIPPED):
 			n.Message = "it was used in this cluster, so it lacks the source's offsets and can skip input; reset it if that was a test or a drill"

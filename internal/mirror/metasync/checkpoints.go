@@ -8,20 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-const (
-	// catchUpPause lets a copy with little lag reach a checkpoint within the pass that has read it.
-	catchUpPause = 250 * time.Millisecond
-	// markerGrace is how long the source may take to write the markers of a commit that it does not list. It covers
-	// the election of a transaction coordinator.
-	markerGrace = 30 * time.Second
-)
+// catchUpPause lets a copy with little lag reach a checkpoint within the pass that has read it.
+const catchUpPause = 250 * time.Millisecond
 
 // checkpoint has the offsets of the source's groups, and the ends that its topics had just after they were read.
 //
@@ -31,39 +25,30 @@ const (
 type checkpoint struct {
 	groups *sourceGroups
 	ends   map[metadata.ID]*sourceEnds
-	readAt time.Time
-	// settled is set if the ends also cover the markers of all transactions that had committed when the offsets were read.
-	settled bool
 }
 
 // obstacle is why the copy of a topic has not reached a checkpoint.
 type obstacle struct {
-	topic, why string
-	kind       obstacleKind
+	topic, why  string
+	endsUnknown bool // waiting does not help
 }
-
-type obstacleKind int
-
-const (
-	recordsMissing obstacleKind = iota
-	transactionOpen
-	endsUnknown // waiting does not help
-)
 
 // copyReachedOffsets copies the offsets of the newest checkpoint that the topics have reached. Under steady load with
 // some lag that is never the current one, so the oldest unreached checkpoint is held for later passes.
 func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure {
+	p.waits, p.purged = nil, nil
 	if !r.groups.hasOffsets() {
 		p.held, p.skipped = nil, nil
 		clear(p.cutOver)
 		return nil
 	}
-	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r), readAt: time.Now()}
+	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r)}
 	obstacles := p.obstacles(current, r)
 	if len(obstacles) > 0 && !unreachable(obstacles) && clock.Sleep(ctx, catchUpPause) == nil {
 		r.local, r.schemas = p.readLocal(ctx)
 		obstacles = p.obstacles(current, r)
 	}
+	obstacles = append(obstacles, p.uncreated(r)...)
 	if len(obstacles) == 0 {
 		p.held = nil
 		return p.copyCheckpoint(ctx, current, r)
@@ -72,19 +57,18 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure
 	p.held = current
 	if held == nil {
 		if unreachable(obstacles) {
-			p.noteHeld(obstacles)
+			p.waits, p.purged = obstacles, p.purgedTopics(r)
 		}
 		return nil
 	}
 	shrunk := held.exceeds(current)
-	p.settle(ctx, held, r)
 	switch earlier := p.obstacles(held, r); {
 	case len(earlier) == 0:
 		return p.copyCheckpoint(ctx, held, r)
 	case !unreachable(earlier) && !shrunk:
 		p.held, obstacles = held, earlier
 	}
-	p.noteHeld(obstacles)
+	p.waits, p.purged = obstacles, p.purgedTopics(r)
 	return nil
 }
 
@@ -96,7 +80,7 @@ func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []
 			ahead[id] = why
 		}
 	}
-	p.ahead = ahead
+	p.ahead, p.copied = ahead, c.groups
 	failures := p.copyOffsets(ctx, &reading{groups: c.groups, local: r.local, listed: r.listed})
 	p.skipped = slices.DeleteFunc(slices.Clone(failures), func(f copyFailure) bool { return !f.skipped })
 	if len(p.skipped) == len(failures) {
@@ -118,63 +102,72 @@ func (p *pass) readAllEnds(ctx context.Context, r *reading) map[metadata.ID]*sou
 	return byID
 }
 
-// settle keeps a long or hanging transaction from holding back all offsets. Only a transaction that had committed when
-// the offsets were read can have their results. Once the source has finished those commits, later ends cover their
-// markers, and the transactions that are still open at these ends do not matter.
-func (p *pass) settle(ctx context.Context, c *checkpoint, r *reading) {
-	if c.settled || time.Since(c.readAt) < markerGrace {
-		return
-	}
-	obstacles := p.obstacles(c, r)
-	onlyTransactions := len(obstacles) > 0 && !slices.ContainsFunc(obstacles, func(o obstacle) bool { return o.kind != transactionOpen })
-	if onlyTransactions && !p.mayBeCommitting(ctx) {
-		c.ends, c.settled = p.readAllEnds(ctx, r), true
-	}
-}
-
-// mayBeCommitting reports whether the source may have a committed transaction with unwritten markers. Only markerGrace
-// covers the transactional IDs that the mirror may not describe, and Kafka before 3.0, which cannot list any.
-func (p *pass) mayBeCommitting(ctx context.Context) bool {
-	versions, err := p.readVersions(ctx)
-	if err != nil || !supports(versions, kmsg.ListTransactions, 0) {
-		return err != nil
-	}
-	req := kmsg.NewPtrListTransactionsRequest()
-	req.StateFilters = []string{"PrepareCommit"}
-	resp, err := call[*kmsg.ListTransactionsResponse](ctx, p.client, req)
-	return err != nil || resp.ErrorCode != 0 || len(resp.TransactionStates) > 0
-}
-
 // obstacles returns one obstacle for each topic that has not reached a checkpoint. Stopped topics and partitions in
 // their first copy are exempt, because they could hold the offsets back for days.
 func (p *pass) obstacles(c *checkpoint, r *reading) (obstacles []obstacle) {
 	for _, t := range p.topics(stateMirroring, statePromoting, statePaused) {
-		if kind, why := c.unreached(t, r); why != "" {
-			obstacles = append(obstacles, obstacle{t.Name, why, kind})
+		if why, endsUnknown := c.unreached(t, r); why != "" {
+			obstacles = append(obstacles, obstacle{t.Name, why, endsUnknown})
 		}
 	}
 	return obstacles
 }
 
+// uncreated returns an obstacle for each topic that the source has created or extended during this pass. It may have
+// results already. The next pass creates its copy, which is then exempt, and reported.
+func (p *pass) uncreated(r *reading) (obstacles []obstacle) {
+	for name, now := range r.listed {
+		before := p.listed[name]
+		if !now.internal && p.selection.Topic(name) && (before == nil || len(now.epochs) > len(before.epochs)) {
+			obstacles = append(obstacles, obstacle{topic: name, why: "it has new partitions at the source"})
+		}
+	}
+	return obstacles
+}
+
+// purgedTopics returns the topics in which a group has consumed records since its offsets were last copied, and the
+// source has deleted them, as Streams does. The copy follows that deletion without waiting for their results.
+func (p *pass) purgedTopics(r *reading) map[string]bool {
+	if p.copied == nil {
+		return nil
+	}
+	purged := map[string]bool{}
+	for id, then := range p.copied.byID {
+		now := r.groups.byID[id]
+		for name, offsets := range then.offsets {
+			t := r.groups.topics[name]
+			if now == nil || t == nil || purged[name] {
+				continue
+			}
+			purged[name] = slices.ContainsFunc(offsets, func(stored sourceOffset) bool {
+				return stored.partition >= 0 && stored.Offset < r.status(t, int(stored.partition)).GetLogStart() &&
+					slices.ContainsFunc(now.offsets[name], func(o sourceOffset) bool { return o.partition == stored.partition && o.Offset > stored.Offset })
+			})
+		}
+	}
+	return purged
+}
+
 // unreached returns why a failover could lose a record of a topic below the checkpoint's ends, or "".
-func (c *checkpoint) unreached(t *metadata.Topic, r *reading) (kind obstacleKind, why string) {
+func (c *checkpoint) unreached(t *metadata.Topic, r *reading) (why string, endsUnknown bool) {
 	ends := c.ends[t.ID]
 	for i, partition := range t.Partitions {
 		switch s := r.status(t, i); {
 		case ends == nil || inFirstCopy(partition, s):
 		case ends.err != nil:
-			return endsUnknown, fmt.Sprintf("its end offsets at the source are unknown: %v", ends.err)
+			return fmt.Sprintf("its end offsets at the source are unknown: %v", ends.err), true
 		case i >= len(ends.Ends):
 		case s == nil:
-			return recordsMissing, fmt.Sprintf("partition %d has no available leader in this cluster", i)
+			return fmt.Sprintf("partition %d has no available leader in this cluster", i), false
 		case s.GetHighWatermark() < ends.Ends[i].GetOffset():
-			return recordsMissing, fmt.Sprintf("partition %d is copied only up to offset %d of %d", i, s.GetHighWatermark(), ends.Ends[i].GetOffset())
-		case s.GetLastStable() < ends.Ends[i].GetOffset() && !c.settled:
-			// The source may have committed it together with the offsets, but a failover would abort it.
-			kind, why = transactionOpen, fmt.Sprintf("partition %d has an open transaction at offset %d", i, s.GetLastStable())
+			return fmt.Sprintf("partition %d is copied only up to offset %d of %d", i, s.GetHighWatermark(), ends.Ends[i].GetOffset()), false
+		case s.GetLastStable() < ends.Ends[i].GetOffset():
+			// A failover would abort it, however old it is. Its markers may be delayed, and some applications commit their
+			// offsets before their transaction.
+			return fmt.Sprintf("partition %d has an open transaction at offset %d", i, s.GetLastStable()), false
 		}
 	}
-	return kind, why
+	return "", false
 }
 
 // inFirstCopy reports whether a partition has never had all records of the source. s may be nil.
@@ -183,7 +176,7 @@ func inFirstCopy(p *metadata.Partition, s *mirrorv1.PartitionStatus) bool {
 }
 
 func unreachable(obstacles []obstacle) bool {
-	return slices.ContainsFunc(obstacles, func(o obstacle) bool { return o.kind == endsUnknown })
+	return slices.ContainsFunc(obstacles, func(o obstacle) bool { return o.endsUnknown })
 }
 
 // exceeds reports whether the source has lost records between c and a later checkpoint, so that c may never be reached.
@@ -212,9 +205,20 @@ func (c *checkpoint) forget(topics []*metadata.Topic) {
 	}
 }
 
-func (p *pass) noteHeld(obstacles []obstacle) {
-	for _, o := range obstacles {
+// noteHeld notes what the offsets waited for when they were last read. Like noteAhead, it needs no source.
+func (p *pass) noteHeld() {
+	img := p.img.Load()
+	for _, o := range p.waits {
+		if t := img.TopicByName(o.topic); t == nil || !t.Mirroring() {
+			continue
+		}
 		p.notes.add(note{kind: kindOffsetsHeld, topic: o.topic, message: "the offsets of all groups wait for this topic, because " + o.why})
+	}
+	for _, t := range p.topics(stateMirroring, statePromoting, statePaused, stateStopped) {
+		if p.purged[t.Name] {
+			p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "the source has deleted records that groups have consumed " +
+				"since their offsets were copied; after a failover, the results of those records can be missing"})
+		}
 	}
 }
 
@@ -257,11 +261,24 @@ func (p *pass) noteAhead() {
 }
 
 // noteSkipped repeats the notes of the groups that keep local offsets. Like noteAhead, it needs no source.
-func (p *pass) noteSkipped() {
+func (p *pass) noteSkipped(ctx context.Context) {
 	if len(p.topics(stateMirroring, statePromoting, statePaused, stateStopped)) == 0 {
 		return
 	}
 	for _, f := range p.skipped {
 		p.notes.add(f.note())
+	}
+	if p.listed != nil {
+		return
+	}
+	// Only the coordinators know the groups that an earlier controller has found, or that have moved since.
+	selection, err := mirror.NewSelection(p.mirror)
+	if err != nil {
+		return
+	}
+	for _, g := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name) {
+		if id := string(g.GetId()); g.GetMoved() && selection.Group(id) {
+			p.notes.add(copyFailure{group: id, err: errKept, skipped: true}.note())
+		}
 	}
 }

@@ -142,35 +142,61 @@ func TestOffsetsDoNotWaitForExemptTopics(t *testing.T) {
 	}
 }
 
-func TestOffsetsWaitForTheMarkersOfCommittedTransactions(t *testing.T) {
+func TestOffsetsWaitForAnOpenTransactionOfAnyAge(t *testing.T) {
 	onPipeline(t, func(p *pipeline) {
 		p.output = func(s *mirrorv1.PartitionStatus) { s.LastStable = 1 }
 		p.process()
-		p.wantNote(p.passes(), "because partition 0 has an open transaction at offset 1")
+		const held = "because partition 0 has an open transaction at offset 1"
+		p.wantNote(p.passes(), held)
+		time.Sleep(time.Minute)
+		p.wantNote(p.passes(), held)
 		p.want(p.copied(), "")
+		p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		p.wantNote(p.pass(), held)
+		p.change(clusterv1.ChangeMirror_ACTION_RESUME)
 
-		time.Sleep(markerGrace)
-		for _, resp := range []kmsg.ListTransactionsResponse{
-			{TransactionStates: []kmsg.ListTransactionsResponseTransactionState{{TransactionState: "PrepareCommit"}}},
-			{ErrorCode: kerr.UnknownServerError.Code},
-		} {
-			on(p.rig, func(req *kmsg.ListTransactionsRequest) kmsg.Response {
-				resp.Version = req.Version
-				return &resp
-			})
-			p.pass()
-			p.want(p.copied(), "")
-		}
-
-		// The source has written the marker, and another transaction remains open.
-		on[kmsg.Request](p.rig, nil)
+		// The transaction has ended, and a later one is open.
 		p.process()
-		p.output = func(s *mirrorv1.PartitionStatus) { s.HighWatermark, s.LastStable = 2, 1 }
+		p.output = func(s *mirrorv1.PartitionStatus) { s.LastStable = 2 }
+		p.want(p.pass(), "")
+		p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+	})
+}
+
+func TestOffsetsWaitForATopicThatIsCreatedDuringThePass(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.process()
+		on(p.rig, func(*kmsg.ListGroupsRequest) kmsg.Response {
+			p.source.SleepControl(func() {
+				_, _ = p.admin.CreateTopic(p.t.Context(), 1, 1, nil, "new") // a later pass finds it created
+			})
+			return nil
+		})
 		p.pass()
 		p.want(p.copied(), "")
-		p.output = func(s *mirrorv1.PartitionStatus) { s.LastStable = 1 }
 		p.pass()
 		p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+	})
+}
+
+func TestInputThatIsDeletedWhileOffsetsWaitIsNoted(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		const purged = "OFFSETS_AHEAD in: the source has deleted records that groups have consumed"
+		start, status := int64(1), p.status
+		p.status = func(s *mirrorv1.PartitionStatus) {
+			status(s)
+			s.LogStart = start
+		}
+		p.copyOutputUpTo(1)
+		p.process()
+		p.wantNoNote(p.passes(), purged)
+		start = 2
+		p.wantNote(p.pass(), purged)
+		p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		p.wantNote(p.pass(), purged)
+		p.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		p.copyOutputUpTo(2)
+		p.want(p.pass(), "")
 	})
 }
 
@@ -218,5 +244,13 @@ func TestASkippedGroupIsNotedWithoutTheSource(t *testing.T) {
 		p.change(clusterv1.ChangeMirror_ACTION_RESUME)
 		p.failure = nil
 		p.want(p.pass(), "")
+	})
+}
+
+func TestANewControllerNotesMovedGroupsWithoutTheSource(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		p.groups = []*mirrorv1.ListResponse_Group{{Id: []byte("copied"), Topics: []string{"in"}}, {Id: []byte("g"), Moved: true}}
+		p.want(p.pass(), "GROUP_SKIPPED g: "+errKept.Error()+"\n")
 	})
 }

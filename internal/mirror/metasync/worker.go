@@ -50,6 +50,9 @@ type worker struct {
 	users       sourceUsers
 	denials     groupDenials
 	held        *checkpoint            // the oldest one that the topics have not reached, or nil
+	waits       []obstacle             // that held back the offsets when they were last read
+	copied      *sourceGroups          // whose offsets were last copied, or nil
+	purged      map[string]bool        // the topics that have lost records above those offsets, while newer ones wait
 	ahead       map[metadata.ID]string // the topics that were exempt in the last copy of offsets, with the reasons
 	cutOver     map[metadata.ID]bool   // the topics that have been writable since their offsets were last copied
 	skipped     []copyFailure          // the groups that kept local offsets in the last copy of offsets
@@ -69,6 +72,10 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 }
 
 func (w *worker) run(ctx context.Context) {
+	// A source that hangs delays the first pass, and a failover needs the notes meanwhile.
+	first := &pass{worker: w, mirror: w.img.Load().Mirror(w.name)}
+	first.noteLocal(ctx)
+	w.status.Store(&mirrorv1.SyncStatus{Notes: first.notes.list()})
 	for {
 		began := w.o.Clock.NowMillis()
 		p := &pass{worker: w, mirror: w.img.Load().Mirror(w.name)}
@@ -154,11 +161,17 @@ func (p *pass) run(ctx context.Context) {
 			p.blockPromotions(err.Error())
 		}
 	}
+	p.noteLocal(ctx)
+}
+
+// noteLocal adds the notes that need no source.
+func (p *pass) noteLocal(ctx context.Context) {
 	p.noteLateWrites()
 	p.noteDeletedTopics()
 	p.noteRestored()
 	p.noteAhead()
-	p.noteSkipped()
+	p.noteHeld()
+	p.noteSkipped(ctx)
 	p.noteUnmirrored()
 }
 
