@@ -84,16 +84,21 @@ func (s *store) ListFrom(ctx context.Context, prefix string, position *string) i
 			options.Marker = new(*position)
 		}
 		for pages := s.client.NewListBlobsFlatPager(options); pages.More(); {
-			page, err := pages.NextPage(ctx)
-			if err == nil && page.Segment == nil {
-				err = httpstore.Foreign(http.StatusOK, nil)
+			var raw *http.Response
+			page, err := pages.NextPage(policy.WithCaptureResponse(ctx, &raw))
+			if raw != nil && raw.StatusCode == http.StatusOK && page.Segment == nil { // whether or not the body is valid XML
+				err = httpstore.Foreign(raw.StatusCode, raw.Header)
 			}
 			if err != nil {
 				yield(objectstore.Info{}, s.explain(err))
 				return
 			}
 			for _, item := range page.Segment.BlobItems {
-				if !yield(objectstore.Info{Key: value(item.Name), Size: value(value(item.Properties).ContentLength)}, nil) {
+				properties := value(item.Properties)
+				if value(properties.ResourceType) == "directory" { // only an account with a hierarchical namespace has those
+					continue
+				}
+				if !yield(objectstore.Info{Key: value(item.Name), Size: value(properties.ContentLength)}, nil) {
 					return
 				}
 			}

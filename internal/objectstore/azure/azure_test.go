@@ -157,14 +157,18 @@ func TestOnlyTheStoreReportsAMissingBlob(t *testing.T) {
 }
 
 func TestAListingContinuesAtTheFailedPage(t *testing.T) {
-	var failed atomic.Bool
+	var attempts atomic.Int32
 	s := open(t, objectstore.Options{Token: "sig=x"}, "", func(w http.ResponseWriter, r *http.Request) {
 		const page = "<EnumerationResults><Blobs><Blob><Name>%s</Name></Blob></Blobs><NextMarker>%s</NextMarker></EnumerationResults>"
-		switch {
-		case r.FormValue("marker") == "":
+		if r.FormValue("marker") == "" {
 			fmt.Fprintf(w, page, "a", "second")
-		case !failed.Swap(true):
+			return
+		}
+		switch attempts.Add(1) {
+		case 1:
 			io.WriteString(w, "<html>maintenance</html>")
+		case 2:
+			io.WriteString(w, "<html>invalid XML<br></html>")
 		default:
 			fmt.Fprintf(w, page, "b", "")
 		}
@@ -177,6 +181,23 @@ func TestAListingContinuesAtTheFailedPage(t *testing.T) {
 		keys += info.Key
 	}
 	if keys != "ab" {
+		t.Errorf("listed %q", keys)
+	}
+}
+
+func TestAListingOmitsDirectories(t *testing.T) {
+	s := open(t, objectstore.Options{Token: "sig=x"}, "", func(w http.ResponseWriter, _ *http.Request) {
+		const blob = "<Blob><Name>%s</Name><Properties><ResourceType>%s</ResourceType></Properties></Blob>"
+		fmt.Fprintf(w, "<EnumerationResults><Blobs>"+blob+blob+"</Blobs></EnumerationResults>", "a", "directory", "a/b", "file")
+	})
+	var keys string
+	for info, err := range s.List(t.Context(), "") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys += info.Key
+	}
+	if keys != "a/b" {
 		t.Errorf("listed %q", keys)
 	}
 }

@@ -73,6 +73,15 @@ func (id *identity) refresh(ctx context.Context) error {
 	return err
 }
 
+// distrust schedules an early renewal after a denied request, because the credentials may have been revoked. The delay
+// limits the load on their source if a permission is missing.
+func (id *identity) distrust() {
+	current, soon := id.current.Load(), time.Now().Add(retryInterval)
+	if current.renewAt.After(soon) {
+		id.current.CompareAndSwap(current, &lease{current.Value, soon})
+	}
+}
+
 // issuer is the transport of one renewal. It detects a service that is briefly unavailable, which the client's errors
 // do not reveal. A service that cannot be reached at all is usually absent, so that is reported immediately.
 type issuer struct {

@@ -182,6 +182,7 @@ func (s *store) explain(err error) error {
 	case code == "RequestTimeTooSkewed":
 		return fmt.Errorf("%s; correct this node's clock", detail)
 	case status == http.StatusUnauthorized || status == http.StatusForbidden || code == "ExpiredToken" || code == "InvalidToken":
+		s.identity.distrust()
 		return fmt.Errorf("%w (%s); check the credentials from %s and their permissions", objectstore.ErrDenied, detail, s.identity.source.name)
 	}
 	return errors.New(detail)

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
@@ -231,6 +232,29 @@ func TestGoogleIdentity(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", address, err, failure)
 		}
 	}
+}
+
+func TestDeniedCredentialsAreRenewedEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		s := &store{identity: newIdentity(source{"a test", func(*credentials.CredContext) (credentials.Value, error) {
+			calls.Add(1)
+			return credentials.Value{AccessKeyID: "id", SecretAccessKey: secret, Expiration: time.Now().Add(time.Hour)}, nil
+		}}, nil)}
+		for range 5 {
+			if err := s.identity.refresh(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if err := s.explain(minio.ErrorResponse{StatusCode: http.StatusUnauthorized}); !errors.Is(err, objectstore.ErrDenied) {
+				t.Fatal(err)
+			}
+			time.Sleep(retryInterval / 2)
+		}
+		if calls.Load() != 3 {
+			t.Errorf("%d retrievals in two retry intervals, want 3", calls.Load())
+		}
+	})
 }
 
 func TestCredentialsOutlastAnOutageOfTheirSource(t *testing.T) {
