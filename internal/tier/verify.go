@@ -4,15 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
+	"sync"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
-// verifyBytes is the size of one request of a verification.
-const verifyBytes = 4 << 20
+// verifyBuffer is all the memory that a verification needs for the records, whatever the size of its object.
+type verifyBuffer [128 << 10]byte
+
+var verifyBuffers = sync.Pool{New: func() any { return new(verifyBuffer) }}
 
 // isFault reports whether an error means that an object is missing or corrupt, as opposed to a failure of the store.
 func isFault(err error) bool {
@@ -61,27 +65,38 @@ func (s storedObject) verify(o manifest.Object) error {
 	if err != nil {
 		return err
 	}
-	var buffer []byte
 	var corrupt object.Losses
-	for chunks := index.Chunks; len(chunks) > 0; {
-		start, n := chunks[0].Pos, 1
-		for n < len(chunks) && chunks[n].Pos-start < verifyBytes {
-			n++
-		}
-		size := chunks[n-1].Pos + chunks[n-1].Size - start
-		buffer = slices.Grow(buffer[:0], int(size))[:size]
-		if _, err := s.ReadAt(buffer, start); err != nil {
+	err = s.m.request(s.ctx, opGet, func(ctx context.Context) error {
+		body, err := s.m.o.Store.Get(ctx, s.key, 0, index.Size-index.FooterSize)
+		if err != nil {
 			return err
 		}
-		for _, c := range chunks[:n] {
-			if err := c.Verify(object.Checksum(0, buffer[c.Pos-start:][:c.Size])); err != nil {
-				corrupt = append(corrupt, object.Loss{Start: c.Base, End: c.End, Err: fmt.Errorf("%s: %w", s.key, err)})
-			}
-		}
-		chunks = chunks[n:]
-	}
-	if len(corrupt) > 0 {
+		defer body.Close()
+		corrupt, err = s.corruptChunks(body, index.Chunks)
+		return err
+	})
+	if err == nil && len(corrupt) > 0 {
 		return corrupt
 	}
-	return nil
+	return err
+}
+
+// corruptChunks reads consecutive chunks, and returns those with a wrong checksum.
+func (s storedObject) corruptChunks(body io.Reader, chunks []object.Chunk) (corrupt object.Losses, err error) {
+	buffer := verifyBuffers.Get().(*verifyBuffer)
+	defer verifyBuffers.Put(buffer)
+	for _, c := range chunks {
+		var crc uint32
+		for left := c.Size; left > 0; left -= int64(len(buffer)) {
+			p := buffer[:min(left, int64(len(buffer)))]
+			if _, err := io.ReadFull(body, p); err != nil {
+				return nil, err
+			}
+			crc = object.Checksum(crc, p)
+		}
+		if err := c.Verify(crc); err != nil {
+			corrupt = append(corrupt, object.Loss{Start: c.Base, End: c.End, Err: fmt.Errorf("%s: %w", s.key, err)})
+		}
+	}
+	return corrupt, nil
 }
