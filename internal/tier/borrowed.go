@@ -33,7 +33,7 @@ func (v *view) rebuildBorrowed(ctx context.Context, cause error) error {
 		return cause
 	}
 	listed := v.listedCandidates(s)
-	unlisted, err := v.unlistedCandidates(ctx, s, listed)
+	unlisted, err := v.unlistedCandidates(ctx, s, listed, v.epochs())
 	if err != nil {
 		return err
 	}

@@ -20,17 +20,29 @@ func (l *leader) cutForFailback(ctx context.Context) (worked bool, err error) {
 		return false, err
 	}
 	v.adoption = v.owner.Adoption // the other cluster decides the history, whatever an adopted store has
-	root, err := v.manifestBelow(ctx, state.Mirror().GetTierLimit(), state.Mirror().GetPoint().GetLeaderEpoch())
+	return true, v.cut(ctx, state.Mirror().GetTierLimit(), state.Mirror().GetPoint().GetLeaderEpoch())
+}
+
+// cut commits the result of manifestBelow, and abandons all other objects.
+func (v *view) cut(ctx context.Context, end int64, lastEpoch int32) error {
+	inv, err := v.takeInventory(ctx, v.cluster)
+	if err != nil {
+		return err
+	}
+	root, err := v.manifestBelow(ctx, end, lastEpoch)
+	if err == nil {
+		err = v.abandonUnlisted(ctx, inv, root)
+	}
 	if isFault(err) {
-		l.m.o.Logger.Warn("cannot read the manifest for a failback; copying the partition from the start",
-			"topic", l.topic, "partition", l.id.Index, "error", err)
+		v.m.o.Logger.Warn("cannot read the manifest for a failback; copying the partition from the start",
+			"topic", v.topic, "partition", v.id.Index, "error", err)
 	} else if err != nil {
-		return false, err
+		return err
 	}
-	if err != nil || root.Extent().End <= v.pointer.Start {
-		return true, v.replacePointer(ctx, v.pointer.Cleared(v.pointer.Start))
+	if err != nil || root.Extent().End <= v.pointer.Start { // the next upload abandons the objects
+		return v.replacePointer(ctx, v.pointer.Cleared(v.pointer.Start))
 	}
-	return true, v.commit(ctx, root)
+	return v.commit(ctx, root)
 }
 
 // manifestBelow returns the manifest without the objects that end above an offset, or have a later leader epoch.

@@ -38,7 +38,7 @@ type leader struct {
 	// uploaded has the objects of an unfinished upload, so that a retry continues after them. Only steps use it.
 	uploaded []manifest.Object
 	// described has the unreferenced data objects whose footers mend has read, by key. Only steps use it.
-	described map[string]manifest.Object
+	described map[string]unlistedObject
 }
 
 // view is what a leader knows at one moment. It is outdated after a commit.
@@ -156,7 +156,7 @@ func (v *view) commit(ctx context.Context, root *manifest.Root) error {
 		root.Pages, root.Tail = append(root.Pages, page), root.Tail[manifest.PageObjects:]
 	}
 	s, err := summarize(root, v.newName(), v.m.pages(ctx, v.id))
-	if err != nil {
+	if err != nil && !isFault(err) { // an adopted manifest may have a lost page, which an audit rebuilds after the commit
 		return err
 	}
 	encoded := root.Encode()

@@ -7,21 +7,15 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
-	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // Data objects describe themselves, so the leader can build a manifest from a listing. That replaces a lost root or
 // page, and adds spares and objects that the operator has restored. Offsets without an object get a placeholder, so
 // that they remain an error instead of a gap that consumers skip.
-
-const describeWorkers = 8
 
 // candidate is an object that a new manifest may list.
 type candidate struct {
@@ -55,7 +49,7 @@ func (v *view) mend(ctx context.Context) (worked bool, err error) {
 		return false, err
 	}
 	listed := v.listedCandidates(s)
-	unlisted, err := v.unlistedCandidates(ctx, s, listed)
+	unlisted, err := v.unlistedCandidates(ctx, s, listed, v.epochs())
 	if err != nil {
 		return false, err
 	}
@@ -145,74 +139,6 @@ func (v *view) listedCandidates(s *survey) (listed []candidate) {
 		}
 	}
 	return listed
-}
-
-// unlistedCandidates returns the other data objects with tiered records of this log.
-func (v *view) unlistedCandidates(ctx context.Context, s *survey, listed []candidate) (unlisted []candidate, err error) {
-	known := map[string]bool{}
-	for _, c := range listed {
-		known[v.id.Key(c.Name, manifest.KindData)] = true
-	}
-	if err := v.describeAll(ctx, s, known); err != nil {
-		return nil, err
-	}
-	for key, o := range v.described {
-		// An object was never committed if a later leader has written other records at its offsets. The epochs of an
-		// abandoned history prove nothing, because both histories have used them.
-		replaced := v.log.EpochAt(o.End-1) > o.Name.Epoch || s.has(key+manifest.AbandonedSuffix)
-		if known[key] || s.sizes[key] != o.Size || o.End <= v.pointer.Start || o.End > v.pointer.End || replaced {
-			continue
-		}
-		c := v.intact(o)
-		if s.has(key + manifest.CorruptSuffix) {
-			c.weight += corruptionWeight
-		}
-		unlisted = append(unlisted, c)
-	}
-	return unlisted, nil
-}
-
-// describeAll adds the unknown data objects of a listing to v.described, except those with a corrupt footer.
-func (v *view) describeAll(ctx context.Context, s *survey, known map[string]bool) error {
-	if v.described == nil {
-		v.described = map[string]manifest.Object{}
-	}
-	var unknown []string
-	for key := range s.sizes {
-		if _, described := v.described[key]; !described && !known[key] {
-			unknown = append(unknown, key)
-		}
-	}
-	var mu sync.Mutex
-	workers, ctx := errgroup.WithContext(ctx)
-	workers.SetLimit(describeWorkers)
-	for _, key := range unknown {
-		name, ok := s.dataName(key)
-		if !ok {
-			continue
-		}
-		workers.Go(func() error {
-			x, err := object.ReadIndex(storedObject{ctx, v.m, key}, s.sizes[key])
-			if isCorrupt(err) {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-			o := manifest.Object{
-				Name: name, Size: x.Size, IndexSize: x.FooterSize, RetainFrom: v.pointer.RetainFrom,
-				Extent: manifest.Extent{Start: x.Base, End: x.End, Bytes: x.Size - x.FooterSize, MaxTimestamp: x.MaxTimestamp},
-			}
-			if x.MaxTimestamp >= 0 {
-				o.RetainFrom = min(o.RetainFrom, x.MaxTimestamp)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			v.described[key] = o
-			return nil
-		})
-	}
-	return workers.Wait()
 }
 
 func totalWeight(candidates []candidate) (total int64) {

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // The metadata of a restored cluster is older than the store. The cluster that continued has replaced the roots to
@@ -19,6 +22,7 @@ var errNoManifest = errors.New("the store has no manifest")
 // inventory is what one cluster has stored for a partition.
 type inventory struct {
 	cluster string
+	sizes   listing
 	names   map[metadata.ObjectName]bool
 	roots   []metadata.ObjectName // the newest first
 	data    []metadata.ObjectName // likewise
@@ -26,13 +30,12 @@ type inventory struct {
 }
 
 func (v *view) takeInventory(ctx context.Context, cluster string) (*inventory, error) {
-	keys, err := v.m.list(ctx, v.id.Prefix(cluster))
+	objects, err := v.m.listObjects(ctx, v.id.Prefix(cluster))
 	if err != nil {
 		return nil, err
 	}
-	slices.Sort(keys)
-	inv := &inventory{cluster: cluster, names: map[metadata.ObjectName]bool{}}
-	for _, key := range slices.Backward(keys) {
+	inv := &inventory{cluster: cluster, sizes: listingOf(objects), names: map[metadata.ObjectName]bool{}}
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(inv.sizes))) {
 		if _, name, kind, ok := manifest.ParseKey(cluster, key); ok {
 			inv.names[name], inv.version = true, max(inv.version, name.Version)
 			switch kind {
@@ -86,24 +89,60 @@ func (v *view) newestManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 	return nil, nil
 }
 
-// dropDeleted raises the start of a manifest to its first object that exists.
+// dropDeleted raises the start of a manifest to its first object that exists. It keeps a missing or corrupt page that
+// still has objects, because the store has lost that page, and an audit rebuilds it.
 func (v *view) dropDeleted(ctx context.Context, root *manifest.Root, inv *inventory) error {
 	root.Trim(v.pointer.Start)
-	for len(root.Pages) > 0 && inv.lacks(root.Pages[0].Name) {
-		root.Trim(root.Pages[0].End)
-	}
-	start := root.Start
-	for o, err := range root.Objects(manifest.Above(start), v.m.pages(ctx, v.id)) {
+	for {
+		start := root.Start
+		var failed error
+		for o, err := range root.Objects(manifest.Above(start), v.m.pages(ctx, v.id)) {
+			failed = err
+			if err != nil || !inv.lacks(o.Name) {
+				break
+			}
+			start = o.End
+		}
+		root.Trim(start)
+		if !isFault(failed) {
+			return failed
+		}
+		page := root.Pages[0]
+		if page.Name.Cluster != inv.cluster { // the inventory has no evidence about its objects
+			return failed
+		}
+		first, err := v.firstStored(ctx, inv, page, root.Start)
 		if err != nil {
 			return err
 		}
-		if !inv.lacks(o.Name) {
+		root.Trim(min(first, page.End))
+		if first < page.End {
+			return nil
+		}
+	}
+}
+
+// firstStored returns the start of the first data object that ends above an offset, among those that a page can list.
+// It returns math.MaxInt64 without one.
+func (v *view) firstStored(ctx context.Context, inv *inventory, page manifest.Page, above int64) (first int64, err error) {
+	first = math.MaxInt64
+	for _, name := range slices.Backward(inv.data) {
+		if name.Version > page.Name.Version || first <= above {
 			break
 		}
-		start = o.End
+		key := v.id.Key(name, manifest.KindData)
+		if inv.sizes.has(key + manifest.AbandonedSuffix) {
+			continue
+		}
+		index, err := object.ReadIndex(storedObject{ctx, v.m, key}, inv.sizes[key])
+		if err != nil && !isFault(err) {
+			return 0, err
+		}
+		if err == nil && index.End > above {
+			first = min(first, index.Base)
+		}
 	}
-	root.Trim(start)
-	return nil
+	return first, nil
 }
 
 // missingEnd returns the offset after the last missing object or page of a manifest, or 0.

@@ -16,8 +16,8 @@ import (
 // A rescue is the last upload from a log that is about to be discarded. Unlike an audit, it also uploads a part of a
 // corrupt object, and does not wait for the leader to use the result. The sweeper keeps such spares; see mayFill.
 
-// Rescue implements replica.Tier. The partition is offline meanwhile. So it ignores unreadable pages and corrupt local
-// records, which nothing can repair until the partition has opened, and archived objects.
+// Rescue implements replica.Tier. The partition is offline meanwhile. So it ignores corrupt local records, which
+// nothing can repair until the partition has opened, and archived objects.
 func (m *Manager) Rescue(ctx context.Context, log *storage.Log) error {
 	r, tiered := m.replicaOf(log)
 	if !tiered || r.pointer.Manifest.Cluster != r.cluster || !m.hasUploaded(log, 0) {
@@ -25,6 +25,9 @@ func (m *Manager) Rescue(ctx context.Context, log *storage.Log) error {
 	}
 	s, err := m.survey(ctx, r.id, r.pointer, r.cluster)
 	if err != nil {
+		return err
+	}
+	if err := m.surveyUnreadablePages(ctx, r, s); err != nil {
 		return err
 	}
 	for _, o := range s.objects {
@@ -49,6 +52,31 @@ func (m *Manager) Rescue(ctx context.Context, log *storage.Log) error {
 		err := m.rescue(ctx, r, s.root, f)
 		if _, corrupt := errors.AsType[*segment.RangeError](err); err != nil && !corrupt {
 			return err
+		}
+	}
+	return nil
+}
+
+// surveyUnreadablePages adds the objects that such pages have listed to a survey, and placeholders for the lost ones.
+func (m *Manager) surveyUnreadablePages(ctx context.Context, r replicaLog, s *survey) error {
+	pages := slices.DeleteFunc(slices.Clone(s.faults), func(f fault) bool {
+		return f.kind == manifest.KindData || f.End <= r.log.LocalStart() || f.Start >= r.log.End()
+	})
+	if len(pages) == 0 {
+		return nil
+	}
+	if s.root == nil {
+		return fmt.Errorf("the manifest %s is missing or corrupt", pages[0].key)
+	}
+	v := &view{leader: &leader{m: m, id: r.id, epoch: r.leaderEpoch}, cluster: r.cluster, pointer: r.pointer, version: r.pointer.Version + 1}
+	listed := v.listedCandidates(s)
+	unlisted, err := v.unlistedCandidates(ctx, s, listed, s.root.Epochs)
+	if err != nil {
+		return err
+	}
+	for _, o := range v.fillGaps(heaviestChain(append(unlisted, listed...))) {
+		if slices.ContainsFunc(pages, func(page fault) bool { return page.Start < o.End && o.Start < page.End }) {
+			s.add(r.id, o)
 		}
 	}
 	return nil

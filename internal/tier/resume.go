@@ -43,12 +43,12 @@ func (v *view) resume(ctx context.Context) (worked bool, err error) {
 	case root != nil:
 		v.m.o.Logger.Warn("replacing the log with the newest manifest", "topic", v.topic, "partition", v.id.Index,
 			"log_start", v.log.Start(), "log_end", v.log.End(), "tiered_start", root.Start, "tiered_end", root.Extent().End)
-		if err := v.abandonUnlisted(ctx, inv, root); err != nil {
+		if err := v.abandonRejected(ctx, inv, root); err != nil {
 			return false, err
 		}
 		return true, v.commitAdopted(ctx, root)
 	case v.pointer.Empty() || v.pointer.Manifest.Cluster != v.cluster:
-		if err := v.abandonUnlisted(ctx, inv, nil); err != nil {
+		if err := v.abandonRejected(ctx, inv, nil); err != nil {
 			return false, err
 		}
 		return true, v.replacePointer(ctx, v.pointer)
@@ -58,7 +58,7 @@ func (v *view) resume(ctx context.Context) (worked bool, err error) {
 		return true, v.resumeWithoutManifest(ctx, inv)
 	}
 	if err == nil {
-		err = v.abandonUnlisted(ctx, inv, root)
+		err = v.abandonRejected(ctx, inv, root)
 	}
 	if err != nil {
 		return false, err
@@ -68,7 +68,10 @@ func (v *view) resume(ctx context.Context) (worked bool, err error) {
 
 // resumeWithoutManifest keeps a pointer whose root is lost. An audit then rebuilds the root from the data objects.
 func (v *view) resumeWithoutManifest(ctx context.Context, inv *inventory) error {
-	if err := v.abandon(ctx, inv, func(name metadata.ObjectName) bool { return name.Version > v.pointer.Version }); err != nil {
+	rejected := func(name metadata.ObjectName) bool {
+		return v.owner.Prefer != metadata.PreferNeither && name.Version > v.pointer.Version
+	}
+	if err := v.abandon(ctx, inv, rejected); err != nil {
 		return err
 	}
 	return v.replacePointer(ctx, v.pointer)

@@ -36,12 +36,13 @@ type summary struct {
 	borrows  bool   // some belong to the original of a fork
 }
 
+// summarize also returns a summary with an error. It then ends before the page that has failed.
 func summarize(root *manifest.Root, name metadata.ObjectName, pages func(manifest.Page) ([]manifest.Object, error)) (*summary, error) {
 	s := &summary{manifest: name, bytes: root.Extent().Bytes, borrows: root.Borrows()}
 	rest := s.bytes
 	for o, err := range root.Objects(manifest.Above(0), pages) {
 		if err != nil {
-			return nil, err
+			return s, err
 		}
 		rest -= o.Bytes
 		if o.End <= root.Start { // the first page keeps its expired objects

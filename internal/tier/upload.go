@@ -30,7 +30,7 @@ func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	// A small request comes first, so that retries during an outage do not verify whole objects in vain.
 	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
 	if err == nil && v.pointer.Empty() { // there was no manifest to request
-		_, err = v.m.list(ctx, ownerPrefix(v.m.o.Cluster.Image()))
+		err = v.prepareFirstUpload(ctx)
 	}
 	if err != nil {
 		return false, err
@@ -61,6 +61,16 @@ func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	}
 	v.uploaded = nil
 	return true, nil
+}
+
+// prepareFirstUpload sends at least one request. Only a partition that has been mirrored can have had another history.
+func (v *view) prepareFirstUpload(ctx context.Context) error {
+	img := v.m.o.Cluster.Image()
+	if p := img.Partition(v.id.Topic, v.id.Index); p != nil && p.Mirror() != nil {
+		return v.abandonCleared(ctx)
+	}
+	_, err := v.m.list(ctx, ownerPrefix(img))
+	return err
 }
 
 func (v *view) epochs() (epochs []manifest.Epoch) {

@@ -117,16 +117,35 @@ func TestADeletedTopicReleasesTheLogOfARemovedReplica(t *testing.T) {
 	})
 }
 
+func (c *lastCopy) electFollower() {
+	c.configure("unclean.leader.election.enable", "true")
+	c.leader.Kill()
+	c.follower.Start()
+	c.Await("the election", func() bool {
+		return c.follower.Ready() && c.follower.Node().Image().TopicByName(ledgerTopic).Partitions[0].Leader == c.follower.ID
+	})
+}
+
 func TestAnUncleanLeaderUploadsLostRecordsBeforeItDiscardsThem(t *testing.T) {
 	withLastCopy(t, func(c *lastCopy) {
 		c.fallBehind()
 		c.loseObjects()
-		c.configure("unclean.leader.election.enable", "true")
-		c.leader.Kill()
-		c.follower.Start()
-		c.Await("the election", func() bool {
-			return c.follower.Ready() && c.follower.Node().Image().TopicByName(ledgerTopic).Partitions[0].Leader == c.follower.ID
-		})
+		c.electFollower()
+		c.wantKeys(ledgerTopic, 0, c.keys...)
+	})
+}
+
+func TestAnUncleanLeaderUploadsTheLostRecordsOfALostPage(t *testing.T) {
+	withLastCopy(t, func(c *lastCopy) {
+		c.append(manifest.PageObjects)
+		c.fallBehind()
+		c.loseObjects()
+		for _, key := range c.store.keys(c.T, c.id().Prefix(c.Image().ClusterID())) {
+			if strings.HasSuffix(key, "."+string(manifest.KindPage)) {
+				c.store.remove(c.T, key)
+			}
+		}
+		c.electFollower()
 		c.wantKeys(ledgerTopic, 0, c.keys...)
 	})
 }
