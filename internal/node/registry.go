@@ -93,7 +93,8 @@ func (n *Node) buildRegistry() {
 	n.registry.follower = n.newSchemaFollower()
 	api = registry.NewAPI(registry.APIOptions{
 		Store: n.registry.schemas, ClusterID: n.cluster.ClusterID, Version: n.env.Version, Audit: n.audit,
-		Admit: n.admitSchema, Writable: n.registry.follower.Writable, RequireLevel: n.requireRegistryLevel,
+		Admit: n.admitSchema, Shadowed: n.registry.external.Shadowed,
+		Writable: n.registry.follower.Writable, RequireLevel: n.requireRegistryLevel,
 		ACLs: func() *acl.Set { return n.cluster.Image().ACLs() },
 		Denied: func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
 			n.broker.Rejected(who, op, on, name, rule)

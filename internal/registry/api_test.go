@@ -362,6 +362,31 @@ func TestAliases(t *testing.T) {
 	)
 }
 
+func TestAnAliasHidesNoReferencedVersion(t *testing.T) {
+	script(t,
+		register("r", record("a")), `{"id":1}`,
+		register("r", record("a", "b?")), `{"id":2}`,
+		register("holder", holder, holderRef), `{"id":3}`,
+		register("other", record("x")), `{"id":4}`,
+		register("other", record("x", "y?")), `{"id":5}`,
+		`PUT /config/r {"alias":"other"}`, `{"alias":"other"}`,
+		"GET /subjects/r/versions/1", `{"subject":"r","id":1}`,
+		"GET /subjects/r/versions/2", `{"subject":"other","id":5}`,
+		"GET /subjects/r/versions/latest", `{"subject":"other","id":5}`,
+	)
+}
+
+func TestAnIDIsNotServedForASubjectOfANamedContext(t *testing.T) {
+	script(t,
+		register("a", `"int"`), `{"id":1}`,
+		"GET /schemas/ids/1?subject=shadowed", 40403,
+		"GET /schemas/ids/1/schema?subject=shadowed", 40403,
+		"GET /schemas/ids/1?subject=other", `{"subject":"a"}`,
+		register("shadowed", `"int"`), `{"id":1}`,
+		"GET /schemas/ids/1?subject=shadowed", `{"subject":"shadowed"}`,
+	)
+}
+
 func TestModes(t *testing.T) {
 	const guid = `"guid":"00000000-0000-0000-0000-000000000007"`
 	script(t,

@@ -40,6 +40,21 @@ func (c *call) guard(subject string, v *state.Version) error {
 	return c.require(acl.Describe, subject)
 }
 
+// referencedBehindAlias returns the version in the path if an alias hides it, although a schema references it. Clients resolve
+// references by that path, so the version of the alias's target would change the meaning of the schema's ID.
+func (c *call) referencedBehindAlias() *state.Version {
+	name, errName := state.ParseSubject(c.vars["subject"])
+	n, errNumber := c.versionNumber()
+	if errName != nil || errNumber != nil || n == state.Latest || c.state.Target(name) == name {
+		return nil
+	}
+	v, err := c.state.Version(name, n, state.All)
+	if err != nil || len(c.state.Referrers(v, state.All)) == 0 || !c.readable(v) {
+		return nil
+	}
+	return v
+}
+
 // findVersion runs a search for one version of the subject in the path. Without permission for the subject, the client gets
 // a version only if it is readable, and the same denial for every other outcome.
 func (c *call) findVersion(search func(subject string) (*state.Version, error)) (*state.Version, error) {

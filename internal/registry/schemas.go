@@ -59,9 +59,8 @@ func (c *call) formatted(v *state.Version, stored *state.Schema) (*entity, error
 
 // namesContext reports whether the parameter "subject" selects a named context, in which an ID has another meaning.
 func (c *call) namesContext() bool {
-	qualified, hasContext := strings.CutPrefix(c.query.Get("subject"), ":.")
-	name, _, _ := strings.Cut(qualified, ":")
-	return hasContext && name != ""
+	prefix, _ := schema.SplitContext(c.query.Get("subject"))
+	return prefix != ""
 }
 
 // uses returns the readable versions of the schema whose ID or GUID is in the path. There is at least one.
@@ -99,7 +98,8 @@ func (c *call) schemaByID() (*entity, error) {
 	if err != nil {
 		return nil, err
 	}
-	wanted := c.state.Target(strings.TrimPrefix(c.query.Get("subject"), ":.:"))
+	asked := strings.TrimPrefix(c.query.Get("subject"), ":.:")
+	wanted := c.state.Target(asked)
 	rank := func(v *state.Version) (n int) {
 		if v.Subject != wanted {
 			n += 2
@@ -110,6 +110,10 @@ func (c *call) schemaByID() (*entity, error) {
 		return n
 	}
 	v := slices.MinFunc(uses, func(a, b *state.Version) int { return rank(a) - rank(b) })
+	if c.vars["id"] != "" && asked != "" && v.Subject != wanted && c.o.Shadowed(c.ctx, c.state, v.ID, asked) {
+		return nil, state.Errorf(state.CodeSchemaNotFound,
+			"Schema %d of subject '%s' is in a named context of the old registry; use that registry for its records.", v.ID, asked)
+	}
 	return c.formatted(v, c.state.SchemaOf(v))
 }
 

@@ -34,6 +34,9 @@ func (c *call) listVersions() (any, error) {
 
 // version returns the version in the path.
 func (c *call) version(f state.Filter) (*state.Version, error) {
+	if v := c.referencedBehindAlias(); v != nil {
+		return c.state.Version(v.Subject, v.Number, f)
+	}
 	return c.findVersion(func(subject string) (*state.Version, error) {
 		n, err := c.versionNumber()
 		if err != nil {

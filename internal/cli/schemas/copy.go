@@ -121,7 +121,7 @@ func (c connection) runCopy(ctx context.Context, plan *schemacopy.Plan, destinat
 	for _, omitted := range plan.Omitted {
 		c.Warn("not copying " + text.Printable(omitted.Error()))
 	}
-	if _, ok := errors.AsType[*schemacopy.RejectedError](err); ok {
+	if errors.Is(err, schemacopy.ErrIncomplete) {
 		return command.WithCode(command.ExitFailed, fmt.Errorf("%w; resolve the causes above, and repeat the copy", err))
 	}
 	if err != nil {

@@ -75,16 +75,11 @@ func (p *Plan) finishIncomplete(ctx context.Context, destination *subjects.Clien
 			return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
 		}
 	}
-	return &RejectedError{len(p.Omitted)}
+	return ErrIncomplete
 }
 
-// RejectedError means that the destination lacks the subjects and versions in Plan.Omitted. Everything else was copied.
-type RejectedError struct{ count int }
-
-// Error implements error.
-func (e *RejectedError) Error() string {
-	return fmt.Sprintf("the copy has skipped %d of the subjects and versions, and the destination has all others", e.count)
-}
+// ErrIncomplete means that the destination lacks what Plan.Omitted describes. Everything else was copied.
+var ErrIncomplete = errors.New("the copy is incomplete, but the destination has everything that it has not skipped")
 
 // isRejection reports whether an error concerns only the content of one request, so that the copy can continue.
 func isRejection(err error) bool {

@@ -53,7 +53,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err := from.readReferenced(ctx, source); err != nil {
 		return nil, err
 	}
-	if err := from.readForeignIDs(ctx, source); err != nil {
+	if err := from.readForeign(ctx, source); err != nil {
 		return nil, err
 	}
 	if err := from.omitDuplicates(ctx, source); err != nil {
@@ -113,6 +113,7 @@ func newPlan(from, to *snapshot) *Plan {
 		p.omit(name)
 	}
 	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
+	p.omitShadowed()
 	if mode := to.subjects[subjects.Global].mode; strings.HasPrefix(mode, subjects.ReadOnly) && !p.Empty() {
 		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
 	}

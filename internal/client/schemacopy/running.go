@@ -34,8 +34,9 @@ func (s *snapshot) readReferenced(ctx context.Context, source *subjects.Client) 
 	return nil
 }
 
-// readForeignIDs raises maxID to the IDs of named contexts, which Confluent also serves to clients that name no context.
-func (s *snapshot) readForeignIDs(ctx context.Context, source *subjects.Client) error {
+// readForeign reads the versions of named contexts. It raises maxID to their IDs, which Confluent also serves to clients that
+// name no context.
+func (s *snapshot) readForeign(ctx context.Context, source *subjects.Client) error {
 	histories, err := subjects.Each(ctx, s.skipped, func(ctx context.Context, name string) ([]subjects.Entry, error) {
 		versions, err := source.History(ctx, name, true)
 		if err != nil && !subjects.IsNotFound(err) && !isRejection(err) {
@@ -43,7 +44,8 @@ func (s *snapshot) readForeignIDs(ctx context.Context, source *subjects.Client) 
 		}
 		return versions, nil
 	})
-	for _, v := range slices.Concat(histories...) {
+	s.foreign = slices.Concat(histories...)
+	for _, v := range s.foreign {
 		s.maxID = max(s.maxID, v.ID)
 	}
 	return err

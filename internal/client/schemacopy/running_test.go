@@ -20,7 +20,10 @@ func fixedRegistry(t *testing.T, responses map[string]any, versions ...subjects.
 		responses[fmt.Sprint("/schemas/ids/", v.ID)] = v
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		response, found := responses[r.URL.Path]
+		response, found := responses[r.URL.RequestURI()]
+		if !found {
+			response, found = responses[r.URL.Path]
+		}
 		if !found {
 			w.WriteHeader(http.StatusNotFound)
 			response = map[string]any{"error_code": 40401, "message": "not found"}
@@ -87,5 +90,26 @@ func TestACopyReservesTheIDsOfNamedContexts(t *testing.T) {
 		avroVersion("a", 1, `"int"`), avroVersion(":.cloud:b", 100_001, `"long"`)))
 	if imports != "a" || plan.ReservedID != 100_001 {
 		t.Errorf("imports %q, reserves %d", imports, plan.ReservedID)
+	}
+}
+
+func TestACopyReportsAnIDThatANamedContextHasWithAnotherSchema(t *testing.T) {
+	for text, omitted := range map[string]int{`{"type":"int"}`: 0, `"long"`: 1} {
+		plan, imports := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{"a", ":.eu:b"}},
+			avroVersion("a", 1, `"int"`), avroVersion(":.eu:b", 1, text)))
+		if imports != "a" || len(plan.Omitted) != omitted {
+			t.Errorf("%s: imports %q, omits %q", text, imports, plan.Omitted)
+		}
+	}
+}
+
+func TestACopyHasTheGlobalSettingsThatTheSourceInherits(t *testing.T) {
+	plan, _ := planned(t, fixedRegistry(t, map[string]any{
+		"/subjects":                    []string{},
+		"/config":                      map[string]string{"compatibilityLevel": "BACKWARD"},
+		"/config?defaultToGlobal=true": map[string]string{"compatibilityLevel": "FULL"},
+	}))
+	if len(plan.Settings) != 1 || plan.Settings[0].Config[levelSetting] != "FULL" {
+		t.Errorf("sets %v", plan.Settings)
 	}
 }

@@ -42,7 +42,8 @@ type snapshot struct {
 	versions map[key]subjects.Entry
 	retired  map[int]string // the GUIDs of permanently deleted IDs, if the registry reports them
 	maxID    int
-	skipped  []string // subjects of named contexts, which have separate IDs
+	skipped  []string         // subjects of named contexts, which have separate IDs
+	foreign  []subjects.Entry // the versions of those subjects
 	warnings []string
 	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.
 	fromTopic bool
@@ -129,7 +130,7 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 func readSubject(ctx context.Context, c *subjects.Client, name string) (s subject, _ error) {
 	var errConfig, errMode, errVersions error
 	s.name = name
-	s.config, errConfig = c.Config(ctx, name, false)
+	s.config, errConfig = c.Config(ctx, name, name == subjects.Global) // Confluent's default context can inherit its settings
 	s.mode, errMode = c.Mode(ctx, name, false)
 	switch {
 	case name == subjects.Global:

@@ -3,6 +3,7 @@ package schemacopy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,7 +31,7 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 	}
 	log := schemalog.New()
 	for _, span := range ranges {
-		log.Trimmed = log.Trimmed || span.Start > 0
+		log.Trimmed += span.Start
 		err := reader.Read(ctx, span, func(r messages.Record) error {
 			log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
 			return nil
@@ -51,19 +52,23 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 	from := newSnapshot()
 	from.fromTopic = true
 	from.maxID, from.skipped, from.warnings = int(log.HighestID()), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
-	if log.Trimmed {
-		from.warnf("the topic does not start at offset 0, so retention or a deletion may have removed schemas; " +
-			"an old registry that is still running has them in memory, so copy it with --from before you stop or restart it")
+	if log.Trimmed > 0 {
+		from.omitted = append(from.omitted, errors.New("any schemas that retention or a deletion has removed: the topic does not "+
+			`start at offset 0; keep the old registry running, and follow "Trimmed topic" in docs/migration/schemas.md`))
+	}
+	for _, v := range log.WithoutID() {
+		from.omitted = append(from.omitted, fmt.Errorf("%v: its ID 0 is invalid; register its schema again, "+
+			"and restart its producers", key{v.Subject, int(v.Number)}))
+	}
+	for _, v := range log.ForeignVersions() {
+		from.foreign = append(from.foreign, entryOf(v))
 	}
 	for _, v := range log.Duplicates() {
 		from.omitDuplicate(key{v.Subject, int(v.Number)}, int(v.ID))
 	}
 	versions, sorted := map[string][]subjects.Entry{}, map[int]bool{}
 	for _, v := range log.Versions() {
-		content := subjects.Schema{Type: string(v.Type), Text: v.Text, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet}
-		entry := subjects.Entry{Deleted: v.Deleted, Version: subjects.Version{
-			Subject: v.Subject, Number: int(v.Number), ID: int(v.ID), GUID: v.GUID, Millis: max(v.Millis, 0), Schema: content,
-		}}
+		entry := entryOf(v)
 		versions[v.Subject] = append(versions[v.Subject], entry)
 		from.versions[keyOf(entry)] = entry
 		sorted[entry.ID] = v.Sorted
@@ -84,4 +89,11 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 	}
 	from.names = names[1:] // Global sorts first
 	return prepare(ctx, from, func(id int) bool { return sorted[id] }, destination)
+}
+
+func entryOf(v *schemalog.Version) subjects.Entry {
+	content := subjects.Schema{Type: string(v.Type), Text: v.Text, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet}
+	return subjects.Entry{Deleted: v.Deleted, Version: subjects.Version{
+		Subject: v.Subject, Number: int(v.Number), ID: int(v.ID), GUID: v.GUID, Millis: max(v.Millis, 0), Schema: content,
+	}}
 }

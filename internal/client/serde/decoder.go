@@ -74,6 +74,14 @@ type origin struct {
 	header string // the name of the header that may identify their schema
 }
 
+// subject returns the subject that serializers use by default.
+func (o origin) subject() string {
+	if o.header == schema.KeyHeader {
+		return o.topic + "-key"
+	}
+	return o.topic + "-value"
+}
+
 func (d *Decoder) decode(ctx context.Context, files map[string]*Schema, from origin, data []byte, headers []kgo.RecordHeader) Payload {
 	local := cmp.Or(files[from.topic], files[""])
 	if data == nil || local == nil && d.Registry == nil {

@@ -62,7 +62,7 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 		err = rejectTransforms(v.RuleSet)
 	}
 	if err == nil {
-		used, err = dependencies(ctx, registry, v.Schema)
+		used, err = dependencies(ctx, registry, v)
 	}
 	if err == nil {
 		e.append, err = compileEncoding(v.Schema, used, s.Message)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,53 +31,63 @@ type Registry struct {
 	lookups sync.Mutex // held during a lookup, which therefore does not delay cached schemas
 
 	mu       sync.Mutex
-	schemas  map[schema.Key]*Schema
-	failures map[schema.Key]error
+	schemas  map[cacheKey]*Schema
+	failures map[cacheKey]error
 	misses   map[origin]int
 	down     error     // applies to all ids that are not cached
 	retryAt  time.Time // when failures, misses and down expire
 }
 
+// cacheKey identifies a schema. Unlike a GUID, an ID can have another meaning for each subject.
+type cacheKey struct {
+	id      schema.Key
+	subject string
+}
+
 // NewRegistry returns an empty cache of a client's schemas.
 func NewRegistry(client *subjects.Client) *Registry {
-	return &Registry{client: client, schemas: map[schema.Key]*Schema{}, failures: map[schema.Key]error{}, misses: map[origin]int{}}
+	return &Registry{client: client, schemas: map[cacheKey]*Schema{}, failures: map[cacheKey]error{}, misses: map[origin]int{}}
 }
 
 // Client returns the client that fills the cache.
 func (r *Registry) Client() *subjects.Client { return r.client }
 
 func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Schema, error) {
-	if s, err := r.cached(id, from); s != nil || err != nil {
+	key := cacheKey{id: id}
+	if id.ID != 0 {
+		key.subject = from.subject()
+	}
+	if s, err := r.cached(key, from); s != nil || err != nil {
 		return s, err
 	}
 	r.lookups.Lock()
 	defer r.lookups.Unlock()
-	if s, err := r.cached(id, from); s != nil || err != nil {
+	if s, err := r.cached(key, from); s != nil || err != nil {
 		return s, err
 	}
 	// The result is shared, so one caller's cancellation must not be remembered as a failure.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
-	s, err := r.fetch(ctx, id)
+	s, err := r.fetch(ctx, key)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
 		r.misses[from]++
-		return nil, r.recordFailure(id, err)
+		return nil, r.recordFailure(key, err)
 	}
 	if len(r.schemas) >= maxSchemas {
 		clear(r.schemas)
 	}
-	r.schemas[id] = s
+	r.schemas[key] = s
 	return s, nil
 }
 
 // cached returns neither a schema nor an error if the id needs a lookup.
-func (r *Registry) cached(id schema.Key, from origin) (*Schema, error) {
+func (r *Registry) cached(key cacheKey, from origin) (*Schema, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s := r.schemas[id]; s != nil {
+	if s := r.schemas[key]; s != nil {
 		return s, nil
 	}
 	if time.Now().After(r.retryAt) {
@@ -84,13 +95,14 @@ func (r *Registry) cached(id schema.Key, from origin) (*Schema, error) {
 		clear(r.misses)
 		r.down = nil
 	}
-	if r.misses[from] >= maxFailures && r.failures[id] == nil {
-		return nil, fmt.Errorf("schema %v was not requested from the registry, after %d failed lookups for similar data within %v", id, maxFailures, retryAfter)
+	if r.misses[from] >= maxFailures && r.failures[key] == nil {
+		return nil, fmt.Errorf("schema %v was not requested from the registry, after %d failed lookups for similar data within %v",
+			key.id, maxFailures, retryAfter)
 	}
-	return nil, cmp.Or(r.failures[id], r.down)
+	return nil, cmp.Or(r.failures[key], r.down)
 }
 
-func (r *Registry) recordFailure(id schema.Key, err error) error {
+func (r *Registry) recordFailure(key cacheKey, err error) error {
 	if len(r.failures) == 0 {
 		r.retryAt = time.Now().Add(retryAfter)
 	}
@@ -98,28 +110,28 @@ func (r *Registry) recordFailure(id schema.Key, err error) error {
 		r.down = fmt.Errorf("%w; check that it is running", unreachable)
 		return r.down
 	}
-	r.failures[id] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", id, r.client.Host(), err)
-	return r.failures[id]
+	r.failures[key] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", key.id, r.client.Host(), err)
+	return r.failures[key]
 }
 
-func (r *Registry) lookup(ctx context.Context, key schema.Key) (subjects.Version, error) {
-	if key.ID != 0 {
-		return r.client.ByID(ctx, int(key.ID))
+func (r *Registry) lookup(ctx context.Context, key cacheKey) (subjects.Version, error) {
+	if key.id.ID != 0 {
+		return r.client.ByIDIn(ctx, int(key.id.ID), key.subject)
 	}
-	return r.client.ByGUID(ctx, key.GUID.String())
+	return r.client.ByGUID(ctx, key.id.GUID.String())
 }
 
-func (r *Registry) fetch(ctx context.Context, id schema.Key) (*Schema, error) {
-	stored, err := r.lookup(ctx, id)
+func (r *Registry) fetch(ctx context.Context, key cacheKey) (*Schema, error) {
+	stored, err := r.lookup(ctx, key)
 	if err != nil {
 		return nil, err
 	}
-	s, kind := &Schema{Name: "schema " + id.String(), Source: stored.Text}, schema.Type(stored.Type)
+	s, kind := &Schema{Name: "schema " + key.id.String(), Source: stored.Text}, schema.Type(stored.Type)
 	if kind == schema.JSON {
 		s.Format, s.decode = JSONSchema, decodeJSON
 		return s, nil
 	}
-	used, err := dependencies(ctx, r.client, stored.Schema)
+	used, err := dependencies(ctx, r.client, stored)
 	switch {
 	case err != nil:
 		return nil, err
@@ -131,10 +143,22 @@ func (r *Registry) fetch(ctx context.Context, id schema.Key) (*Schema, error) {
 	return nil, fmt.Errorf("its type %.40q is not supported", kind)
 }
 
-func dependencies(ctx context.Context, client *subjects.Client, s subjects.Schema) ([]schema.Dependency, error) {
-	return schema.Resolve(s.References, func(subject string, version int) (string, []schema.Reference, error) {
+func dependencies(ctx context.Context, client *subjects.Client, v subjects.Version) ([]schema.Dependency, error) {
+	return schema.Resolve(qualifiedReferences(v), func(subject string, version int) (string, []schema.Reference, error) {
 		// Old records may need a version that has since been soft-deleted.
 		used, err := client.Version(ctx, subject, version, true)
-		return used.Text, used.References, err
+		return used.Text, qualifiedReferences(used), err
 	})
+}
+
+// qualifiedReferences returns the references of a version. A subject without a context is in the context of the version.
+func qualifiedReferences(v subjects.Version) []schema.Reference {
+	inherited, _ := schema.SplitContext(v.Subject)
+	references := slices.Clone(v.References)
+	for i, r := range references {
+		if prefix, name := schema.SplitContext(r.Subject); prefix == "" {
+			references[i].Subject = inherited + name
+		}
+	}
+	return references
 }

@@ -2,6 +2,7 @@ package serde
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -72,6 +73,35 @@ func TestRegistrySchemas(t *testing.T) {
 	expect(t, d, framed(4, ""), "does not match schema 4")
 	expect(t, d, framed(9, ""), "HTTP 404")
 	expect(t, d, framed(0, "\x00\x00\x07"), framed(0, "\x00\x00\x07"))
+}
+
+func TestTheSubjectSelectsAmongNamedContexts(t *testing.T) {
+	list := subjects.Schema{Text: `{"type":"array","items":"E"}`, References: []subjects.Reference{{Name: "E", Subject: "e", Version: 1}}}
+	enum := func(symbol string) subjects.Version {
+		return subjects.Version{Schema: subjects.Schema{Text: `{"type":"enum","name":"E","symbols":["` + symbol + `"]}`}}
+	}
+	responses := map[string]subjects.Version{ // by path and subject
+		"/schemas/ids/1 ":              {Subject: "us-value", Schema: list},
+		"/schemas/ids/1 us-value":      {Subject: "us-value", Schema: list},
+		"/schemas/ids/1 eu-value":      {Subject: ":.eu:eu-value", Schema: list},
+		"/subjects/e/versions/1 ":      enum("USD"),
+		"/subjects/:.eu:e/versions/1 ": enum("EUR"),
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response, found := responses[r.URL.Path+" "+r.URL.Query().Get("subject")]
+		if !found {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		_ = json.NewEncoder(w).Encode(response)
+	}))
+	defer server.Close()
+	d := withRegistry(t, server.URL)
+	for topic, want := range map[string]string{"us": `["USD"]`, "eu": `["EUR"]`, "denied": `["USD"]`} {
+		p := d.Value(t.Context(), &kgo.Record{Topic: topic, Value: []byte(framed(1, "\x02\x00\x00"))})
+		if string(p.Data) != want {
+			t.Errorf("topic %s: got %q, %v; want %s", topic, p.Data, p.Err, want)
+		}
+	}
 }
 
 func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {

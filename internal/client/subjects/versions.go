@@ -27,7 +27,7 @@ type Schema struct {
 	RuleSet    json.RawMessage `json:"ruleSet,omitempty"`
 }
 
-// Version is a registered schema. One that was read by ID or GUID has no subject and no number.
+// Version is a registered schema. One that was read by ID or GUID may have no subject and no number.
 type Version struct {
 	Subject string `json:"subject,omitempty"`
 	Number  int    `json:"version,omitempty"`
@@ -76,6 +76,17 @@ func (c *Client) Version(ctx context.Context, subject string, number int, delete
 // ByID returns the schema with an ID.
 func (c *Client) ByID(ctx context.Context, id int) (Version, error) {
 	v, err := c.fetch(ctx, http.MethodGet, "/schemas/ids/"+strconv.Itoa(id), nil)
+	v.ID = id
+	return v, err
+}
+
+// ByIDIn is ByID for a record that is expected to be of a subject. An ID can have a schema in each of Confluent's contexts, and
+// the subject selects among them. The schema need not be in that subject.
+func (c *Client) ByIDIn(ctx context.Context, id int, subject string) (Version, error) {
+	v, err := c.fetch(ctx, http.MethodGet, "/schemas/ids/"+strconv.Itoa(id), nil, "subject", subject)
+	if Status(err) == http.StatusForbidden { // the client may have permission only for the schema's real subject
+		return c.ByID(ctx, id)
+	}
 	v.ID = id
 	return v, err
 }

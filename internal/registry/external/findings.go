@@ -2,6 +2,7 @@ package external
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
+const manualPage = "docs/migration/schemas.md"
+
 // findings compare one state of the registry with one state of the topic.
 type findings struct {
 	topic metadata.ID
@@ -19,11 +22,13 @@ type findings struct {
 	outdated bool
 
 	maxID      int32
-	conflicts  []int32         // the IDs with two meanings
-	contested  []versionKey    // the versions with two IDs
-	missing    []int32         // the IDs that a copy would add
-	stranded   []int32         // the IDs that a copy would skip
-	incomplete map[string]bool // the subjects with missing IDs
+	trimmed    bool               // the topic has lost its first records
+	shadowed   map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
+	conflicts  []int32            // the IDs with two meanings
+	contested  []versionKey       // the versions with two IDs
+	missing    []int32            // the IDs that a copy would add
+	stranded   []int32            // the IDs that a copy would skip
+	incomplete map[string]bool    // the subjects with missing IDs
 }
 
 type versionKey struct {
@@ -36,6 +41,10 @@ func keyOf(v *schemalog.Version) versionKey { return versionKey{v.Subject, v.Num
 // find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
 func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), incomplete: map[string]bool{}}
+	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
+	if g.findings != nil { // records keep the IDs that the topic has lost
+		f.maxID = max(f.maxID, g.findings.maxID)
+	}
 	var absent []*schemalog.Version
 	skipped, conflicting := map[versionKey]bool{}, map[string]bool{}
 	for _, v := range g.replay.log.Versions() {
@@ -71,6 +80,17 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	return f
 }
 
+func (g *Guard) findShadowed(current *state.State) map[int32][]string {
+	shadowed := map[int32][]string{}
+	for _, v := range g.replay.log.ForeignVersions() {
+		if ours := current.Schema(v.ID); ours != nil && !g.same(current, ours, v.Schema) {
+			_, name := schema.SplitContext(v.Subject)
+			shadowed[v.ID] = append(shadowed[v.ID], name)
+		}
+	}
+	return shadowed
+}
+
 // skipDependents adds the versions of conflicting subjects to skipped, and all versions that depend on a skipped one.
 func skipDependents(absent []*schemalog.Version, skipped map[versionKey]bool, conflicting map[string]bool) {
 	isSkipped := func(r schema.Reference) bool { return skipped[versionKey{r.Subject, int32(r.Version)}] }
@@ -87,9 +107,17 @@ func skipDependents(absent []*schemalog.Version, skipped map[versionKey]bool, co
 // describe returns the problems in some findings, or "".
 func (g *Guard) describe(f *findings) string {
 	var problems []string
+	if f.trimmed {
+		problems = append(problems, fmt.Sprintf("topic %s does not start at offset 0, so it may have lost schemas; "+
+			`keep its registry running, and follow "Trimmed topic" in %s`, g.o.Topic, manualPage))
+	}
+	if len(f.shadowed) > 0 {
+		problems = append(problems, fmt.Sprintf("the schema registry and a named context in topic %s have different schemas for %s; "+
+			`follow "Named contexts" in %s`, g.o.Topic, describeIDs(slices.Collect(maps.Keys(f.shadowed))), manualPage))
+	}
 	if len(f.conflicts) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry and topic %s have different schemas for %s, so records may decode "+
-			`with the wrong one; follow "Resolve conflicting IDs" in docs/migration/schemas.md`, g.o.Topic, describeIDs(f.conflicts)))
+			`with the wrong one; follow "Resolve conflicting IDs" in %s`, g.o.Topic, describeIDs(f.conflicts), manualPage))
 	}
 	if len(f.contested) > 0 {
 		versions := fmt.Sprintf("version %d of subject %q", f.contested[0].number, f.contested[0].subject)
@@ -97,7 +125,7 @@ func (g *Guard) describe(f *findings) string {
 			versions += fmt.Sprintf(" and %d more", len(f.contested)-1)
 		}
 		problems = append(problems, fmt.Sprintf("the schema registry and topic %s have different IDs for %s; "+
-			`follow "Resolve conflicting versions" in docs/migration/schemas.md`, g.o.Topic, versions))
+			`follow "Resolve conflicting versions" in %s`, g.o.Topic, versions, manualPage))
 	}
 	if len(f.stranded) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry cannot import %s of topic %s; "+

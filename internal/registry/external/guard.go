@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,10 @@ import (
 const (
 	pollInterval = time.Second
 	pollTimeout  = 10 * time.Second
+	// trimInterval is the time between checks for removed records, each of which reads the start of the topic again.
+	trimInterval = 10 * time.Second
+	// lookupTimeout bounds how long a request for an ID waits for the topic.
+	lookupTimeout = 2 * time.Second
 
 	// New IDs start at a multiple of idStep that leaves the other registry at least idRoom further IDs. The step is small
 	// enough to stay within the ranges of metadata.SchemaIDFloor.
@@ -52,10 +57,11 @@ type Guard struct {
 	wake     chan struct{}
 	problems atomic.Pointer[[]problem.Problem]
 
-	turn     *semaphore.Weighted // guards the fields below, also while the topic is read
-	replay   *replay
-	findings *findings // nil until the topic was read to its end
-	matches  map[match]bool
+	turn        *semaphore.Weighted // guards the fields below, also while the topic is read
+	replay      *replay
+	findings    *findings // nil until the topic was read to its end
+	matches     map[match]bool
+	trimChecked time.Time
 }
 
 // match is a pair of schemas with one ID. Comparing them may require parsing, so the result is kept.
@@ -92,6 +98,20 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 	return int32(above), nil
 }
 
+// Shadowed reports whether the topic has an ID with another schema than the registry, for a subject of some name in a named
+// context. Confluent serves that schema to a client that sends the name. While the topic is unknown, it reports false, so that
+// consumers do not depend on it.
+func (g *Guard) Shadowed(ctx context.Context, current *state.State, id int32, subject string) bool {
+	t := g.image.Load().TopicByName(g.o.Topic)
+	if t == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	f, err := g.compare(ctx, t, current)
+	return err == nil && slices.Contains(f.shadowed[id], subject)
+}
+
 func (g *Guard) remedy() string {
 	return fmt.Sprintf("run 'chronik-server schema copy --from-topic %s', or set registry.external.topic= to keep the registries separate", g.o.Topic)
 }
@@ -105,7 +125,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	if g.findings != nil && g.findings.topic != t.ID {
 		g.findings = nil
 	}
-	if !g.replay.continues(t) {
+	if !g.replay.continues(t) || g.awaitsRemovedRecords(ctx, t) {
 		g.replay, g.matches = newReplay(t), map[match]bool{}
 	}
 	grown, err := g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)
@@ -125,6 +145,15 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 		return nil, err
 	}
 	return g.findings, nil
+}
+
+// awaitsRemovedRecords reports whether subjects wait for a copy while the topic has lost records, which no copy can read.
+func (g *Guard) awaitsRemovedRecords(ctx context.Context, t *metadata.Topic) bool {
+	if g.findings == nil || len(g.findings.missing) == 0 || time.Since(g.trimChecked) < trimInterval {
+		return false
+	}
+	g.trimChecked = time.Now()
+	return g.replay.outlivesRecords(ctx, g.o.Source, t)
 }
 
 func (g *Guard) same(state *state.State, ours *state.Schema, theirs *schemalog.Schema) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -15,7 +16,7 @@ import (
 type Source interface {
 	HighWatermark(ctx context.Context, t *metadata.Topic, p *metadata.Partition) (int64, error)
 	// Read returns some batches from an offset on, and a greater offset at which to continue. Without batches, that offset
-	// may be beyond the end of the log.
+	// is the end of a range that the log lacks, or else math.MaxInt64.
 	Read(ctx context.Context, t *metadata.Topic, p *metadata.Partition, from int64) (_ []record.Batch, next int64, _ error)
 }
 
@@ -28,13 +29,15 @@ var errTooLarge = errors.New("they exceed registry.max.bytes")
 type replay struct {
 	topic  metadata.ID
 	epochs []int32 // by partition
+	starts []int64 // the offsets at which the partitions started when they were read
 	next   []int64
 	log    *schemalog.Log
 	begun  bool
 }
 
 func newReplay(t *metadata.Topic) *replay {
-	return &replay{topic: t.ID, epochs: leaderEpochs(t), next: make([]int64, len(t.Partitions)), log: schemalog.New()}
+	n := len(t.Partitions)
+	return &replay{topic: t.ID, epochs: leaderEpochs(t), starts: make([]int64, n), next: make([]int64, n), log: schemalog.New()}
 }
 
 func leaderEpochs(t *metadata.Topic) (epochs []int32) {
@@ -47,6 +50,25 @@ func leaderEpochs(t *metadata.Topic) (epochs []int32) {
 // continues reports whether a replay, which may be nil, has read a prefix of the topic. An election can truncate a log.
 func (r *replay) continues(t *metadata.Topic) bool {
 	return r != nil && r.topic == t.ID && slices.Equal(r.epochs, leaderEpochs(t))
+}
+
+// outlivesRecords reports whether retention or a deletion has removed records that were replayed.
+func (r *replay) outlivesRecords(ctx context.Context, source Source, t *metadata.Topic) bool {
+	for i, p := range t.Partitions {
+		if p.Leader == metadata.NoLeader || r.starts[i] == r.next[i] {
+			continue
+		}
+		batches, next, err := source.Read(ctx, t, p, r.starts[i])
+		if err == nil && isGap(batches, next) {
+			return true
+		}
+	}
+	return false
+}
+
+// isGap reports whether the result of a read means that the log lacks the offsets before next.
+func isGap(batches []record.Batch, next int64) bool {
+	return len(batches) == 0 && next != math.MaxInt64
 }
 
 // catchUp reads all partitions up to their high watermarks. changed may be set together with an error.
@@ -68,11 +90,15 @@ func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, 
 			if err != nil {
 				return changed, err
 			}
+			if r.next[i] == r.starts[i] && isGap(batches, next) {
+				r.log.Trimmed += next - r.starts[i]
+				r.starts[i] = next
+			}
 			if len(batches) == 0 {
 				next = min(next, end)
 			}
 			for _, b := range batches {
-				r.apply(b)
+				r.apply(b, r.starts[i])
 			}
 			r.next[i], changed = next, true
 		}
@@ -80,13 +106,16 @@ func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, 
 	return changed, nil
 }
 
-func (r *replay) apply(b record.Batch) {
+// apply replays the records of a batch. A log can start inside a batch.
+func (r *replay) apply(b record.Batch, start int64) {
 	if b.IsControl() {
 		return
 	}
 	// No registry can read a batch whose records are malformed either.
 	_ = b.Walk(maxBatchBytes, func(one record.Record) error {
-		r.log.Apply(schemalog.Record{Offset: b.BaseOffset() + int64(one.OffsetDelta), Key: one.Key, Value: one.Value})
+		if offset := b.BaseOffset() + int64(one.OffsetDelta); offset >= start {
+			r.log.Apply(schemalog.Record{Offset: offset, Key: one.Key, Value: one.Value})
+		}
 		return nil
 	})
 }

@@ -9,7 +9,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 )
@@ -42,12 +44,16 @@ type Log struct {
 	Foreign map[string]bool
 	// MaxID is the highest ID in any record, including those of versions that were deleted permanently.
 	MaxID int32
-	// Trimmed is set by a reader whose topic has lost its first records.
-	Trimmed bool
+	// Trimmed is the number of offsets that retention or a deletion has removed from the start of the topic. The reader sets it.
+	Trimmed int64
 
 	subjects        map[string]map[int32]*Version
 	schemas         map[int32]*Schema
+	withoutID       map[recordKey]*Version
+	foreign         map[recordKey]*Version
 	maxForeignID    int32
+	sharedConfig    map[string]any // of allContexts
+	hasGlobalConfig bool
 	duplicates      []*Version      // in the order of their records
 	karapaceConfigs map[string]bool // the subjects whose settings Karapace has written
 	bytes           int64
@@ -60,6 +66,7 @@ func New() *Log {
 	return &Log{
 		Configs: map[string]map[string]any{}, Modes: map[string]string{}, Foreign: map[string]bool{},
 		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{}, karapaceConfigs: map[string]bool{},
+		withoutID: map[recordKey]*Version{}, foreign: map[recordKey]*Version{},
 	}
 }
 
@@ -68,15 +75,21 @@ func (l *Log) Versions() (all []*Version) {
 	for _, versions := range l.subjects {
 		all = slices.AppendSeq(all, maps.Values(versions))
 	}
-	slices.SortFunc(all, func(a, b *Version) int {
+	return sortedVersions(slices.Values(all))
+}
+
+func sortedVersions(versions iter.Seq[*Version]) []*Version {
+	return slices.SortedFunc(versions, func(a, b *Version) int {
 		return cmp.Or(strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Number, b.Number))
 	})
-	return all
 }
 
 // HighestID returns the highest ID that records may have. It includes named contexts, whose IDs Confluent also serves to
-// clients that name no context.
-func (l *Log) HighestID() int32 { return max(l.MaxID, l.maxForeignID) }
+// clients that name no context. Each trimmed record may have assigned a further ID, but half of all IDs stay available.
+func (l *Log) HighestID() int32 {
+	known := max(l.MaxID, l.maxForeignID)
+	return max(known, int32(min(int64(known)+l.Trimmed, math.MaxInt32/2)))
+}
 
 // Bytes returns an upper estimate of the memory of the state.
 func (l *Log) Bytes() int64 { return l.bytes }
@@ -130,15 +143,11 @@ func (l *Log) apply(r Record) error {
 		return errors.New("its key is not that of a schema registry")
 	}
 	key.Subject = unqualified(key.Subject)
-	if strings.HasPrefix(key.Subject, ":.") {
-		if !l.Foreign[key.Subject] {
-			l.bytes += int64(len(r.Key) + entryBytes)
-		}
-		l.Foreign[key.Subject] = true
-		var value struct{ ID int32 }
-		if key.Type == "SCHEMA" && json.Unmarshal(r.Value, &value) == nil {
-			l.maxForeignID = max(l.maxForeignID, value.ID)
-		}
+	if key.Subject == allContexts && key.Type != "CONFIG" {
+		return nil
+	}
+	if key.Subject != allContexts && strings.HasPrefix(key.Subject, ":.") {
+		l.applyForeign(key, r)
 		return nil
 	}
 	switch key.Type {
@@ -158,15 +167,21 @@ func (l *Log) apply(r Record) error {
 	return nil // the other kinds, such as NOOP and CONTEXT, do not affect the default context
 }
 
-// unqualified removes the prefix of the default context.
-func unqualified(subject string) string { return strings.TrimPrefix(subject, ":.:") }
+// WithoutID returns the versions to which a faulty registry has assigned ID 0, ordered by subject and number. They have no
+// schema, and Versions omits them.
+func (l *Log) WithoutID() []*Version { return sortedVersions(maps.Values(l.withoutID)) }
 
 func (l *Log) applySchema(key recordKey, r Record) error {
+	delete(l.withoutID, key)
 	if len(r.Value) == 0 {
 		l.purge(key.Subject, key.Version)
 		return nil
 	}
 	value, err := decodeSchema(r.Value)
+	if errors.Is(err, errZeroID) {
+		l.withoutID[key] = &Version{Subject: key.Subject, Number: key.Version}
+		l.bytes += int64(len(key.Subject) + entryBytes)
+	}
 	if err != nil {
 		return err
 	}
@@ -274,6 +289,7 @@ func (l *Log) clear(subject string) {
 func (l *Log) applyConfig(subject string, value []byte) error {
 	if len(value) == 0 {
 		delete(l.Configs, subject)
+		l.inheritSettings(subject)
 		return nil
 	}
 	var config map[string]any
@@ -285,6 +301,7 @@ func (l *Log) applyConfig(subject string, value []byte) error {
 		delete(config, bookkeeping)
 	}
 	l.Configs[subject] = config
+	l.inheritSettings(subject)
 	l.bytes += int64(len(subject) + len(value) + entryBytes)
 	return nil
 }

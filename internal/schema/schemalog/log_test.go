@@ -134,3 +134,35 @@ func TestTheHighestIDMayBeInANamedContext(t *testing.T) {
 		t.Errorf("got %d", got)
 	}
 }
+
+func TestTheDefaultContextInheritsSettingsWhileItHasNone(t *testing.T) {
+	const (
+		shared = `{"keytype":"CONFIG","subject":":.__GLOBAL:","magic":0}`
+		global = `{"keytype":"CONFIG","magic":0}`
+		full   = ` {"compatibilityLevel":"FULL"}`
+		none   = ` {"compatibilityLevel":"NONE"}`
+	)
+	for _, c := range []struct {
+		records []string
+		want    any
+	}{
+		{[]string{shared + full}, "FULL"},
+		{[]string{shared + none, shared + full}, "FULL"},
+		{[]string{global + none, shared + full}, "NONE"},
+		{[]string{shared + full, global + none, global}, "FULL"},
+		{[]string{shared + full, shared}, nil},
+		{[]string{global + none, shared + full, shared}, "NONE"},
+	} {
+		l := replay(c.records...)
+		if got := l.Configs[Global]["compatibilityLevel"]; got != c.want || len(l.Configs) > 1 || len(l.Foreign) > 0 {
+			t.Errorf("%q: settings %v, contexts %v; want the level %v", c.records, l.Configs, l.Foreign, c.want)
+		}
+	}
+}
+
+func TestAVersionWithID0IsListedUntilItIsReplaced(t *testing.T) {
+	l := replay(version("a", 1, 0, "x"), version("b", 1, 0, "y"), version("c", 1, 0, "z"), tombstone("b", 1), version("c", 1, 1, "z"))
+	if got := l.WithoutID(); len(got) != 1 || got[0].Subject != "a" {
+		t.Errorf("got %v", got)
+	}
+}

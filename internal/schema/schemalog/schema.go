@@ -34,13 +34,18 @@ type schemaValue struct {
 	Deleted bool   `json:"deleted"`
 }
 
+var errZeroID = errors.New("its schema has ID 0")
+
 func decodeSchema(data []byte) (*schemaValue, error) {
-	v := new(schemaValue)
+	v := &schemaValue{Schema: Schema{ID: -1}}
 	if err := json.Unmarshal(data, v); err != nil {
 		return nil, err
 	}
-	if v.ID <= 0 || strings.TrimSpace(v.Text) == "" {
+	if v.ID < 0 || strings.TrimSpace(v.Text) == "" {
 		return nil, errors.New("its value lacks an ID or a schema")
+	}
+	if v.ID == 0 {
+		return nil, errZeroID
 	}
 	v.Type = cmp.Or(v.Type, schema.Avro)
 	v.size = int64(len(data) + entryBytes)

@@ -52,6 +52,11 @@ func TestTheRegistryAvoidsTheIDsOfAnExternalOne(t *testing.T) {
 		r.want(n, `POST /subjects/a/versions {"id":2,"schema":"{\"type\":\"int\"}"}`, "200 ")
 		awaitWarning("")
 
+		external(":.eu:twin", 2, `"float"`)
+		r.want(n, "GET /schemas/ids/2?subject=twin", "40403")
+		r.want(n, "GET /schemas/ids/2?subject=renamed", "200 ")
+		awaitWarning("named context in topic _schemas have different schemas for ID 2;")
+
 		external("c", 195_000, `"long"`)
 		r.want(n, registerFixed("d", "3"), `"id":300001,`)
 		external("own", 1, `"string"`)
@@ -65,5 +70,37 @@ func TestTheRegistryAvoidsTheIDsOfAnExternalOne(t *testing.T) {
 			r.t.Fatal(err)
 		}
 		awaitWarning("")
+	})
+}
+
+// No copy can read a record that retention has removed, so its subject must not wait for one. Its ID stays taken.
+func TestASubjectDoesNotWaitForRemovedSchemas(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		ctx, n, k := r.t.Context(), r.Nodes[0], r.Client(clientHost)
+		defer k.Close()
+		r.want(n, registerFixed("own", "2"), `"id":1,`) // from then on, the registry keeps its leader
+		r.recover()
+		q := &jobQueue{r.t, ctx, r.Cluster, k}
+		q.create("_schemas", []int32{n.ID})
+		lost := kgo.KeyStringRecord(`{"keytype":"SCHEMA","subject":"a","version":1}`, `{"id":150000,"schema":"\"int\""}`)
+		lost.Topic = "_schemas"
+		if err := k.ProduceSync(ctx, lost).FirstErr(); err != nil {
+			r.t.Fatal(err)
+		}
+		r.want(n, registerFixed("a", "1"), "schema copy --from-topic _schemas")
+
+		var before kadm.Offsets
+		before.AddOffset("_schemas", 0, 1, -1)
+		if _, err := kadm.NewClient(k).DeleteRecords(ctx, before); err != nil {
+			r.t.Fatal(err)
+		}
+		wait.For(r.t, "the warning", func() error {
+			status, err := q.status()
+			if err == nil && !strings.Contains(strings.Join(status.Warnings, "\n"), "_schemas does not start at offset 0") {
+				err = fmt.Errorf("the warnings are %q", status.Warnings)
+			}
+			return err
+		})
+		r.want(n, registerFixed("a", "1"), `"id":200001,`)
 	})
 }
