@@ -36,6 +36,18 @@ func (d *decision) kafkaStoppedCleanly(node int32, data *clusterv1.KafkaData) bo
 	})
 }
 
+// awaitsImportedReplica reports whether a replica that had all of p's records in Kafka is on a broker that has not
+// joined yet. Automatic unclean elections wait for it, because the brokers of an import may start in any order. A
+// replica keeps metadata.ImportedDirectory until its broker has seen a leader of p.
+func (d *decision) awaitsImportedReplica(p *metadata.Partition) bool {
+	awaited := func(id int32) bool {
+		dir, _ := p.Directory(id)
+		b := d.img.Broker(id)
+		return dir == metadata.ImportedDirectory && b != nil && b.Fenced
+	}
+	return slices.ContainsFunc(p.ISR, awaited) || slices.ContainsFunc(p.ELR, awaited) || slices.ContainsFunc(p.LastKnownELR, awaited)
+}
+
 // adoptMinISR makes the static min.insync.replicas of the first imported broker that registers the cluster-wide
 // default, unless a default exists. Kafka 3 reads the property on the brokers, so the configuration of
 // dedicated controllers usually lacks it. The change needs no elections, because no partition has a leader yet.

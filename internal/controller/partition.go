@@ -340,6 +340,7 @@ func (e election) eligible(p *metadata.Partition, isr, elr []int32) (list []int3
 // election returns an election for p, which is a current or proposed state of a partition of t.
 func (d *decision) election(t *metadata.Topic, p *metadata.Partition) election {
 	e := election{broker: d.img.Broker, absent: d.env.Absent, unclean: d.uncleanElection(t), dropped: d.dropped, returned: d.returned, rolledBack: d.rolledBack}
+	e.unclean = e.unclean && !d.awaitsImportedReplica(p)
 	if d.img.Replicates() {
 		e.minISR = d.img.MinISR(t, p)
 	}

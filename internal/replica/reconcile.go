@@ -212,8 +212,9 @@ func (m *Manager) reconcile(p *Partition) {
 	} else {
 		log.SetOptions(m.logOptions(p.Topic, &w))
 		// An open log must be reported again in two cases: the replica was removed and added while this broker
-		// was down, or a repair finished before the report of the log's failure took effect.
-		if w.directory == (metadata.ID{}) || p.restored {
+		// was down, or a repair finished before the report of the log's failure took effect. The first report of
+		// an imported log may also be outstanding.
+		if w.directory == (metadata.ID{}) || w.directory == metadata.ImportedDirectory || p.restored {
 			m.enqueueNew(p, &w)
 		}
 	}
@@ -386,6 +387,9 @@ func created(directory metadata.ID) bool { return directory != metadata.ID{} }
 func (m *Manager) enqueueNew(p *Partition, w *want) {
 	if w.directory != (metadata.ID{}) && w.directory != metadata.LostDirectory && w.directory != metadata.ImportedDirectory {
 		return
+	}
+	if w.directory == metadata.ImportedDirectory && w.state.Leader == metadata.NoLeader {
+		return // the report would allow an unclean election while this broker may still be fenced
 	}
 	m.mu.Lock()
 	m.unreported[p] = struct{}{}
