@@ -120,8 +120,9 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 	case err == nil:
 		l.ID.TopicID = id // this node's copy of the metadata may not have the topic yet
 	}
+	recoveryPoint := points.of(recoveryPointsName, name)
 	r := &logReader{
-		logPlan: l, verify: p.options.Verify, flushed: points.of(recoveryPointsName, name),
+		logPlan: l, verify: p.options.Verify, flushed: recoveryPoint,
 		replicated: len(image.Topics[current].Partitions[partition].Replicas) > 1,
 		compacted:  l.CleanPoint >= 0 || strings.Contains(image.Configs[kraft.Resource{Type: topicResource, Name: topic}]["cleanup.policy"], "compact"),
 	}
@@ -133,13 +134,20 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 	case errors.Is(err, errOldFormat):
 		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or copy the topic with MirrorMaker and delete it; "+
 			"in __consumer_offsets, commit or delete the old offsets first")
-	case segment.IsCorrupt(err) && l.replaced(listed):
+	case (segment.IsCorrupt(err) || errors.Is(err, errUnlistedAbort)) && l.replaced(listed):
 		return nil, fmt.Errorf("%s: Kafka replaced a segment during the check; repeat the check: %w", name, fs.ErrNotExist)
+	case errors.Is(err, errUnlistedAbort):
+		f.block(name, err.Error(), "stop Kafka, and delete the segment's .index file; Kafka and the import then rebuild all of its indexes")
 	case segment.IsCorrupt(err):
 		f.block(name, err.Error(), "if the partition has other replicas, move the log out of the directory; "+
 			"otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment")
 	case err != nil:
 		return nil, err
+	case p.Clean && l.End < recoveryPoint && r.replicated: // as a leader, it would truncate the complete replicas
+		f.block(name, fmt.Sprintf("the log ends at offset %d, but Kafka had flushed it up to offset %d", l.End, recoveryPoint),
+			"restore the missing segments, or move the log out of the directory so that it is copied from another replica")
+	case p.Clean && l.End < recoveryPoint:
+		f.note(Dropped, name, "the segments with offsets %d to %d are missing", l.End, recoveryPoint-1)
 	case r.tornBytes > 0:
 		f.note(Dropped, name, "%d incomplete or preallocated bytes; the log ends at offset %d", r.tornBytes, l.End)
 	case r.missing > 0 && !r.compacted:

@@ -93,6 +93,15 @@ func (f *fixture) remove(name string) {
 	f.ok(removeAll(f.fs, filepath.Dir(f.path(name)), filepath.Base(name)))
 }
 
+// removeAll removes the files of orders-0 that have one of the suffixes.
+func (f *fixture) removeAll(suffixes ...string) {
+	for _, info := range must(f.fs.ReadDir(f.path("orders-0"))) {
+		if slices.Contains(suffixes, filepath.Ext(info.Name)) {
+			f.remove("orders-0/" + info.Name)
+		}
+	}
+}
+
 // corrupt changes a byte in place, and so under all names of the file.
 func (f *fixture) corrupt(name string, pos int64) {
 	file := must(f.fs.OpenReadWrite(f.path(name)))

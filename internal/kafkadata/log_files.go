@@ -53,6 +53,7 @@ type segmentPlan struct {
 	torn         bool // the file is longer than size
 	indexed      bool // Kafka's offset and time indexes are usable
 	abortsListed bool // Kafka's transaction index is usable
+	hasMarkers   bool // a scan has found a control batch
 }
 
 // filler is a new segment that closes a gap between Kafka's segments with one empty batch. Chronik's cleaner keeps such

@@ -50,7 +50,10 @@ func (r *logReader) read(ctx context.Context) error {
 	if r.CleanPoint > r.End { // Kafka also restarts the compaction
 		r.CleanPoint = 0
 	}
-	return r.chooseSnapshot(ctx)
+	if err := r.chooseSnapshot(); err != nil {
+		return err
+	}
+	return r.verifySegments(ctx)
 }
 
 func (r *logReader) readSegments(ctx context.Context) error {
@@ -102,7 +105,9 @@ func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
 	}
 	defer f.Close()
 	if s.indexed = flushed && r.sample(s, f); !s.indexed {
-		if err := r.scan(s, f); err != nil || !flushed {
+		// Whatever removed or corrupted the other indexes may have affected the transaction index, whose absence
+		// otherwise means that nothing was aborted. Kafka also rebuilds them together.
+		if err := r.scan(s, f); err != nil || !flushed || s.hasMarkers {
 			return err
 		}
 	}
@@ -194,6 +199,7 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 		}
 		h := b.Header
 		r.compacted = r.compacted || h.BaseOffset() > s.end || h.Count() <= h.LastOffsetDelta()
+		s.hasMarkers = s.hasMarkers || h.IsControl()
 		r.fill(s.base, h.LeaderEpoch())
 		r.noteEpoch(h.LeaderEpoch(), h.BaseOffset())
 		s.end, r.End = b.NextOffset(), b.NextOffset()
@@ -255,7 +261,7 @@ func (r *logReader) addEpoch(epoch int32, start int64) {
 }
 
 // chooseSnapshot selects the snapshot from which the producer state and the missing transaction indexes are rebuilt.
-func (r *logReader) chooseSnapshot(ctx context.Context) error {
+func (r *logReader) chooseSnapshot() error {
 	low, high := r.Start, r.End
 	for _, s := range r.segments {
 		if low = min(low, s.base); !s.abortsListed {
@@ -273,13 +279,6 @@ func (r *logReader) chooseSnapshot(ctx context.Context) error {
 			break
 		}
 		r.snapshots = r.snapshots[:i]
-	}
-	for _, s := range r.segments {
-		if s.indexed && (s.end > r.replayFrom || r.verify) { // find corruption before the import has changed anything
-			if err := cmp.Or(ctx.Err(), r.walk(s, segment.Checksums, func(record.Batch, int64) error { return nil })); err != nil {
-				return err
-			}
-		}
 	}
 	return nil
 }
