@@ -40,6 +40,8 @@ type Plan struct {
 	identities [][]byte          // see journal
 	paths      map[string]string // the current location of each of Kafka's entries in the data directory
 	logs       []*logPlan
+
+	hadZooKeeper bool // the broker runs in ZooKeeper mode, or was migrated from it
 }
 
 // Check inspects directories in state Kafka or Importing. It changes nothing and takes no lock, so Kafka may be
@@ -117,13 +119,17 @@ func (p *Plan) checkIdentity() error {
 		for _, property := range properties {
 			meta[property.Name] = strings.TrimSpace(property.Value)
 		}
-		node, cluster := meta["node.id"], meta["cluster.id"]
+		version, nodeKey := cmp.Or(meta["version"], "0"), "node.id"
+		if version == "0" { // Kafka keeps this version after a migration from ZooKeeper
+			p.hadZooKeeper, nodeKey = true, "broker.id"
+		}
+		node, cluster := meta[nodeKey], meta["cluster.id"]
 		p.ClusterID = cmp.Or(p.ClusterID, cluster)
 		switch {
-		case cmp.Or(meta["version"], "0") == "0" && meta["broker.id"] != "":
-			p.Findings.block(dir, "the broker runs in ZooKeeper mode, or was migrated from it", "mirror the topics to a new cluster")
-		case syntaxErr != nil || meta["version"] != "1" || node == "" || cluster == "":
-			p.Findings.block(dir, "meta.properties lacks version=1, node.id or cluster.id", "restore the file that kafka-storage wrote")
+		case syntaxErr != nil || version != "0" && version != "1":
+			p.Findings.block(dir, "meta.properties is corrupt, or has an unknown version", "restore the file that Kafka wrote")
+		case node == "" || cluster == "":
+			p.Findings.block(dir, "meta.properties lacks "+nodeKey+" or cluster.id", "restore the file that Kafka wrote")
 		case node != strconv.Itoa(int(o.NodeID)):
 			p.Findings.block(dir, fmt.Sprintf("the directory belongs to node %s, but this is node %d", node, o.NodeID), "use this node's directory, or set node.id="+node)
 		case cluster != p.ClusterID:
@@ -173,8 +179,14 @@ func retryMissing[T any](read func() (T, error)) (result T, err error) {
 }
 
 func (p *Plan) checkMetadata() (err error) {
+	const migrateFirst = "complete Kafka's migration to KRaft, or mirror the topics to a new cluster"
 	p.Metadata, err = retryMissing(func() (*kraft.Log, error) { return ReadMetadata(p.fs, p.options.Dirs) })
 	switch _, ioError := errors.AsType[*fs.PathError](err); {
+	case p.hadZooKeeper && errors.Is(err, fs.ErrNotExist):
+		p.Findings.block(metadataLogName, "Kafka's metadata log is missing, which suggests that the broker runs in ZooKeeper mode",
+			migrateFirst+"; if it is migrated already, set metadata.log.dir as for Kafka")
+	case p.hadZooKeeper && err == nil && p.Metadata.End.Offset == 0:
+		p.Findings.block(metadataLogName, "Kafka's metadata log is empty, so the broker has never run in KRaft mode", migrateFirst)
 	case errors.Is(err, fs.ErrNotExist):
 		p.Findings.block(metadataLogName, "Kafka's metadata log is missing",
 			"set metadata.log.dir as for Kafka; if Kafka has never run on this directory, start it once or use an empty directory")

@@ -115,6 +115,10 @@ func TestImportKeepsTransactionsAndCheckpoints(t *testing.T) {
 	for name, change := range map[string]func(*fixture){
 		"clean":            func(*fixture) {},
 		"killed":           func(f *fixture) { f.killed(5); f.remove(ordersFile(5, txnIndexSuffix)) },
+		"no indexes":       func(f *fixture) { f.removeAll(indexSuffix, timeIndexSuffix, txnIndexSuffix) },
+		"only segments":    func(f *fixture) { f.removeAll(indexSuffix, timeIndexSuffix, txnIndexSuffix, snapshotSuffix) },
+		"no snapshots":     func(f *fixture) { f.removeAll(snapshotSuffix) },
+		"no later indexes": func(f *fixture) { f.remove(ordersFile(5, indexSuffix)); f.remove(ordersFile(5, txnIndexSuffix)) },
 		"corrupt index":    func(f *fixture) { f.write(ordersFile(0, txnIndexSuffix), "torn") },
 		"corrupt snapshot": func(f *fixture) { f.corrupt(ordersFile(8, snapshotSuffix), 20) },
 	} {
@@ -245,7 +249,14 @@ func (f *fixture) faults() *vfstest.Faults {
 
 func TestBlockedImportChangesNothing(t *testing.T) {
 	for want, change := range map[string]func(*fixture){
-		"ZooKeeper mode, or was migrated":    func(f *fixture) { f.write(metaName, "version=0\nbroker.id=1\n") },
+		"runs in ZooKeeper mode": func(f *fixture) { f.write(metaName, migratedMeta); f.remove(metadataLogName) },
+		"has never run in KRaft mode": func(f *fixture) {
+			f.write(metaName, migratedMeta)
+			f.write(metadataLogName+"/"+offsetName(0, logSuffix), "")
+		},
+		"belongs to node 3":                  func(f *fixture) { f.write(metaName, strings.Replace(migratedMeta, "id=1", "id=3", 1)) },
+		"lacks broker.id or cluster.id":      func(f *fixture) { f.write(metaName, "version=0\nbroker.id=1\n") },
+		"flushed it up to offset 18":         func(f *fixture) { f.checkpoint(recoveryPointsName, 18); f.remove(ordersFile(12, logSuffix)) },
 		"belongs to node 2":                  func(f *fixture) { f.write(metaName, strings.Replace(kafkaMeta, "id=1", "id=2", 1)) },
 		"belongs to cluster":                 func(f *fixture) { f.write(metaName, strings.Replace(kafkaMeta, "Mk", "Xy", 1)) },
 		"meta.properties is missing":         func(f *fixture) { f.remove(metaName) },

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -32,16 +34,22 @@ func (t *translator) acls() {
 }
 
 func (t *translator) quotas() {
+	kept := 0
 	for _, key := range sortedKeys(t.from.Quotas) {
 		from := t.from.Quotas[key]
 		entity, subject, err := quotaEntity(from.Entity)
+		if why := unusedQuota(from, entity); why != "" {
+			t.add(kafkadata.Dropped, subject, "%s=%s has no effect in Kafka, because %s", from.Key, strconv.FormatFloat(from.Value, 'f', -1, 64), why)
+			continue
+		}
 		if err = cmp.Or(err, config.CheckQuota(from.Key, from.Value, entity.IP.Set)); err != nil {
 			t.block(subject, err.Error(), deleteSetting)
 			continue
 		}
 		t.emit(subject, metadata.ClientQuotaRecord(entity, map[string]*float64{from.Key: &from.Value}))
+		kept++
 	}
-	t.keep("client quotas", len(t.from.Quotas))
+	t.keep("client quotas", kept)
 }
 
 func quotaEntity(parts []kraft.QuotaEntity) (entity metadata.QuotaEntity, subject string, err error) {
@@ -53,13 +61,10 @@ func quotaEntity(parts []kraft.QuotaEntity) (entity metadata.QuotaEntity, subjec
 			name.Name, label = *part.EntityName, fmt.Sprintf("%q", *part.EntityName)
 		}
 		names = append(names, part.EntityType+" "+label)
-		switch field := fields[part.EntityType]; {
-		case field == nil:
-			err = fmt.Errorf("the entity type %q is unknown", part.EntityType)
-		case part.EntityName != nil && name.Name == "":
-			err = fmt.Errorf("an empty %s would become the default for all clients", part.EntityType)
-		default:
+		if field := fields[part.EntityType]; field != nil {
 			*field = name
+		} else {
+			err = fmt.Errorf("the entity type %q is unknown", part.EntityType)
 		}
 	}
 	return entity, "quota of " + strings.Join(names, ", "), err

@@ -28,10 +28,14 @@ func (t *translator) resources() {
 	byName := func(a, b kraft.Resource) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name)) }
 	for _, of := range slices.SortedFunc(maps.Keys(t.from.Configs), byName) {
 		kind := config.Kind(of.Type)
+		subject := fmt.Sprint(kind, " ", cmp.Or(of.Name, "defaults"))
+		if t.orphaned(of) {
+			t.add(kafkadata.Dropped, subject, "it does not exist, but has the settings %s", strings.Join(sortedKeys(t.from.Configs[of]), ", "))
+			continue
+		}
 		if kind == config.KindTopic {
 			continue
 		}
-		subject := fmt.Sprint(kind, " ", cmp.Or(of.Name, "defaults"))
 		r := metadata.Resource{Type: metadata.ResourceType(kind), Name: of.Name, Configs: t.settings(subject, of)}
 		if len(r.Configs) > 0 {
 			t.emit(subject, r.Record())

@@ -40,8 +40,10 @@ func (r *report) keep(subject string, count int) {
 
 type translator struct {
 	report
-	from    *kraft.Image
-	records []*metadata.Record
+	from     *kraft.Image
+	voters   []int32
+	replicas map[int32]int // by broker
+	records  []*metadata.Record
 }
 
 // emit adds a record, unless the metadata log would reject it.
@@ -56,12 +58,12 @@ func (t *translator) emit(subject string, r *metadata.Record) {
 // Metadata translates a replayed log of a quorum with the given voters. If a finding is blocking, the image is
 // incomplete and must not be loaded.
 func Metadata(log *kraft.Log, voters []int32) (*metadata.Image, kafkadata.Findings) {
-	t := &translator{from: log.Image}
+	t := &translator{from: log.Image, voters: voters, replicas: countReplicas(log.Image)}
 	for _, f := range metadata.SupportedFeatures() {
 		t.emit(f.Name, metadata.FeatureRecord(f.Name, f.Max))
 	}
 	t.checkCluster()
-	t.origin(log.End, voters)
+	t.origin(log.End)
 	t.brokers()
 	t.topics()
 	t.resources()
@@ -94,14 +96,11 @@ func (t *translator) checkCluster() {
 	if level := t.from.Features[metadata.MetadataVersion]; level > newestLevel {
 		t.block(metadata.MetadataVersion, fmt.Sprintf("level %d is newer than Kafka 4.4", level), "upgrade Chronik, or migrate by mirroring")
 	}
-	if n := len(t.from.Tokens); n > 0 {
-		t.block("delegation tokens", fmt.Sprintf("they are not supported, and Kafka has %d", n),
-			"move their clients to SCRAM or OAuth, and run kafka-delegation-tokens --expire")
-	}
+	t.tokens()
 }
 
-func (t *translator) origin(end kraft.Position, voters []int32) {
-	origin := &metadatav1.KafkaOrigin{MetadataEnd: position(end), Voters: voters}
+func (t *translator) origin(end kraft.Position) {
+	origin := &metadatav1.KafkaOrigin{MetadataEnd: position(end), Voters: t.voters}
 	var levels []string
 	for _, name := range sortedKeys(t.from.Features) {
 		level := int32(t.from.Features[name])
@@ -117,22 +116,28 @@ func (t *translator) origin(end kraft.Position, voters []int32) {
 	}
 }
 
-// brokers adds a stand-in for each broker. Kafka can unregister a broker that still has replicas, even eligible ones.
-func (t *translator) brokers() {
+// countReplicas returns the number of replicas of each broker. Kafka can unregister a broker that still has replicas,
+// even eligible ones.
+func countReplicas(image *kraft.Image) map[int32]int {
 	replicas := map[int32]int{}
-	for id := range t.from.Brokers {
+	for id := range image.Brokers {
 		replicas[id] = 0
 	}
-	for _, topic := range t.from.Topics {
+	for _, topic := range image.Topics {
 		for _, p := range topic.Partitions {
 			for _, id := range p.Replicas {
 				replicas[id]++
 			}
 		}
 	}
-	for _, id := range sortedKeys(replicas) {
+	return replicas
+}
+
+// brokers adds a stand-in for each broker.
+func (t *translator) brokers() {
+	for _, id := range sortedKeys(t.replicas) {
 		from, subject := t.from.Brokers[id], fmt.Sprint("broker ", id)
-		if len(from.LogDirs) > 1 && replicas[id] > 0 {
+		if len(from.LogDirs) > 1 && t.replicas[id] > 0 {
 			t.block(subject, fmt.Sprintf("it has %d log directories, but a node has only one", len(from.LogDirs)),
 				"move its replicas to one directory with kafka-reassign-partitions, and restart it with only that one in log.dirs")
 		}
@@ -145,7 +150,7 @@ func (t *translator) brokers() {
 		}
 		t.emit(subject, metadata.BrokerRecord(b))
 	}
-	t.keep("brokers", len(replicas))
+	t.keep("brokers", len(t.replicas))
 }
 
 // producerIDs continues above Kafka's blocks. A log would take the batches of a reused id for duplicates.

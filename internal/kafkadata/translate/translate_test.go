@@ -2,6 +2,7 @@ package translate
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -45,7 +46,7 @@ func TestBlocking(t *testing.T) {
 	for want, record := range map[string]any{
 		"ZooKeeper migration":   kraft.ZkMigrationState{ZkMigrationState: 1},
 		"newer than Kafka 4.4":  kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: 34},
-		"delegation tokens":     kraft.DelegationToken{TokenID: "secret"},
+		"delegation tokens":     kraft.DelegationToken{TokenID: "secret", ExpirationTimestamp: math.MaxInt64, MaxTimestamp: math.MaxInt64},
 		"2 log directories":     kraft.RegisterBroker{BrokerID: 2, LogDirs: []kraft.UUID{{1}, {2}}},
 		"__raft_metadata":       kraft.Topic{Name: "__raft_metadata", TopicID: kraft.UUID{2}},
 		"__share_group_state":   kraft.Topic{Name: "__share_group_state", TopicID: kraft.UUID{2}},
@@ -56,7 +57,7 @@ func TestBlocking(t *testing.T) {
 		"ssl.keystore.password": setting(config.KindBroker, "1", "listener.name.tls.ssl.keystore.password=secret"),
 		"sasl.jaas.config":      setting(config.KindBroker, "1", "listener.name.tls.plain.sasl.jaas.config=secret"),
 		"same on all brokers":   setting(config.KindBroker, "1", "min.insync.replicas=3"),
-		"empty client-id":       kraft.ClientQuota{Entity: []kraft.QuotaEntity{{EntityType: "client-id", EntityName: new("")}}, Key: "producer_byte_rate", Value: 1},
+		"greater than 0":        kraft.ClientQuota{Entity: []kraft.QuotaEntity{{EntityType: "client-id"}}, Key: "producer_byte_rate"},
 		"ACL":                   kraft.AccessControlEntry{ResourceType: 99},
 		"user alice":            kraft.UserScramCredential{Name: "alice", Mechanism: 1, StoredKey: []byte("secret")},
 	} {

@@ -1,0 +1,42 @@
+package translate
+
+import (
+	"math"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+func TestLeftoversOfZooKeeperAreDropped(t *testing.T) {
+	quota := func(entityType, name, key string) kraft.ClientQuota {
+		return kraft.ClientQuota{Entity: []kraft.QuotaEntity{{EntityType: entityType, EntityName: &name}}, Key: key, Value: 5e6}
+	}
+	for want, record := range map[string]any{
+		`client-id "": producer_byte_rate=5000000`: quota("client-id", "", "producer_byte_rate"),
+		"--entity-default":                         quota("user", "", "consumer_byte_rate"),
+		"URL-encoded":                              quota("ip", "2001%3Adb8%3A%3A1", "connection_creation_rate"),
+		"no such quota":                            quota("user", "alice", "connection_creation_rate"),
+		"broker 7: it does not exist":              setting(config.KindBroker, "7", "listener.name.tls.ssl.keystore.password=secret"),
+		"broker <default>":                         setting(config.KindBroker, "<default>", "log.retention.ms=1"),
+		"topic gone":                               setting(config.KindTopic, "gone", "retention.ms=1"),
+		"1 have expired":                           kraft.DelegationToken{TokenID: "old", ExpirationTimestamp: 1, MaxTimestamp: math.MaxInt64},
+	} {
+		image, findings := Metadata(replayed(t, kraft.ZkMigrationState{ZkMigrationState: 3}, record), nil)
+		if !has(findings, kafkadata.Dropped, want) || findings.Err() != nil || has(findings, kafkadata.Kept, "quotas") || len(image.Resources()) > 0 {
+			t.Errorf("%s: %v", want, findings)
+		}
+	}
+}
+
+func TestSettingsOfEveryKindOfNodeAreKept(t *testing.T) {
+	for _, node := range []string{"1", "4", "5", "9"} {
+		log := replayed(t, kraft.RegisterBroker{BrokerID: 4}, kraft.RegisterController{ControllerID: 5}, setting(config.KindBroker, node, "log.retention.ms=1"))
+		image, findings := Metadata(log, []int32{9})
+		if image.Config(metadata.ResourceBroker, node)["log.retention.ms"] != "1" {
+			t.Errorf("node %s: %v", node, findings)
+		}
+	}
+}
