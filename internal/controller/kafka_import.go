@@ -40,12 +40,16 @@ func (d *decision) kafkaStoppedCleanly(node int32, data *clusterv1.KafkaData) bo
 // joined yet. Automatic unclean elections wait for it, because the brokers of an import may start in any order. A
 // replica keeps metadata.ImportedDirectory until its broker has seen a leader of p.
 func (d *decision) awaitsImportedReplica(p *metadata.Partition) bool {
-	awaited := func(id int32) bool {
+	imported := func(id int32) bool {
 		dir, _ := p.Directory(id)
-		b := d.img.Broker(id)
-		return dir == metadata.ImportedDirectory && b != nil && b.Fenced
+		return dir == metadata.ImportedDirectory
 	}
-	return slices.ContainsFunc(p.ISR, awaited) || slices.ContainsFunc(p.ELR, awaited) || slices.ContainsFunc(p.LastKnownELR, awaited)
+	fenced := func(id int32) bool {
+		b := d.img.Broker(id)
+		return imported(id) && b != nil && b.Fenced
+	}
+	// The last known leader wins only by a comparison of logs, in which an unclean election would not wait for it.
+	return slices.ContainsFunc(p.ISR, fenced) || slices.ContainsFunc(p.ELR, fenced) || slices.ContainsFunc(p.LastKnownELR, imported)
 }
 
 // adoptMinISR makes the static min.insync.replicas of the first imported broker that registers the cluster-wide

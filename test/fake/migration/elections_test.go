@@ -37,7 +37,7 @@ func TestUncleanElectionsWaitForTheImportedISR(t *testing.T) {
 			want := r.staleReplica()
 			r.Must(r.Node(r.c).Files().Remove(cleanMarker))
 			r.start(1, 2, 3, r.a, r.b)
-			time.Sleep(time.Minute)
+			time.Sleep(15 * time.Second)
 			r.start(r.c)
 			r.expect(want)
 		})

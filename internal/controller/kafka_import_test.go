@@ -1,0 +1,42 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Broker 2 has the longer log, but is slow to report it.
+func TestAnUncleanElectionWaitsForAnImportedReplica(t *testing.T) {
+	topic, imported := metadata.ID{1}, []metadata.ID{metadata.ImportedDirectory, metadata.ImportedDirectory}
+	env := Env{LogEnds: func(q Inquiry) (map[int32]LogEnd, bool) { return map[int32]LogEnd{1: {Offset: 2}}, !q.Patient }}
+	for name, c := range map[string]struct {
+		state metadata.Partition
+		want  [2]int32 // the leader after each broker is unfenced
+	}{
+		"in sync":      {metadata.Partition{ISR: []int32{2}, Directories: imported}, [2]int32{metadata.NoLeader, 2}},
+		"eligible":     {metadata.Partition{ELR: []int32{2}, Directories: imported}, [2]int32{metadata.NoLeader, 2}},
+		"last known":   {metadata.Partition{LastKnownELR: []int32{2}, Directories: imported}, [2]int32{metadata.NoLeader, metadata.NoLeader}},
+		"not imported": {metadata.Partition{ISR: []int32{2}, Directories: make([]metadata.ID, 2)}, [2]int32{1, 1}},
+	} {
+		c.state.Leader, c.state.Replicas = metadata.NoLeader, []int32{1, 2}
+		img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelReplication),
+			metadata.BrokerRecord(&metadata.Broker{ID: 1, Fenced: true}), metadata.BrokerRecord(&metadata.Broker{ID: 2, Fenced: true}),
+			metadata.TopicRecord(topic, "orders"), metadata.PartitionRecord(topic, &c.state),
+			metadata.ConfigRecord("orders", map[string]string{uncleanConfig: "true"}),
+		})
+		for i, want := range c.want {
+			unfence := &clusterv1.UnfenceBroker{BrokerId: int32(i + 1), BrokerEpoch: 1}
+			records, answer := Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_UnfenceBroker{UnfenceBroker: unfence}}, env)
+			if len(records) == 0 {
+				t.Fatal(answer)
+			}
+			img, _ = img.Apply(img.Index()+1, records)
+			if got := img.Partition(topic, 0).Leader; got != want {
+				t.Errorf("%s: after broker %d has joined, the leader is %d, want %d", name, i+1, got, want)
+			}
+		}
+	}
+}
