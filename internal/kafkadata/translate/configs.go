@@ -49,7 +49,7 @@ func (t *translator) settings(subject string, of kraft.Resource) map[string]stri
 	from, settings := t.from.Configs[of], map[string]string{}
 	for _, name := range sortedKeys(from) {
 		targets := []string{name}
-		if unset := slices.DeleteFunc(slices.Clone(successors[name]), func(s string) bool { return from[s] != "" }); len(unset) > 0 {
+		if unset := slices.DeleteFunc(slices.Clone(t.successorsOf(name)), func(s string) bool { return from[s] != "" }); len(unset) > 0 {
 			targets = unset
 		}
 		for _, target := range targets {

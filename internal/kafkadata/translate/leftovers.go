@@ -65,3 +65,12 @@ func (t *translator) tokens() {
 		t.add(kafkadata.Dropped, subject, "%d have expired", expired)
 	}
 }
+
+// successorsOf returns the properties that take the value of a removed one. There are none if the cluster runs Kafka 4,
+// which still stores the timestamp limits of Kafka 3 but ignores them.
+func (t *translator) successorsOf(name string) []string {
+	if strings.HasSuffix(name, "timestamp.difference.max.ms") && t.from.Features[metadata.MetadataVersion] >= level40 {
+		return nil
+	}
+	return successors[name]
+}

@@ -40,3 +40,11 @@ func TestSettingsOfEveryKindOfNodeAreKept(t *testing.T) {
 		}
 	}
 }
+
+func TestATimestampLimitThatKafka4IgnoresIsDropped(t *testing.T) {
+	kafka4 := kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: level40}
+	image, findings := Metadata(replayed(t, kafka4, setting(config.KindTopic, "orders", "message.timestamp.difference.max.ms=5")), nil)
+	if got := image.TopicByID(orders).Configs; len(got) > 0 || !has(findings, kafkadata.Dropped, "removed in Kafka 4") {
+		t.Errorf("settings %v, findings %v", got, findings)
+	}
+}
