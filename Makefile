@@ -149,7 +149,7 @@ console: build ## 1 min | Chromium, npm | type-check the web console's script, a
 eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: Streams, Connect, MirrorMaker, Flink, Spring; TEST_SECONDS (120) each
 	$(TEST) -timeout 24h -tags eos -v $(TESTFLAGS) ./test/interop/eos
 
-migration: build ## 8 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients; as root, also with the image's variables
+migration: build ## 15 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients, with deleted files, and after ZooKeeper; as root, also with the image's variables
 	$(TEST) -timeout 40m -tags migration -skip '^TestMirror' -v $(TESTFLAGS) ./test/interop/migration
 
 mirror: build ## 10 min | JDK, mvn, kcat | mirror Kafka 2.8, 3.9, 4.4 and Chronik while nodes are killed; promote and fail over with real clients (also needs pip)

@@ -56,6 +56,9 @@ func (n *Node) Configure(settings ...string) error {
 	return os.WriteFile(n.PropertiesFile(), text, 0o644)
 }
 
+// SetRelease selects the release of the programs that start from now on.
+func (n *Node) SetRelease(release string) { n.config.Release = release }
+
 // Command returns a command that runs in the node's directory, and that does not outlive the caller's process.
 func (n *Node) Command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)

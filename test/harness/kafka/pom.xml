@@ -40,6 +40,16 @@
       </dependencies>
     </profile>
     <profile>
+      <id>kafka-3.6.1</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka_2.13</artifactId>
+          <version>3.6.1</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
       <id>kafka-3.3.2</id>
       <dependencies>
         <dependency>

@@ -129,6 +129,7 @@ func (c *cluster) startKafka() {
 	for _, n := range c.nodes {
 		check(c.t, n.Start())
 	}
+	check(c.t, (&kafka.Cluster{Nodes: c.nodes}).WaitReady(c.ctx)) // a JVM can take minutes to start on a busy machine
 	c.awaitReplicas()
 	c.t.Log("Kafka", c.release, "is serving")
 }
