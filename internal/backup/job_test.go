@@ -21,6 +21,7 @@ import (
 // soleReplica is a compacted log whose records are committed at once. Each record has its own segment.
 type soleReplica struct {
 	t     *testing.T
+	dir   *storage.Directory
 	log   *storage.Log
 	clock *clock.Manual
 	epoch int32
@@ -28,7 +29,8 @@ type soleReplica struct {
 }
 
 func (r *soleReplica) Committed(int32) (replica.Committed, error) {
-	return replica.Committed{LeaderEpoch: r.epoch, Start: r.log.Start(), End: r.log.End(), CompactedTo: r.log.End()}, nil
+	end := r.log.End()
+	return replica.Committed{LeaderEpoch: r.epoch, Start: r.log.Start(), End: end, CompactedTo: max(end, r.log.CompactionReach())}, nil
 }
 
 func (r *soleReplica) LeaderLog(int32) (*storage.Log, int64, error) { return r.log, r.log.End(), nil }
@@ -45,6 +47,7 @@ func withReplica(t *testing.T, test func(*soleReplica)) {
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{FS: files, Path: "/data", Clock: r.clock})
 		r.must(err)
 		r.must(dir.Recover(t.Context()))
+		r.dir = dir
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- dir.Run(ctx) }()
@@ -166,6 +169,26 @@ func TestACutThatTheLogHasPassedIsVoid(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCompactionVoidsACutAfterATruncation(t *testing.T) {
+	withReplica(t, func(r *soleReplica) {
+		r.write("lost", "c", "d", "e", "f", "g", "h", "i", "j")
+		r.compact()
+		r.epoch++
+		truncation := []storage.Truncation{{Log: r.log, Offset: 1, LeaderEpoch: r.epoch}}
+		r.dir.TruncateTo(truncation)
+		r.must(truncation[0].Err)
+		r.write("old", "a", "b")
+		task := r.cut(point.Position{})
+		r.write("new", "a", "k")
+		r.compact()
+		j := newJob(r, task)
+		defer j.release()
+		if !errors.Is(j.err, errOvertaken) {
+			r.t.Fatalf("the job has the error %v, although the cut lacks the key a", j.err)
+		}
+	})
 }
 
 func TestAChainThatMissesATombstoneStartsAgain(t *testing.T) {

@@ -186,10 +186,9 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	l, began := p.log, time.Now()
 	l.rewriting.Lock()
 	defer l.rewriting.Unlock()
-	if !l.hasRun(p.segments) {
-		return errLogChanged // a segment was removed or replaced since planning, so the plan is outdated
+	if !l.hasRun(p.segments) || !p.raiseReach() {
+		return errLogChanged // the log was truncated, or a segment was removed or replaced, so the plan is outdated
 	}
-	l.cleaning.reach.Store(max(l.cleaning.reach.Load(), p.to))
 	r := &cleaning{cleaner: c, plan: p, log: l, ctx: ctx, in: make([]byte, c.opts.BufferBytes/2)}
 	if err := r.prepare(); err != nil {
 		return err

@@ -25,6 +25,19 @@ func (p *cleaningPlan) ratio() float64 { return float64(p.dirty) / float64(max(1
 // due reports whether the log is to be cleaned now.
 func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCleanableDirtyRatio }
 
+// raiseReach records the plan in Log.CompactionReach. It reports false instead if the log has been truncated since
+// the plan was made, because the truncation may have lowered that offset.
+func (p *cleaningPlan) raiseReach() bool {
+	l := p.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tail.truncations.Load() != p.truncations {
+		return false
+	}
+	l.cleaning.reach.Store(max(l.cleaning.reach.Load(), p.to))
+	return true
+}
+
 // planCleaning returns the part of the log that may be cleaned. It returns nil if nothing in that part is
 // dirty, or if the log is failed, closed or Uncleanable. The part ends before the first segment that is
 // active, holds the recovery point, extends past the last stable offset, or is protected (see takeDirty).

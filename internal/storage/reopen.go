@@ -35,6 +35,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 	old.path.Store(&none) // work still running on the old Log must no longer find the files
 	l := newLog(d, old.id, path, old.Options())
 	l.cleaning.point.Store(old.cleaning.point.Load())
+	l.cleaning.reach.Store(old.cleaning.reach.Load())
 	l.cleaning.holes.Store(old.cleaning.holes.Load())
 	d.flushed.passOn(old, l)
 	r := &recovery{log: l, entry: old.checkpointEntry(), known: true, sameBoot: true, flushed: old.Flushed()}

@@ -86,9 +86,12 @@ func (l *Log) SnapshotRecords(from, below, maxBytes int64) (*Snapshot, error) {
 	})
 }
 
-// CompactionReach returns the highest end of a dirty part that the cleaner has worked on since the log was
-// opened. In that time, the cleaner has removed no record in favor of one at or above that offset. The value
-// rises before a pass removes anything.
+// CompactionReach returns the highest end of a dirty part that the cleaner has worked on in this process. In that
+// time, the cleaner has removed no record at or above that offset, and none in favor of a record there. The value
+// rises before a pass removes anything, and a truncation lowers it to the new log end.
+//
+// A pass may drop aborted records because of a marker above that offset. A dirty part ends at or below the last
+// stable offset, though, so the marker was committed before the pass started.
 func (l *Log) CompactionReach() int64 { return l.cleaning.reach.Load() }
 
 // CleanPoint returns the offset below which the log has been compacted, or 0. A pass raises it above the local

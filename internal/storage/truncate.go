@@ -514,6 +514,9 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 		case cut.startMoved, cut.fresh:
 			moved = append(moved, cut)
 		}
+		if cut.log.cleaning.reach.Load() > cut.offset { // it would hide the passes over the records that reuse the offsets
+			cut.log.cleaning.reach.Store(cut.offset)
+		}
 		if cut.log.cleaning.point.Load() > cut.offset {
 			cut.log.cleaning.point.Store(cut.offset)
 			cleaned = append(cleaned, cut)
