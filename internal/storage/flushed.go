@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -84,6 +86,22 @@ func openFlushed(fsys vfs.FS, dir string) (*flushedOffsets, error) {
 		o.previous[key] = flushedEntry{slot: slot, offset: offset}
 	}
 	return o, nil
+}
+
+// readFlushed returns the flushed offsets of a data directory that no process uses. It creates no file.
+func readFlushed(fsys vfs.FS, dir string) (map[flushedKey]int64, error) {
+	p, err := vfs.ReadFile(fsys, filepath.Join(dir, flushedName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	offsets := map[flushedKey]int64{}
+	for e := range slices.Chunk(p[:len(p)-len(p)%flushedEntrySize], flushedEntrySize) {
+		key, offset, ok := decodeFlushed(e)
+		if ok && offsets[key] == 0 {
+			offsets[key] = offset
+		}
+	}
+	return offsets, nil
 }
 
 func decodeFlushed(e []byte) (key flushedKey, offset int64, ok bool) {

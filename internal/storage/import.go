@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -112,7 +113,8 @@ type Extent struct {
 }
 
 // ReadExtents returns the extents of all logs in a data directory that no process uses, in name order. It reads
-// the batch headers above the recovery points. The caller must call ReplayWAL first.
+// the batch headers above the recovery points, and fails at a corrupt one that was flushed. The caller must call
+// ReplayWAL first.
 func ReadExtents(fsys vfs.FS, dir string) ([]Extent, error) {
 	points, err := loadCheckpoint(fsys, dir)
 	if err != nil {
@@ -120,6 +122,10 @@ func ReadExtents(fsys vfs.FS, dir string) ([]Extent, error) {
 	}
 	logs := map[string]checkpointEntry{}
 	if err := allLogs(fsys, dir, logs); err != nil {
+		return nil, err
+	}
+	flushed, err := readFlushed(fsys, dir)
+	if err != nil {
 		return nil, err
 	}
 	var extents []Extent
@@ -132,7 +138,7 @@ func ReadExtents(fsys vfs.FS, dir string) ([]Extent, error) {
 		files, err := listSegments(fsys, path)
 		for _, s := range files {
 			if s.base >= from.base && err == nil {
-				err = e.extend(fsys, path, s, from)
+				err = e.extend(fsys, path, s, from, flushed[id.flushedKey()])
 			}
 		}
 		if err != nil {
@@ -143,7 +149,7 @@ func ReadExtents(fsys vfs.FS, dir string) ([]Extent, error) {
 	return extents, nil
 }
 
-func (e *Extent) extend(fsys vfs.FS, dir string, s segmentFiles, from point) error {
+func (e *Extent) extend(fsys vfs.FS, dir string, s segmentFiles, from point, flushed int64) error {
 	f, err := fsys.Open(filepath.Join(dir, s.name()))
 	if err != nil {
 		return err
@@ -156,10 +162,11 @@ func (e *Extent) extend(fsys vfs.FS, dir string, s segmentFiles, from point) err
 	}
 	for w.Remaining() > 0 {
 		b, err := w.Next()
-		if segment.IsCorrupt(err) {
-			break // assume a torn write, and ignore the rest of this segment
-		} else if err != nil {
-			return err
+		if segment.IsCorrupt(err) && e.End >= flushed {
+			break // a torn write
+		}
+		if err != nil {
+			return fmt.Errorf("read %s after offset %d: %w", filepath.Join(dir, s.name()), e.End, err)
 		}
 		e.End = b.NextOffset()
 		if b.Header.LeaderEpoch() > epochAt(e.Epochs, e.End) {
