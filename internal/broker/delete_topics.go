@@ -25,10 +25,7 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 		}
 	}
 	if !b.settings.DeleteTopics {
-		if c.version < 3 {
-			return deleteRejected(req, codeInvalidRequest, "topic deletion is disabled (delete.topic.enable=false)")
-		}
-		return deleteRejected(req, codeTopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable=false)")
+		return deleteRejected(req, deletionCode(c.version, codeTopicDeletionDisabled), "topic deletion is disabled (delete.topic.enable=false)")
 	}
 	ctx, cancel := c.withTimeout(req.TimeoutMillis)
 	defer cancel()
@@ -53,7 +50,7 @@ func (b *Broker) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) kmsg.Respo
 	}
 	response, err := c.submit(ctx, &clusterv1.Command{StrictQuota: c.version >= 5, Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: cmd}})
 	if err != nil {
-		return deleteRejected(req, submitCode(err), err.Error())
+		return deleteRejected(req, deletionCode(c.version, submitCode(err)), err.Error())
 	}
 	for _, t := range response.GetDeleteTopics().GetTopics() {
 		deleted := kmsg.NewDeleteTopicsResponseTopic()
@@ -120,4 +117,12 @@ func deleteRejected(req *kmsg.DeleteTopicsRequest, errorCode int16, why string) 
 		resp.Topics = append(resp.Topics, rejected)
 	}
 	return resp
+}
+
+// deletionCode replaces an error code that a version of DeleteTopics does not have.
+func deletionCode(version, code int16) int16 {
+	if code == codeTopicDeletionDisabled && version < 3 {
+		return codeInvalidRequest
+	}
+	return code
 }

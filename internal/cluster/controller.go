@@ -18,7 +18,7 @@ func (c *Cluster) newLoop() *loop.Loop {
 		Env: controller.Env{
 			NewID: o.NewID, Intn: o.Intn, Partitions: o.Limits.DefaultPartitions, ReplicationFactor: o.ReplicationFactor,
 			UncleanElection: o.UncleanElection, MinInsyncReplicas: o.MinInsyncReplicas, AutoBalance: o.AutoBalance,
-			Limits: controller.Limits{EntryBytes: o.Limits.EntryBytes}, TopicDefaults: o.TopicDefaults,
+			Limits: controller.Limits{EntryBytes: o.Limits.EntryBytes}, TopicDefaults: o.TopicDefaults, DeletionDisabled: o.DeletionDisabled,
 		},
 		FixedReplication: o.FixedReplication, Imbalance: max(o.Limits.Imbalance, 0),
 		Beat: o.Timing.Beat, Session: o.Timing.Session, LogEndsWait: o.Timing.LogEnds, LeaderCheck: o.Timing.LeaderCheck,

@@ -140,6 +140,8 @@ type Options struct {
 	UncleanElection   bool
 	MinInsyncReplicas int32
 	ReplicationFactor int32
+	// DeletionDisabled makes this node reject the deletion of topics while it is the controller.
+	DeletionDisabled bool
 	// FixedReplication names the internal topics whose replication factor is configured. The controller adds replicas to
 	// the others as the cluster grows.
 	FixedReplication []string

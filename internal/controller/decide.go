@@ -27,6 +27,8 @@ type Env struct {
 	MinInsyncReplicas int32
 	// AutoBalance is the controller's static cluster.balance.auto; nil if it is not set.
 	AutoBalance *bool
+	// DeletionDisabled rejects the deletion of topics, whichever broker forwards it.
+	DeletionDisabled bool
 	// TopicDefaults returns the default settings of a topic; nil means config.DefaultTopic.
 	TopicDefaults func() config.Topic
 	// LogEnds returns the log ends of a partition's replicas, keyed by broker id, for an election that must

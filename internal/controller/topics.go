@@ -200,8 +200,13 @@ func (d *decision) newTopicID() metadata.ID {
 	}
 }
 
+const codeTopicDeletionDisabled int16 = 73
+
 // deleteTopics removes topics named by name or by id.
 func (d *decision) deleteTopics(c *clusterv1.DeleteTopics) (*clusterv1.Answer, *metadata.Error) {
+	if d.env.DeletionDisabled {
+		return nil, metadata.Errorf(codeTopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable=false on the controller)")
+	}
 	if n := len(c.GetTopics()); n > d.env.Limits.Partitions {
 		return nil, metadata.Errorf(metadata.CodePolicyViolation,
 			"the request deletes %d topics, but the limit per request is %d; split it into smaller requests", n, d.env.Limits.Partitions)

@@ -63,5 +63,8 @@ func Finish(fsys vfs.FS, d Dirs) error {
 			}
 		}
 	}
+	if err := markFinished(fsys, d.Data); err != nil {
+		return err
+	}
 	return removeJournal(fsys, d.Data)
 }

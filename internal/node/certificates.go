@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/certs"
@@ -45,34 +46,52 @@ func (n *Node) loadCertificates() error {
 	if err := n.secureRaft(); err != nil {
 		return err
 	}
-	if protocol := n.cfg.PortProtocol(config.AdminListener); protocol.TLS() {
-		keeper, err := n.secure(config.Listener{Name: config.AdminListener, Protocol: protocol})
-		if err != nil {
-			return err
-		}
-		n.net.adminTLS = keeper.Server
+	if err := n.secureAdmin(); err != nil {
+		return err
 	}
 	for _, p := range n.net.ports {
-		if !p.Protocol.TLS() {
-			continue
-		}
-		keeper, err := n.secure(p.Listener)
-		if err != nil {
+		if err := n.secureEndpoint(p.Listener, p.endpoint); err != nil {
 			return err
 		}
-		p.endpoint.TLS = keeper.Server
-		if p.Protocol.SASL() {
-			continue // the login says who it is
-		}
-		rules, err := mappingRules(n.cfg, &p.Listener)
-		if err != nil {
-			return err
-		}
-		p.endpoint.User = func(s *tls.ConnectionState) (string, error) { return userOf(rules, s) }
 	}
 	if len(n.net.secured) > 0 {
 		n.env.Registry.MustRegister(newCertificateMetrics(n.net.secured))
 	}
+	return nil
+}
+
+// secureAdmin gives the admin port TLS if its protocol is SSL.
+func (n *Node) secureAdmin() error {
+	protocol := n.cfg.PortProtocol(config.AdminListener)
+	if !protocol.TLS() {
+		return nil
+	}
+	keeper, err := n.secure(config.Listener{Name: config.AdminListener, Protocol: protocol})
+	if err != nil {
+		return err
+	}
+	n.net.adminTLS = keeper.Server
+	return nil
+}
+
+// secureEndpoint gives the endpoint of a client listener TLS if the listener's protocol has it.
+func (n *Node) secureEndpoint(l config.Listener, endpoint *listener.Endpoint) error {
+	if !l.Protocol.TLS() {
+		return nil
+	}
+	keeper, err := n.secure(l)
+	if err != nil {
+		return err
+	}
+	endpoint.TLS = keeper.Server
+	if l.Protocol.SASL() {
+		return nil // SASL identifies the user
+	}
+	rules, err := mappingRules(n.cfg, &l)
+	if err != nil {
+		return err
+	}
+	endpoint.User = func(s *tls.ConnectionState) (string, error) { return userOf(rules, s) }
 	return nil
 }
 

@@ -4,34 +4,14 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"log/slog"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
-
-// CheckKafka reports what an import with cfg would do. It only reads. With verify, it reads every batch.
-func CheckKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, verify bool) (*kafkadata.Plan, error) {
-	return checkKafka(ctx, fsys, cfg, verify, slog.New(slog.DiscardHandler))
-}
-
-func checkKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, verify bool, log *slog.Logger) (*kafkadata.Plan, error) {
-	plan, img, err := seed.Check(ctx, fsys, cfg, verify, log)
-	if err != nil || img == nil {
-		return plan, err
-	}
-	// Initial users may provide an administrator only once the cluster exists.
-	if e := lacksAdministrator(cfg, img); e != nil && cfg.InitialUsers+cfg.InitialUsersFile == "" {
-		plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
-	}
-	return plan, nil
-}
 
 // convertKafka checks and converts Kafka's directories, if kafka.import allows it. claimDirectory rejects them otherwise.
 func (n *Node) convertKafka(ctx context.Context) error {
@@ -48,7 +28,7 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	}
 	defer lock.Close()
 	n.log.Info("checking Kafka's data directory", "path", dirs.Data)
-	plan, err := checkKafka(ctx, n.env.FS, n.cfg, false, n.loggers.Logger("storage"))
+	plan, err := checkKafka(ctx, n.cfg, n.env, false, n.loggers.Logger("storage"))
 	if err != nil {
 		return err
 	}

@@ -150,15 +150,8 @@ func Run(ctx context.Context, cfg *config.Config, env Env) error {
 }
 
 func run(ctx context.Context, cfg *config.Config, env Env, watch *vfs.Watch) error {
-	n := &Node{
-		cfg: cfg, live: config.NewLive(cfg), env: env, log: env.Logger, loggers: logging.Of(env.Logger),
-		life:          lifecycle{incarnation: newID(), parts: newParts()},
-		net:           network{certificates: make(chan struct{}, 1)},
-		authorization: cfg.Rights(), quotas: newQuotas(cfg),
-		disk: newDiskSpace(env.FS, cfg.DataDir, cfg.NodeID, env.Logger), watch: watch,
-		unclean: &uncleanElections{clock: env.Clock},
-	}
-	n.audit = audit.New(n.loggers.Logger("audit").With(auditLog))
+	n := newNode(cfg, env)
+	n.watch = watch
 	n.setPhase("the ports are bound")
 	if err := n.bind(ctx); err != nil {
 		n.release()
@@ -170,6 +163,20 @@ func run(ctx context.Context, cfg *config.Config, env Env, watch *vfs.Watch) err
 		return err
 	}
 	return n.run(ctx)
+}
+
+// newNode returns a node that has opened nothing yet.
+func newNode(cfg *config.Config, env Env) *Node {
+	n := &Node{
+		cfg: cfg, live: config.NewLive(cfg), env: env, log: env.Logger, loggers: logging.Of(env.Logger),
+		life:          lifecycle{incarnation: newID(), parts: newParts()},
+		net:           network{certificates: make(chan struct{}, 1)},
+		authorization: cfg.Rights(), quotas: newQuotas(cfg),
+		disk:    newDiskSpace(env.FS, cfg.DataDir, cfg.NodeID, env.Logger),
+		unclean: &uncleanElections{clock: env.Clock},
+	}
+	n.audit = audit.New(n.loggers.Logger("audit").With(auditLog))
+	return n
 }
 
 // bind takes every port first, and then the data directory.

@@ -93,6 +93,8 @@ func (n *Node) configuredClusterOptions() cluster.Options {
 		o.FixedReplication = append(o.FixedReplication, metadata.SchemaRegistryTopic)
 	}
 	o.TopicDefaults = func() config.Topic { return n.live.Topic(nil) }
+	// On a broker, the property covers only that broker's clients, so that the result does not depend on who leads.
+	o.DeletionDisabled = !c.DeleteTopic && !c.HasRole(config.RoleBroker)
 	if c.Given("cluster.balance.auto") {
 		o.AutoBalance = &c.AutoBalance
 	}

@@ -28,6 +28,8 @@ const (
 	// early is how long before it is made a certificate begins, for machines whose clocks are behind.
 	early = time.Hour
 	day   = 24 * time.Hour
+	// The default validity periods.
+	caDays, leafDays = 3650, 365
 )
 
 // maker is what the commands that make certificates have in common.
@@ -76,36 +78,38 @@ func ca(g *command.Globals) *cobra.Command {
 		Example: "  chronik-server cert ca",
 		Args:    command.NoArgs,
 	}
-	m.flags(cmd, 3650)
-	cmd.RunE = func(*cobra.Command, []string) error {
-		from, until, err := m.period()
-		if err != nil {
-			return err
-		}
-		// The name has the time, so that two authorities can be told apart.
-		name := "Chronik CA " + time.Now().UTC().Format("2006-01-02 15:04:05")
-		issued, err := authority.New(&x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: from, NotAfter: until, MaxPathLenZero: true})
-		if err != nil {
-			return err
-		}
-		key, err := issued.KeyPEM()
-		if err != nil {
-			return err
-		}
-		for _, name := range []string{caFile, caKeyFile} {
-			if _, err := os.Lstat(m.path(name)); !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%s already exists, and replacing it would invalidate the certificates that it has signed; use another --dir for a new CA", m.path(name))
-			}
-		}
-		if err := create(m.path(caKeyFile), key, 0o600); err != nil {
-			return err
-		}
-		if err := create(m.path(caFile), issued.CertificatePEM(), 0o644); err != nil {
-			return err
-		}
-		return m.wrote(caFile, issued.Certificate, "CA certificate; keep its private key "+m.path(caKeyFile)+" secret")
-	}
+	m.flags(cmd, caDays)
+	cmd.RunE = func(*cobra.Command, []string) error { return m.createCA() }
 	return cmd
+}
+
+func (m *maker) createCA() error {
+	from, until, err := m.period()
+	if err != nil {
+		return err
+	}
+	// The name has the time, so that two authorities can be told apart.
+	name := "Chronik CA " + time.Now().UTC().Format("2006-01-02 15:04:05")
+	issued, err := authority.New(&x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: from, NotAfter: until, MaxPathLenZero: true})
+	if err != nil {
+		return err
+	}
+	key, err := issued.KeyPEM()
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{caFile, caKeyFile} {
+		if _, err := os.Lstat(m.path(name)); !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s already exists, and replacing it would invalidate the certificates that it has signed; use another --dir for a new CA", m.path(name))
+		}
+	}
+	if err := create(m.path(caKeyFile), key, 0o600); err != nil {
+		return err
+	}
+	if err := create(m.path(caFile), issued.CertificatePEM(), 0o644); err != nil {
+		return err
+	}
+	return m.wrote(caFile, issued.Certificate, "CA certificate; keep its private key "+m.path(caKeyFile)+" secret")
 }
 
 // wrote tells what a command has made.
@@ -128,7 +132,7 @@ func node(g *command.Globals) *cobra.Command {
 			"  chronik-server cert node --id 2 --replace",
 		Args: command.NoArgs,
 	}
-	m.flags(cmd, 365)
+	m.flags(cmd, leafDays)
 	cmd.Flags().Int32Var(&id, "id", 0, "id of the node")
 	cmd.Flags().StringSliceVar(&hosts, "host", nil, "host names and IP addresses of the node, separated by commas")
 	cmd.Flags().BoolVar(&m.replace, "replace", false, "overwrite the file if it exists")
@@ -136,24 +140,29 @@ func node(g *command.Globals) *cobra.Command {
 		if id < 0 || !cmd.Flags().Changed("id") {
 			return command.Usagef("cert node requires --id with the node id (0 or higher)")
 		}
-		name := fmt.Sprintf("node-%d.pem", id)
 		if len(hosts) == 0 && m.replace {
-			hosts = m.hostsIn(name)
+			hosts = m.hostsIn(nodeFile(id))
 		}
 		if len(hosts) == 0 {
 			return command.Usagef("cert node requires --host with the host names and IP addresses at which clients and other nodes reach the node")
 		}
-		from, until, err := m.period()
-		if err != nil {
-			return err
-		}
-		template, err := authority.Node(id, hosts, from, until)
-		if err != nil {
-			return command.Usagef("--host %v", err)
-		}
-		return m.issue(name, template, fmt.Sprintf("key and certificate of node %d for %s", id, strings.Join(hosts, ", ")))
+		return m.issueNode(id, hosts)
 	}
 	return cmd
+}
+
+func nodeFile(id int32) string { return fmt.Sprintf("node-%d.pem", id) }
+
+func (m *maker) issueNode(id int32, hosts []string) error {
+	from, until, err := m.period()
+	if err != nil {
+		return err
+	}
+	template, err := authority.Node(id, hosts, from, until)
+	if err != nil {
+		return command.Usagef("--host %v", err)
+	}
+	return m.issue(nodeFile(id), template, fmt.Sprintf("key and certificate of node %d for %s", id, strings.Join(hosts, ", ")))
 }
 
 // hostsIn returns the hosts of the certificate that a file has, none if it cannot be read.
@@ -180,7 +189,7 @@ func clientCommand(g *command.Globals) *cobra.Command {
 		Example: "  chronik-server cert client billing",
 		Args:    command.RangeArgs(1, 1, "a user name"),
 	}
-	m.flags(cmd, 365)
+	m.flags(cmd, leafDays)
 	cmd.Flags().BoolVar(&m.replace, "replace", false, "overwrite the file if it exists")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		name := strings.TrimSpace(args[0])

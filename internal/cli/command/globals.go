@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
 	"github.com/chronik-stream/chronik/internal/config/kafkaenv"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -128,6 +129,7 @@ func (g *Globals) Sources(cmd *cobra.Command, mode config.Mode) (config.Sources,
 		return config.Sources{}, err
 	}
 	host := kafkaconf.Host{Environ: g.Environ, FS: vfs.OS{}, Mode: mode, File: file}
+	host.FromKafka = func(dir string) bool { return kafkadata.FromKafka(host.FS, dir) }
 	host.Name, _ = os.Hostname() // without it, the node recognizes itself by its listeners only
 	translator := kafkaconf.Translator(host)
 	if kafkaEnv {

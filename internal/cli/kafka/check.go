@@ -9,7 +9,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/node"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -25,9 +27,10 @@ func checkCommand(g *command.Globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check whether a Kafka node can be imported",
-		Long: "Lists what an import keeps, translates and drops, which defaults change, and what blocks it. The command only reads, so\n" +
-			"Kafka may be running; it then reads the active segments in full. Run it on each node, with the configuration and the\n" +
-			"user that Chronik will have. The exit code is 1 if anything is blocking.",
+		Long: "Lists what an import keeps, translates and drops, which defaults change, and what blocks it. Like a starting node, it\n" +
+			"loads the keys, certificates and other files that the configuration names. The command changes nothing, so Kafka may be\n" +
+			"running; it then reads the active segments in full. Run it on each node, with the configuration and the user that\n" +
+			"Chronik will have. The exit code is 1 if anything is blocking.",
 		Example: "  chronik-server kafka check --config /etc/kafka/server.properties\n  chronik-server kafka check --kafka-env",
 		Args:    command.NoArgs,
 	}
@@ -50,27 +53,41 @@ func checkCommand(g *command.Globals) *cobra.Command {
 	return cmd
 }
 
-func check(g *command.Globals, cmd *cobra.Command, verify bool) (findings kafkadata.Findings, err error) {
+// check reports the errors in the configuration, and continues with as much of the check as they allow.
+func check(g *command.Globals, cmd *cobra.Command, verify bool) (kafkadata.Findings, error) {
 	sources, err := g.Sources(cmd, config.ByPeers)
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := config.Load(sources)
-	invalid, ok := errors.AsType[config.Errors](err)
-	if err != nil && !ok {
-		return nil, err
+	loaded := kafkaconf.Salvage(sources)
+	var findings kafkadata.Findings
+	for _, err := range loaded.Errors { // these messages include their remedies
+		findings = append(findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: "configuration", Detail: err.Error()})
 	}
-	if err == nil {
-		plan, err := node.CheckKafka(cmd.Context(), vfs.OS{}, cfg, verify)
+	if loaded.Config == nil {
+		return append(findings, unchecked("data", "the node's ID, directories or quorum")), nil
+	}
+	if loaded.Faithful {
+		plan, err := node.CheckKafka(cmd.Context(), vfs.OS{}, loaded.Config, verify)
 		if err != nil {
 			return nil, err
 		}
-		findings, invalid = plan.Findings, node.CheckTLS(cfg)
+		return append(findings, plan.Findings...), nil
 	}
-	for _, err := range invalid { // these messages include their remedies
-		findings = append(findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: "configuration", Detail: err.Error()})
+	plan, _, err := seed.Check(cmd.Context(), vfs.OS{}, loaded.Config, verify, nil)
+	if err != nil {
+		return nil, err
 	}
-	return findings, nil
+	// A property that is missing from the salvaged configuration would be mistaken for a default.
+	ofData := slices.DeleteFunc(plan.Findings, func(f kafkadata.Finding) bool { return f.Outcome == kafkadata.Changed })
+	return append(append(findings, ofData...), unchecked("ports and certificates", "the listeners or their security")), nil
+}
+
+func unchecked(subject, invalid string) kafkadata.Finding {
+	return kafkadata.Finding{
+		Outcome: kafkadata.Blocking, Subject: subject,
+		Detail: "not checked, because the configuration errors concern " + invalid, Remedy: "correct them, and repeat the check",
+	}
 }
 
 // printFindings prints the most important findings last, where a terminal keeps them in view.

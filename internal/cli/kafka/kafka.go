@@ -17,6 +17,7 @@ func Command(g *command.Globals) *cobra.Command {
 	}
 	return command.WithSubcommands(cmd,
 		checkCommand(g),
+		secureCommand(g),
 		undoCommand(g),
 		finishCommand(g),
 		exportCommand(g),

@@ -23,6 +23,9 @@ type Host struct {
 	FS      vfs.FS
 	Mode    config.Mode // how the node is started
 	File    string      // the configuration file, if there is one
+
+	// FromKafka reports whether a data directory holds Kafka's data, or was imported from Kafka. It may be nil.
+	FromKafka func(dataDir string) bool
 }
 
 // Translator returns the translator for a server.properties file. Without such a file, it changes nothing.
@@ -42,6 +45,7 @@ func Translator(host Host) config.Translator {
 func (s *Set) Translate() ([]config.Note, config.Errors) {
 	s.translateNodeID()
 	s.translateLogDirs()
+	s.fromKafka = s.host.FromKafka != nil && s.Text("data.dir") != "" && s.host.FromKafka(s.Text("data.dir"))
 	s.translateRenamed()
 	s.raiseToMinimums()
 	s.translateHostAndPort()
@@ -84,6 +88,7 @@ func (s *Set) translateLogDirs() {
 			s.replace(name, dirs[0])
 		}
 		s.rename(name, "data.dir")
+		s.Ignore("logs.dir", "It names the directory of Kafka's application logs; Chronik logs to standard error")
 	}
 	if s.Text("metadata.log.dir") == "" {
 		s.Ignore("metadata.log.dir", "It is empty")

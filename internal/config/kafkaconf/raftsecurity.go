@@ -29,9 +29,8 @@ func (s *Set) secureRaft(controller string) (closed string) {
 		if obstacle != "" {
 			s.Fail(&config.Error{
 				Place: s.inputs[protocolMap].Origin.Place, Name: protocolMap,
-				Why: fmt.Sprintf("the Raft port carries the traffic between nodes and cannot match the %s of listener %s: %s", s.protocol(model), model, obstacle),
-				Hint: "on all nodes, add RAFT:SSL to this map for mutual TLS (see docs/operations/security.md), " +
-					"or RAFT:PLAINTEXT to accept an unprotected port on a private network",
+				Why:  fmt.Sprintf("the Raft port carries the traffic between nodes and cannot match the %s of listener %s: %s", s.protocol(model), model, obstacle),
+				Hint: s.raftHint(),
 			})
 			return ""
 		}
@@ -39,13 +38,27 @@ func (s *Set) secureRaft(controller string) (closed string) {
 		s.mapProtocol(config.RaftListener, protocol)
 	}
 	if protocol.TLS() {
+		s.preferOwnStores(config.RaftListener)
 		for _, name := range s.copyTLS(model, config.RaftListener) {
 			if model == controller {
-				s.take(name)
+				s.mark(s.inputs[name].Origin, config.Translated, "")
+				delete(s.inputs, name) // the copy reports a missing reference
 			}
 		}
 	}
 	return ""
+}
+
+// SecureAdvice is the remedy for a node with Kafka's data whose Raft port lacks suitable certificates.
+const SecureAdvice = "on one node, run 'chronik-server kafka secure --dir DIR' with the same configuration, " +
+	"which creates certificates for all nodes and prints the settings"
+
+func (s *Set) raftHint() string {
+	const plaintext = "RAFT:PLAINTEXT to accept an unprotected port on a private network"
+	if s.fromKafka {
+		return SecureAdvice + "; or, on all nodes, extend this map with " + plaintext
+	}
+	return "on all nodes, add RAFT:SSL to this map for mutual TLS (see docs/operations/security.md), or " + plaintext
 }
 
 // checkMapped rejects a controller listener without a protocol in a secured configuration: its entry may be misspelled.
@@ -75,6 +88,24 @@ func (s *Set) tlsObstacle(listener, controller string) string {
 		return "without host name verification, a client's certificate could act as a node"
 	}
 	return ""
+}
+
+// inlineStores has the properties that are the alternative to each store file.
+var inlineStores = map[string][]string{
+	"ssl.keystore.location":   {"ssl.keystore.key", "ssl.keystore.certificate.chain"},
+	"ssl.truststore.location": {"ssl.truststore.certificates"},
+}
+
+// preferOwnStores keeps a listener that has store files from inheriting inline keys, which would conflict with them.
+func (s *Set) preferOwnStores(listener string) {
+	for file, alternatives := range inlineStores {
+		if s.Text(Scoped(listener, file)) == "" {
+			continue
+		}
+		for _, name := range alternatives {
+			s.Default(Scoped(listener, name), "")
+		}
+	}
 }
 
 // copyTLS gives a listener the TLS settings of another, and returns the names of the originals.

@@ -14,6 +14,8 @@ type Set struct {
 	host      Host
 	inputs    config.Inputs
 	providers map[string]string // the built-in config provider for each declared name
+	mounts    map[string]mount  // the replacement of each declared Kubernetes provider
+	fromKafka bool              // see Host.FromKafka; known once the data directory is
 	notes     []config.Note
 	noteAt    map[config.Origin]int // indexes notes
 	errs      config.Errors
@@ -21,7 +23,7 @@ type Set struct {
 
 // NewSet returns a Set that modifies inputs, the values from Chronik's own sources.
 func NewSet(host Host, inputs config.Inputs) *Set {
-	return &Set{host: host, inputs: inputs, providers: map[string]string{}, noteAt: map[config.Origin]int{}}
+	return &Set{host: host, inputs: inputs, providers: map[string]string{}, mounts: map[string]mount{}, noteAt: map[config.Origin]int{}}
 }
 
 // Add merges Kafka's settings and resolves their references to config providers. A later setting replaces an earlier
@@ -32,6 +34,7 @@ func (s *Set) Add(settings ...config.Foreign) {
 			s.providers[name] = config.ProviderOf(f.Text)
 		}
 	}
+	s.declareMounts(settings)
 	for _, f := range settings {
 		if p := config.Lookup(f.Name); p != nil {
 			f.Name = p.Name
@@ -53,7 +56,11 @@ func (s *Set) resolve(in config.Input) config.Input {
 	for name, builtIn := range s.providers {
 		text = strings.ReplaceAll(text, "${"+name+":", "${"+builtIn+":")
 	}
-	if text, in.Missing = config.LookUp(text, s.host.Environ); in.Missing == nil {
+	text, in.Missing = config.LookUp(text, s.host.Environ)
+	if in.Missing == nil {
+		text, in.Missing = s.readMounts(text)
+	}
+	if in.Missing == nil {
 		in.Text = text
 	}
 	return in
@@ -117,6 +124,13 @@ func (s *Set) Note(n config.Note) {
 func (s *Set) mark(o config.Origin, outcome config.Outcome, detail string) {
 	if i, ok := s.noteAt[o]; ok {
 		s.notes[i].Outcome, s.notes[i].Detail = outcome, detail
+	}
+}
+
+// hideName replaces the name in a setting's note with its place.
+func (s *Set) hideName(o config.Origin) {
+	if i, ok := s.noteAt[o]; ok {
+		s.notes[i].Name = o.Place
 	}
 }
 

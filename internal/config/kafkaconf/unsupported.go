@@ -99,6 +99,8 @@ func (s *Set) dropUnsupported() {
 		case s.isOwn(in):
 		case safeguards.MatchString(name) && in.Text != "" && !strings.EqualFold(in.Text, "false"):
 			s.rejectSafeguard(name)
+		case isProvider && isKubernetesProvider(in.Text):
+			s.Ignore(name, "Its references are read from mounted volumes")
 		case isProvider && config.ProviderOf(in.Text) == "":
 			s.Reject(name, "custom config providers are not supported", "use ${file:path:key}, ${directory:path:file} or ${env:name}")
 		case p == nil:
@@ -119,11 +121,18 @@ func (s *Set) rejectSafeguard(name string) {
 	s.Reject(name, "is not supported, and ignoring it would remove a safeguard", "remove it to run without that safeguard")
 }
 
-// dropUnknown ignores an unknown property as Kafka does, unless it appears to be about security or durability.
+// dropUnknown ignores an unknown property as Kafka does, unless it appears to be about security or durability. A node
+// that comes from Kafka has run without the property, so ignoring it there changes nothing.
 func (s *Set) dropUnknown(name string, known []string) {
 	in := s.inputs[name]
 	isFragment := !strings.Contains(name, ".") && strings.Trim(in.Text, "=") == ""
-	if !wellFormed.MatchString(name) || isFragment { // it may be part of a secret, so the error omits it
+	malformed := !wellFormed.MatchString(name) || isFragment // it may be part of a secret, so messages omit it
+	if malformed && s.fromKafka {
+		s.Ignore(name, "It is not of the form name=value, and Kafka ignores it too")
+		s.hideName(in.Origin)
+		return
+	}
+	if malformed {
 		s.Fail(&config.Error{
 			Place: in.Origin.Place, Why: "is not of the form name=value",
 			Hint: "start a comment with #, and end a continued line with a backslash",
@@ -144,9 +153,12 @@ func (s *Set) dropUnknown(name string, known []string) {
 	if near != "" {
 		hint = "did you mean " + near + "?"
 	}
-	if critical.MatchString(name) || critical.MatchString(near) {
-		s.Reject(name, "unknown property that may affect security or durability", hint)
-	} else {
+	switch {
+	case !critical.MatchString(name) && !critical.MatchString(near):
 		s.Ignore(name, "Unknown property; "+hint)
+	case s.fromKafka:
+		s.Ignore(name, "Unknown property that may be meant for security or durability, but Kafka ignores it too; "+hint)
+	default:
+		s.Reject(name, "unknown property that may affect security or durability", hint)
 	}
 }

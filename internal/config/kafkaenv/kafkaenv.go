@@ -58,9 +58,8 @@ func Translator(host kafkaconf.Host) config.Translator {
 		r.readRegistry(host.Environ)
 		r.noteUnread(host.File)
 		r.noteUnused()
-		notes, errs := r.Translate()
 		r.Default("data.dir", dataDir(r.fs))
-		return notes, errs
+		return r.Translate()
 	}
 }
 

@@ -29,6 +29,7 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 		effective = cfg
 	}
 	r.changedDefaults(effective, image)
+	r.controllerSettings(effective)
 	return r.findings
 }
 

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+// kafkaNode is a stopped node of a Kafka cluster with controller 1 and broker 2.
+type kafkaNode struct {
+	*secured
+	config string
+}
+
+func newKafkaNode(t *testing.T, id int, settings ...string) kafkaNode {
+	s := &secured{t: t, dir: t.TempDir()}
+	b := record.NewBuilder()
+	b.LeaderEpoch = 1
+	for _, data := range []any{
+		kraft.FeatureLevel{Name: "metadata.version", FeatureLevel: 21},
+		kraft.RegisterBroker{BrokerID: 2, BrokerEpoch: 1, EndPoints: []kraft.Listener{{Name: "IN", Host: "127.0.0.2", Port: 9092}}},
+		kraft.Topic{Name: "orders", TopicID: kraft.UUID{7}},
+		kraft.Partition{TopicID: kraft.UUID{7}, Replicas: []int32{2}, ISR: []int32{2}, Leader: 2},
+	} {
+		_, value, _ := kraft.Record{Data: data}.Encode()
+		b.Add(0, nil, value)
+	}
+	batch, _ := b.Build()
+	if err := os.MkdirAll(filepath.Join(s.dir, "data", "__cluster_metadata-0"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s.write("data/__cluster_metadata-0/00000000000000000000.log", batch)
+	s.write("data/meta.properties", fmt.Appendf(nil, "version=1\nnode.id=%d\ncluster.id=MkU3OEVBNTcwNTJENDM2Qg\n", id))
+	lines := []string{"process.roles=controller", "listeners=CTL://127.0.0.1:9093"}
+	if id == 2 {
+		lines = []string{
+			"process.roles=broker", "listeners=IN://127.0.0.1:9092", "advertised.listeners=IN://127.0.0.2:9092",
+			"inter.broker.listener.name=IN", "raft.addr=" + heldPort(t, false),
+		}
+	}
+	lines = append(lines, fmt.Sprint("node.id=", id), "log.dirs="+filepath.ToSlash(filepath.Join(s.dir, "data")),
+		"controller.quorum.voters=1@127.0.0.1:9093", "controller.listener.names=CTL", "sasl.enabled.mechanisms=SCRAM-SHA-512",
+		"listener.security.protocol.map=IN:SASL_PLAINTEXT,CTL:SASL_PLAINTEXT")
+	return kafkaNode{s, strings.Join(append(lines, settings...), "\n")}
+}
+
+// heldPort returns a loopback address that is in use, or that was free a moment ago.
+func heldPort(t *testing.T, inUse bool) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	if !inUse {
+		l.Close()
+	}
+	return l.Addr().String()
+}
+
+// want runs a subcommand of kafka, and returns its standard output.
+func (n kafkaNode) want(code int, command []string, texts ...string) string {
+	n.t.Helper()
+	file := n.write("server.properties", []byte(n.config))
+	got, out, errs := n.run("", nil, append([]string{"kafka", "--config", file}, command...)...)
+	for _, text := range texts {
+		if got != code || !strings.Contains(out+errs, text) {
+			n.t.Fatalf("%v: exit code %d, want %d and %q:\n%s%s", command, got, code, text, out, errs)
+		}
+	}
+	return out
+}
+
+func TestKafkaSecureReplacesSASLBetweenNodes(t *testing.T) {
+	check := []string{"check"}
+	controller, broker := newKafkaNode(t, 1), newKafkaNode(t, 2)
+	controller.want(1, check, "kafka secure --dir")
+	dir := filepath.Join(controller.dir, "tls")
+	controller.config += controller.want(0, []string{"secure", "--dir", dir}, "node 1 for 127.0.0.1;", "node 2 for 127.0.0.2;")
+	controller.want(0, check, "can be imported")
+
+	for _, name := range []string{"ca.pem", "node-2.pem"} {
+		content, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		broker.write(name, content)
+	}
+	broker.config += broker.want(0, []string{"secure", "--dir", broker.dir}, "node-2.pem")
+	broker.want(0, check, "can be imported")
+	broker.config += "raft.advertised.host=127.0.0.3"
+	broker.want(1, check, "would reject the certificate of the Raft port")
+}
+
+func TestKafkaCheckKeepsTheRaftPortOfASoleVoterWithBrokers(t *testing.T) {
+	voter := newKafkaNode(t, 1, "process.roles=broker,controller", "listeners=IN://127.0.0.1:9092,CTL://127.0.0.1:9093")
+	voter.want(1, []string{"check"}, "broker 2 has replicas and could not join", "kafka secure --dir")
+	voter.config += voter.want(0, []string{"secure", "--dir", voter.dir}, "node 1 for 127.0.0.1;")
+	voter.want(0, []string{"check"}, "can be imported")
+}
+
+func TestKafkaCheckReportsEverythingInOneRun(t *testing.T) {
+	missing := filepath.ToSlash(filepath.Join(t.TempDir(), "missing"))
+	broker := newKafkaNode(t, 2,
+		"listener.security.protocol.map=IN:SSL,CTL:SASL_PLAINTEXT", "ssl.keystore.location="+missing, "initial.users.file="+missing,
+		"create.topic.policy.class.name=Own", "num.partitions=x", "log.retention.ms=0", "cluster.id=AAAAAAAAAAAAAAAAAAAAAQ",
+		"raft.addr="+heldPort(t, true), "admin.addr="+heldPort(t, true))
+	broker.want(1, []string{"check"}, "kafka secure", "safeguard", "num.partitions=x", "would retain no records", "belongs to cluster",
+		"ssl.keystore.location", "initial.users.file", "cannot bind the Raft port", "cannot bind the admin port")
+}
+
+func TestKafkaCheckNamesSettingsOfTheController(t *testing.T) {
+	controller := newKafkaNode(t, 1, "listener.security.protocol.map=CTL:PLAINTEXT", "delete.topic.enable=false", "num.partitions=6",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS", "acl.audit=on")
+	controller.want(0, []string{"check"}, "no topic can be deleted", "6 does not apply", `super.users (here "User:ANONYMOUS")`, "Kafka ignores it too")
+}

@@ -1,0 +1,68 @@
+package kafkaconf
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+)
+
+// RaftTLSSettings returns the lines that give the Raft port mutual TLS with two stores. They are variables if the protocol
+// map comes from one, and otherwise properties that replace earlier lines of the file. Kafka can still use the result.
+func (s *Salvaged) RaftTLSSettings(keyStore, trustStore string) []string {
+	mappings, origin := s.written(protocolMap)
+	items := slices.DeleteFunc(config.Items(mappings), func(item string) bool {
+		name, _, _ := config.ParseMapping(item)
+		return name == config.RaftListener
+	})
+	if len(items) == 0 {
+		items = s.defaultMappings()
+	}
+	var lines []string
+	for _, setting := range [][2]string{
+		{protocolMap, strings.Join(append(items, config.RaftListener+":SSL"), ",")},
+		{Scoped(config.RaftListener, "ssl.keystore.location"), filepath.ToSlash(keyStore)},
+		{Scoped(config.RaftListener, "ssl.truststore.location"), filepath.ToSlash(trustStore)},
+		{Scoped(config.RaftListener, "ssl.endpoint.identification.algorithm"), "https"},
+	} {
+		name, value := setting[0], setting[1]
+		if origin.Kind == config.FromEnvironment {
+			name = strings.TrimSuffix(origin.Place, variableSuffix(protocolMap)) + variableSuffix(name)
+		}
+		lines = append(lines, name+"="+value)
+	}
+	return lines
+}
+
+func variableSuffix(property string) string {
+	return strings.ToUpper(strings.ReplaceAll(property, ".", "_"))
+}
+
+// defaultMappings returns the protocol map that Kafka uses if none is set.
+func (s *Salvaged) defaultMappings() []string {
+	items := []string{"PLAINTEXT:PLAINTEXT", "SSL:SSL", "SASL_PLAINTEXT:SASL_PLAINTEXT", "SASL_SSL:SASL_SSL"}
+	controllers, _ := s.written(controllerListeners)
+	for _, name := range config.Items(strings.ToUpper(controllers)) {
+		if !slices.Contains(items, name+":"+name) {
+			items = append(items, name+":PLAINTEXT")
+		}
+	}
+	return items
+}
+
+// written returns the value that one of Kafka's properties had before the translation.
+func (s *Salvaged) written(name string) (string, config.Origin) {
+	i := slices.IndexFunc(s.notes, func(n config.Note) bool { return n.Name == name && n.Outcome != config.Overridden })
+	if i < 0 {
+		return s.own[name].Text, s.own[name].Origin
+	}
+	origin := s.notes[i].Origin
+	for _, line := range s.file {
+		if line.Origin == origin {
+			return line.Text, origin
+		}
+	}
+	text, _ := config.LookUp("${env:"+origin.Place+"}", s.environ)
+	return config.Unquoted(text), origin
+}

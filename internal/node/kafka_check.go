@@ -1,0 +1,195 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// CheckKafka reports what an import with cfg would do, and what would stop the node afterward. It changes nothing, so
+// Kafka may be running. With verify, it reads every batch.
+func CheckKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, verify bool) (*kafkadata.Plan, error) {
+	env := Env{FS: fsys}
+	env.setDefaults()
+	env.unwatchedFS = fsys
+	plan, err := checkKafka(ctx, cfg, env, verify, env.Logger)
+	if err != nil {
+		return nil, err
+	}
+	plan.Findings = append(plan.Findings, blockers(newNode(cfg, env).probePorts(ctx))...)
+	plan.Findings = append(plan.Findings, probeLock(fsys, cfg.DataDir)...)
+	return plan, nil
+}
+
+// probeLock opens Kafka's lock file for writing, which is the first thing that an import needs permission for. A node must
+// not call it while it holds the lock, because closing the file would release that.
+func probeLock(fsys vfs.FS, dataDir string) kafkadata.Findings {
+	file, err := fsys.OpenReadWrite(filepath.Join(dataDir, ".lock"))
+	if err == nil {
+		file.Close()
+	}
+	if !errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	return kafkadata.Findings{{
+		Outcome: kafkadata.Blocking, Subject: "file ownership", Detail: "this user cannot write Kafka's files: " + err.Error(),
+		Remedy: "run the check and Chronik as the user that runs Kafka",
+	}}
+}
+
+// checkKafka is the part of CheckKafka that a starting node repeats before it changes a file.
+func checkKafka(ctx context.Context, cfg *config.Config, env Env, verify bool, log *slog.Logger) (*kafkadata.Plan, error) {
+	plan, img, err := seed.Check(ctx, env.FS, cfg, verify, log)
+	if err != nil {
+		return nil, err
+	}
+	env.Registry, env.Logger = nil, nil // the rehearsal must not add to the metrics and the log of the real start
+	env.setDefaults()
+	errs := newNode(cfg, env).rehearse(ctx)
+	// Initial users may provide an administrator, but only to a cluster without users.
+	if img != nil && (cfg.InitialUsers+cfg.InitialUsersFile == "" || len(img.ScramCredentials()) > 0) {
+		if e := lacksAdministrator(cfg, img); e != nil {
+			plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
+		}
+	}
+	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img))
+	return plan, nil
+}
+
+// strandedBrokers blocks the import of a node without a Raft port if other brokers have replicas, because they could not
+// join. img may be nil.
+func strandedBrokers(cfg *config.Config, img *metadata.Image) kafkadata.Findings {
+	if img == nil || cfg.RaftListenAddr() != "" {
+		return nil
+	}
+	for topic := range img.Topics() {
+		for _, partition := range topic.Partitions {
+			other := slices.IndexFunc(partition.Replicas, func(id int32) bool { return id != cfg.NodeID && img.Broker(id) != nil })
+			if other < 0 {
+				continue
+			}
+			return kafkadata.Findings{{
+				Outcome: kafkadata.Blocking, Subject: "Raft port",
+				Detail: fmt.Sprintf("this node would run as a single node, but broker %d has replicas and could not join it", partition.Replicas[other]),
+				Remedy: "use Kafka's configuration; if its listeners are secured, " + kafkaconf.SecureAdvice,
+			}}
+		}
+	}
+	return nil
+}
+
+// rehearse runs the steps of the start that can fail without the ports and the data directory, and returns the result of
+// each. The node cannot be started afterward.
+func (n *Node) rehearse(ctx context.Context) []error {
+	results := []error{n.rehearseRaft(ctx), n.secureAdmin()}
+	for _, l := range n.cfg.Listeners() {
+		results = append(results, errorOf(n.newTokens(&l)), n.secureEndpoint(l, n.endpoint(&l)))
+	}
+	for _, l := range n.cfg.RegistryListeners() {
+		results = append(results, n.secureEndpoint(l, n.endpoint(&l)))
+		if n.cfg.RegistryAuthenticates() {
+			results = append(results, errorOf(n.newTokens(&config.Listener{Name: config.RegistryListener, Protocol: config.SASLPlaintext})))
+		}
+	}
+	_, _, telemetryErr := n.newTelemetry()
+	return append(results, telemetryErr, errorOf(n.namedUsers()), errorOf(connectionLimits(ctx, n.cfg)), n.rehearseStore())
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// rehearseRaft also rejects a certificate for the wrong host. A start only warns of that, but the node could not join.
+func (n *Node) rehearseRaft(ctx context.Context) error {
+	err := n.secureRaft()
+	if e, ok := errors.AsType[*config.Error](err); ok && e.Hint != "" {
+		e.Hint += "; or, " + kafkaconf.SecureAdvice
+	}
+	// A voter that is missing from its own peers does not know under which host the other voters list it.
+	listedElsewhere := n.cfg.HasRole(config.RoleController) && len(n.cfg.Peers) > 0 && !n.cfg.Listed()
+	if err != nil || n.net.raft == nil || n.net.raft.Optional || !n.net.raft.ChecksHost() || listedElsewhere {
+		return err
+	}
+	listed, _ := n.cfg.Lookup("peers")
+	peers, _ := config.ParsePeers(config.Items(listed.Text)) // the configuration has checked it
+	if slices.ContainsFunc(peers, func(p config.Peer) bool { return p.ID == n.cfg.NodeID && wrongHost(n.net.raft.TLS(), p.Host) == nil }) {
+		return nil
+	}
+	model := n.cfg.RaftHost()
+	advertised, _ := model.Advertised(ctx, *n.env.Machine, model.Port)
+	host := cmp.Or(n.cfg.RaftAdvertisedHost, advertised.Host)
+	if err := wrongHost(n.net.raft.TLS(), host); err != nil {
+		return &config.Error{
+			Why:  fmt.Sprintf("the other nodes would reject the certificate of the Raft port: %v", err),
+			Hint: "set raft.advertised.host to a host that the certificate covers, or issue a certificate for " + host,
+		}
+	}
+	return nil
+}
+
+// rehearseStore opens the object store, which reads its files and connects to nothing.
+func (n *Node) rehearseStore() error {
+	options, unavailable := n.cfg.Tiering.Store()
+	if unavailable != nil || !n.cfg.HasRole(config.RoleBroker) {
+		return nil
+	}
+	_, release, err := n.openStore(options, n.env.ObjectStore)
+	if err == nil {
+		release()
+	}
+	return err
+}
+
+// probePorts binds and releases the ports that the node needs in addition to Kafka's, and returns the result for each.
+func (n *Node) probePorts(ctx context.Context) (results []error) {
+	probe := func(what, addr, property string) error {
+		bound, err := n.env.Network.Listen(ctx, "tcp", addr)
+		if err != nil {
+			return bindError(what, addr, property, property, err)
+		}
+		return bound.Close()
+	}
+	if addr := n.cfg.RaftListenAddr(); addr != "" && !n.cfg.HasRole(config.RoleController) {
+		// The host comes from Kafka's listener, so it need not be local to a container that only runs the check.
+		if err := probe("Raft", addr, "raft.addr"); errors.Is(err, syscall.EADDRINUSE) {
+			results = append(results, err)
+		}
+	}
+	if !n.cfg.AdminFallback() {
+		results = append(results, probe("admin", n.cfg.AdminListenAddr(), "admin.addr"))
+	}
+	for _, l := range n.cfg.RegistryListeners() {
+		results = append(results, probe("schema registry", l.Addr(), "registry.listeners"))
+	}
+	return results
+}
+
+// blockers returns a blocking finding for each distinct error among results.
+func blockers(results []error) (findings kafkadata.Findings) {
+	for _, err := range results {
+		if err == nil {
+			continue
+		}
+		finding := kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: "configuration", Detail: err.Error(), Remedy: "the node cannot start with this error"}
+		if e, ok := errors.AsType[*config.Error](err); ok && e.Hint != "" {
+			reason := *e
+			reason.Hint = ""
+			finding.Detail, finding.Remedy = reason.Error(), e.Hint
+		}
+		if !slices.ContainsFunc(findings, func(known kafkadata.Finding) bool { return known.Detail == finding.Detail }) {
+			findings = append(findings, finding)
+		}
+	}
+	return findings
+}

@@ -1,0 +1,27 @@
+package migration
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestDedicatedControllersForbidTopicDeletion(t *testing.T) {
+	run(t, dedicated, func(r *rig) {
+		want := r.healthy()
+		for _, id := range []int32{1, 2, 3} {
+			r.Node(id).Properties["delete.topic.enable"] = "false"
+		}
+		r.start(1, 2, 3, r.a, r.b, r.c)
+		k := r.client()
+		defer k.Close()
+		for name := range want {
+			if _, err := kadm.NewClient(k).DeleteTopic(r.T.Context(), name); !errors.Is(err, kerr.TopicDeletionDisabled) {
+				r.T.Errorf("deleting %s: %v", name, err)
+			}
+		}
+		r.expect(want)
+	})
+}
