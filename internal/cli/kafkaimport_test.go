@@ -34,7 +34,12 @@ func TestKafkaCheckImportAndUndo(t *testing.T) {
 	want(1, "set node.id=1", "kafka", "check", "--data-dir", s.dir, "--node-id", "2", "--format", "json")
 	want(1, "several directories", "kafka", "check", "--config", s.write("server.properties", []byte("log.dirs=a,b\n")))
 
-	code, log := withNode(t, []string{"CHRONIK_KAFKA_IMPORT=true"}, []string{"--kafka-port", "0", "--data-dir", s.dir}, func(addr string) {
+	env, flags := []string{"CHRONIK_KAFKA_IMPORT=true"}, []string{"--kafka-port", "0", "--data-dir", s.dir, "-o", "min.insync.replicas=1"}
+	if code, log := withNode(t, env, flags, func(string) {}); code != 0 {
+		t.Fatal(log)
+	}
+	want(0, "without a loss", "kafka", "undo", s.dir, "--dry-run")
+	code, log := withNode(t, env, flags, func(addr string) {
 		want(0, "", "topic", "create", "orders", "-p", "1", "-b", addr)
 		want(0, "", "produce", "orders", "apples", "-b", addr)
 		want(1, "is in use", "kafka", "undo", s.dir, "--accept")
@@ -42,6 +47,7 @@ func TestKafkaCheckImportAndUndo(t *testing.T) {
 	if code != 0 {
 		t.Fatal(log)
 	}
+	want(0, "created topic orders", "kafka", "undo", s.dir, "--dry-run", "--accept")
 	want(1, "orders-0", "kafka", "undo", s.dir)
 	want(0, "as Kafka left it", "kafka", "undo", "--data-dir", s.dir, "--accept")
 	if entries, _ := os.ReadDir(s.dir); len(entries) != 3 {

@@ -93,7 +93,7 @@ func TestImportedLogs(t *testing.T) {
 				t.Errorf("after a full scan: %s, %v", got, err)
 			}
 			stop()
-			must(Undo(f.fs, f.dirs, false))
+			must(Undo(f.fs, f.dirs, UndoOptions{}))
 			f.wantTree(before)
 		})
 	}

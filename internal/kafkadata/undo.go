@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-// ErrNotAccepted means that Undo would lose records, and has done nothing.
-var ErrNotAccepted = errors.New("an undo loses the records that were written since the import")
+// ErrNotAccepted means that Undo would lose data, and has done nothing.
+var ErrNotAccepted = errors.New("an undo loses everything that was written since the import")
 
 // Written is a range of offsets that a log has received since the import.
 type Written struct {
@@ -24,18 +24,48 @@ type Written struct {
 	Last  int64  `json:"lastOffset"`
 }
 
+// ClusterLoss is the part of a Loss that a node's metadata shows.
+type ClusterLoss struct {
+	// Changes describes the changes to topics, configurations, ACLs, quotas and users.
+	Changes []string
+	// OtherBrokers have run since the import, so they may have new records. An export of those records needs all
+	// nodes, so the first undo on any node abandons them.
+	OtherBrokers []int32
+}
+
+// Loss is what an undo discards.
+type Loss struct {
+	Written []Written
+	ClusterLoss
+	// Unlisted is why the other fields are incomplete, or nil.
+	Unlisted error
+}
+
+// NeedsAccept reports whether the undo may lose anything.
+func (l Loss) NeedsAccept() bool {
+	return len(l.Written)+len(l.Changes)+len(l.OtherBrokers) > 0 || l.Unlisted != nil
+}
+
+// UndoOptions configure Undo.
+type UndoOptions struct {
+	// Accept permits a Loss.
+	Accept bool
+	// DryRun only checks the originals and returns the Loss. It still replays the write-ahead log of a crashed node.
+	DryRun bool
+	// ReadClusterLoss reads Chronik's metadata log. Undo calls it under the lock, unless the node has no such log.
+	ReadClusterLoss func(Dirs) (ClusterLoss, error)
+}
+
 // Undo restores Kafka's directories, also after an interrupted import or undo. It locks them itself. d.Metadata
-// defaults to the directory that was imported.
-//
-// It returns the records that are lost. If there are any, it requires accept.
-func Undo(fsys vfs.FS, d Dirs, accept bool) (lost []Written, err error) {
+// defaults to the directory that was imported. The result is also valid with ErrNotAccepted.
+func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 	phase, err := datadir.ImportPhase(fsys, d.Data)
 	if err != nil {
-		return nil, err
+		return lost, err
 	}
 	restored := datadir.IsKafka(fsys, d.Data)
 	if !restored && (phase == datadir.NoImport || phase == datadir.Finishing) {
-		return nil, fmt.Errorf("%s has no import to undo: it was not imported from Kafka, or 'kafka finish' has removed the originals; "+
+		return lost, fmt.Errorf("%s has no import to undo: it was not imported from Kafka, or 'kafka finish' has removed the originals; "+
 			"check --data-dir, or use 'chronik-server kafka export'", d.Data)
 	}
 	var j *journal
@@ -44,7 +74,7 @@ func Undo(fsys vfs.FS, d Dirs, accept bool) (lost []Written, err error) {
 			j, err = rebuildJournal(fsys, d, phase)
 		}
 		if err != nil {
-			return nil, err
+			return lost, err
 		}
 		if j.MetadataDir != "" && len(d.all()) > 1 {
 			j.MetadataDir = d.Metadata
@@ -53,36 +83,42 @@ func Undo(fsys vfs.FS, d Dirs, accept bool) (lost []Written, err error) {
 	}
 	lock, err := Lock(fsys, d)
 	if err != nil {
-		return nil, err
+		return lost, err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	if now, err := datadir.ImportPhase(fsys, d.Data); now != phase || err != nil {
-		return nil, cmp.Or[error](err, lockedError(d.Data))
+		return lost, cmp.Or[error](err, lockedError(d.Data))
 	}
 	// Without Kafka's meta.properties, the originals are needed. With it, they exist only if an operator copied that file.
 	if kept, err := vfs.Exists(fsys, originals(d.Data)); err != nil {
-		return nil, err
+		return lost, err
 	} else if j != nil && (kept || !restored) {
-		if lost, err = j.undo(accept); err != nil {
+		if lost, err = j.undo(o); err != nil {
 			return lost, err
 		}
+	}
+	if o.DryRun {
+		return lost, nil
 	}
 	err = removeAll(fsys, d.Data, ".pid", "disk-probe.tmp", linkProbeName, metaName+".tmp", string(datadir.Moving)+".tmp", string(datadir.Converting)+".tmp")
 	return lost, cmp.Or(err, removeJournal(fsys, d.Data))
 }
 
-func (j *journal) undo(accept bool) (lost []Written, err error) {
+func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 	if err := j.checkOriginals(); err != nil {
-		return nil, err
+		return lost, err
 	}
 	if j.phase == datadir.Imported {
-		switch lost, err = j.written(); {
-		case accept:
-		case err != nil:
-			return nil, fmt.Errorf("%w, and they cannot be listed: %w", ErrNotAccepted, err)
-		case len(lost) > 0:
-			return lost, ErrNotAccepted
-		}
+		lost = j.loss(o)
+	}
+	switch {
+	case o.DryRun:
+		return lost, nil
+	case o.Accept:
+	case lost.Unlisted != nil:
+		return lost, fmt.Errorf("%w, and it cannot be listed: %w", ErrNotAccepted, lost.Unlisted)
+	case lost.NeedsAccept():
+		return lost, ErrNotAccepted
 	}
 	if j.allMoved() {
 		if err := j.enter(datadir.Discarding); err != nil {
@@ -127,6 +163,16 @@ func (j *journal) checkOriginals() error {
 		}
 	}
 	return nil
+}
+
+func (j *journal) loss(o UndoOptions) (lost Loss) {
+	lost.Written, lost.Unlisted = j.written()
+	hasRun, err := vfs.Exists(j.fs, filepath.Join(j.dir, raftLogName))
+	if hasRun {
+		lost.ClusterLoss, err = o.ReadClusterLoss(j.dirs())
+	}
+	lost.Unlisted = cmp.Or(lost.Unlisted, err)
+	return lost
 }
 
 func (j *journal) written() (all []Written, err error) {

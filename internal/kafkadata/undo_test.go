@@ -19,6 +19,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/patch"
 )
 
+var accepted = UndoOptions{Accept: true}
+
 func TestUndoAfterWritesTruncationCompactionAndRetention(t *testing.T) {
 	for _, links := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -45,10 +47,10 @@ func TestUndoAfterWritesTruncationCompactionAndRetention(t *testing.T) {
 			f.append(d, l)
 			stop()
 
-			if lost, err := Undo(f.fs, f.dirs, false); !errors.Is(err, ErrNotAccepted) || len(lost) != 1 || lost[0].Last != 17 {
+			if lost, err := Undo(f.fs, f.dirs, UndoOptions{}); !errors.Is(err, ErrNotAccepted) || len(lost.Written) != 1 || lost.Written[0].Last != 17 {
 				t.Fatalf("without accept: %v, %v", lost, err)
 			}
-			must(Undo(f.fs, Dirs{Data: f.dirs.Data}, true))
+			must(Undo(f.fs, Dirs{Data: f.dirs.Data}, accepted))
 			f.wantTree(before)
 		})
 	}
@@ -62,8 +64,44 @@ func TestUndoListsRecordsOfACrashedNode(t *testing.T) {
 	f.append(d, l)
 	f.append(d, must(d.Create(storage.LogID{Topic: "new", TopicID: [16]byte{1}}, storage.LogOptions{})))
 	f.fs = f.fs.(*vfstest.Mem).Crash(rand.New(rand.NewPCG(1, 1)))
-	if lost, err := Undo(f.fs, f.dirs, false); !errors.Is(err, ErrNotAccepted) || !slices.Equal(lost, []Written{{"new-0", 0, 1}, {"orders-0", 18, 19}}) {
+	if lost, err := Undo(f.fs, f.dirs, UndoOptions{}); !errors.Is(err, ErrNotAccepted) || !slices.Equal(lost.Written, []Written{{"new-0", 0, 1}, {"orders-0", 18, 19}}) {
 		t.Fatal(lost, err)
+	}
+}
+
+func TestUndoWithoutLocalRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		loss        ClusterLoss
+		err         error
+		needsAccept bool
+	}{
+		"nothing has changed": {},
+		"new topic":           {loss: ClusterLoss{Changes: []string{"created topic fresh"}}, needsAccept: true},
+		"other brokers":       {loss: ClusterLoss{OtherBrokers: []int32{2}}, needsAccept: true},
+		"unreadable metadata": {err: syscall.EIO, needsAccept: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			original := f.tree()
+			f.mustImport()
+			f.write(raftLogName+"/raft.db", "")
+			imported := f.tree()
+			o := UndoOptions{DryRun: true, Accept: true, ReadClusterLoss: func(Dirs) (ClusterLoss, error) { return c.loss, c.err }}
+			if lost := must(Undo(f.fs, f.dirs, o)); lost.NeedsAccept() != c.needsAccept {
+				t.Errorf("a dry run reports %+v", lost)
+			}
+			f.wantTree(imported)
+
+			o.DryRun, o.Accept = false, false
+			if c.needsAccept {
+				_, err := Undo(f.fs, f.dirs, o)
+				f.wantError(err, ErrNotAccepted.Error())
+				f.wantTree(imported)
+				o.Accept = true
+			}
+			must(Undo(f.fs, f.dirs, o))
+			f.wantTree(original)
+		})
 	}
 }
 
@@ -74,7 +112,7 @@ func TestUndoRequiresTheOriginals(t *testing.T) {
 		f.mustImport()
 		f.remove(datadir.OriginalName + name)
 		before := f.tree()
-		_, err := Undo(f.fs, f.dirs, true)
+		_, err := Undo(f.fs, f.dirs, accepted)
 		f.wantError(err, "is missing")
 		f.wantTree(before)
 	}
@@ -121,7 +159,7 @@ func TestRepairsDoNotWriteTheOriginals(t *testing.T) {
 			before := f.tree()
 			f.mustImport()
 			repair(f)
-			must(Undo(f.fs, f.dirs, true))
+			must(Undo(f.fs, f.dirs, accepted))
 			f.wantTree(before)
 		})
 	}
@@ -137,7 +175,7 @@ func TestEpochRepairDoesNotWriteTheOriginal(t *testing.T) {
 		t.Error(l.Epochs())
 	}
 	stop()
-	must(Undo(f.fs, f.dirs, true))
+	must(Undo(f.fs, f.dirs, accepted))
 	f.wantTree(before)
 }
 
@@ -202,7 +240,7 @@ func TestPowerCutDuringImport(t *testing.T) {
 		start(f)
 	}
 	undo := func(f *fixture) {
-		must(Undo(f.fs, f.dirs, false))
+		must(Undo(f.fs, f.dirs, UndoOptions{}))
 		f.wantTree(before)
 	}
 	resume := func(f *fixture) {
@@ -227,9 +265,9 @@ func TestPowerCutDuringUndo(t *testing.T) {
 	d, l, stop := f.open(storage.DirectoryOptions{Clean: true})
 	f.append(d, l)
 	stop()
-	f.atEveryStep(func(f *fixture) { _, _ = Undo(f.fs, f.dirs, true) }, func(f *fixture) {
+	f.atEveryStep(func(f *fixture) { _, _ = Undo(f.fs, f.dirs, accepted) }, func(f *fixture) {
 		f.wantGuarded(before)
-		must(Undo(f.fs, f.dirs, true))
+		must(Undo(f.fs, f.dirs, accepted))
 		f.wantTree(before)
 	})
 }
@@ -239,7 +277,7 @@ func TestPowerCutDuringFinish(t *testing.T) {
 	f.mustImport()
 	f.atEveryStep(func(f *fixture) { _ = Finish(f.fs, Dirs{Data: "/data"}) }, func(f *fixture) {
 		f.ok(Finish(f.fs, Dirs{Data: "/data"}))
-		_, err := Undo(f.fs, f.dirs, true)
+		_, err := Undo(f.fs, f.dirs, accepted)
 		f.wantError(err, "no import to undo")
 		if _, err := ReadMetadata(f.fs, f.dirs); !errors.Is(err, fs.ErrNotExist) || must(OriginalSpace(f.fs, "/data")) != (Space{}) {
 			f.Fatal("originals remain")
@@ -266,7 +304,7 @@ func TestPowerCutDuringTruncationKeepsTheOriginals(t *testing.T) {
 		f.append(d, l)
 		must(describe(l))
 		stop()
-		must(Undo(f.fs, f.dirs, true))
+		must(Undo(f.fs, f.dirs, accepted))
 		f.wantTree(before)
 	})
 }
@@ -277,14 +315,14 @@ func TestCorruptJournal(t *testing.T) {
 	f.mustImport()
 	f.corrupt(string(datadir.Imported), 20)
 	imported := f.tree()
-	_, err := Undo(f.fs, f.dirs, false)
+	_, err := Undo(f.fs, f.dirs, UndoOptions{})
 	f.wantError(err, "cannot be listed")
-	_, err = Undo(f.fs, Dirs{Data: "/data"}, true)
+	_, err = Undo(f.fs, Dirs{Data: "/data"}, accepted)
 	f.wantError(err, "metadata.log.dir")
 	f.wantTree(imported)
 
-	f.atEveryStep(func(f *fixture) { _, _ = Undo(f.fs, f.dirs, true) }, func(f *fixture) {
-		must(Undo(f.fs, f.dirs, true))
+	f.atEveryStep(func(f *fixture) { _, _ = Undo(f.fs, f.dirs, accepted) }, func(f *fixture) {
+		must(Undo(f.fs, f.dirs, accepted))
 		f.wantTree(before)
 	})
 

@@ -11,71 +11,119 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/drift"
 	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
+	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 type undoResult struct {
-	Restored bool                `json:"restored"`
-	Written  []kafkadata.Written `json:"written"`
+	Restored     bool                `json:"restored"`
+	NeedsAccept  bool                `json:"needsAccept"`
+	Written      []kafkadata.Written `json:"written"`
+	Changes      []string            `json:"changes"`
+	OtherBrokers []int32             `json:"otherBrokers"`
 }
 
 func undoCommand(g *command.Globals) *cobra.Command {
 	var format string
-	var accept bool
+	options := kafkadata.UndoOptions{ReadClusterLoss: readClusterLoss}
 	cmd := &cobra.Command{
 		Use:   "undo [DATA-DIR]",
 		Short: "Restore a stopped node's directory as Kafka left it",
 		Long: "Restores the files that Kafka had before the import, and removes Chronik's. Stop all nodes, and run it on each before\n" +
 			"you start Kafka. Without an argument, it uses the directories of the node's configuration.\n\n" +
 			"Everything since the import is lost: records, committed offsets, and changes to topics, configurations, users and ACLs.\n" +
-			"If records were written, the command lists them and requires --accept. To keep them, use 'kafka export' instead.",
-		Example: "  chronik-server kafka undo /var/lib/kafka/data\n  chronik-server kafka undo --config /etc/kafka/server.properties --accept",
+			"The command lists this node's new records and the changes, and then requires --accept. It also requires --accept if\n" +
+			"another broker has run, which may have new records. To keep everything, use 'kafka export' instead. That needs all\n" +
+			"nodes, so check each with --dry-run before you undo the first.",
+		Example: "  chronik-server kafka undo /var/lib/kafka/data --dry-run\n  chronik-server kafka undo --config /etc/kafka/server.properties --accept",
 		Args:    command.RangeArgs(0, 1, "one data directory"),
 
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 	}
 	command.FormatVar(cmd.Flags(), &format)
-	cmd.Flags().BoolVar(&accept, "accept", false, "accept the loss of the records written since the import")
+	cmd.Flags().BoolVar(&options.Accept, "accept", false, "accept the loss of everything written since the import")
+	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "check Kafka's files and list the loss, but do not restore the directory")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 && args[0] == "" {
 			return command.Usagef("the directory name is empty; specify a directory or omit the argument")
 		} else if len(args) == 1 {
-			return undo(g, kafkadata.Dirs{Data: args[0]}, accept, format)
+			return undo(g, kafkadata.Dirs{Data: args[0]}, options, format)
 		}
 		cfg, err := g.Load(cmd, config.ByPeers)
 		if err != nil {
 			return err
 		}
-		return undo(g, seed.Dirs(cfg), accept, format)
+		return undo(g, seed.Dirs(cfg), options, format)
 	}
 	return cmd
 }
 
-func undo(g *command.Globals, dirs kafkadata.Dirs, accept bool, format string) error {
+func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions, format string) error {
 	began := time.Now()
-	written, err := kafkadata.Undo(vfs.OS{}, dirs, accept)
+	lost, err := kafkadata.Undo(vfs.OS{}, dirs, options)
 	if err != nil && !errors.Is(err, kafkadata.ErrNotAccepted) {
 		return err
 	}
-	r := command.Result{Value: undoResult{Restored: err == nil, Written: append([]kafkadata.Written{}, written...)}}
-	for _, w := range written {
+	result := describeLoss(lost, err == nil && !options.DryRun)
+	if err := errors.Join(vfs.KeepOwner(dirs.Data, began), result.Print(g.Out, format)); err != nil {
+		return err
+	}
+	outcome := "is as Kafka left it; undo the import on all other nodes before you start Kafka"
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w; add --accept to discard it, or keep it by running 'chronik-server kafka export' on all nodes instead", err)
+	case options.DryRun && lost.Unlisted != nil:
+		outcome = fmt.Sprintf("can be restored with --accept, but the loss cannot be listed: %v", lost.Unlisted)
+	case options.DryRun && lost.NeedsAccept():
+		outcome = "can be restored with --accept; check all other nodes before you undo the first"
+	case options.DryRun:
+		outcome = "can be restored without a loss"
+	}
+	_, err = fmt.Fprintln(g.Err, dirs.Data, outcome)
+	return err
+}
+
+func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
+	r := command.Result{Value: undoResult{
+		Restored: restored, NeedsAccept: lost.NeedsAccept(), Written: append([]kafkadata.Written{}, lost.Written...),
+		Changes: append([]string{}, lost.Changes...), OtherBrokers: append([]int32{}, lost.OtherBrokers...),
+	}}
+	for _, w := range lost.Written {
 		r.Names = append(r.Names, w.Log)
 	}
 	r.Table = func(t *command.Table) {
-		if len(written) > 0 {
+		if len(lost.Written) > 0 {
 			t.Head("WRITTEN SINCE THE IMPORT", "FIRST OFFSET", "LAST OFFSET")
 		}
-		for _, w := range written {
+		for _, w := range lost.Written {
 			t.Row(w.Log, strconv.FormatInt(w.First, 10), strconv.FormatInt(w.Last, 10))
 		}
+		for _, change := range lost.Changes {
+			t.Line("since the import: %s", change)
+		}
+		for _, id := range lost.OtherBrokers {
+			t.Line("broker %d has run since the import, and may have new records; 'kafka undo --dry-run' lists them there", id)
+		}
 	}
-	if err := errors.Join(vfs.KeepOwner(dirs.Data, began), r.Print(g.Out, format)); err != nil {
-		return err
+	return r
+}
+
+func readClusterLoss(dirs kafkadata.Dirs) (loss kafkadata.ClusterLoss, _ error) {
+	meta, err := datadir.LoadMeta(vfs.OS{}, dirs.Data)
+	if err != nil || meta.ClusterID == "" { // the node has not joined a cluster
+		return loss, err
 	}
+	current, err := readMetadata(vfs.OS{}, dirs.Data)
 	if err != nil {
-		return fmt.Errorf("%w; add --accept to discard them, or keep them with 'chronik-server kafka export'", err)
+		return loss, err
 	}
-	_, err = fmt.Fprintf(g.Err, "%s is as Kafka left it; undo the import on all other nodes before you start Kafka\n", dirs.Data)
-	return err
+	original, err := kafkadata.ReadMetadata(vfs.OS{}, dirs)
+	if err != nil {
+		return loss, err
+	}
+	imported, _ := translate.Metadata(original, current.Voters) // the import has reported the findings
+	return drift.Since(imported, current.Image, meta.NodeID), nil
 }

@@ -1,0 +1,79 @@
+// Package drift finds what has happened to a cluster's metadata since its import from Kafka, which an undo discards.
+package drift
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// Since compares the current image of a node with the image that the import has created.
+func Since(imported, current *metadata.Image, node int32) (loss kafkadata.ClusterLoss) {
+	if current.KafkaOrigin() == nil || current.Seeding().Remaining > 0 {
+		return loss // the node has not served clients
+	}
+	for _, b := range current.DataBrokers() {
+		if b.ID != node && !b.Awaited() {
+			loss.OtherBrokers = append(loss.OtherBrokers, b.ID)
+		}
+	}
+	before, after := describe(imported), describe(current)
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if state, found := after[name]; !found {
+			loss.Changes = append(loss.Changes, "deleted "+name)
+		} else if state != before[name] {
+			loss.Changes = append(loss.Changes, "changed "+name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		if _, found := before[name]; !found {
+			loss.Changes = append(loss.Changes, "created "+name)
+		}
+	}
+	return loss
+}
+
+// describe maps the name of everything that users create to a text that changes with it.
+func describe(img *metadata.Image) map[string]string {
+	all := map[string]string{}
+	for t := range img.Topics() {
+		if !img.IsInternalTopic(t.Name) { // coordinators create them, and an undo lists their records
+			all["topic "+t.Name] = fmt.Sprint(t.ID, len(t.Partitions), t.Configs)
+		}
+	}
+	for _, r := range img.Resources() {
+		for name, value := range r.Configs {
+			all[fmt.Sprintf("setting %s of %v %s", name, config.Kind(r.Type), cmp.Or(r.Name, "defaults"))] = value
+		}
+	}
+	// The controller creates this default from a static setting, which Kafka still has.
+	delete(all, "setting min.insync.replicas of broker defaults")
+	for b := range img.ACLs().All() {
+		name := fmt.Sprintf("ACL of %s on %s", b.Principal, b.Name)
+		all[name] += fmt.Sprintln(b)
+	}
+	for _, q := range img.ClientQuotas() {
+		all["quota of "+describeEntity(q.Entity)] = fmt.Sprint(q.Values)
+	}
+	for _, c := range img.ScramCredentials() {
+		all["user "+c.User] += fmt.Sprintln(c.Mechanism, c.StoredKey)
+	}
+	return all
+}
+
+func describeEntity(e metadata.QuotaEntity) string {
+	var named []string
+	parts := map[string]metadata.QuotaName{"user": e.User, "client-id": e.ClientID, "ip": e.IP}
+	for _, kind := range slices.Sorted(maps.Keys(parts)) {
+		if parts[kind].Set {
+			named = append(named, kind+"="+cmp.Or(parts[kind].Name, "<default>"))
+		}
+	}
+	return strings.Join(named, ",")
+}

@@ -1,0 +1,50 @@
+package drift
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
+
+func TestSince(t *testing.T) {
+	topic := func(id byte, name string) *metadata.Record { return metadata.TopicRecord(metadata.ID{id}, name) }
+	listeners := []metadata.Listener{{Host: "h", Port: 1}}
+	arrived := func(id int32) *metadata.Record {
+		return metadata.BrokerRecord(&metadata.Broker{
+			ID: id, Incarnation: metadata.ID{1}, Directories: []metadata.ID{{1, byte(id)}}, Listeners: listeners,
+		})
+	}
+	imported, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+		topic(1, "same"), topic(2, "altered"), metadata.BrokerRecord(&metadata.Broker{ID: 3, Fenced: true, Listeners: listeners}),
+	})
+	started, _ := imported.Apply(2, []*metadata.Record{arrived(1), topic(3, metadata.OffsetsTopic)})
+	if loss := Since(imported, started, 1); loss.Changes != nil || loss.OtherBrokers != nil {
+		t.Errorf("the only broker that has run loses %+v", loss)
+	}
+	if loss := Since(imported, started, 9); !slices.Equal(loss.OtherBrokers, []int32{1}) {
+		t.Errorf("a controller loses %+v", loss)
+	}
+
+	group := metadata.Resource{Type: metadata.ResourceType(config.KindGroup), Name: "g", Configs: map[string]string{"a": "b"}}
+	current, _ := started.Apply(3, []*metadata.Record{
+		topic(4, "fresh"), metadata.ConfigRecord("altered", map[string]string{"retention.ms": "1"}), group.Record(),
+		metadata.ACLRecord(acl.Binding{
+			Resource: acl.Topic, Pattern: acl.Literal, Name: "fresh", Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Allow,
+		}),
+		metadata.ClientQuotaRecord(metadata.QuotaEntity{User: metadata.QuotaName{Set: true}}, map[string]*float64{"producer_byte_rate": new(1.0)}),
+	})
+	want := []string{
+		"changed topic altered", "created ACL of User:ann on fresh", "created quota of user=<default>", "created setting a of group g", "created topic fresh",
+	}
+	if got := Since(imported, current, 1).Changes; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := Since(current, started, 1).Changes; !slices.Contains(got, "deleted topic fresh") {
+		t.Errorf("got %q without the deleted topic", got)
+	}
+}
