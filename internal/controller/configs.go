@@ -220,7 +220,7 @@ func alterEntry(kind config.Kind, resource string, after map[string]string, c *c
 	if err := kind.Check(name, value); err != nil {
 		return metadata.Errorf(invalidValueCode(p, value), "%s", err)
 	}
-	after[name] = value
+	after[name] = kind.Portable(name, value)
 	return nil
 }
 

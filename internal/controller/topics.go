@@ -184,6 +184,9 @@ func checkConfigs(t *clusterv1.CreateTopics_Topic) (map[string]string, *metadata
 	if err := config.CheckTopicConfigs(all); err != nil {
 		return nil, metadata.Errorf(metadata.CodeInvalidConfig, "%s", err)
 	}
+	for name, value := range all {
+		all[name] = config.KindTopic.Portable(name, value)
+	}
 	return all, nil
 }
 

@@ -101,5 +101,5 @@ func nearestValue(name, value string) string {
 	case name == "delete.retention.ms" && n < 0: // tombstones are kept forever
 		return strconv.FormatInt(centuryMillis, 10)
 	}
-	return value
+	return config.KindTopic.Portable(name, value) // as the controller stores it
 }
