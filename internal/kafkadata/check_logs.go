@@ -83,6 +83,7 @@ func (p *Plan) checkLogs(ctx context.Context) error {
 	}
 	p.logs = slices.DeleteFunc(logs, func(l *logPlan) bool { return l == nil })
 	p.summarize()
+	p.checkRegistryLog()
 	p.Findings = append(p.Findings, slices.Concat(findings...)...)
 	if len(retired) > 0 {
 		p.Findings.note(Dropped, "deleted, stray and future logs", "%s", examples(retired))

@@ -15,10 +15,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftstore"
+	"github.com/chronik-stream/chronik/internal/registry/confluent"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 type exportResult struct {
@@ -91,7 +94,11 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	snapshot, err := e.snapshot(node)
+	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, error) {
+		level, _ := schema.ParseLevel(cfg.RegistryCompatibility) // the configuration has checked it
+		return confluent.Encode(records, leaderEpoch, level)
+	}
+	snapshot, err := e.snapshot(node, cfg)
 	if err != nil {
 		return err
 	}
@@ -99,14 +106,14 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	findings = append(findings, export.StaticSettings(cfg)...)
+	findings = append(findings, export.StaticSettings(cfg, snapshot)...)
 	blocked := export.Blocked(findings)
 	if err := cmp.Or(printFindings(e.Globals, findings, exportResult{blocked == nil, findings}, e.format), blocked); err != nil {
 		return err
 	}
 	if e.writeTo != "" {
-		if err := snapshot.Save(e.fs, e.writeTo); err != nil {
-			return fmt.Errorf("write the snapshot: %w", err)
+		if err := node.WithReserve(func() error { return snapshot.Save(e.fs, e.writeTo) }); err != nil {
+			return fmt.Errorf("write the snapshot: %w; fix the cause, or choose another directory", err)
 		}
 		fmt.Fprintf(e.Err, "wrote %s, which contains credentials; pass it to any other nodes with --snapshot\n", e.writeTo)
 	}
@@ -130,7 +137,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	return err
 }
 
-func (e *exporter) snapshot(node *export.Node) (*export.Snapshot, error) {
+func (e *exporter) snapshot(node *export.Node, cfg *config.Config) (*export.Snapshot, error) {
 	existing, err := export.LoadSnapshot(e.fs, cmp.Or(e.readFrom, e.writeTo))
 	if e.writeTo == "" || node.Metadata == nil { // a repeated run uses the file of the first
 		return existing, err
@@ -141,6 +148,7 @@ func (e *exporter) snapshot(node *export.Node) (*export.Snapshot, error) {
 	if existing != nil && !node.Position.Covers(existing.Source) {
 		return nil, fmt.Errorf("%s has newer metadata than this node, or another cluster's; pass it with --snapshot, or choose another name", e.writeTo)
 	}
+	node.Metadata.RestorePause = cfg.Backup.RestorePause
 	return export.Translate(node.Metadata, e.listener)
 }
 

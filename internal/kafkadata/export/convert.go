@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 
 	"golang.org/x/sync/errgroup"
@@ -28,9 +29,10 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 	}
 	n.Position = s.Source // a repetition must not install an older snapshot
 	for _, step := range []func() error{
-		n.begin,
+		func() error { return n.WithReserve(n.begin) },
 		n.removeOwnFiles,
 		func() error { return n.convertLogs(ctx) },
+		func() error { return n.writeSchemas(s.Image) },
 		n.writeCheckpoints,
 		func() error { return n.writeMetadataLog(s) },
 		n.commit,
@@ -40,6 +42,17 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 		}
 	}
 	return nil
+}
+
+// WithReserve runs an idempotent write. If the disk is full, it releases the node's reserve and repeats the write.
+// Chronik restores the reserve if it starts again.
+func (n *Node) WithReserve(write func() error) error {
+	err := write()
+	if !vfs.OutOfSpace(err) {
+		return err
+	}
+	datadir.OpenReserve(n.fs, n.dirs.Data, slog.New(slog.DiscardHandler)).Release()
+	return write()
 }
 
 func (n *Node) begin() error {

@@ -31,7 +31,8 @@ var (
 	// ownFile matches what only Chronik uses in a data directory, and deleted logs. The open suffixes exclude "-", so
 	// that they cannot match the log of a topic such as "shared.wallet".
 	ownFile = regexp.MustCompile(`^(__raft_metadata-0[^-]*|\.pid|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|` +
-		`shared\.wal[^-]*|(purge|import)-offset-checkpoint|remote-cache|object-store\.json|.*-\d+\.[0-9a-f]{32}-delete)(\.tmp)?$`)
+		`shared\.wal[^-]*|(purge|import)-offset-checkpoint|remote-cache|object-store\.json|confluent-schemas\.tsv|` +
+		`.*-\d+\.[0-9a-f]{32}-delete)(\.tmp)?$`)
 	// strayLog matches the directories that both brokers set aside.
 	strayLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-stray$`)
 )
@@ -46,6 +47,8 @@ type Node struct {
 	Checksum    uint32 // of the other fields
 	// Metadata is nil if an earlier export has started to convert the directory.
 	Metadata *Metadata `json:"-"`
+	// EncodeSchemas returns the content of the file of schemas. The caller of Open sets it.
+	EncodeSchemas SchemaEncoder `json:"-"`
 
 	fs   vfs.FS
 	dirs kafkadata.Dirs // both are set, and equal if they are the same directory
@@ -134,6 +137,7 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 		r.block(subject, fmt.Sprintf("the snapshot is stale: it ends at %v, and this node's metadata log at %v", s.Source, own), remedy)
 	default:
 		n.checkLogs(&r, s.Image)
+		n.checkSchemas(&r, s.Image)
 	}
 	err := errors.Join(n.checkDataDir(&r), n.checkMetadataDir(&r))
 	return slices.Concat(s.Findings, r.findings()), err

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -13,7 +16,22 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-const minISR = "min.insync.replicas"
+// maxDecompressedBytes is the highest limit that Kafka accepts. Chronik caps the limit far below it.
+const maxDecompressedBytes = math.MaxInt32 - 8
+
+// unusable has the dynamic broker settings that could make Kafka reject all others, with the reason. It compares
+// the limits of tiered storage even if that is disabled.
+var unusable = map[string]string{
+	"metric.reporters":          "whose classes Kafka may lack",
+	"config.providers":          "whose classes Kafka may lack",
+	"log.local.retention.ms":    "which only tiered storage uses",
+	"log.local.retention.bytes": "which only tiered storage uses",
+	"log.remote.copy.lag.ms":    "which only tiered storage uses",
+	"log.remote.copy.lag.bytes": "which only tiered storage uses",
+}
+
+// threadCount matches the broker settings that Kafka can at most halve or double while it runs.
+var threadCount = regexp.MustCompile(`\.threads(\.|$)|\.thread\.pool\.size$|^num\.replica\.fetchers$`)
 
 func (t *translation) topicConfigs(topic *metadata.Topic) {
 	subject, configs := "topic "+topic.Name, map[string]string{}
@@ -27,49 +45,70 @@ func (t *translation) topicConfigs(topic *metadata.Topic) {
 		configs["cleanup.policy"], configs["retention.ms"], configs["retention.bytes"] = "delete", "-1", "-1"
 		t.add(kafkadata.Translated, subject, "cleanup.policy=delete, with retention.ms=-1 and retention.bytes=-1", "")
 	}
-	unset := configs[minISR] == "" && t.from.Config(metadata.ResourceBroker, "")[minISR] == ""
-	if unset && slices.ContainsFunc(topic.Partitions, func(p *metadata.Partition) bool { return t.from.MinISR(topic, p) > 1 }) {
-		t.add(kafkadata.Changed, subject, "the default of "+minISR+" falls from 2 to 1", "set "+minISR+"=2 in server.properties")
+	if !topic.Restore.Active() && topic.Restore.PausedUntil(t.restorePause) > t.from.NowMillis() {
+		t.add(kafkadata.Changed, subject, "Kafka ends the pause of retention after its restore, and deletes old records immediately",
+			"to keep them, start Chronik and set retention.ms=-1 and retention.bytes=-1 on the topic")
+	}
+	if caching, set := configs["write.caching"]; set && strings.EqualFold(strings.TrimSpace(caching), "false") {
+		t.add(kafkadata.Changed, subject, "Kafka ignores write.caching=false", "set flush.messages=1 on the topic")
 	}
 	t.configs(metadata.ResourceTopic, topic.Name, configs)
 }
 
-func (t *translation) configs(kind metadata.ResourceType, resource string, values map[string]string) {
+func (t *translation) configs(resourceType metadata.ResourceType, resource string, values map[string]string) {
+	kind := config.Kind(resourceType)
+	subject := fmt.Sprint(kind, " ", cmp.Or(resource, "defaults"))
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if p := config.Kind(kind).Lookup(name); p == nil || isOwn(p) {
-			t.add(kafkadata.Dropped, fmt.Sprint(config.Kind(kind), " ", cmp.Or(resource, "defaults")), name+", which Kafka does not have", "")
-		} else {
-			t.apply(kraft.Config{ResourceType: int8(kind), ResourceName: resource, Name: name, Value: new(values[name])})
+		switch p := kind.Lookup(name); {
+		case p == nil || isOwn(p):
+			t.add(kafkadata.Dropped, subject, name+", which Kafka does not have", "")
+		case unusable[name] != "":
+			t.add(kafkadata.Dropped, subject, fmt.Sprintf("%s=%s, %s", name, values[name], unusable[name]), "")
+		case threadCount.MatchString(name):
+			t.add(kafkadata.Changed, subject, name+" is dropped, because Kafka rejects all dynamic settings if a thread count is far from its static one",
+				fmt.Sprintf("add %s=%s to server.properties", name, strings.TrimSpace(values[name])))
+		default:
+			value := kafkaValue(kind, name, values[name])
+			if value != values[name] {
+				t.add(kafkadata.Translated, subject, fmt.Sprintf("%s=%q becomes %q", name, values[name], value), "")
+			}
+			t.apply(kraft.Config{ResourceType: int8(kind), ResourceName: resource, Name: name, Value: &value})
 		}
 	}
+}
+
+// kafkaValue returns the equivalent of a value that only Chronik accepts.
+func kafkaValue(kind config.Kind, name, value string) string {
+	value = kind.Portable(name, value) // release 0.4.0 has stored any spelling
+	switch {
+	case name == "max.decompressed.message.bytes":
+		limit, _ := strconv.Atoi(strings.TrimSpace(value)) // the controller has validated it
+		if accepted := min(max(limit, 1), maxDecompressedBytes); accepted != limit {
+			return strconv.Itoa(accepted)
+		}
+	case kind == config.KindClientMetrics && name == "match":
+		return kafkaMatch(value)
+	}
+	return value
+}
+
+var (
+	namedGroup = regexp.MustCompile(`\(\?P?<\w+>`)
+	equalsSign = strings.NewReplacer(`\\`, `\\`, `\=`, `\x3D`, `=`, `\x3D`)
+)
+
+// kafkaMatch rewrites the patterns of a subscription. Kafka requires exactly two parts around an equals sign, and
+// Java has other rules for the names of groups.
+func kafkaMatch(value string) string {
+	items := config.Items(value)
+	for i, item := range items {
+		attribute, pattern, _ := strings.Cut(item, "=")
+		items[i] = attribute + "=" + cmp.Or(namedGroup.ReplaceAllString(equalsSign.Replace(pattern), "("), "^$")
+	}
+	if slices.Equal(items, config.Items(value)) {
+		return value
+	}
+	return strings.Join(items, ",")
 }
 
 func isOwn(p *config.Property) bool { return p.Own || strings.HasPrefix(p.Name, "listener.name.raft.") }
-
-// StaticSettings reports the settings of a node that Kafka will not see, because they were given in Chronik's form.
-// It shows no values.
-func StaticSettings(c *config.Config) kafkadata.Findings {
-	readByKafka := map[config.Origin]bool{}
-	for _, note := range c.Notes() {
-		readByKafka[note.Origin] = true
-	}
-	var own, shared []string
-	for _, v := range c.Values() {
-		switch {
-		case v.Origin.Kind == config.FromDefault || readByKafka[v.Origin] || v.Property.Name == "data.dir":
-		case isOwn(v.Property):
-			own = append(own, v.Property.Name)
-		default:
-			shared = append(shared, v.Property.Name)
-		}
-	}
-	var r report
-	if len(own) > 0 {
-		r.add(kafkadata.Dropped, "static settings", "Kafka does not have "+strings.Join(own, ", "), "")
-	}
-	if len(shared) > 0 {
-		r.add(kafkadata.Changed, "static settings", "Kafka uses its defaults for "+strings.Join(shared, ", "), "copy them to server.properties")
-	}
-	r.add(kafkadata.Changed, "durability", "Kafka acknowledges writes before it flushes them", "")
-	return r.findings()
-}

@@ -105,6 +105,11 @@ func (s *Snapshot) write(fsys vfs.FS, name string, image *kraft.Image) error {
 	if err != nil {
 		return fmt.Errorf("encode the snapshot: %w", err)
 	}
+	return replaceProtected(fsys, name, p)
+}
+
+// replaceProtected is replace for a file that only its owner may read.
+func replaceProtected(fsys vfs.FS, name string, p []byte) error {
 	return replace(fsys, name, func(f vfs.File) error {
 		if err := fsys.Protect(f.Name()); err != nil {
 			return err

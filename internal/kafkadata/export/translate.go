@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
@@ -26,6 +27,8 @@ type Metadata struct {
 	Image       *metadata.Image
 	Term, Index uint64 // of the last entry
 	Voters      []int32
+	// RestorePause is restore.retention.pause.ms, which is not in the log.
+	RestorePause time.Duration
 }
 
 func (m *Metadata) position() Position {
@@ -37,12 +40,14 @@ type translation struct {
 	from *metadata.Image
 	to   *kraft.Image
 	err  error
+
+	restorePause time.Duration
 }
 
 // Translate returns the snapshot of a metadata log. Equal logs give equal snapshots. With the name of a controller
 // listener, the voters become a dynamic quorum; otherwise Kafka's configuration must list its voters.
 func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
-	t := &translation{from: m.Image, to: kraft.NewImage()}
+	t := &translation{from: m.Image, to: kraft.NewImage(), restorePause: m.RestorePause}
 	t.add(kafkadata.Kept, "cluster "+m.Image.ClusterID(), fmt.Sprintf("%d topics, %d partitions, %d ACLs, %d quotas and %d SCRAM credentials, at %v",
 		m.Image.TopicCount(), m.Image.PartitionCount(), m.Image.ACLs().Len(), len(m.Image.ClientQuotas()), len(m.Image.ScramCredentials()), m.position()), "")
 	t.apply(kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: metadataVersion})
@@ -116,6 +121,10 @@ func (t *translation) topic(topic *metadata.Topic) {
 	if topic.ReadOnly() { // Kafka would accept writes, and nothing would end the source's open transactions
 		t.block(subject, "it is a read-only mirror",
 			"start Chronik, and complete its cutover with 'chronik-server mirror promote' or 'mirror failover', or delete it")
+	}
+	if topic.Restore.Active() { // Kafka would serve the part that was downloaded as the whole topic
+		t.block(subject, "it is being restored from a backup",
+			"start Chronik, and wait until 'chronik-server backup status' shows no restore, or delete the topic")
 	}
 	t.apply(kraft.Topic{Name: topic.Name, TopicID: topic.ID})
 	t.topicConfigs(topic)

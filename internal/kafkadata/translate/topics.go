@@ -3,6 +3,7 @@ package translate
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
@@ -47,8 +48,12 @@ func (t *translator) reserved(name string) bool {
 	if name == metadata.ShareGroupStateTopic {
 		return t.from.Features[metadata.MetadataVersion] < level40 && t.from.Features[metadata.ShareVersion] == 0
 	}
+	if name == metadata.SchemaRegistryTopic { // an export leaves it; the brokers check its records
+		policy := t.from.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: name}]["cleanup.policy"]
+		return len(t.from.Topics[t.from.TopicIDs[name]].Partitions) != 1 || strings.TrimSpace(policy) != "compact"
+	}
 	internal, collides := metadata.ReservedBy(name)
-	return collides && name != internal.Name || name == "__raft_metadata" || name == metadata.SchemaRegistryTopic
+	return collides && name != internal.Name || name == "__raft_metadata"
 }
 
 // partition returns a leaderless partition in a new epoch. It is not Durable, because Kafka does not flush.

@@ -156,6 +156,21 @@ func TestFilesHaveKafkasForm(t *testing.T) {
 	testcluster.Must(t, plan.Findings.Err())
 }
 
+func TestAFullDiskUsesTheReserve(t *testing.T) {
+	t.Parallel()
+	s := stopCluster(t, 1)[0]
+	testcluster.Must(t, vfs.ReplaceFileDurable(s.disk, "/data/reserve", make([]byte, 1<<20)))
+	const large = 1 << 40
+	s.disk.SetCapacity(large, 0)
+	_, free, err := s.disk.Usage("/data")
+	testcluster.Must(t, err)
+	s.disk.SetCapacity(large-free, 0)
+	if err := vfs.ReplaceFile(s.disk, "/probe", []byte("x")); !vfs.OutOfSpace(err) {
+		t.Fatalf("the disk is not full: %v", err)
+	}
+	testcluster.Must(t, s.export(s.disk, s.snapshot))
+}
+
 func TestTopicsNamedLikeOwnFilesAreKept(t *testing.T) {
 	t.Parallel()
 	topics := []string{"shared.wal", "shared.wallet", "__raft_metadata-0", "remote-cache", "reserve"}
@@ -291,4 +306,18 @@ func TestSettings(t *testing.T) {
 	if s.Image.Features[metadata.ELRVersion] != 0 || s.Image.NextProducerID == 0 {
 		t.Errorf("features %v, next producer id %d", s.Image.Features, s.Image.NextProducerID)
 	}
+}
+
+func TestSettingsAreStoredInKafkasForm(t *testing.T) {
+	t.Parallel()
+	testcluster.Bubble(t, func(t *testing.T) {
+		c := testcluster.StartFixture(t, testcluster.Options{Nodes: 1})
+		c.CreateTopic("orders", 1, 1, "cleanup.policy=compact,")
+		_, err := c.Admin.AlterTopicConfigs(c.Ctx, []kadm.AlterConfig{{Name: "leader.replication.throttled.replicas", Value: new("0:1,,")}}, "orders")
+		c.Must(err)
+		want := map[string]string{"cleanup.policy": "compact", "leader.replication.throttled.replicas": "0:1"}
+		if got := c.Image().TopicByName("orders").Configs; !maps.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }

@@ -1,0 +1,40 @@
+package kafkadata
+
+import (
+	"errors"
+	"path/filepath"
+	"regexp"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+// registryKey matches the keys of Chronik's schema registry, also of the kinds that a later release adds.
+var registryKey = regexp.MustCompile(`^[a-z]+/\d+/`)
+
+var errForeignKey = errors.New("it has records that Chronik's schema registry has not written")
+
+// checkRegistryLog accepts the registry's topic only as an export has left it. In Kafka, it is an ordinary topic, which
+// any application may have created or written to.
+func (p *Plan) checkRegistryLog() {
+	for _, l := range p.logs {
+		if l.ID.Topic != metadata.SchemaRegistryTopic {
+			continue
+		}
+		for _, s := range l.segments {
+			err := WalkSegment(p.fs, filepath.Join(l.dir, s.files[logSuffix].Name), s.size, checkRegistryKey)
+			if ignoreMissing(err) != nil { // a running Kafka may have compacted the segment
+				p.Findings.block("topic "+l.ID.Topic, "Chronik reserves this name, and "+err.Error(),
+					"copy its records to another topic, and delete it in Kafka")
+				return
+			}
+		}
+	}
+}
+
+func checkRegistryKey(r record.Record) error {
+	if !registryKey.Match(r.Key) {
+		return errForeignKey
+	}
+	return nil
+}

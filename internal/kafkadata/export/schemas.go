@@ -1,0 +1,73 @@
+package export
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// schemasName is the file with the schemas for Confluent's registry. Kafka ignores it.
+const schemasName = "confluent-schemas.tsv"
+
+// SchemaEncoder converts all records of the registry's topic, whose partition is in a leader epoch.
+type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) ([]byte, error)
+
+// registryPartition returns the zero value, whose ISR is empty, if the registry was never used.
+func registryPartition(image *kraft.Image) kraft.Partition {
+	return image.Topics[image.TopicIDs[metadata.SchemaRegistryTopic]].Partitions[0]
+}
+
+func (n *Node) checkSchemas(r *report, image *kraft.Image) {
+	const subject = "schema registry"
+	for _, id := range registryPartition(image).ISR {
+		r.add(kafkadata.Translated, subject, fmt.Sprintf("Kafka has none, so node %d writes the schemas to %s in its data directory", id, schemasName),
+			"load it into a new topic for Confluent's registry, as in docs/migration/export.md")
+	}
+	if _, err := n.schemas(image); err != nil {
+		r.block(subject, "its schemas cannot be read: "+err.Error(), "start Chronik, and repair or delete the topic "+metadata.SchemaRegistryTopic)
+	}
+}
+
+func (n *Node) writeSchemas(image *kraft.Image) error {
+	content, err := n.schemas(image)
+	if content == nil || err != nil {
+		return err
+	}
+	return replaceProtected(n.fs, n.path(schemasName), content)
+}
+
+// schemas returns nil unless this node has the replica of the registry's topic that is sure to be complete.
+func (n *Node) schemas(image *kraft.Image) ([]byte, error) {
+	p := registryPartition(image)
+	id := storage.LogID{Topic: metadata.SchemaRegistryTopic, TopicID: p.TopicID}
+	if !slices.Contains(p.ISR, n.ID) || !slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID == id }) {
+		return nil, nil
+	}
+	files, err := n.fs.ReadDir(n.path(id.String()))
+	if err != nil {
+		return nil, err
+	}
+	var records []coordinator.Record
+	collect := func(r record.Record) error {
+		records = append(records, coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
+		return nil
+	}
+	for _, info := range files {
+		if filepath.Ext(info.Name) != ".log" {
+			continue
+		}
+		name := filepath.Join(n.path(id.String()), info.Name)
+		if err := kafkadata.WalkSegment(n.fs, name, info.Size, collect); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return n.EncodeSchemas(records, p.LeaderEpoch)
+}

@@ -1,0 +1,95 @@
+package export_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata/export"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+func translate(t *testing.T, records ...*metadata.Record) *export.Snapshot {
+	t.Helper()
+	image, _ := threeBrokers().Apply(2, records)
+	s, err := export.Translate(&export.Metadata{Image: image, RestorePause: time.Hour}, "")
+	check(t, err)
+	return s
+}
+
+func TestValuesHaveKafkasForm(t *testing.T) {
+	for _, c := range []struct {
+		kind              config.Kind
+		name, value, want string
+	}{
+		{config.KindBroker, "log.cleanup.policy", "compact,", "compact"},
+		{config.KindBroker, "log.cleanup.policy", "compact, delete", "compact, delete"},
+		{config.KindBroker, "max.decompressed.message.bytes", "0", "1"},
+		{config.KindBroker, "max.decompressed.message.bytes", "2147483647", "2147483639"},
+		{config.KindBroker, "metric.reporters", "com.example.Reporter", ""},
+		{config.KindBroker, "log.cleaner.threads", "8", ""},
+		{config.KindBroker, "log.local.retention.ms", "5", ""},
+		{config.KindClientMetrics, "match", `client_id=(?P<a_b>x)=\=,client_software_name=`, `client_id=(x)\x3D\x3D,client_software_name=^$`},
+	} {
+		check(t, c.kind.Check(c.name, c.value))
+		r := metadata.Resource{Type: metadata.ResourceType(c.kind), Name: "1", Configs: map[string]string{c.name: c.value}}
+		s := translate(t, r.Record())
+		got, reported := s.Image.Configs[kraft.Resource{Type: int8(c.kind), Name: "1"}][c.name], strings.Contains(fmt.Sprint(s.Findings), c.name)
+		if got != c.want || reported != (c.want != c.value) {
+			t.Errorf("%s=%s became %q, want %q; findings %v", c.name, c.value, got, c.want, s.Findings)
+		}
+	}
+}
+
+func TestRestoredTopics(t *testing.T) {
+	id := metadata.ID{1}
+	for finished, want := range map[int64]string{0: "blocking topic t it is being restored", 1: "changed topic t Kafka ends the pause of retention"} {
+		s := translate(t, metadata.TopicRecord(id, "t"), metadata.RestoreRecord(id, metadata.Restore{Source: id, Finished: finished}))
+		if !strings.Contains(fmt.Sprint(s.Findings), want) || (export.Blocked(s.Findings) != nil) != (finished == 0) {
+			t.Errorf("findings %v, want %q", s.Findings, want)
+		}
+	}
+}
+
+// lines returns the lines for server.properties that an export recommends.
+func lines(t *testing.T, s *export.Snapshot, environ ...string) (all []string) {
+	t.Helper()
+	cfg, err := config.Load(config.Sources{Environ: environ})
+	check(t, err)
+	for _, f := range export.StaticSettings(cfg, s) {
+		if words := strings.Fields(f.Remedy); len(words) > 1 {
+			all = append(all, words[1])
+		}
+	}
+	return all
+}
+
+func TestDefaultsThatAffectDurabilityHaveALine(t *testing.T) {
+	s := translate(t)
+	three := lines(t, s)
+	if want := []string{"default.replication.factor=3", "min.insync.replicas=2", "log.flush.interval.messages=1"}; !slices.Equal(three, want) {
+		t.Errorf("three brokers get %q, want %q", three, want)
+	}
+	given := lines(t, s, "CHRONIK_LOG_RETENTION_MS=-1", "CHRONIK_MIN_INSYNC_REPLICAS=3", "CHRONIK_WRITE_CACHING=true")
+	if want := []string{"log.retention.ms=-1", "min.insync.replicas=3", "default.replication.factor=3"}; !slices.Equal(given, want) {
+		t.Errorf("given settings get %q, want %q", given, want)
+	}
+
+	delete(s.Image.Brokers, 2)
+	delete(s.Image.Brokers, 3)
+	reported := slices.Concat(three, lines(t, s))
+	harmless := []string{
+		"node.id", "listeners", "num.recovery.threads.per.data.dir", "leader.imbalance.check.interval.seconds", "replica.lag.time.max.ms",
+		"metadata.log.max.record.bytes.between.snapshots", "broker.heartbeat.interval.ms", "broker.session.timeout.ms",
+	}
+	for _, p := range config.KindBroker.Properties() {
+		hasLine := slices.ContainsFunc(reported, func(line string) bool { return strings.HasPrefix(line, p.Name+"=") })
+		if p.Kafka != "" && !hasLine && !slices.Contains(harmless, p.Name) {
+			t.Errorf("the default of %s differs from Kafka's; report it, or list it as harmless", p.Name)
+		}
+	}
+}

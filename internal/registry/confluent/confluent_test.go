@@ -1,0 +1,69 @@
+package confluent
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+func records(pairs ...string) (list []coordinator.Record) {
+	for _, pair := range pairs {
+		key, value, _ := strings.Cut(pair, " ")
+		list = append(list, coordinator.Record{Key: []byte(key), Value: []byte(value)})
+	}
+	return list
+}
+
+const (
+	derivedGUID = `schema/1/ {"guid":"095d71cf-1255-6b9d-5e33-0ad575b3df5d","schemaType":"AVRO","schema":"\"string\""}`
+	version     = `version/1/a&b {"id":1,"ts":5}`
+)
+
+func TestEncode(t *testing.T) {
+	got, err := Encode(records(
+		derivedGUID, version, `counter/0/ {"lastId":7}`,
+		`schema/2/ {"guid":"00000000-0000-0000-0000-000000000001","schemaType":"JSON","schema":"{\n\t}"}`,
+		`version/2/a&b {"id":2,"ts":6,"deleted":true}`,
+		`config/0/a&b {"normalize":true}`, `mode/0/frozen {"mode":"READONLY"}`,
+	), 0, schema.Full)
+	want := strings.ReplaceAll(`{"keytype":"SCHEMA","subject":"a&b","version":1,"magic":1} `+
+		`{"subject":"a&b","version":1,"id":1,"schemaType":"AVRO","schema":"\"string\"","deleted":false}
+{"keytype":"SCHEMA","subject":"a&b","version":2,"magic":1} `+
+		`{"subject":"a&b","version":2,"id":2,"md5":"AAAAAAAAAAAAAAAAAAAAAQ==","schemaType":"JSON","schema":"{\n\t}","deleted":true}
+{"keytype":"SCHEMA","subject":"_chronik-reserved-ids","version":1,"magic":1} `+
+		`{"subject":"_chronik-reserved-ids","version":1,"id":8,"schema":"{\"type\":\"record\",\"name\":\"Reserved8\",\"fields\":[]}","deleted":true}
+{"keytype":"CONFIG","subject":null,"magic":0} {"compatibilityLevel":"FULL"}
+{"keytype":"MODE","subject":null,"magic":0} {"mode":"READWRITE"}
+{"keytype":"CONFIG","subject":"a&b","magic":0} {"subject":"a&b","normalize":true,"compatibilityLevel":"FULL"}
+{"keytype":"MODE","subject":"frozen","magic":0} {"subject":"frozen","mode":"READONLY"}
+`, " ", "\t")
+	if string(got) != want || err != nil {
+		t.Errorf("got error %v and\n%swant\n%s", err, got, want)
+	}
+}
+
+func TestIDsThatOthersMayHaveAssignedStayReserved(t *testing.T) {
+	const counter = `counter/0/ {"lastId":1}`
+	for _, c := range []struct {
+		last  string
+		epoch int32
+		want  string
+	}{
+		{counter, 0, ""},
+		{counter, 100_000, "Reserved1000001"},
+		{`source/0/other {"idFloor":30000}`, 0, "Reserved30001"},
+	} {
+		got, err := Encode(records(derivedGUID, version, counter, c.last), c.epoch, "")
+		if text := string(got); err != nil || !strings.Contains(text, c.want) || strings.Contains(text, reservedSubject) != (c.want != "") {
+			t.Errorf("%+v: error %v and\n%s", c, err, got)
+		}
+	}
+}
+
+func TestALostSchemaIsAnError(t *testing.T) {
+	if _, err := Encode(records(version), 0, ""); err == nil || !strings.Contains(err.Error(), "has lost schema 1") {
+		t.Errorf("got error %v", err)
+	}
+}
