@@ -18,7 +18,7 @@ func TestBrokerMigratedFromZooKeeper(t *testing.T) {
 	_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
 	f.wantLog(l, wholeLog)
 	stop()
-	must(Undo(f.fs, f.dirs, false))
+	must(Undo(f.fs, f.dirs, UndoOptions{}))
 	f.wantTree(before)
 }
 
