@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -29,12 +30,36 @@ func (m *Manager) Keep(ctx context.Context, id int64) error {
 		return metadata.Errorf(metadata.CodeInvalidRequest, "cannot keep restore point %d, because it has expired, and a sweep "+
 			"may be deleting it; keep another point", id)
 	}
+	return m.putKeptMarkers(found.BackupPoint, func(key string) error { return m.putBytes(ctx, key, nil) })
+}
+
+// KeepNewest implements tier.Backups.
+func (m *Manager) KeepNewest(ctx context.Context) error {
+	if err := m.o.Cluster.Image().RequireFeature("kept restore points", metadata.BackupVersion, metadata.LevelKeptPoints); err != nil {
+		return err
+	}
+	points, err := m.Points(ctx)
+	if err != nil {
+		return storeError(err)
+	}
+	// The markers precede the adoption, so that no sweep runs without them. The cluster does not own the store yet.
+	put := func(key string) error { return m.store.Put(ctx, key, bytes.NewReader(nil), 0) }
+	newest := stateWith(metadata.BackupState{}, points)
+	for _, p := range slices.Compact([]metadata.BackupPoint{newest.Latest, newest.Complete}) {
+		if p.ID > 0 && err == nil {
+			err = m.putKeptMarkers(p, put)
+		}
+	}
+	return err
+}
+
+func (m *Manager) putKeptMarkers(p metadata.BackupPoint, put func(key string) error) error {
 	for range keptMarkers {
-		if err := m.putBytes(ctx, point.KeepKey(found.BackupPoint, rand.Uint64()), nil); err != nil {
+		if err := put(point.KeepKey(p, rand.Uint64())); err != nil {
 			return storeError(err)
 		}
 	}
-	m.o.Logger.Info("exempted a restore point from expiry", "point", id)
+	m.o.Logger.Info("exempted a restore point from expiry", "point", p.ID)
 	return nil
 }
 

@@ -37,7 +37,8 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 		defer chans.Signal(m.checkNow)
 		err = m.claim(ctx, 0)
 	}
-	foreign := errors.Is(err, errForeign) || errors.Is(err, ErrCorruptOwner)
+	succeedsImport := maySucceedImport(m.o.Cluster.Image(), err)
+	foreign := succeedsImport || errors.Is(err, errForeign) || errors.Is(err, ErrCorruptOwner)
 	if err != nil && !foreign {
 		return false, err
 	}
@@ -46,11 +47,8 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 	if !foreign && !resolves && !m.disputed.Load() {
 		return moved, nil
 	}
-	if (foreign || m.disputed.Load()) && !deleteUnknown {
-		if err := m.checkUnknownPoints(ctx); err != nil {
-			return false, err
-		}
-		if err := m.checkUnknownPartitions(ctx); err != nil {
+	if foreign || m.disputed.Load() {
+		if err := m.protectUnknown(ctx, succeedsImport, deleteUnknown); err != nil {
 			return false, err
 		}
 	}
@@ -75,6 +73,22 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 		return true, err
 	}
 	return true, nil
+}
+
+// protectUnknown returns an error if an adoption would lose objects that this cluster has not written. The points of an
+// earlier import precede this cluster's history, so they expire like its own. But a long stay in Kafka must not make
+// all of them expire.
+func (m *Manager) protectUnknown(ctx context.Context, succeedsImport, deleteUnknown bool) (err error) {
+	if !deleteUnknown && !succeedsImport {
+		err = m.checkUnknownPoints(ctx)
+	}
+	if !deleteUnknown && err == nil {
+		err = m.checkUnknownPartitions(ctx)
+	}
+	if succeedsImport && m.backups != nil && err == nil {
+		err = m.backups.KeepNewest(ctx)
+	}
+	return err
 }
 
 func isAdopting(img *metadata.Image) bool {

@@ -39,6 +39,8 @@ type Backups interface {
 	Enabled() bool
 	// Points returns the restore points under the cluster's prefix, the oldest first.
 	Points(ctx context.Context) ([]metadata.BackupPoint, error)
+	// KeepNewest exempts the newest of those points, and the newest complete one, from expiry.
+	KeepNewest(ctx context.Context) error
 	// Garbage returns those of the unreferenced keys that no restore point needs either, and the keys that backups no
 	// longer need. img is newer than keys. The result is valid even if there is an error.
 	Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string) ([]string, error)

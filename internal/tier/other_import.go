@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
 // Two imports of one Kafka cluster have the same cluster and topic IDs, but different records from the first import on.
-// Unlike a restored backup, the second must not adopt the store: records that an undo has discarded would replace its own.
+// Unlike a restored backup, the second must not resume tiered partitions from the store: records that an undo has
+// discarded would replace its own. Without tiered topics, it may adopt the store and continue its restore points.
 
 var errOtherImport = errors.New("the store holds the objects of a Chronik cluster that is not this import from Kafka")
 
@@ -34,7 +34,12 @@ func (m *Manager) checkSameImport(ctx context.Context, img *metadata.Image, keys
 	if err != nil || len(stored.Lineage) == 0 || slices.ContainsFunc(own, func(id string) bool { return slices.Contains(stored.Lineage, id) }) {
 		return err
 	}
-	return fmt.Errorf("%w; if that cluster was undone or exported, delete all objects under %s; if it has lost its disks, "+
-		"keep them, and restore its backup with restore.from; otherwise use another remote.storage.url",
-		errOtherImport, manifest.ClusterPrefix(img.ClusterID()))
+	return fmt.Errorf("%w; if that cluster was exported or undone, run 'chronik-server cluster adopt-store' while no topic is tiered; "+
+		"if it has lost its disks, restore its backup with restore.from; otherwise use another remote.storage.url", errOtherImport)
+}
+
+// maySucceedImport reports whether the error of a claim permits the adoption of an earlier import's store. Only tiered
+// partitions would resume from its objects.
+func maySucceedImport(img *metadata.Image, claimErr error) bool {
+	return errors.Is(claimErr, errOtherImport) && !hasTieredTopic(img)
 }

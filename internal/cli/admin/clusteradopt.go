@@ -20,6 +20,7 @@ func (c *connection) clusterAdoptStore() *cobra.Command {
 			"before producers resume, and only if the other copy is stopped permanently. To run both, use 'fork-cluster'.\n\n" +
 			"The command recovers no topic from a restore point. If the store has points that this cluster has not written,\n" +
 			"it changes nothing, because they would expire. To recover them, start empty nodes with restore.from.\n\n" +
+			"A cluster that was exported to Kafka and imported again continues its earlier points, and keeps the newest.\n\n" +
 			"Each partition resumes from its newest manifest. If that would discard records, the partition keeps both\n" +
 			"histories, and 'cluster status' reports the conflict. Then run the command again with --prefer.\n\n" +
 			"If an unforked copy was started by mistake, stop it, and run the command on the original with --prefer local.",

@@ -70,6 +70,10 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 	for _, mirror := range m.Image.Mirrors() {
 		t.add(kafkadata.Dropped, "mirror "+mirror.GetName(), "Kafka has no cluster mirroring", "")
 	}
+	if m.Image.Backup().Latest.ID > 0 {
+		t.add(kafkadata.Changed, "backups", "Kafka writes no restore points, and leaves the existing ones in the store",
+			"after a later import, continue them with 'chronik-server cluster adopt-store'")
+	}
 	return &Snapshot{Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to}, t.err
 }
 
