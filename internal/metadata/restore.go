@@ -23,9 +23,26 @@ type Restore struct {
 // Active reports whether partitions are still being restored. r may be nil.
 func (r *Restore) Active() bool { return r != nil && r.Finished == 0 }
 
-// PausedUntil returns the time before which neither records nor committed offsets of the topic expire, given the
-// length of the pause. It is 0 if r is nil.
-func (r *Restore) PausedUntil(pause time.Duration) int64 {
+// PausedUntil returns the time before which neither records nor committed offsets of a topic expire, given the length
+// of the pause. It is 0 unless the topic was restored. In a cluster restore, the pause lasts from the opening of the
+// groups, because their members cannot read the topic earlier.
+func (i *Image) PausedUntil(t *Topic, pause time.Duration) int64 {
+	until := t.Restore.pausedUntil(pause)
+	if t.Restore != nil && t.Restore.WholeCluster {
+		until = max(until, i.GroupsRestore().pausedUntil(pause))
+	}
+	return until
+}
+
+// GroupsRestore returns the Restore of OffsetsTopic, or nil. That topic opens after the users' topics.
+func (i *Image) GroupsRestore() *Restore {
+	if t := i.TopicByName(OffsetsTopic); t != nil {
+		return t.Restore
+	}
+	return nil
+}
+
+func (r *Restore) pausedUntil(pause time.Duration) int64 {
 	switch {
 	case r == nil:
 		return 0

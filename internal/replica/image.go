@@ -13,7 +13,8 @@ import (
 // OnImage implements metadata.Subscriber. It does only the urgent work, under short locks: it adds partitions in
 // the opening state, removes partitions, and ends lost leaderships. It leaves the disk work to Run.
 func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
-	if joinersChanged(m.img.Swap(img), img) {
+	previous := m.img.Swap(img)
+	if joinersChanged(previous, img) {
 		m.rescan.Store(true)
 		chans.Signal(m.isrWake)
 		chans.Signal(m.failedWake) // another replica may now be able to take over from a failed log
@@ -38,8 +39,9 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 		}
 	}
 	n.Send()
-	if d.HasResource(metadata.ResourceBroker, "") {
-		m.Reconfigure() // the default of min.insync.replicas may have changed
+	// The default of min.insync.replicas may have changed, or the pause of retention after a cluster restore.
+	if d.HasResource(metadata.ResourceBroker, "") || previous.GroupsRestore() != img.GroupsRestore() {
+		m.Reconfigure()
 	}
 	m.starts.signal()
 	chans.Signal(m.wake)

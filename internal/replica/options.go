@@ -37,7 +37,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 	img := m.img.Load()
 	topic := img.TopicByName(name)
 	if topic != nil && topic.Restore != nil {
-		o.RetainUntil = topic.Restore.PausedUntil(m.opts.RestorePause())
+		o.RetainUntil = img.PausedUntil(topic, m.opts.RestorePause())
 	}
 	if w.state.ReadOnly() { // a mirror's log start offset follows its source's, so retention must delete nothing
 		o.RetainUntil = math.MaxInt64

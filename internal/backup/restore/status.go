@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 
@@ -94,10 +95,14 @@ func (m *Manager) Describe(t *metadata.Topic) *adminv1.TopicRestore {
 		Topic: t.Name, TopicId: t.ID[:], Cluster: r.Point.Cluster, PointId: r.Point.ID, PointTimeMs: r.Point.Time,
 		WholeCluster: r.WholeCluster, Partitions: int32(len(t.Partitions)),
 	}
+	img := m.o.Cluster.Image()
 	if !r.Active() {
-		status.FinishedMs, status.RetentionResumesMs = r.Finished, r.PausedUntil(m.o.Pause())
+		status.FinishedMs, status.RetentionResumesMs = r.Finished, img.PausedUntil(t, m.o.Pause())
 	}
-	cluster := m.o.Cluster.Image().ClusterID()
+	if status.GetRetentionResumesMs() == math.MaxInt64 { // the groups are still closed, so only the earliest time is known
+		status.RetentionResumesMs = m.o.Clock.NowMillis() + m.o.Pause().Milliseconds()
+	}
+	cluster := img.ClusterID()
 	for _, p := range t.Partitions {
 		id := manifest.Partition{Topic: t.ID, Index: p.Index}
 		if !p.Restoring {

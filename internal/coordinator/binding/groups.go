@@ -91,7 +91,8 @@ func (g *Groups) isDeleted(topicID [16]byte) bool { return g.Image().TopicByID(t
 // pausedUntil keeps the offsets of a restored or mirrored topic, which would otherwise expire before their consumers
 // arrive. The retention of mirrored offsets starts with the cutover.
 func (g *Groups) pausedUntil(topic string) (until int64) {
-	t := g.Image().TopicByName(topic)
+	img := g.Image()
+	t := img.TopicByName(topic)
 	switch {
 	case t == nil:
 		return 0
@@ -101,7 +102,7 @@ func (g *Groups) pausedUntil(topic string) (until int64) {
 		until = t.Mirror.GetSinceMs() + g.settings.OffsetsRetention.Milliseconds()
 	}
 	if t.Restore != nil {
-		until = max(until, t.Restore.PausedUntil(g.settings.Config().Backup.RestorePause))
+		until = max(until, img.PausedUntil(t, g.settings.Config().Backup.RestorePause))
 	}
 	return until
 }

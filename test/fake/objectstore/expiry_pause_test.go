@@ -2,11 +2,14 @@ package objectstore
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
@@ -103,5 +106,43 @@ func (c *cluster) awaitRecords(topic string, want int) {
 			return fmt.Errorf("%d records remain, want %d", got, want)
 		}
 		return nil
+	})
+}
+
+func TestThePauseOfAClusterRestoreStartsWhenGroupsOpen(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups := newStore("backups")
+		source := start(t, setup{store: backups})
+		source.CreateTopic("slow", 1, 1)
+		source.Produce("slow", 0, "x")
+		source.backUp()
+		keys := backups.keys(t, "")
+		source.CreateTopic("small", 1, 1)
+		source.Produce("small", 0, "a", "b")
+		source.commitOffset("g", "small", 1)
+		source.backUp()
+		source.Kill()
+
+		i := slices.IndexFunc(keys, func(key string) bool { return strings.HasSuffix(key, ".data") })
+		download := backups.Inject(storetest.Rule{Ops: storetest.Get, Key: keys[i], Mode: storetest.Fail})
+		c := start(t, setup{from: backups, Options: testcluster.Options{Properties: map[string]string{
+			"restore.retention.pause.ms": "30000", "log.retention.ms": "1000", "log.retention.check.interval.ms": "1000",
+			"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000",
+		}}})
+		time.Sleep(70 * time.Second)
+		if topics, err := c.describeRestores(c.Kafka); err != nil || len(topics) != 3 {
+			t.Errorf("while the groups are closed, the restores are %v, %v", topics, err)
+		}
+		download()
+		c.awaitRestored()
+		time.Sleep(10 * time.Second)
+		c.wantKeys("small", 0, "a", "b")
+		c.wantCommitted("g", "small", 1)
+		wait.For(t, "retention", func() error {
+			if start, end := c.offsets("small", 0); start < end {
+				return fmt.Errorf("the topic has offsets %d to %d", start, end)
+			}
+			return nil
+		})
 	})
 }
