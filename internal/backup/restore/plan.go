@@ -28,6 +28,10 @@ func (m *Manager) Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*
 	if err := img.RequireBackup(); err != nil {
 		return nil, nil, err
 	}
+	if _, internal := metadata.ReservedBy(name); internal { // the next error would advise its deletion
+		return nil, nil, metadata.Errorf(metadata.CodeInvalidTopic, "the name %s is reserved for an internal topic; choose another name with "+
+			"--as, or restore the cluster; to restore the offsets of groups, restore their topics with --offsets", name)
+	}
 	if img.TopicByName(name) != nil { // the controller decides, but the search may take long
 		return nil, nil, metadata.Errorf(metadata.CodeTopicAlreadyExists, "topic %s already exists; delete it, or choose another name with --as", name)
 	}

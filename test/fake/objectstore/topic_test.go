@@ -417,6 +417,11 @@ func TestARejectedTopicRestoreChangesNothing(t *testing.T) {
 		}
 		c.wantKeys("new", 0, "a")
 
+		c.commitOffset("g", "t", 1)
+		if _, err := c.tryRestore(c.Kafka, &restoreRequest{Topic: metadata.OffsetsTopic}); !strings.Contains(fmt.Sprint(err), "reserved") {
+			t.Errorf("the error for an existing internal topic must not advise its deletion: %v", err)
+		}
+
 		c = start(t, setup{})
 		c.CreateTopic("t", 1, 1)
 		rejects(&restoreRequest{Topic: "t", NewName: "new"}, "remote.storage.url")
