@@ -56,6 +56,7 @@ func (m *Manager) coordinate(ctx context.Context) {
 	defer m.requests.accept()()
 	defer m.status.set(0, nil)
 	defer m.damage.setTiered(nil)
+	defer m.damage.broken.Store(nil)
 	m.damage.doubt.Store(true)
 	c := &coordinator{Manager: m, lastWork: time.Now()}
 	defer func() {

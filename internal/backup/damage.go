@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -25,13 +26,14 @@ type damage struct {
 	corrupt atomic.Pointer[map[point.Name]bool]  // the result of the last scrub, until the coordinator takes it
 	point   atomic.Pointer[metadata.BackupPoint] // a complete point that lacks backup objects
 	tiered  atomic.Pointer[string]
+	broken  atomic.Pointer[brokenPoints] // the result of the last sweep
 
 	scrubCredit int64 // in bytes; it belongs to the sweeper's goroutine
 }
 
 func (d *damage) affects(p metadata.BackupPoint) bool {
-	damaged := d.point.Load()
-	return damaged != nil && *damaged == p
+	damaged, broken := d.point.Load(), d.broken.Load()
+	return damaged != nil && *damaged == p || broken != nil && slices.Contains(broken.all, p)
 }
 
 func (d *damage) setTiered(fault error) {

@@ -58,7 +58,9 @@ func (s server) Create(ctx context.Context, _ *backupv1.CreateRequest) (*cluster
 // Status implements backupv1.BackupServer.
 func (s server) Status(context.Context, *backupv1.StatusRequest) (*backupv1.StatusResponse, error) {
 	backlog, failure := s.m.status.get()
-	return &backupv1.StatusResponse{BacklogBytes: backlog, Error: cmp.Or(s.m.loss(), failure)}, nil
+	return &backupv1.StatusResponse{
+		BacklogBytes: backlog, Error: cmp.Or(s.m.loss(), failure, s.m.keptLoss()), RetentionMs: s.m.o.Settings().Retention.Milliseconds(),
+	}, nil
 }
 
 func (m *Manager) client(broker int32) backupv1.BackupClient {

@@ -90,6 +90,7 @@ func (m *Manager) Status(ctx context.Context) *adminv1.BackupStatusResponse {
 		s.Error = fmt.Sprintf("the coordinator, broker %d, does not respond: %v", s.Coordinator, plain(err))
 	} else {
 		s.BacklogBytes, s.Error = new(resp.GetBacklogBytes()), resp.GetError()
+		s.RetentionMs = cmp.Or(resp.GetRetentionMs(), s.GetRetentionMs()) // the nodes' files may differ, and the coordinator's applies
 	}
 	if s.GetError() == "" && unconfirmed != nil {
 		s.Error = strings.ToValidUTF8("cannot confirm that the store has the newest restore point: "+unconfirmed.Error(), "?")
@@ -151,7 +152,7 @@ func (m *Manager) Problems() []problem.Problem {
 		backlog, failure := m.status.get()
 		message += ": " + cmp.Or(failure, fmt.Sprintf("%d MiB remain to be uploaded", backlog>>20))
 	case coordinatorOf(img) == m.o.NodeID:
-		message = cmp.Or(m.loss(), m.overdraft())
+		message = cmp.Or(m.loss(), m.keptLoss(), m.overdraft())
 	}
 	if message == "" {
 		return nil

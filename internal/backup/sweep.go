@@ -27,6 +27,8 @@ type references struct {
 	// histories has the keys of each partition's last tier pointer, which the next point often has too.
 	histories map[manifest.Partition]*history
 
+	lost int // the number of lost objects that the last sweep found
+
 	tieredBytes atomic.Int64 // the estimated memory of tiered and histories, which the coordinator reads
 }
 
@@ -56,6 +58,9 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	pinned := append(img.RestoreSources(), state.Latest, state.Complete)
 	kept := point.KeptAmong(cluster, keys)
 	if err := m.replaceKeptRoots(ctx, kept, points); err != nil {
+		return nil, err
+	}
+	if err := m.findBrokenPoints(ctx, keys, kept, points, state.Complete); err != nil {
 		return nil, err
 	}
 	newestIsBroken := m.damage.affects(state.Complete) // so an earlier complete point may be the last intact one

@@ -42,7 +42,7 @@ type Backups interface {
 	// KeepNewest exempts the newest of those points, and the newest complete one, from expiry.
 	KeepNewest(ctx context.Context) error
 	// Garbage returns those of the unreferenced keys that no restore point needs either, and the keys that backups no
-	// longer need. img is newer than keys. The result is valid even if there is an error.
+	// longer need. img is newer than keys, which are sorted. The result is valid even if there is an error.
 	Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string) ([]string, error)
 }
 

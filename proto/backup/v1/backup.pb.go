@@ -687,9 +687,11 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 }
 
 type StatusResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	BacklogBytes  int64                  `protobuf:"varint,1,opt,name=backlog_bytes,json=backlogBytes,proto3" json:"backlog_bytes,omitempty"`
-	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	BacklogBytes int64                  `protobuf:"varint,1,opt,name=backlog_bytes,json=backlogBytes,proto3" json:"backlog_bytes,omitempty"`
+	Error        string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// The broker's backup.retention.ms. Release 0.4.0 does not set it.
+	RetentionMs   int64 `protobuf:"varint,3,opt,name=retention_ms,json=retentionMs,proto3" json:"retention_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +738,13 @@ func (x *StatusResponse) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *StatusResponse) GetRetentionMs() int64 {
+	if x != nil {
+		return x.RetentionMs
+	}
+	return 0
 }
 
 var File_chronik_backup_v1_backup_proto protoreflect.FileDescriptor
@@ -790,10 +799,11 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"tieredLossB\x0e\n" +
 	"\f_clean_point\"\x0f\n" +
 	"\rCreateRequest\"\x0f\n" +
-	"\rStatusRequest\"K\n" +
+	"\rStatusRequest\"n\n" +
 	"\x0eStatusResponse\x12#\n" +
 	"\rbacklog_bytes\x18\x01 \x01(\x03R\fbacklogBytes\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error2\x8e\x03\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12!\n" +
+	"\fretention_ms\x18\x03 \x01(\x03R\vretentionMs2\x8e\x03\n" +
 	"\x06Backup\x12G\n" +
 	"\x04Hold\x12\x1e.chronik.backup.v1.HoldRequest\x1a\x1f.chronik.backup.v1.HoldResponse\x12P\n" +
 	"\aRelease\x12!.chronik.backup.v1.ReleaseRequest\x1a\".chronik.backup.v1.ReleaseResponse\x12M\n" +

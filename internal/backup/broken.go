@@ -1,0 +1,135 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
+)
+
+// The coordinator's audit covers the objects of the next point. A sweep lists all objects and knows the references of
+// all points, so it also finds the losses of earlier points.
+
+// brokenPoints are the points, among the kept ones and the newest complete one, that need a lost object.
+type brokenPoints struct {
+	all  []metadata.BackupPoint
+	kept []metadata.BackupPoint // sorted
+}
+
+// keptLoss returns why a restore of a kept point would lack records, or "".
+func (m *Manager) keptLoss() string {
+	broken := m.damage.broken.Load()
+	if broken == nil || len(broken.kept) == 0 {
+		return ""
+	}
+	id := broken.kept[0].ID
+	return fmt.Sprintf("the last sweep found that kept restore point %d needs objects that are missing or corrupt, which "+
+		"'chronik-server backup verify %d' lists; replace the objects, or release the point", id, id)
+}
+
+// findBrokenPoints compares a sweep's listing with the references. Those must be from an earlier sweep, because a listing
+// can miss the objects that are written meanwhile.
+func (m *Manager) findBrokenPoints(ctx context.Context, keys []string, kept point.Kept, points []metadata.BackupPoint,
+	complete metadata.BackupPoint,
+) error {
+	cluster, r := m.o.Cluster.Image().ClusterID(), &m.references
+	lost, spans := r.lostAmong(cluster, keys), map[span]bool{}
+	for s := range maps.Values(lost) {
+		spans[s] = true
+	}
+	affected := slices.DeleteFunc(kept.With(points), func(p metadata.BackupPoint) bool { return !anyIncludes(spans, p.ID) })
+	if len(lost) > r.lost && len(affected) > 0 {
+		m.o.Logger.Warn("objects of restore points are missing or corrupt", "objects", len(lost), "first_point", affected[0].ID,
+			"last_point", affected[len(affected)-1].ID, "advice", "check the points with 'chronik-server backup verify'")
+	}
+	r.lost = len(lost)
+
+	a, broken := archive.New(m.store, cluster), &brokenPoints{}
+	for _, p := range affected {
+		if p != complete && !kept.Has(p) {
+			continue
+		}
+		needs, err := needsAny(ctx, a, p, lost)
+		if err != nil && !archive.IsFault(err) {
+			return fmt.Errorf("cannot check restore point %d for lost objects: %w", p.ID, err)
+		}
+		if !needs && err == nil {
+			continue
+		}
+		broken.all = append(broken.all, p)
+		if kept.Has(p) {
+			broken.kept = append(broken.kept, p)
+		}
+	}
+	m.damage.broken.Store(broken)
+	return nil
+}
+
+func anyIncludes(spans map[span]bool, sequence int64) bool {
+	for s := range spans {
+		if s.first <= sequence && sequence <= s.last {
+			return true
+		}
+	}
+	return false
+}
+
+// lostAmong returns the referenced objects that a sorted listing lacks, or that are marked as corrupt. An index or a base
+// is lost only together with its copy. It then appears under the key of a data object, because the references lack kinds.
+func (r *references) lostAmong(cluster string, keys []string) map[string]span {
+	listed := func(key string) bool {
+		_, found := slices.BinarySearch(keys, key)
+		return found
+	}
+	names := map[point.Name]bool{}
+	for _, key := range keys {
+		if name, _, ok := point.ParseKey(cluster, key); ok && !listed(key+corruptSuffix) {
+			names[name] = true
+		}
+	}
+	lost := map[string]span{}
+	for name, s := range r.objects {
+		if !names[name] {
+			lost[name.Key(cluster, point.KindData)] = s
+		}
+	}
+	own := manifest.ClusterPrefix(cluster)
+	for key, s := range r.tiered {
+		if strings.HasPrefix(key, own) && (!listed(key) || listed(key+corruptSuffix)) {
+			lost[key] = s
+		}
+	}
+	return lost
+}
+
+// needsAny reports whether a restore of a point reads one of some objects. An index also refers to uploads for later points.
+func needsAny(ctx context.Context, a *archive.Archive, p metadata.BackupPoint, objects map[string]span) (bool, error) {
+	x, err := a.Load(ctx, p)
+	if err != nil {
+		return false, err
+	}
+	isAmong := func(r archive.Range) bool {
+		_, found := objects[r.Key]
+		return found
+	}
+	for _, l := range x.Logs {
+		ranges := a.Ranges(l, 0)
+		if !l.Tier.Empty() && l.Tier.Manifest.Cluster == p.Cluster {
+			tiered, err := a.Tiered(ctx, l)
+			if err != nil {
+				return false, err
+			}
+			ranges = append(ranges, tiered.Ranges...)
+		}
+		if slices.ContainsFunc(ranges, isAmong) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
