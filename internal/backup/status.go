@@ -142,6 +142,7 @@ func (m *Manager) Problems() []problem.Problem {
 	var message string
 	switch err := img.RequireBackup(); {
 	case !m.Enabled():
+		message = m.keptLoss() // an operator can keep a point without a schedule
 	case err != nil:
 		message = "backup.enable is true, but no restore points are written: " + err.Message
 	case coordinatorOf(img) == m.o.NodeID && age > missedIntervals*m.o.Settings().Interval+overdueGrace:
