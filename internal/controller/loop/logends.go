@@ -57,6 +57,7 @@ type partitionKey struct {
 type inquiry struct {
 	controller.Inquiry
 	began time.Time
+	grown time.Time // when a replica was last added
 	ends  map[int32]controller.LogEnd
 	// epochs has the broker epoch of each process that has responded. silent has the time at which each replica
 	// last failed to respond.
@@ -103,6 +104,9 @@ func (l *logEnds) find(of controller.Inquiry) (map[int32]controller.LogEnd, bool
 		return img == nil || img.Broker(b) == nil || img.Broker(b).Epoch != q.epochs[b]
 	})
 	returned := slices.ContainsFunc(of.Replicas, func(b int32) bool { return !slices.Contains(asked, b) })
+	if returned {
+		q.grown = now
+	}
 	// A replica that returns near or after the timeout still gets time to respond.
 	if (returned || len(q.ends) < responded) && now.Sub(q.began) > l.timeout-lateResponseWait {
 		q.began = now.Add(lateResponseWait - l.timeout)
@@ -221,13 +225,13 @@ func (l *logEnds) due(img *metadata.Image) (ask map[int32][]partitionKey, pause 
 			if _, responded := q.ends[b]; responded {
 				continue
 			}
-			if broker := img.Broker(b); broker != nil && broker.Active() {
+			switch broker := img.Broker(b); {
+			case broker != nil && broker.Active():
 				ask[b] = append(ask[b], key)
-			} else if q.Members {
-				if now.Sub(q.began) < logEndsRetry {
-					pause = logEndsApply // the entry that unfences the broker is not applied yet
-				}
-			} else {
+			case q.Patient && !q.Members: // it lists the replicas that are down too
+			case now.Sub(q.grown) < logEndsTimeout:
+				pause = logEndsApply // the entry that unfences the broker is not applied yet
+			case !q.Members:
 				q.silent[b] = now
 			}
 		}

@@ -193,3 +193,36 @@ func TestLogEndsOfAMemberThatReturns(t *testing.T) {
 		}
 	})
 }
+
+// The decision that unfences a replica can open the inquiry before its entry is applied.
+func TestUncleanElectionWaitsForAReplicaThatIsBeingUnfenced(t *testing.T) {
+	withElectorate(t, func(t *testing.T, e *electorate) {
+		e.answer(1, &clusterv1.LogEndsResponse_LogEnd{Epoch: 3, Offset: 10})
+		e.answer(3, &clusterv1.LogEndsResponse_LogEnd{Epoch: 3, Offset: 100})
+		e.inquire(false, 1, 3)
+		time.Sleep(100 * time.Millisecond)
+		if got := e.inquire(false, 1, 3); got != "map[] false" {
+			t.Errorf("before the entry is applied, the result is %s", got)
+		}
+		unfenced := *e.img.Broker(3)
+		unfenced.Fenced = false
+		e.mu.Lock()
+		e.img, _ = e.img.Apply(2, []*metadata.Record{metadata.BrokerRecord(&unfenced)})
+		e.mu.Unlock()
+		time.Sleep(100 * time.Millisecond)
+		if got := e.inquire(false, 1, 3); got != "map[1:{3 10 0 false false} 3:{3 100 0 false false}] true" {
+			t.Errorf("after the entry is applied, the result is %s", got)
+		}
+	})
+}
+
+func TestUncleanElectionSkipsAReplicaThatStaysFenced(t *testing.T) {
+	withElectorate(t, func(t *testing.T, e *electorate) {
+		e.answer(1, &clusterv1.LogEndsResponse_LogEnd{Epoch: 3, Offset: 10})
+		e.inquire(false, 1, 3)
+		time.Sleep(logEndsTimeout + logEndsRetry)
+		if got := e.inquire(false, 1, 3); got != "map[1:{3 10 0 false false}] true" {
+			t.Errorf("the result is %s", got)
+		}
+	})
+}
