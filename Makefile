@@ -152,7 +152,7 @@ eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: St
 migration: build ## 15 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients, with deleted files, and after ZooKeeper; as root, also with the image's variables
 	$(TEST) -timeout 40m -tags migration -skip '^TestMirror' -v $(TESTFLAGS) ./test/interop/migration
 
-mirror: build ## 10 min | JDK, mvn, kcat | mirror Kafka 2.8, 3.9, 4.4 and Chronik while nodes are killed; promote and fail over with real clients (also needs pip)
+mirror: build ## 13 min | JDK, mvn, kcat | mirror Kafka 2.8, 3.9, 4.4 and Chronik while nodes are killed; promote, fail over and fail back with real clients (also needs pip)
 	$(TEST) -timeout 40m -tags migration -run '^TestMirror' -v $(TESTFLAGS) ./test/interop/migration
 
 suites: build java ## 25 min | root, JDK, mvn | run the test suites of franz-go, kafka-go and sarama

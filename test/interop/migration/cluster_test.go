@@ -92,15 +92,20 @@ func newCluster(t *testing.T, r release, size int) *cluster {
 	}
 	nodes := kafka.Prepare(t, kafka.Config{Release: string(r), Nodes: size, Settings: common}).Nodes
 	for _, n := range nodes {
-		listeners := fmt.Sprintf("listeners=PLAINTEXT://%s,SASL://%s", n.Addr, n.SpareAddr)
 		if r.hasZooKeeper() {
-			check(t, n.Configure(zooKeeperSettings, listeners, fmt.Sprint("broker.id=", n.ID), "zookeeper.connect="+nodes[0].ControllerAddr))
+			check(t, n.Configure(zooKeeperSettings, brokerListeners(n), fmt.Sprint("broker.id=", n.ID), "zookeeper.connect="+nodes[0].ControllerAddr))
 		} else {
-			check(t, n.Configure(listeners+",CONTROLLER://"+n.ControllerAddr))
+			check(t, n.Configure(listeners(n)))
 		}
 	}
 	return &cluster{t: t, ctx: ctx, release: r, nodes: nodes}
 }
+
+func brokerListeners(n *kafka.Node) string {
+	return fmt.Sprintf("listeners=PLAINTEXT://%s,SASL://%s", n.Addr, n.SpareAddr)
+}
+
+func listeners(n *kafka.Node) string { return brokerListeners(n) + ",CONTROLLER://" + n.ControllerAddr }
 
 // chronikOn returns a command that runs Chronik with a node's configuration.
 func (c *cluster) chronikOn(n *kafka.Node, args ...string) *exec.Cmd {

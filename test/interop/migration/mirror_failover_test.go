@@ -39,7 +39,7 @@ func TestMirrorFailover(t *testing.T) {
 		// No connection is refused in between, so the clients reach the wrong cluster at their coordinators' addresses.
 		t.Log(m.run("failover", "--yes"))
 		m.source.stop(syscall.SIGKILL)
-		redirect(t, m.source.nodes[0].Addr, m.destination.nodes[1].Addr)
+		forward(t, m.source.nodes[0].Addr, func() string { return m.destination.nodes[1].Addr })
 		s.advance(m.destination)
 		s.advance(m.destination)
 		s.awaitCommits(m.destination)
@@ -47,8 +47,8 @@ func TestMirrorFailover(t *testing.T) {
 	})
 }
 
-// redirect forwards the connections for one address to another, as a changed DNS record would.
-func redirect(t *testing.T, from, to string) {
+// forward passes the connections for one address on to another, as a DNS record would. It returns the first address.
+func forward(t *testing.T, from string, to func() string) string {
 	l, err := net.Listen("tcp", from)
 	check(t, err)
 	t.Cleanup(func() { l.Close() })
@@ -59,7 +59,7 @@ func redirect(t *testing.T, from, to string) {
 	}
 	go func() {
 		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-			if server, err := net.Dial("tcp", to); err != nil {
+			if server, err := net.Dial("tcp", to()); err != nil {
 				client.Close()
 			} else {
 				go pipe(client, server)
@@ -67,6 +67,7 @@ func redirect(t *testing.T, from, to string) {
 			}
 		}
 	}()
+	return l.Addr().String()
 }
 
 // survivors are clients that are never restarted. Each producer writes "NAME NUMBER" to events, and each consumer has

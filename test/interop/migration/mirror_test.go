@@ -37,11 +37,7 @@ func forEachSource(t *testing.T, test func(*testing.T, *mirrored)) {
 			m.destination = newCluster(t, latest, 3)
 			m.destination.startChronik(m.flags...)
 			m.source.addMirrorUser()
-			check(t, os.WriteFile(filepath.Join(dir, mirrorName+".properties"), fmt.Appendf(nil, `bootstrap.servers=%s
-security.protocol=SASL_PLAINTEXT
-sasl.mechanism=SCRAM-SHA-512
-sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="mirror" password=%q;
-`, m.source.nodes[0].SpareAddr, password), 0o600))
+			m.source.writeSourceFile(filepath.Join(dir, mirrorName+".properties"))
 			defer func() {
 				if t.Failed() {
 					t.Log(m.command("describe"))
@@ -85,6 +81,15 @@ func (c *cluster) addMirrorUser() {
 			check(c.t, result.Err)
 		}
 	}
+}
+
+// writeSourceFile writes the properties with which a mirror reaches this cluster as that user.
+func (c *cluster) writeSourceFile(path string) {
+	check(c.t, os.WriteFile(path, fmt.Appendf(nil, `bootstrap.servers=%s
+security.protocol=SASL_PLAINTEXT
+sasl.mechanism=SCRAM-SHA-512
+sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="mirror" password=%q;
+`, c.nodes[0].SpareAddr, password), 0o600))
 }
 
 // command runs a subcommand of "chronik-server mirror" on the destination.
