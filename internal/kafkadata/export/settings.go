@@ -45,7 +45,7 @@ func (t *translation) topicConfigs(topic *metadata.Topic) {
 		configs["cleanup.policy"], configs["retention.ms"], configs["retention.bytes"] = "delete", "-1", "-1"
 		t.add(kafkadata.Translated, subject, "cleanup.policy=delete, with retention.ms=-1 and retention.bytes=-1", "")
 	}
-	if !topic.Restore.Active() && topic.Restore.PausedUntil(t.restorePause) > t.from.NowMillis() {
+	if !topic.Restore.Active() && t.from.PausedUntil(topic, t.restorePause) > t.from.NowMillis() {
 		t.add(kafkadata.Changed, subject, "Kafka ends the pause of retention after its restore, and deletes old records immediately",
 			"to keep them, start Chronik and set retention.ms=-1 and retention.bytes=-1 on the topic")
 	}
