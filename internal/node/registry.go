@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/registry"
 	"github.com/chronik-stream/chronik/internal/registry/external"
 	"github.com/chronik-stream/chronik/internal/registry/follower"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/registry/rpc"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/registry/validation"
@@ -82,6 +83,7 @@ func (n *Node) buildRegistry() {
 	var api *registry.API
 	n.registry.schemas = registry.NewSchemas(o, registry.SchemaOptions{
 		MaxBytes: c.RegistryMaxBytes, Level: level, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
+		SkippedLostIDs: n.schemaLossHook(),
 		Serve: func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
 			return api.Serve(ctx, req)
 		},
@@ -118,6 +120,18 @@ func (n *Node) buildRegistry() {
 		front.Authenticate = n.authenticateForRegistry
 	}
 	n.registry.server = registry.NewServer(front)
+}
+
+// schemaLossHook returns registry.SchemaOptions.SkippedLostIDs.
+func (n *Node) schemaLossHook() func() {
+	if !loss.Marked(n.dir.fs, n.dir.path) {
+		return nil
+	}
+	return func() {
+		if err := loss.Clear(n.dir.fs, n.dir.path); err != nil {
+			n.log.Warn("cannot remove the marker of lost schemas", "error", err, "effect", "the next start skips further schema IDs")
+		}
+	}
 }
 
 // requireRegistryLevel implements registry.APIOptions.RequireLevel.

@@ -9,7 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -36,7 +38,7 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 	cmd.Flags().BoolVar(&accept, "accept", false, "remove the corrupt data from the listed logs")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		d.out = g.Out
-		return repairLogs(d, vfs.OS{}, args[0], args[1:], accept)
+		return repairLogs(d, vfs.OS{}, args[0], args[1:], accept, g.Warn)
 	}
 	return cmd
 }
@@ -50,8 +52,18 @@ func lostOffsets(x *storage.CorruptLog) string {
 	return strings.Join(list, ",")
 }
 
+// acceptLoss removes the corrupt data of a log.
+func acceptLoss(fsys vfs.FS, dir string, x *storage.CorruptLog) error {
+	if x.ID.Topic == metadata.SchemaRegistryTopic {
+		if err := loss.Mark(fsys, dir); err != nil {
+			return err
+		}
+	}
+	return x.Repair(fsys, dir)
+}
+
 // repairLogs shows the damaged logs of a data directory, of those that are named if any are, and repairs them if that is accepted.
-func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (err error) {
+func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool, warn func(...string)) (err error) {
 	lock, err := claim(fsys, dir)
 	if err != nil {
 		return err
@@ -75,10 +87,13 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool) (
 			continue
 		}
 		shown++
+		if x.ID.Topic == metadata.SchemaRegistryTopic {
+			warn(`consumers cannot decode the records of lost schemas; follow "Recover lost schemas" in docs/applications/schemas.md`)
+		}
 		kind := "damaged"
 		if accept {
 			kind = "repaired"
-			if err := x.Repair(fsys, dir); err != nil {
+			if err := acceptLoss(fsys, dir, x); err != nil {
 				return fmt.Errorf("cannot repair %s: %w", x.ID, err)
 			}
 		}

@@ -2,6 +2,7 @@ package offline
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -89,5 +91,34 @@ func TestRepairLog(t *testing.T) {
 	defer lock.Close()
 	if code, _, log := run("repair-log", "."); code == 0 || !strings.Contains(log, "stop the node") {
 		t.Errorf("a directory in use: exit code %d, %s", code, log)
+	}
+}
+
+func TestRepairLogRecordsTheLossOfSchemas(t *testing.T) {
+	for name, lost := range map[string]bool{"orders-0": false, "__schema_registry-0": true} {
+		t.Chdir(t.TempDir())
+		if err := datadir.SaveMeta(vfs.OS{}, ".", &datadir.Meta{NodeID: 1}); err != nil {
+			t.Fatal(err)
+		}
+		orders(t, ".", 3)
+		path := filepath.Join("orders-0", "00000000000000000000.log")
+		p, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p[len(p)/2] ^= 1
+		write(t, path, p)
+		if lost { // the checkpoint has the log's former name
+			if err := errors.Join(os.Rename("orders-0", name), os.Remove("recovery-point")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, accept := range []string{"", "--accept"} {
+			code, out, log := run(strings.Fields("repair-log . " + name + " " + accept)...)
+			marked := loss.Marked(vfs.OS{}, ".")
+			if code != 0 || strings.Contains(log, "Recover lost schemas") != lost || marked != (lost && accept != "") {
+				t.Errorf("%s %s: exit code %d, marked %t, %s%s", name, accept, code, marked, out, log)
+			}
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -32,10 +33,14 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 	log := schemalog.New()
 	for _, span := range ranges {
 		log.Trimmed += span.Start
-		err := reader.Read(ctx, span, func(r messages.Record) error {
+		err := reader.ReadCountingDeleted(ctx, span, &log.Trimmed, func(r messages.Record) error {
 			log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
 			return nil
 		})
+		if errors.Is(err, kerr.CorruptMessage) {
+			return nil, fmt.Errorf("topic %s has corrupt records; copy from the running registry with --from, or else "+
+				"follow the advice of 'chronik-server cluster status'", topic)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("topic %s: %w", topic, err)
 		}

@@ -96,7 +96,8 @@ func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return r.denied(r.location.topic)
 	case errors.Is(err, kerr.OffsetOutOfRange) && r.next == 0:
-		return chunk, fmt.Errorf("the source has deleted the first records of %s, which must have cleanup.policy=compact", r.location.topic)
+		return chunk, fmt.Errorf("the source has deleted the first records of %s; keep its registry running, and "+
+			`follow "Trimmed source topic" in docs/operations/mirrored-schemas.md`, r.location.topic)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		r.readAt = time.Time{}
 	}

@@ -28,8 +28,8 @@ import (
 const (
 	pollInterval = time.Second
 	pollTimeout  = 10 * time.Second
-	// trimInterval is the time between checks for removed records, each of which reads the start of the topic again.
-	trimInterval = 10 * time.Second
+	// recheckInterval is the time between checks for removed and repaired records, which read parts of the topic again.
+	recheckInterval = 10 * time.Second
 	// lookupTimeout bounds how long a request for an ID waits for the topic.
 	lookupTimeout = 2 * time.Second
 
@@ -56,12 +56,13 @@ type Guard struct {
 	image    atomic.Pointer[metadata.Image]
 	wake     chan struct{}
 	problems atomic.Pointer[[]problem.Problem]
+	latest   atomic.Pointer[findings] // for lookups that cannot wait for the turn
 
 	turn        *semaphore.Weighted // guards the fields below, also while the topic is read
 	replay      *replay
 	findings    *findings // nil until the topic was read to its end
 	matches     map[match]bool
-	trimChecked time.Time
+	recheckedAt time.Time
 }
 
 // match is a pair of schemas with one ID. Comparing them may require parsing, so the result is kept.
@@ -109,7 +110,10 @@ func (g *Guard) Shadowed(ctx context.Context, current *state.State, id int32, su
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	f, err := g.compare(ctx, t, current)
-	return err == nil && slices.Contains(f.shadowed[id], subject)
+	if err != nil { // another caller may be waiting for a silent leader
+		f = g.latest.Load()
+	}
+	return f != nil && f.topic == t.ID && slices.Contains(f.shadowed[id], subject)
 }
 
 func (g *Guard) remedy() string {
@@ -125,7 +129,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	if g.findings != nil && g.findings.topic != t.ID {
 		g.findings = nil
 	}
-	if !g.replay.continues(t) || g.awaitsRemovedRecords(ctx, t) {
+	if !g.replay.continues(t) || g.isStale(ctx, t) {
 		g.replay, g.matches = newReplay(t), map[match]bool{}
 	}
 	grown, err := g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)
@@ -138,6 +142,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	case err == nil:
 		if g.findings == nil || g.findings.outdated || g.findings.state != state {
 			g.findings = g.find(t.ID, state)
+			g.latest.Store(g.findings)
 		}
 		g.report(g.describe(g.findings))
 	}
@@ -147,13 +152,14 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	return g.findings, nil
 }
 
-// awaitsRemovedRecords reports whether subjects wait for a copy while the topic has lost records, which no copy can read.
-func (g *Guard) awaitsRemovedRecords(ctx context.Context, t *metadata.Topic) bool {
-	if g.findings == nil || len(g.findings.missing) == 0 || time.Since(g.trimChecked) < trimInterval {
+// isStale reports whether the topic has regained records that the replay has skipped, or whether subjects wait for a copy
+// while the topic has lost records, which no copy can read.
+func (g *Guard) isStale(ctx context.Context, t *metadata.Topic) bool {
+	if g.findings == nil || time.Since(g.recheckedAt) < recheckInterval {
 		return false
 	}
-	g.trimChecked = time.Now()
-	return g.replay.outlivesRecords(ctx, g.o.Source, t)
+	g.recheckedAt = time.Now()
+	return g.replay.missesRecords(ctx, g.o.Source, t) || len(g.findings.missing) > 0 && g.replay.outlivesRecords(ctx, g.o.Source, t)
 }
 
 func (g *Guard) same(state *state.State, ours *state.Schema, theirs *schemalog.Schema) bool {
@@ -228,6 +234,7 @@ func (g *Guard) poll(ctx context.Context, t *metadata.Topic) {
 		_, _ = g.compare(ctx, t, state) // an unavailable partition is reported elsewhere
 	} else if g.turn.Acquire(ctx, 1) == nil {
 		g.replay, g.findings, g.matches = nil, nil, nil
+		g.latest.Store(nil)
 		g.report("")
 		g.turn.Release(1)
 	}

@@ -31,8 +31,14 @@ type replay struct {
 	epochs []int32 // by partition
 	starts []int64 // the offsets at which the partitions started when they were read
 	next   []int64
+	gaps   []position // the starts of the ranges that the leaders lacked
 	log    *schemalog.Log
 	begun  bool
+}
+
+type position struct {
+	partition int
+	offset    int64
 }
 
 func newReplay(t *metadata.Topic) *replay {
@@ -66,6 +72,19 @@ func (r *replay) outlivesRecords(ctx context.Context, source Source, t *metadata
 	return false
 }
 
+// missesRecords reports whether a range that was skipped has become readable. A corrupt range looks like a removed one until
+// the leader has repaired it.
+func (r *replay) missesRecords(ctx context.Context, source Source, t *metadata.Topic) bool {
+	return slices.ContainsFunc(r.gaps, func(gap position) bool {
+		p := t.Partitions[gap.partition]
+		if p.Leader == metadata.NoLeader {
+			return false
+		}
+		batches, _, err := source.Read(ctx, t, p, gap.offset)
+		return err == nil && len(batches) > 0
+	})
+}
+
 // isGap reports whether the result of a read means that the log lacks the offsets before next.
 func isGap(batches []record.Batch, next int64) bool {
 	return len(batches) == 0 && next != math.MaxInt64
@@ -95,6 +114,7 @@ func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, 
 				r.starts[i] = next
 			}
 			if len(batches) == 0 {
+				r.gaps = append(r.gaps, position{i, r.next[i]})
 				next = min(next, end)
 			}
 			for _, b := range batches {

@@ -17,6 +17,9 @@ type Options struct {
 	MaxBytes int64
 	// IDFloor is the ID above which new schemas get theirs. See metadata.SchemaIDFloor.
 	IDFloor int32
+	// SkippedLostIDs is nil unless the log may have lost its latest IDs. New IDs then start far above the remaining ones,
+	// and the machine calls it once such an ID is committed.
+	SkippedLostIDs func()
 	// Level is the compatibility level that applies unless one is set. Empty means BACKWARD.
 	Level schema.Level
 	// Publish receives each committed state, or why it is unusable, and nil when the machine is dropped. It must not block.
@@ -105,16 +108,32 @@ func (m *Machine) Committed(upTo coordinator.Position) {
 		m.committed = m.pending[0].state
 		m.pending = slices.Delete(m.pending, 0, 1)
 	}
-	if m.loaded {
-		m.o.Publish(m.committed, m.corrupt)
+	if !m.loaded {
+		return
+	}
+	m.o.Publish(m.committed, m.corrupt)
+	if m.o.SkippedLostIDs != nil && m.committed.lastID > m.committed.idFloor {
+		m.o.SkippedLostIDs()
+		m.o.SkippedLostIDs = nil
 	}
 }
 
 // Loaded implements coordinator.Machine.
 func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
 	m.loaded, m.corrupt = true, m.newest.verify()
+	if m.o.SkippedLostIDs != nil {
+		m.raiseFloor(m.newest.floorAfterLoss())
+	}
 	m.o.Publish(m.committed, m.corrupt)
 	return coordinator.Result{}
+}
+
+// raiseFloor changes the states in place, so none of them may have been published.
+func (m *Machine) raiseFloor(floor int32) {
+	m.committed.idFloor, m.newest.idFloor = floor, floor
+	for _, p := range m.pending {
+		p.state.idFloor = floor
+	}
 }
 
 // Expire implements coordinator.Machine. The machine sets no timers.

@@ -53,6 +53,14 @@ func (s *State) FloorBeside(p Pair, floor int32) int32 {
 	return p.rangeAbove(floor)
 }
 
+// floorAfterLoss returns an ID above those that lost records may have assigned. It skips three cycles, because the first
+// ID beside a mirror or the topic of another registry can be two cycles above the previous one.
+func (s *State) floorAfterLoss() int32 {
+	highest := max(s.lastID, s.idFloor, s.sourceFloor())
+	cycle := min(highest/idCycle+3, math.MaxInt32/idCycle)
+	return max(highest, cycle*idCycle)
+}
+
 // sourceFloor returns the ID up to which the sources that were read may have assigned IDs.
 func (s *State) sourceFloor() (floor int32) {
 	for source := range s.sources.under("") {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -223,6 +224,24 @@ func TestAnUncleanElectionReusesNoSchemaID(t *testing.T) {
 			return nil
 		})
 		r.want(behind, registerFixed("c", "3"), `"id":1000001,`)
+	})
+}
+
+func TestAnAcceptedLossSkipsSchemaIDsOnce(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1,`)
+		r.recover()
+		for _, n := range r.Nodes {
+			n.Kill()
+			r.Must(loss.Mark(n.Files(), "/data"))
+		}
+		r.recover()
+		r.want(r.Nodes[0], registerFixed("b", "2"), `"id":300001,`)
+		leader, _ := r.roles()
+		r.want(leader, registerFixed("c", "3"), `"id":300002,`)
+		if loss.Marked(leader.Files(), "/data") {
+			r.t.Error("the leader keeps the marker, and would skip IDs after each start")
+		}
 	})
 }
 

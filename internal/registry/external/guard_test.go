@@ -1,0 +1,105 @@
+package external
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+)
+
+// leader is a Source in which offset i has version 1 of subjects[i], with the ID i+1.
+type leader struct {
+	subjects []string
+	corrupt  map[int64]bool
+	paused   bool
+}
+
+func (l *leader) HighWatermark(ctx context.Context, _ *metadata.Topic, _ *metadata.Partition) (int64, error) {
+	if l.paused {
+		<-ctx.Done()
+	}
+	return int64(len(l.subjects)), ctx.Err()
+}
+
+func (l *leader) Read(_ context.Context, _ *metadata.Topic, _ *metadata.Partition, from int64) ([]record.Batch, int64, error) {
+	if l.corrupt[from] {
+		return nil, from + 1, nil
+	}
+	b := record.NewBuilder()
+	b.BaseOffset = from
+	key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, l.subjects[from])
+	b.Add(0, key, fmt.Appendf(nil, `{"id":%d,"schema":"\"int\""}`, from+1))
+	batch, err := b.Build()
+	return []record.Batch{batch}, from + 1, err
+}
+
+// watch returns a guard that has read a source, and the topic that it watches.
+func watch(t *testing.T, source Source, current *state.State) (*Guard, *metadata.Topic) {
+	const name = "_schemas"
+	id := metadata.ID{1}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.BrokerRecord(&metadata.Broker{ID: 1, Epoch: 1}),
+		metadata.TopicRecord(id, name),
+		metadata.PartitionRecord(id, &metadata.Partition{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: []metadata.ID{{2}}}),
+	})
+	g := New(Options{
+		Topic: name, MaxBytes: 1 << 20, Listens: true, Source: source, Logger: slog.New(slog.DiscardHandler),
+		Served: func() *state.State { return current },
+	})
+	g.OnImage(img, nil)
+	g.poll(t.Context(), img.TopicByName(name))
+	return g, img.TopicByName(name)
+}
+
+func TestRepairedRecordsAreReplayed(t *testing.T) {
+	for offset := range int64(3) {
+		synctest.Test(t, func(t *testing.T) {
+			source := &leader{subjects: []string{"a", "b", "c"}, corrupt: map[int64]bool{offset: true}}
+			g, topic := watch(t, source, state.Empty(""))
+			source.corrupt = nil
+			time.Sleep(recheckInterval)
+			g.poll(t.Context(), topic)
+			const want = "the schema registry lacks 3 IDs"
+			if got := g.Problems(); len(got) != 1 || !strings.HasPrefix(got[0].Message, want) {
+				t.Errorf("after the repair of offset %d, the problems are %v, want %q", offset, got, want)
+			}
+		})
+	}
+}
+
+func TestAnIDStaysShadowedWhileTheLeaderIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		empty := state.Empty("")
+		r, err := empty.Prepare(t.Context(), &state.Submission{Subject: "own", Content: state.Content{Text: `"long"`}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _, records, err := r.Commit(empty, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		current, err := empty.Apply(records...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source := &leader{subjects: []string{":.eu:twin"}}
+		g, topic := watch(t, source, current)
+
+		source.paused = true
+		var polling sync.WaitGroup
+		defer polling.Wait()
+		polling.Go(func() { g.poll(t.Context(), topic) })
+		synctest.Wait()
+		if !g.Shadowed(t.Context(), current, 1, "twin") {
+			t.Error("the ID of a named context is served while a poll waits for the leader")
+		}
+	})
+}
