@@ -376,6 +376,22 @@ func TestAnAliasHidesNoReferencedVersion(t *testing.T) {
 	)
 }
 
+func TestAReferenceThroughAnAliasHasOneMeaning(t *testing.T) {
+	script(t,
+		register("r", record("a")), `{"id":1}`,
+		register("holder", holder, holderRef), `{"id":2}`,
+		register("same", record("a")), `{"id":1}`,
+		`PUT /config/r {"alias":"same"}`, `{"alias":"same"}`,
+		register("holder", holder, holderRef), `{"id":2}`,
+
+		`PUT /config/r {"alias":"other"}`, `{"alias":"other"}`,
+		register("r", record("x")), `{"subject":"other","version":1}`,
+		register("holder", holder, holderRef), 42201,
+		register("new", holder, holderRef), 42201,
+		"GET /schemas/ids/2", `{"subject":"holder"}`,
+	)
+}
+
 func TestAnIDIsNotServedForASubjectOfANamedContext(t *testing.T) {
 	script(t,
 		register("a", `"int"`), `{"id":1}`,

@@ -75,6 +75,10 @@ func (s *State) compile(sub *Submission, f Filter) (*candidate, error) {
 		if err != nil {
 			return nil, err
 		}
+		if sub.ID == 0 && s.differsBehindAlias(v, r.Version) {
+			return nil, invalidSchema("it references version %d of subject '%s', which is an alias of a subject with another schema "+
+				"in that version; reference the alias's target, or remove the alias.", v.Number, subject)
+		}
 		c.References = append(c.References, Reference{Name: r.Name, Subject: subject, Version: v.Number})
 	}
 	err := c.parse(s, sub)
@@ -82,6 +86,17 @@ func (s *State) compile(sub *Submission, f Filter) (*candidate, error) {
 		err = invalidSchema("%s", strings.TrimPrefix(err.Error(), schema.ErrInvalid.Error()+": "))
 	}
 	return c, err
+}
+
+// differsBehindAlias reports whether a reference to a version may also mean another schema. A serializer registers its imports
+// through the alias, and then references the alias with the version numbers of the target.
+func (s *State) differsBehindAlias(v *Version, requested int32) bool {
+	target := s.Target(v.Subject)
+	if target == v.Subject {
+		return false
+	}
+	other, err := s.Version(target, requested, All)
+	return err == nil && s.SchemaOf(other).digest != s.SchemaOf(v).digest
 }
 
 func (c *candidate) parse(s *State, sub *Submission) error {
