@@ -52,14 +52,17 @@ func lostOffsets(x *storage.CorruptLog) string {
 	return strings.Join(list, ",")
 }
 
-// acceptLoss removes the corrupt data of a log.
-func acceptLoss(fsys vfs.FS, dir string, x *storage.CorruptLog) error {
-	if x.ID.Topic == metadata.SchemaRegistryTopic {
-		if err := loss.Mark(fsys, dir); err != nil {
-			return err
-		}
+// prepareLoss must precede the removal of a topic's records. For the schema registry it warns, and with accept it keeps the
+// registry from assigning the lost IDs again.
+func prepareLoss(fsys vfs.FS, dir, topic string, accept bool, warn func(...string)) error {
+	if topic != metadata.SchemaRegistryTopic {
+		return nil
 	}
-	return x.Repair(fsys, dir)
+	warn(`consumers cannot decode the records of lost schemas; follow "Recover lost schemas" in docs/applications/schemas.md`)
+	if !accept {
+		return nil
+	}
+	return loss.Mark(fsys, dir)
 }
 
 // repairLogs shows the damaged logs of a data directory, of those that are named if any are, and repairs them if that is accepted.
@@ -69,7 +72,7 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool, w
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	shown, err := repairWAL(d, fsys, dir, len(names) == 0, accept)
+	shown, err := repairWAL(d, fsys, dir, len(names) == 0, accept, warn)
 	if err != nil {
 		return err
 	}
@@ -87,13 +90,13 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool, w
 			continue
 		}
 		shown++
-		if x.ID.Topic == metadata.SchemaRegistryTopic {
-			warn(`consumers cannot decode the records of lost schemas; follow "Recover lost schemas" in docs/applications/schemas.md`)
+		if err := prepareLoss(fsys, dir, x.ID.Topic, accept, warn); err != nil {
+			return err
 		}
 		kind := "damaged"
 		if accept {
 			kind = "repaired"
-			if err := acceptLoss(fsys, dir, x); err != nil {
+			if err := x.Repair(fsys, dir); err != nil {
 				return fmt.Errorf("cannot repair %s: %w", x.ID, err)
 			}
 		}

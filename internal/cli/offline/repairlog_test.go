@@ -2,7 +2,6 @@ package offline
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +17,12 @@ import (
 // orders opens a data directory with one log, which gets n batches, and returns where that ends and its error.
 func orders(t *testing.T, dir string, n int) (end int64, failure error) {
 	t.Helper()
+	return fillLog(t, dir, "orders", n)
+}
+
+// fillLog is orders for any topic.
+func fillLog(t *testing.T, dir, topic string, n int) (end int64, failure error) {
+	t.Helper()
 	d, err := storage.OpenDirectory(storage.DirectoryOptions{FS: vfs.OS{}, Path: dir})
 	if err != nil {
 		t.Fatal(err)
@@ -25,9 +30,9 @@ func orders(t *testing.T, dir string, n int) (end int64, failure error) {
 	if err := d.Recover(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	l := d.Log("orders", 0)
+	l := d.Log(topic, 0)
 	if l == nil {
-		if l, err = d.Create(storage.LogID{Topic: "orders", TopicID: [16]byte{1}}, storage.LogOptions{}); err != nil {
+		if l, err = d.Create(storage.LogID{Topic: topic, TopicID: [16]byte{1}}, storage.LogOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -95,24 +100,20 @@ func TestRepairLog(t *testing.T) {
 }
 
 func TestRepairLogRecordsTheLossOfSchemas(t *testing.T) {
-	for name, lost := range map[string]bool{"orders-0": false, "__schema_registry-0": true} {
+	for topic, lost := range map[string]bool{"orders": false, "__schema_registry": true} {
+		name := topic + "-0"
 		t.Chdir(t.TempDir())
 		if err := datadir.SaveMeta(vfs.OS{}, ".", &datadir.Meta{NodeID: 1}); err != nil {
 			t.Fatal(err)
 		}
-		orders(t, ".", 3)
-		path := filepath.Join("orders-0", "00000000000000000000.log")
+		fillLog(t, ".", topic, 3)
+		path := filepath.Join(name, "00000000000000000000.log")
 		p, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		p[len(p)/2] ^= 1
 		write(t, path, p)
-		if lost { // the checkpoint has the log's former name
-			if err := errors.Join(os.Rename("orders-0", name), os.Remove("recovery-point")); err != nil {
-				t.Fatal(err)
-			}
-		}
 		for _, accept := range []string{"", "--accept"} {
 			code, out, log := run(strings.Fields("repair-log . " + name + " " + accept)...)
 			marked := loss.Marked(vfs.OS{}, ".")

@@ -50,7 +50,7 @@ func (d *dump) pendingInWAL(path string) error {
 
 // repairWAL reports a corrupt write-ahead log and its effect on each partition, and returns the number of lines
 // shown. With accept it replays or salvages the WAL, which would otherwise undo repairs.
-func repairWAL(d *dump, fsys vfs.FS, dir string, all, accept bool) (shown int, err error) {
+func repairWAL(d *dump, fsys vfs.FS, dir string, all, accept bool, warn func(...string)) (shown int, err error) {
 	salvage, err := storage.PlanWALSalvage(fsys, dir)
 	if err == nil && salvage == nil && accept {
 		err = storage.ReplayWAL(fsys, dir)
@@ -62,6 +62,14 @@ func repairWAL(d *dump, fsys vfs.FS, dir string, all, accept bool) (shown int, e
 		return 0, nil
 	case !all:
 		return 0, fmt.Errorf("%w; run repair-log without partition names first", salvage.Cause)
+	}
+	for _, l := range salvage.Logs {
+		if l.Loss() == "" {
+			continue
+		}
+		if err := prepareLoss(fsys, dir, l.ID.Topic, accept, warn); err != nil {
+			return 0, err
+		}
 	}
 	file := item{kind: "damaged", name: wal.FileName, fields: []field{{"file", wal.FileName}, {"reason", salvage.Cause.Error()}}}
 	if accept {

@@ -8,15 +8,16 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/wal"
 )
 
-// ordersAfterPowerLoss creates a log whose last two batches are only in the WAL, and returns its end offset.
-func ordersAfterPowerLoss(t *testing.T) int64 {
+// logAfterPowerLoss creates a log whose last two batches are only in the WAL, and returns its end offset.
+func logAfterPowerLoss(t *testing.T, topic string) int64 {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	records, _ := orders(t, ".", 1)
+	records, _ := fillLog(t, ".", topic, 1)
 	w := wal.New(wal.Options{FS: vfs.OS{}, Dir: ".", MaxFrame: 4096, MaxHeld: 1, Replace: func(name string, p []byte) error {
 		return vfs.ReplaceFile(vfs.OS{}, name, p)
 	}})
@@ -24,7 +25,7 @@ func ordersAfterPowerLoss(t *testing.T) int64 {
 	for i := int64(1); i < 3 && err == nil; i++ {
 		b, _ := batches(t)
 		b.SetBaseOffset(i * records)
-		w.Add(&wal.Entry{Key: wal.Key{Topic: "orders"}, TopicID: [16]byte{1}, Position: i * int64(len(b)), End: b.LastOffset() + 1, Data: b})
+		w.Add(&wal.Entry{Key: wal.Key{Topic: topic}, TopicID: [16]byte{1}, Position: i * int64(len(b)), End: b.LastOffset() + 1, Data: b})
 		err = w.Commit()
 	}
 	if err := errors.Join(err, w.Close()); err != nil {
@@ -41,7 +42,7 @@ func wantOutput(t *testing.T, wantCode int, want string, args ...string) {
 }
 
 func TestToolsKnowTheWAL(t *testing.T) {
-	end := ordersAfterPowerLoss(t)
+	end := logAfterPowerLoss(t, "orders")
 	wantOutput(t, 0, "entry frame=4096 partition=orders-0 segment=0", "dump-log", wal.FileName)
 	wantOutput(t, 0, fmt.Sprintf("pending endOffset=%d", end), "dump-log", "orders-0", "--verify")
 	wantOutput(t, 0, "no log of . is known to be corrupt", "repair-log", ".", "--accept")
@@ -51,8 +52,8 @@ func TestToolsKnowTheWAL(t *testing.T) {
 	}
 }
 
-func TestRepairACorruptWAL(t *testing.T) {
-	ordersAfterPowerLoss(t)
+func clearFirstFrame(t *testing.T) {
+	t.Helper()
 	p, err := os.ReadFile(wal.FileName)
 	if err != nil {
 		t.Fatal(err)
@@ -61,6 +62,20 @@ func TestRepairACorruptWAL(t *testing.T) {
 	if err := os.WriteFile(wal.FileName, p, 0o600); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestSalvageRecordsTheLossOfSchemas(t *testing.T) {
+	logAfterPowerLoss(t, "__schema_registry")
+	clearFirstFrame(t)
+	wantOutput(t, 0, "Recover lost schemas", "repair-log", ".", "--accept")
+	if !loss.Marked(vfs.OS{}, ".") {
+		t.Error("the registry may assign the IDs of the lost entries again")
+	}
+}
+
+func TestRepairACorruptWAL(t *testing.T) {
+	logAfterPowerLoss(t, "orders")
+	clearFirstFrame(t)
 	wantOutput(t, 1, "the committed frame at byte 0 is invalid", "dump-log", wal.FileName)
 	wantOutput(t, 1, "without partition names", "repair-log", ".", "orders-0", "--accept")
 	wantOutput(t, 0, "damaged file=shared.wal", "repair-log", ".")

@@ -233,7 +233,9 @@ func TestAnAcceptedLossSkipsSchemaIDsOnce(t *testing.T) {
 		r.recover()
 		for _, n := range r.Nodes {
 			n.Kill()
-			r.Must(loss.Mark(n.Files(), "/data"))
+			if err := loss.Mark(n.Files(), "/data"); err != nil {
+				r.t.Fatal(err)
+			}
 		}
 		r.recover()
 		r.want(r.Nodes[0], registerFixed("b", "2"), `"id":300001,`)
