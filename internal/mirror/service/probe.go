@@ -19,12 +19,14 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
+var errSilent = errors.New("the source does not respond; check its bootstrap.servers and security.protocol, and the network")
+
 func (s *Service) identify(ctx context.Context, mirror string) (client *source.Client, clusterID string, err error) {
 	if client, err = s.o.Sources.Client(mirror); err != nil {
 		return nil, "", err
 	}
 	if clusterID, err = client.ClusterID(ctx); errors.Is(err, context.DeadlineExceeded) {
-		err = errors.New("the source does not respond; check its bootstrap.servers and security.protocol, and the network")
+		err = errSilent
 	}
 	return client, clusterID, err
 }

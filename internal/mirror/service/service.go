@@ -6,6 +6,7 @@ package service
 
 import (
 	"context"
+	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
@@ -98,7 +99,7 @@ func findTopic(img *metadata.Image, m *clusterv1.Mirror, name string) (*metadata
 func (s *Service) connect(ctx context.Context, m *clusterv1.Mirror) (*source.Client, error) {
 	client, id, err := s.identify(ctx, m.GetName())
 	if err != nil {
-		return nil, invalidf("cannot read the source of mirror %s: %v", m.GetName(), err)
+		return nil, sourceError(m.GetName(), err)
 	}
 	return client, checkSourceID(m, id)
 }
@@ -117,5 +118,9 @@ func invalidf(format string, args ...any) error {
 
 // sourceError hides the source's error code, which the client would attribute to this cluster.
 func sourceError(mirror string, err error) error {
-	return invalidf("cannot read the source of mirror %s: %v", mirror, source.Explain(err))
+	code := metadata.CodeInvalidRequest
+	if errors.Is(err, errSilent) || source.Unreachable(err) {
+		code = metadata.CodeRequestTimedOut
+	}
+	return metadata.Errorf(code, "cannot read the source of mirror %s: %v", mirror, source.Explain(err))
 }

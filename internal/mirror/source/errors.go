@@ -60,6 +60,12 @@ func Explain(err error) error {
 	return err
 }
 
+// Unreachable reports whether an error means that the source does not accept connections, or does not respond.
+func Unreachable(err error) bool {
+	e, found := errors.AsType[*explained](Explain(err))
+	return found && e.remedy == checkNetwork
+}
+
 func remedy(err error) string {
 	const file = " in the mirror's properties file"
 	op, _ := errors.AsType[*net.OpError](err)

@@ -19,5 +19,8 @@ func TestASourceThatDoesNotRespondIsExplained(t *testing.T) {
 		if got := Explain(err); got.Error() != want || !errors.Is(got, err) {
 			t.Errorf("%v is explained as %q, want %q", err, got, want)
 		}
+		if got := Unreachable(err); got == errors.Is(err, kerr.NotLeaderForPartition) {
+			t.Errorf("Unreachable(%v) is %t", err, got)
+		}
 	}
 }
