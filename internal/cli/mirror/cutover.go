@@ -99,8 +99,34 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 	for _, note := range slices.Concat(m.Unmirrored(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics)) {
+	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), earlierFailovers(m, m)) {
 		t.Line("%s", line)
+	}
+}
+
+// earlierFailovers returns a line about the topics of all that were failed over before the read-only topics of selected.
+// The mirror has continued to copy offsets, although the source may have written results to those topics.
+func earlierFailovers(selected, all mirrors.Mirror) []string {
+	pending := inStates(selected, mirrors.Mirroring, mirrors.Paused, mirrors.Stopped, mirrors.Promoting)
+	earlier := slices.DeleteFunc(inStates(all, mirrors.FailedOver), func(name string) bool { return slices.Contains(pending, name) })
+	if len(pending) == 0 || len(earlier) == 0 || len(all.Settings.Groups) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the offsets of groups have not waited for %s since an earlier failover or drill; "+
+		"an application that has written there at the source can skip input", client.Some(earlier))}
+}
+
+// warnOfFailover repeats the notes that end with a failover. before is the earlier state of its topics.
+func (c *connection) warnOfFailover(ctx context.Context, before mirrors.Mirror, named bool) {
+	for _, note := range slices.Concat(before.Unmirrored(), before.OffsetsAhead()) {
+		c.Warn(text.Printable(note.String()))
+	}
+	all := before
+	if named {
+		all, _ = c.state(ctx, before.Name, nil) // the wait for the failover reports a cluster that does not respond
+	}
+	for _, line := range earlierFailovers(before, all) {
+		c.Warn(line)
 	}
 }
 
@@ -121,9 +147,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 			return err
 		}
 		if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
-			for _, note := range slices.Concat(before.Unmirrored(), before.OffsetsAhead()) { // these notes end with the failover
-				c.Warn(text.Printable(note.String()))
-			}
+			c.warnOfFailover(ctx, before, len(topics) > 0)
 		}
 		ctx, cancel := c.Limit(ctx, cmd)
 		defer cancel()

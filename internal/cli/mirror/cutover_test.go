@@ -22,3 +22,20 @@ func TestAFailoverNamesTheIncompleteCopies(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailoverNamesTheTopicsOfADrill(t *testing.T) {
+	mirror := func(in, out string) mirrors.Mirror {
+		return mirrors.Mirror{
+			Settings: mirrors.Settings{Groups: []string{".*"}}, Topics: []mirrors.Topic{{Name: "in", State: in}, {Name: "out", State: out}},
+		}
+	}
+	after := mirror(mirrors.FailedOver, mirrors.FailedOver)
+	if lines := earlierFailovers(mirror(mirrors.Mirroring, mirrors.FailedOver), after); len(lines) != 1 || !strings.Contains(lines[0], "waited for out since") {
+		t.Errorf("a failover during a drill warns of %q", lines)
+	}
+	for _, before := range []mirrors.Mirror{mirror(mirrors.Mirroring, mirrors.Paused), after} {
+		if lines := earlierFailovers(before, after); lines != nil {
+			t.Errorf("a failover of %v warns of %q", before.Topics, lines)
+		}
+	}
+}

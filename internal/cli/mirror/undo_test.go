@@ -1,0 +1,51 @@
+package mirror
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+func TestAnUndoWaitsForSessionsToExpire(t *testing.T) {
+	for name, c := range map[string]struct {
+		session time.Duration
+		notes   int
+		fails   bool
+	}{
+		"stopped": {},
+		"killed":  {session: 45 * time.Second, notes: 1},
+		"running": {session: time.Hour, notes: 1, fails: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var stderr strings.Builder
+				client := &command.Client{Globals: &command.Globals{Env: &command.Env{Err: &stderr}}, Timeout: time.Second}
+				r, expiry := &reverser{connection: &connection{client}}, time.Now().Add(c.session)
+				r.send = func(_ context.Context, _ []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
+					if accept {
+						t.Error("the wait has started the undo")
+					}
+					plan := &adminv1.ReverseMirrorResponse{}
+					if time.Now().Before(expiry) {
+						plan.ActiveGroups = [][]byte{[]byte("billing")}
+					}
+					return plan, nil
+				}
+				err := r.awaitGroups(t.Context(), &cobra.Command{}, nil)
+				if (err != nil) != c.fails || c.fails && !strings.Contains(err.Error(), "billing") {
+					t.Errorf("the error is %v; want one that names the group: %t", err, c.fails)
+				}
+				if strings.Count(stderr.String(), "billing") != c.notes {
+					t.Errorf("the output is %q, want %d notes", stderr.String(), c.notes)
+				}
+			})
+		})
+	}
+}
