@@ -72,6 +72,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		PausedUntil:           g.pausedUntil,
 		Mirrored:              g.mirrored.Load,
 		Mirroring:             g.mirroring,
+		FailoverPoint:         g.failoverPoint,
 		NewID:                 NewMemberID,
 		View:                  g.view,
 		ChangeShareState:      g.changeShareState,

@@ -27,6 +27,9 @@ func (g *Groups) RevertOffsets(ctx context.Context, req *mirrorv1.RevertRequest)
 		default:
 			err = g.revertShard(ctx, partition, drill)
 		}
+		if err == nil {
+			err = g.revertShareGroups(ctx, partition, drill, req.GetValidateOnly(), resp)
+		}
 		if err != nil {
 			return nil, err
 		}

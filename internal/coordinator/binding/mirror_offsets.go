@@ -67,6 +67,18 @@ func (g *Groups) mirroring(topic string, partition int32) (mirrored, copying boo
 	return true, p != nil && p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
 }
 
+func (g *Groups) failoverPoint(tp group.TopicPartition) (group.FailoverPoint, bool) {
+	if !g.mirrored.Load() {
+		return group.FailoverPoint{}, false
+	}
+	t := g.Image().TopicByName(tp.Topic)
+	if t == nil || t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
+		return group.FailoverPoint{}, false
+	}
+	point := t.Partitions[tp.Partition].Mirror().GetPoint()
+	return group.FailoverPoint{Offset: point.GetOffset(), LeaderEpoch: point.GetLeaderEpoch(), Millis: t.Mirror.GetSinceMs()}, point != nil
+}
+
 // CopyOffsets stores the offsets of a mirror's source in the groups that this broker coordinates.
 func (g *Groups) CopyOffsets(ctx context.Context, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error) {
 	if err := g.o.Quorum.Sync(ctx); err != nil { // the image must have every cutover that clients may know of
@@ -198,18 +210,12 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 	}
 	resp := &mirrorv1.ListResponse{}
 	for _, partition := range req.GetPartitions() {
-		groups, err := Await(ctx, g.submitToShard, partition, func(m *group.Machine, _ coordinator.Now, done func([]group.CopiedGroup, error)) coordinator.Result {
-			return m.ListCopied(topics, done)
-		})
+		groups, err := g.listShard(ctx, partition, topics)
 		if err != nil {
 			return nil, err
 		}
 		for _, copied := range groups {
-			for id, partitions := range copied.Shared {
-				if t := img.TopicByID(id); t != nil && topics[t.Name] && g.hasCopiedStart(ctx, img, copied.ID, id, partitions) {
-					copied.Topics = append(copied.Topics, t.Name)
-				}
-			}
+			g.addShareState(ctx, img, topics, &copied)
 			if len(copied.Topics) > 0 || copied.Moved {
 				resp.Groups = append(resp.Groups, &mirrorv1.ListResponse_Group{Id: []byte(copied.ID), Topics: copied.Topics, Moved: copied.Moved})
 			}
@@ -218,12 +224,9 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 	return resp, nil
 }
 
-// hasCopiedStart reports whether a share group has a start offset in one of the partitions, and has received nothing from it here.
-func (g *Groups) hasCopiedStart(ctx context.Context, img *metadata.Image, groupID string, topic metadata.ID, partitions []int32) bool {
-	return slices.ContainsFunc(partitions, func(partition int32) bool {
-		key := sharestate.Key{Group: groupID, Topic: topic, Partition: partition}
-		s, err := g.settings.ShareState.Summary(ctx, key)
-		return err == nil && s.StartOffset >= 0 && !delivered(img, key, s)
+func (g *Groups) listShard(ctx context.Context, partition int32, topics map[string]bool) ([]group.CopiedGroup, error) {
+	return Await(ctx, g.submitToShard, partition, func(m *group.Machine, _ coordinator.Now, done func([]group.CopiedGroup, error)) coordinator.Result {
+		return m.ListCopied(topics, done)
 	})
 }
 

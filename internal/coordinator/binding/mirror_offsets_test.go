@@ -61,5 +61,15 @@ func TestDelayedCopiesOfOffsetsAreIgnored(t *testing.T) {
 		store(3, 2, b.epoch, 14, 7)
 		enter(clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER)
 		store(3, 3, b.epoch, 15, 7)
+
+		// An unclean election has cut the copy at 5. Only an offset from before the failover refers to the lost records.
+		publish(metadata.MirrorPartitionRecord(topic, 0, &clusterv1.MirrorPartition{
+			Phase: clusterv1.MirrorPhase_MIRROR_PHASE_OPEN, Point: &clusterv1.MirrorPoint{Offset: 5},
+		}))
+		store(3, 4, b.epoch, 15, 7)
+		publish(metadata.MirrorTopicRecord(topic, &clusterv1.MirrorTopic{
+			Mirror: "m", State: clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER, SinceMs: o.Clock.NowMillis() + 1,
+		}))
+		store(3, 5, b.epoch, 15, 5)
 	})
 }

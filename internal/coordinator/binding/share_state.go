@@ -45,6 +45,7 @@ func NewShareState(o Options, minISR int, budget *memory.Budget, ctl Controller,
 	machine := sharestate.Options{
 		Exists: func(key sharestate.Key) bool { return s.Image().Partition(key.Topic, key.Partition) != nil },
 		Resume: s.remind,
+		Mirror: func(key sharestate.Key) (sharestate.Mirror, bool) { return shareMirror(s.Image(), key) },
 		Budget: budget,
 	}
 	s.Coordinator = New(o, sharestate.Topic, func(int32) *sharestate.Machine { return sharestate.New(machine) })

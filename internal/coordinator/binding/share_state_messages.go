@@ -84,6 +84,9 @@ func (r *shareRequest) response(s sharestate.State, err error) *sharev1.Response
 		if s.Predates(r.fence.LeaderEpoch) {
 			resp.Snapshot = encodeSnapshot(s.Snapshot)
 		}
+		if s.Replaced != nil {
+			resp.Replaced = &sharev1.Replaced{StartOffset: s.Replaced.StartOffset, LeaderEpoch: s.Replaced.LeaderEpoch}
+		}
 	}
 	return resp
 }

@@ -32,9 +32,13 @@ func (s *ShareState) Summary(ctx context.Context, key sharestate.Key) (sharestat
 		snapshot = s.truncateToLog(ctx, leader, key, snapshot)
 		completed = snapshot.Completed()
 	}
-	return sharestate.Summary{
+	summary := sharestate.Summary{
 		StartOffset: snapshot.StartOffset, Completed: completed, StateEpoch: resp.GetStateEpoch(), LeaderEpoch: resp.GetLeaderEpoch(),
-	}, nil
+	}
+	if r := resp.GetReplaced(); r != nil {
+		summary.Replaced = &sharestate.Replaced{StartOffset: r.GetStartOffset(), LeaderEpoch: r.GetLeaderEpoch()}
+	}
+	return summary, nil
 }
 
 // truncateToLog removes the state of lost records from a snapshot. It changes nothing if the leader runs an earlier

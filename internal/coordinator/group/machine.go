@@ -43,6 +43,8 @@ type Options struct {
 	Mirrored func() bool
 	// Mirroring reports whether a partition belongs to a mirror, and whether it is being copied. nil: none does.
 	Mirroring func(topic string, partition int32) (mirrored, copying bool)
+	// FailoverPoint returns where the copy of a partition ended when it was failed over. nil: none was.
+	FailoverPoint func(TopicPartition) (_ FailoverPoint, found bool)
 	// View returns the current topics, ACLs and settings. Classic groups do not use it.
 	View func() View
 	// ChangeShareState reaches the coordinators of share state. Only share groups use it.

@@ -138,13 +138,34 @@ func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32
 	return res
 }
 
+// FailoverPoint is the end of a partition's mirrored records, and the time of its failover.
+type FailoverPoint struct {
+	Offset      int64
+	LeaderEpoch int32
+	Millis      int64
+}
+
+// limitToFailover lowers an offset that was stored before a failover to the end of the copy. An unclean election may have
+// cut the copy below it, and the group would then skip the new records at those offsets. The stored offset is left as it
+// is, so that a failover needs no coordinator.
+func (m *Machine) limitToFailover(c *Committed) {
+	if m.o.FailoverPoint == nil || c.Replaced != nil && !c.Local { // a client has committed it after the cutover
+		return
+	}
+	point, found := m.o.FailoverPoint(c.TopicPartition)
+	if found && c.CommitMillis < point.Millis && c.Offset > point.Offset {
+		c.Offset, c.LeaderEpoch = point.Offset, point.LeaderEpoch
+	}
+}
+
 // CopiedGroup is a group with offsets that a mirror may have stored.
 type CopiedGroup struct {
 	ID string
 	// Topics are the sorted topics of its committed offsets, except the local ones.
 	Topics []string
 	// Shared are the partitions of a share group.
-	Shared consumer.Set
+	Shared     consumer.Set
+	HasMembers bool
 	// Moved is set if a client has replaced a copied offset.
 	Moved bool
 }
@@ -153,7 +174,7 @@ type CopiedGroup struct {
 func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, error)) coordinator.Result {
 	var groups []CopiedGroup
 	for id, g := range m.groups {
-		copied := CopiedGroup{ID: id}
+		copied := CopiedGroup{ID: id, HasMembers: !g.empty()}
 		if s := m.shareGroup(id); s != nil {
 			copied.Shared = s.ledger.Initialized()
 		}

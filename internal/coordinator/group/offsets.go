@@ -123,6 +123,9 @@ func (m *Machine) Fetch(_ coordinator.Now, req FetchRequest, answer func(FetchAn
 
 func (m *Machine) fetch(req FetchRequest, offsets map[TopicPartition]Committed) FetchAnswer {
 	a := FetchAnswer{Offsets: selectOffsets(req, offsets)}
+	for i := range a.Offsets {
+		m.limitToFailover(&a.Offsets[i])
+	}
 	if req.RequireStable {
 		a.Unstable = m.groups[req.Group].unstable(a.Offsets)
 	}

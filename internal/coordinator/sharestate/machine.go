@@ -31,6 +31,8 @@ type Options struct {
 	// Resume is called every SweepInterval for a share partition with unwritten dead letters. After a failover, only a
 	// consumer would otherwise make the new leader load them.
 	Resume func(Key)
+	// Mirror returns false unless the key's partition belongs to a mirror.
+	Mirror func(Key) (Mirror, bool)
 	// Budget bounds the state of all machines of the node. Existing state always loads and accepts writes.
 	Budget *memory.Budget
 }
@@ -64,6 +66,12 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 	case !found && !m.o.Budget.Admit(s.bytes(key)):
 		return reject(key, errNoRoom, done)
 	case !found || stateEpoch > s.StateEpoch:
+		if !found {
+			s.StartOffset = delivery.NoOffset
+		}
+		if mirror, mirrored := m.o.Mirror(key); mirrored && !mirror.Copying { // until then, the mirror resets the state
+			s.keepCopied(mirror)
+		}
 		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, start, now.Millis
 	}
 	return m.store(now, key, s, done)
@@ -80,6 +88,10 @@ func (m *Machine) Read(now coordinator.Now, key Key, leaderEpoch int32, done Don
 		return reject(key, ErrFencedLeaderEpoch, done)
 	}
 	s.LeaderEpoch = leaderEpoch
+	if mirror, mirrored := m.o.Mirror(key); mirrored {
+		mirror.LeaderEpoch = leaderEpoch // this node's metadata may be older than the leader's
+		s.keepCopied(mirror)
+	}
 	return m.store(now, key, s, done)
 }
 

@@ -18,6 +18,7 @@ type rig struct {
 	timer, topicDeleted bool
 	resumed             int
 	budget              memory.Budget
+	mirror              Mirror
 
 	state State // of the last reply
 	err   error
@@ -38,7 +39,10 @@ func (r *rig) failOver() {
 	if r.m != nil {
 		r.m.Unload()
 	}
-	r.m = New(Options{Budget: &r.budget, Exists: func(Key) bool { return !r.topicDeleted }, Resume: func(Key) { r.resumed++ }})
+	r.m = New(Options{
+		Budget: &r.budget, Exists: func(Key) bool { return !r.topicDeleted }, Resume: func(Key) { r.resumed++ },
+		Mirror: func(Key) (Mirror, bool) { return r.mirror, r.mirror != Mirror{} },
+	})
 	for k, v := range r.log {
 		r.apply(coordinator.Record{Key: []byte(k), Value: v})
 	}
@@ -202,4 +206,35 @@ func TestMemoryLimitRejectsOnlyNewState(t *testing.T) {
 	if used := r.budget.Used(); used != 0 {
 		t.Errorf("%d bytes remain charged", used)
 	}
+}
+
+func TestTheCopiedStartOffsetIsKept(t *testing.T) {
+	r := newRig(t)
+	wantReplaced := func(want Replaced) {
+		t.Helper()
+		r.failOver()
+		r.expect(nil, r.m.Describe(key, r.done))
+		if got := r.state.Replaced; got == nil || *got != want {
+			t.Fatalf("the state has replaced %+v, want %+v", got, want)
+		}
+	}
+	r.mirror = Mirror{Copying: true, LeaderEpoch: 1}
+	r.expect(nil, r.m.Initialize(now, key, 1, at(3), r.done))
+	r.expect(nil, r.m.Initialize(now, key, 2, at(5), r.done))
+	r.mirror = Mirror{LeaderEpoch: 2}
+	r.expect(nil, r.m.Read(now, key, 2, r.done))
+	r.expect(nil, r.write(Fence{StateEpoch: 2, LeaderEpoch: 2}, 10))
+	r.expect(nil, r.m.Read(now, key, 3, r.done))
+	wantReplaced(Replaced{StartOffset: 5, LeaderEpoch: 2})
+
+	// The next drill starts with a reset.
+	r.mirror = Mirror{Copying: true, LeaderEpoch: 5, TruncatedEpoch: 4}
+	r.expect(nil, r.m.Initialize(now, key, 3, at(20), r.done))
+	r.mirror = Mirror{LeaderEpoch: 6, TruncatedEpoch: 4}
+	r.expect(nil, r.m.Initialize(now, key, 4, at(30), r.done))
+	wantReplaced(Replaced{StartOffset: 20, LeaderEpoch: 6})
+
+	r.expect(nil, r.m.Delete(key, 4, r.done))
+	r.expect(nil, r.m.Initialize(now, key, 5, at(30), r.done))
+	wantReplaced(Replaced{StartOffset: delivery.NoOffset, LeaderEpoch: 6})
 }

@@ -18,9 +18,10 @@ const (
 	// These are Chronik's own. A reader ignores the tags that it does not know.
 	tagSequence   uint32 = 0x4348
 	tagEpochBound uint32 = 0x4349
+	tagReplaced   uint32 = 0x434a
 
 	keyBytes   = 24 // without the group id
-	valueBytes = 72 // at most, without batches
+	valueBytes = 88 // at most, without batches
 	batchBytes = 20
 )
 
@@ -52,6 +53,8 @@ func ParseValue(b []byte) (State, error) {
 			s.Sequence = uint64(field.Int64())
 		case tagEpochBound:
 			s.EpochBound = field.Int32()
+		case tagReplaced:
+			s.Replaced = &Replaced{StartOffset: field.Int64(), LeaderEpoch: field.Int32()}
 		}
 	})
 	err := r.Err()
@@ -119,15 +122,24 @@ func (s *State) Record(k Key) coordinator.Record {
 		w.Int16(b.Deliveries)
 		w.Tags(0)
 	}
-	if s.EpochBound == 0 {
-		w.Tags(2)
-	} else {
-		w.Tags(3)
+	tags := 2
+	if s.EpochBound != 0 {
+		tags++
 	}
+	if s.Replaced != nil {
+		tags++
+	}
+	w.Tags(tags)
 	w.Tag(tagCompleted, func(w *wire.Writer) { w.Int32(s.Completed()) })
 	w.Tag(tagSequence, func(w *wire.Writer) { w.Int64(int64(s.Sequence)) })
 	if s.EpochBound != 0 {
 		w.Tag(tagEpochBound, func(w *wire.Writer) { w.Int32(s.EpochBound) })
+	}
+	if s.Replaced != nil {
+		w.Tag(tagReplaced, func(w *wire.Writer) {
+			w.Int64(s.Replaced.StartOffset)
+			w.Int32(s.Replaced.LeaderEpoch)
+		})
 	}
 	r := tombstone(k)
 	r.Value = w.B

@@ -53,6 +53,31 @@ type State struct {
 	// SnapshotEpoch counts the records of the key. It wraps around.
 	SnapshotEpoch             int32
 	CreateMillis, WriteMillis int64
+	Replaced                  *Replaced // nil unless this cluster has used the group on a mirrored partition
+}
+
+// Replaced is the start offset that a mirror had copied when this cluster first used the group on the partition. The
+// end of a drill restores it without the source.
+type Replaced struct {
+	StartOffset int64 // delivery.NoOffset: the mirror had copied none
+	LeaderEpoch int32 // of the partition, at that time
+}
+
+// Since reports whether r was recorded after a leader epoch. r may be nil.
+func (r *Replaced) Since(leaderEpoch int32) bool { return r != nil && r.LeaderEpoch > leaderEpoch }
+
+// Mirror is the state of a partition that belongs to a mirror.
+type Mirror struct {
+	Copying bool // false after the cutover
+	// TruncatedEpoch is the leader epoch of its last undo or failback, which outdates a Replaced.
+	LeaderEpoch, TruncatedEpoch int32
+}
+
+// keepCopied records the start offset, unless that has happened since the partition last became a copy.
+func (s *State) keepCopied(m Mirror) {
+	if !s.Replaced.Since(m.TruncatedEpoch) {
+		s.Replaced = &Replaced{StartOffset: s.StartOffset, LeaderEpoch: m.LeaderEpoch}
+	}
 }
 
 // Fence orders the writes to a share partition.
@@ -66,6 +91,7 @@ type Summary struct {
 	StartOffset             int64 // delivery.NoOffset if the group has not started on the partition
 	StateEpoch, LeaderEpoch int32
 	Completed               int32 // see delivery.Snapshot.Completed
+	Replaced                *Replaced
 }
 
 func (s *State) hasDeadLetters() bool {

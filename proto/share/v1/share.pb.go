@@ -522,7 +522,9 @@ type Response struct {
 	// The number of offsets after the start offset whose delivery is complete.
 	Completed int32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
 	// The result of OPERATION_EPOCH_END.
-	EndOffset     int64 `protobuf:"varint,9,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
+	EndOffset int64 `protobuf:"varint,9,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
+	// Set in a summary if this cluster has changed the state of a mirrored partition.
+	Replaced      *Replaced `protobuf:"bytes,10,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +622,66 @@ func (x *Response) GetEndOffset() int64 {
 	return 0
 }
 
+func (x *Response) GetReplaced() *Replaced {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+type Replaced struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The start offset before the first change, and the partition's leader epoch at that time.
+	StartOffset   int64 `protobuf:"varint,1,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
+	LeaderEpoch   int32 `protobuf:"varint,2,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replaced) Reset() {
+	*x = Replaced{}
+	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replaced) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replaced) ProtoMessage() {}
+
+func (x *Replaced) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
+func (*Replaced) Descriptor() ([]byte, []int) {
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Replaced) GetStartOffset() int64 {
+	if x != nil {
+		return x.StartOffset
+	}
+	return 0
+}
+
+func (x *Replaced) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
 var File_chronik_share_v1_share_proto protoreflect.FileDescriptor
 
 const file_chronik_share_v1_share_proto_rawDesc = "" +
@@ -654,7 +716,7 @@ const file_chronik_share_v1_share_proto_rawDesc = "" +
 	"\x05state\x18\x03 \x01(\x05R\x05state\x12\x1e\n" +
 	"\n" +
 	"deliveries\x18\x04 \x01(\x05R\n" +
-	"deliveries\"\xbb\x02\n" +
+	"deliveries\"\xf3\x02\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x18.chronik.share.v1.StatusR\x06status\x12\x18\n" +
@@ -666,7 +728,12 @@ const file_chronik_share_v1_share_proto_rawDesc = "" +
 	"\bsnapshot\x18\a \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x1c\n" +
 	"\tcompleted\x18\b \x01(\x05R\tcompleted\x12\x1d\n" +
 	"\n" +
-	"end_offset\x18\t \x01(\x03R\tendOffset*\xf2\x01\n" +
+	"end_offset\x18\t \x01(\x03R\tendOffset\x126\n" +
+	"\breplaced\x18\n" +
+	" \x01(\v2\x1a.chronik.share.v1.ReplacedR\breplaced\"P\n" +
+	"\bReplaced\x12!\n" +
+	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x12!\n" +
+	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch*\xf2\x01\n" +
 	"\tOperation\x12\x19\n" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eOPERATION_READ\x10\x01\x12\x13\n" +
@@ -701,7 +768,7 @@ func file_chronik_share_v1_share_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_share_v1_share_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_share_v1_share_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chronik_share_v1_share_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_chronik_share_v1_share_proto_goTypes = []any{
 	(Operation)(0),    // 0: chronik.share.v1.Operation
 	(Status)(0),       // 1: chronik.share.v1.Status
@@ -711,24 +778,26 @@ var file_chronik_share_v1_share_proto_goTypes = []any{
 	(*Snapshot)(nil),  // 5: chronik.share.v1.Snapshot
 	(*Batch)(nil),     // 6: chronik.share.v1.Batch
 	(*Response)(nil),  // 7: chronik.share.v1.Response
+	(*Replaced)(nil),  // 8: chronik.share.v1.Replaced
 }
 var file_chronik_share_v1_share_proto_depIdxs = []int32{
-	4, // 0: chronik.share.v1.Requests.requests:type_name -> chronik.share.v1.Request
-	7, // 1: chronik.share.v1.Responses.responses:type_name -> chronik.share.v1.Response
-	0, // 2: chronik.share.v1.Request.operation:type_name -> chronik.share.v1.Operation
-	5, // 3: chronik.share.v1.Request.snapshot:type_name -> chronik.share.v1.Snapshot
-	6, // 4: chronik.share.v1.Snapshot.batches:type_name -> chronik.share.v1.Batch
-	1, // 5: chronik.share.v1.Response.status:type_name -> chronik.share.v1.Status
-	5, // 6: chronik.share.v1.Response.snapshot:type_name -> chronik.share.v1.Snapshot
-	2, // 7: chronik.share.v1.Shares.State:input_type -> chronik.share.v1.Requests
-	2, // 8: chronik.share.v1.Shares.DeadLetters:input_type -> chronik.share.v1.Requests
-	3, // 9: chronik.share.v1.Shares.State:output_type -> chronik.share.v1.Responses
-	3, // 10: chronik.share.v1.Shares.DeadLetters:output_type -> chronik.share.v1.Responses
-	9, // [9:11] is the sub-list for method output_type
-	7, // [7:9] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	4,  // 0: chronik.share.v1.Requests.requests:type_name -> chronik.share.v1.Request
+	7,  // 1: chronik.share.v1.Responses.responses:type_name -> chronik.share.v1.Response
+	0,  // 2: chronik.share.v1.Request.operation:type_name -> chronik.share.v1.Operation
+	5,  // 3: chronik.share.v1.Request.snapshot:type_name -> chronik.share.v1.Snapshot
+	6,  // 4: chronik.share.v1.Snapshot.batches:type_name -> chronik.share.v1.Batch
+	1,  // 5: chronik.share.v1.Response.status:type_name -> chronik.share.v1.Status
+	5,  // 6: chronik.share.v1.Response.snapshot:type_name -> chronik.share.v1.Snapshot
+	8,  // 7: chronik.share.v1.Response.replaced:type_name -> chronik.share.v1.Replaced
+	2,  // 8: chronik.share.v1.Shares.State:input_type -> chronik.share.v1.Requests
+	2,  // 9: chronik.share.v1.Shares.DeadLetters:input_type -> chronik.share.v1.Requests
+	3,  // 10: chronik.share.v1.Shares.State:output_type -> chronik.share.v1.Responses
+	3,  // 11: chronik.share.v1.Shares.DeadLetters:output_type -> chronik.share.v1.Responses
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_chronik_share_v1_share_proto_init() }
@@ -742,7 +811,7 @@ func file_chronik_share_v1_share_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_share_v1_share_proto_rawDesc), len(file_chronik_share_v1_share_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

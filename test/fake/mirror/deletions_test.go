@@ -167,27 +167,14 @@ func TestAGroupThatHasMovedKeepsItsOffsets(t *testing.T) {
 func TestAShareGroupThatHasMovedKeepsItsProgress(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		// work accepts the next record, and waits until the group starts after it.
-		work := func(c *cluster, want int64) {
-			t.Helper()
-			worker := c.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
-			records := worker.PollRecords(c.Ctx, 1).Records()
-			if len(records) != 1 || records[0].Offset != want {
-				t.Fatalf("the records are %v, want offset %d", records, want)
-			}
-			records[0].Ack(kgo.AckAccept)
-			c.Must(worker.FlushAcks(c.Ctx))
-			worker.Close()
-			c.awaitShareStart(want + 1)
-		}
 		src.CreateTopic("jobs", 1, -1)
 		src.setOffsetReset("workers", "earliest")
 		src.Produce("jobs", 0, "a")
-		work(src, 0)
+		src.work(0)
 		dst.mirrorAll()
 		dst.awaitShareStart(1)
 		src.Produce("jobs", 0, "b")
-		work(dst, 1)
+		dst.work(1)
 		dst.awaitSyncNote("GROUP_SKIPPED workers: the group has consumed in this cluster", true)
 		time.Sleep(6 * time.Second) // a whole pass without members
 
@@ -199,6 +186,20 @@ func TestAShareGroupThatHasMovedKeepsItsProgress(t *testing.T) {
 		src.Must(err)
 		src.awaitShareStart(2)
 	})
+}
+
+// work accepts the next record of "jobs" in the share group "workers", and waits until the group starts after it.
+func (c *cluster) work(want int64) {
+	c.T.Helper()
+	worker := c.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+	records := worker.PollRecords(c.Ctx, 1).Records()
+	if len(records) != 1 || records[0].Offset != want {
+		c.T.Fatalf("the records are %v, want offset %d", records, want)
+	}
+	records[0].Ack(kgo.AckAccept)
+	c.Must(worker.FlushAcks(c.Ctx))
+	worker.Close()
+	c.awaitShareStart(want + 1)
 }
 
 // awaitShareStart waits for the start offset of the share group "workers" in its only partition.

@@ -207,6 +207,33 @@ func TestAnUndoRevertsTheOffsetsOfTheDrill(t *testing.T) {
 	})
 }
 
+func TestAnUndoRevertsAShareGroup(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		src.setOffsetReset("workers", "earliest")
+		src.Produce("jobs", 0, "a")
+		src.work(0)
+		src.Produce("jobs", 0, "b")
+		dst.mirrorAll()
+		dst.awaitShareStart(1)
+		awaitCopied(src, dst, "jobs")
+		dst.failOver("jobs")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the mirror replaces no offset
+		dst.work(1)
+
+		plan, err := dst.undo(true)
+		testcluster.Must(t, err)
+		wantText(t, mirrors.Texts(plan.GetRevertedGroups()), `^\[workers\]$`)
+		dst.awaitShareStart(1)
+		dst.awaitSyncNote("GROUP_SKIPPED workers", false)
+
+		// Progress in a copy is reported, although the paused mirror does not read the source.
+		dst.work(1)
+		dst.awaitSyncNote("GROUP_SKIPPED workers", true)
+	})
+}
+
 func TestUndoNeedsAnIntactSource(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startScripted(t, 1, 13)

@@ -1,0 +1,140 @@
+package binding
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// This file compares the progress of share groups with the start offsets that a mirror has copied.
+
+// shareMirror returns false unless the key's partition belongs to an existing mirror.
+func shareMirror(img *metadata.Image, key sharestate.Key) (sharestate.Mirror, bool) {
+	t, p := img.TopicByID(key.Topic), img.Partition(key.Topic, key.Partition)
+	if p == nil || img.Mirror(t.Mirror.GetMirror()) == nil {
+		return sharestate.Mirror{}, false
+	}
+	return sharestate.Mirror{
+		Copying:     p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING,
+		LeaderEpoch: p.LeaderEpoch, TruncatedEpoch: p.Mirror().GetTruncatedEpoch(),
+	}, true
+}
+
+// shareProgress is the state of a share group in one partition.
+type shareProgress struct {
+	sharestate.Summary
+	key       sharestate.Key
+	partition *metadata.Partition
+}
+
+// readProgress returns the state of a share group in some partitions of t. With an error, some summaries are empty.
+func (g *Groups) readProgress(ctx context.Context, groupID string, t *metadata.Topic, partitions []int32) ([]shareProgress, error) {
+	var list []shareProgress
+	for _, index := range partitions {
+		if int(index) < len(t.Partitions) {
+			list = append(list, shareProgress{key: sharestate.Key{Group: groupID, Topic: t.ID, Partition: index}, partition: t.Partitions[index]})
+		}
+	}
+	var reads errgroup.Group
+	reads.SetLimit(maxCopies)
+	for i := range list {
+		reads.Go(func() (err error) {
+			list[i].Summary, err = g.settings.ShareState.Summary(ctx, list[i].key)
+			return err
+		})
+	}
+	return list, reads.Wait()
+}
+
+// advanced reports whether the group's state differs from the one that it had before this cluster used it.
+func (p shareProgress) advanced() bool {
+	return p.Replaced.Since(p.partition.Mirror().GetTruncatedEpoch()) && (p.StartOffset != p.Replaced.StartOffset || p.Completed > 0)
+}
+
+// moved reports whether the group's progress in this cluster has replaced a copied start offset.
+func (p shareProgress) moved() bool { return p.advanced() && p.Replaced.StartOffset >= 0 }
+
+// drilled reports whether an undo reverts the progress. A group that the source lacks keeps it, unless it has started
+// after the cutover.
+func (p shareProgress) drilled() bool {
+	return p.moved() || p.advanced() && p.Replaced.LeaderEpoch >= p.partition.Mirror().GetOwnEpoch()
+}
+
+// addShareState adds the topics in which a share group has a copied start offset, and marks it if it has moved here.
+func (g *Groups) addShareState(ctx context.Context, img *metadata.Image, topics map[string]bool, copied *group.CopiedGroup) {
+	for id, partitions := range copied.Shared {
+		t := img.TopicByID(id)
+		if t == nil || !topics[t.Name] {
+			continue
+		}
+		progress, _ := g.readProgress(ctx, copied.ID, t, partitions) // the list omits what is unavailable
+		if slices.ContainsFunc(progress, func(p shareProgress) bool { return p.StartOffset >= 0 && !delivered(img, p.key, p.Summary) }) {
+			copied.Topics = append(copied.Topics, t.Name)
+		}
+		copied.Moved = copied.Moved || slices.ContainsFunc(progress, shareProgress.moved)
+	}
+}
+
+// revertShareGroups resets the share groups of a shard to the start offsets that were copied before a drill. With
+// validateOnly, it adds them to resp instead.
+func (g *Groups) revertShareGroups(ctx context.Context, shard int32, drill group.Drill, validateOnly bool, resp *mirrorv1.RevertResponse) error {
+	groups, err := g.listShard(ctx, shard, nil)
+	if err != nil {
+		return err
+	}
+	for _, copied := range groups {
+		starts, err := g.copiedStarts(ctx, copied, drill)
+		id := []byte(copied.ID)
+		switch {
+		case err != nil || len(starts) == 0:
+		case validateOnly:
+			resp.Reverted = append(resp.Reverted, id)
+			if copied.HasMembers && !slices.ContainsFunc(resp.Active, func(active []byte) bool { return bytes.Equal(active, id) }) {
+				resp.Active = append(resp.Active, id)
+			}
+		default:
+			_, err = Await(ctx, g.SubmitWrite, copied.ID, func(m *group.Machine, now coordinator.Now, done func(struct{}, error)) coordinator.Result {
+				return m.ResetShare(now, copied.ID, starts, func(err error) { done(struct{}{}, err) })
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("cannot revert the offsets of a share group: %w", err)
+		}
+	}
+	return nil
+}
+
+// copiedStarts returns the start offsets that a share group has replaced in the topics whose cutover is undone.
+func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, drill group.Drill) (group.StartOffsets, error) {
+	img, starts := g.Image(), group.StartOffsets{}
+	for id, partitions := range copied.Shared {
+		t := img.TopicByID(id)
+		if t == nil || !drill[t.Name].Undone {
+			continue
+		}
+		progress, err := g.readProgress(ctx, copied.ID, t, partitions)
+		if err != nil {
+			return nil, err
+		}
+		offsets := map[int32]int64{}
+		for _, p := range progress {
+			if p.drilled() {
+				offsets[p.key.Partition] = p.Replaced.StartOffset
+			}
+		}
+		if len(offsets) > 0 {
+			starts[id] = offsets
+		}
+	}
+	return starts, nil
+}
