@@ -35,6 +35,8 @@ type Progress struct {
 	Began Observation
 	// Unaudited is the offset below which a first copy may have missed a tombstone, or 0. See Audit.
 	Unaudited int64
+	// The copy has passed a gap at gapStart. The records that replace the compacted ones are below gapFilled.
+	gapStart, gapFilled int64
 
 	// Under steady load the copy never reaches the latest observation, so it also keeps the oldest unreached one.
 	oldest, latest Observation
@@ -84,9 +86,18 @@ func (p *Progress) Restart() {
 	*p = Progress{SourceEnd: p.SourceEnd, SourceEpoch: p.SourceEpoch, Began: p.Began}
 }
 
+// Open compares the progress with the end of a new leader's log. After an unclean election, that log may lack records
+// that an earlier leader had, and their age is unknown.
+func (p *Progress) Open(end int64) {
+	if end < p.Synced.Offset {
+		p.Synced = Observation{Offset: min(p.Began.Offset, end), Millis: min(max(p.Began.Millis, 1), p.Synced.Millis)}
+	}
+}
+
 // Observe records the source's high watermark, with the time at which it was requested.
 func (p *Progress) Observe(o Observation, sourceEpoch int32) {
 	p.SourceEnd, p.SourceEpoch, p.latest = o.Offset, sourceEpoch, o
+	p.gapFilled = min(p.gapFilled, o.Offset)
 	if p.oldest.Millis <= p.Synced.Millis {
 		p.oldest = o
 	}
@@ -99,6 +110,23 @@ func (p *Progress) Commit(highWatermark int64) {
 			p.Synced = o
 		}
 	}
+}
+
+// PassGap records that the copy may lack records from an offset on, which the source has compacted. Later records with
+// the same keys replace them, but the copy has those only when it has reached the source's current end.
+func (p *Progress) PassGap(offset, highWatermark int64) {
+	if highWatermark < p.gapFilled {
+		offset = min(offset, p.gapStart)
+	}
+	p.gapStart, p.gapFilled = offset, p.SourceEnd
+}
+
+// Whole returns the offset below which a log with this high watermark has each record, or the one that replaces it.
+func (p *Progress) Whole(highWatermark int64) int64 {
+	if highWatermark < p.gapFilled {
+		return min(p.gapStart, highWatermark)
+	}
+	return highWatermark
 }
 
 // CompleteMillis returns a time before which the source wrote no tombstone or marker that a log with this end needs.

@@ -37,3 +37,36 @@ func TestProgressAdvancesBehindABusySource(t *testing.T) {
 		t.Errorf("a log that has lost records counts as complete at %d", got)
 	}
 }
+
+func TestGapsAddUpUntilTheCopyHasFilledThem(t *testing.T) {
+	p := ProgressOf(nil, 1)
+	wantWhole := func(highWatermark, want int64) {
+		t.Helper()
+		if got := p.Whole(highWatermark); got != want {
+			t.Fatalf("a log that ends at %d is whole below %d, want %d", highWatermark, got, want)
+		}
+	}
+	p.Observe(Observation{Offset: 100}, 0)
+	p.PassGap(10, 5)
+	wantWhole(7, 7)
+	p.Observe(Observation{Offset: 150}, 0)
+	wantWhole(99, 10)
+	wantWhole(100, 100)
+	p.PassGap(60, 50)
+	wantWhole(149, 10)
+	p.Observe(Observation{Offset: 300}, 0)
+	p.PassGap(160, 150)
+	wantWhole(299, 160)
+	p.Observe(Observation{Offset: 200}, 1) // the source has lost its tail
+	wantWhole(200, 200)
+}
+
+func TestALogThatHasLostRecordsLagsAgain(t *testing.T) {
+	p := Progress{Began: Observation{Millis: 100}, Synced: Observation{Offset: 20, Millis: 900}}
+	for _, c := range []struct{ end, millis int64 }{{20, 900}, {19, 100}} {
+		p.Open(c.end)
+		if got := p.Proven().Millis; got != c.millis {
+			t.Errorf("a log that ends at %d is complete as of %d, want %d", c.end, got, c.millis)
+		}
+	}
+}

@@ -89,6 +89,7 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	}
 	response := mirror.Response{Records: r.RecordBatches, HighWatermark: r.HighWatermark, LeaderEpoch: p.sourceEpoch, First: first}
 	batches, invalid := response.Batches(log.Start, log.End)
+	compacted := log.Start < log.End && p.replica.Config().Compacted()
 
 	p.mu.Lock()
 	if log.Start == log.End {
@@ -97,6 +98,12 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	p.progress.Commit(log.HighWatermark)
 	lag := p.m.o.Clock.NowMillis() - p.progress.CompleteMillis(log.End)
 	p.progress.Observe(mirror.Observation{Offset: r.HighWatermark, Millis: sent}, p.sourceEpoch)
+	if compacted && p.fetched == 0 { // an earlier leader may have passed gaps since it stored the source's end
+		p.progress.PassGap(log.Start, log.HighWatermark)
+	}
+	if gap, found := mirror.FirstGap(batches, log.End); found {
+		p.progress.PassGap(gap, log.HighWatermark)
+	}
 	p.mu.Unlock()
 
 	if log.Start < log.End {

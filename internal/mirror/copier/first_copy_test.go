@@ -113,3 +113,24 @@ func TestASlowFirstCopyOfACompactedTopicIsAudited(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyIsNotStableUntilItHasWhatReplacesCompactedRecords(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.limitRate(slowBatch)
+		b.source.change(func(s *sourceState) { s.write("a") })
+		b.mirrorTopic("cleanup.policy=compact")
+		pass(3 * time.Second)
+		b.source.change(func(s *sourceState) {
+			s.write("k b . . . . . . . . k")
+			s.compact(1)
+		})
+		pass(3 * time.Second)
+		if s := b.status(0); s.GetHighWatermark() < 3 || s.GetLastStable() != 1 {
+			t.Fatalf("the status is %v; want a copy that has passed offset 1, and is stable only below it", s)
+		}
+		pass(15 * time.Second)
+		if s := b.status(0); s.GetLastStable() != 12 {
+			t.Errorf("the status is %v; want a copy that is stable up to offset 12", s)
+		}
+	})
+}

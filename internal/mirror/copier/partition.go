@@ -130,8 +130,13 @@ func (p *partition) open() error {
 	if err != nil {
 		return fmt.Errorf("the local log is not ready: %w", err)
 	}
-	if log := p.copy.State(); p.progress.FirstCopy() && log.Start < log.End && r.Config().Compacted() {
-		p.progress.Unaudited = log.End // an earlier leader may have passed gaps
+	log := p.copy.State()
+	p.progress.Open(log.End)
+	if log.Start < log.End && r.Config().Compacted() { // an earlier leader may have passed gaps
+		p.progress.PassGap(log.Start, log.HighWatermark)
+		if p.progress.FirstCopy() {
+			p.progress.Unaudited = log.End
+		}
 	}
 	return nil
 }
@@ -196,8 +201,9 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	p.progress.Commit(log.HighWatermark)
 	s := &mirrorv1.PartitionStatus{
 		TopicId: p.topic[:], Index: p.index, LeaderEpoch: p.epoch,
-		LogStart: log.Start, HighWatermark: log.HighWatermark, LastEpoch: log.CommittedEpoch, LastStable: log.LastStable,
-		SourceEnd: p.progress.SourceEnd, SyncedMs: p.progress.Proven().Millis, FetchedMs: p.fetched, Unaudited: p.progress.Unaudited > 0,
+		LogStart: log.Start, HighWatermark: log.HighWatermark, LastEpoch: log.CommittedEpoch,
+		LastStable: min(log.LastStable, p.progress.Whole(log.HighWatermark)),
+		SourceEnd:  p.progress.SourceEnd, SyncedMs: p.progress.Proven().Millis, FetchedMs: p.fetched, Unaudited: p.progress.Unaudited > 0,
 	}
 	switch {
 	case p.trouble.err != nil:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -161,10 +162,17 @@ func (c *checkpoint) unreached(t *metadata.Topic, r *reading) (why string, endsU
 			return fmt.Sprintf("partition %d has no available leader in this cluster", i), false
 		case s.GetHighWatermark() < ends.Ends[i].GetOffset():
 			return fmt.Sprintf("partition %d is copied only up to offset %d of %d", i, s.GetHighWatermark(), ends.Ends[i].GetOffset()), false
+		case s.GetLastStable() < ends.Ends[i].GetOffset() && s.GetHighWatermark() < s.GetSourceEnd() && strings.Contains(t.Configs["cleanup.policy"], "compact"):
+			return fmt.Sprintf("partition %d lags, and has a gap from compaction or an open transaction at offset %d", i, s.GetLastStable()), false
 		case s.GetLastStable() < ends.Ends[i].GetOffset():
 			// A failover would abort it, however old it is. Its markers may be delayed, and some applications commit their
 			// offsets before their transaction.
 			return fmt.Sprintf("partition %d has an open transaction at offset %d", i, s.GetLastStable()), false
+		}
+	}
+	for i := len(t.Partitions); ends != nil && i < len(ends.Ends); i++ { // a paused topic does not gain partitions
+		if ends.Ends[i].GetOffset() > 0 {
+			return fmt.Sprintf("partition %d has records at the source, but does not exist here", i), false
 		}
 	}
 	return "", false

@@ -254,3 +254,23 @@ func TestANewControllerNotesMovedGroupsWithoutTheSource(t *testing.T) {
 		p.want(p.pass(), "GROUP_SKIPPED g: "+errKept.Error()+"\n")
 	})
 }
+
+func TestOffsetsWaitForTheNewPartitionsOfAPausedTopic(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.change(clusterv1.ChangeMirror_ACTION_PAUSE, "out")
+		_, err := p.admin.UpdatePartitions(p.t.Context(), 2, "out")
+		p.must(err)
+		p.commit("g", "in", 2)
+		p.want(p.pass(), "") // the new partition is empty
+		p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+		on(p.rig, func(req *kmsg.ListOffsetsRequest) kmsg.Response {
+			return &kmsg.ListOffsetsResponse{Version: req.Version, Topics: []kmsg.ListOffsetsResponseTopic{
+				{Topic: "in", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: 10}}},
+				{Topic: "out", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: 1}, {Partition: 1, Offset: 1}}},
+			}}
+		})
+		p.commit("g", "in", 3)
+		p.wantNote(p.passes(), "OFFSETS_HELD out: the offsets of all groups wait for this topic, because partition 1 has records at the source")
+		p.want(p.copied(), "")
+	})
+}

@@ -498,7 +498,7 @@ type PartitionStatus struct {
 	HighWatermark int64 `protobuf:"varint,5,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	// The leader epoch of the record before the high watermark, or -1.
 	LastEpoch int32 `protobuf:"zigzag32,6,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
-	// Below the high watermark while a transaction is open.
+	// Below the high watermark while a transaction is open, or while the records that replace compacted ones are not copied.
 	LastStable int64 `protobuf:"varint,7,opt,name=last_stable,json=lastStable,proto3" json:"last_stable,omitempty"`
 	// The source's last known high watermark, or -1.
 	SourceEnd int64 `protobuf:"zigzag64,8,opt,name=source_end,json=sourceEnd,proto3" json:"source_end,omitempty"`
