@@ -99,15 +99,29 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 	for _, note := range slices.Concat(m.Unmirrored(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), earlierFailovers(m, m)) {
+	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), earlierFailovers(m, m), unknownNotes(m)) {
 		t.Line("%s", line)
 	}
+}
+
+// copies returns the topics that a failover changes.
+func copies(m mirrors.Mirror) []string {
+	return inStates(m, mirrors.Mirroring, mirrors.Paused, mirrors.Stopped, mirrors.Promoting)
+}
+
+// unknownNotes returns a line if the controller may lack notes, which the previous one kept only in memory.
+func unknownNotes(m mirrors.Mirror) []string {
+	if m.MetadataCopied != nil || len(copies(m)) == 0 {
+		return nil
+	}
+	return []string{"the current controller has not read all metadata of the source, so it may not know of topics without a copy, " +
+		"or of offsets that are ahead of the records; check the mirror's alerts from before the outage"}
 }
 
 // earlierFailovers returns a line about the topics of all that were failed over before the read-only topics of selected.
 // The mirror has continued to copy offsets, although the source may have written results to those topics.
 func earlierFailovers(selected, all mirrors.Mirror) []string {
-	pending := inStates(selected, mirrors.Mirroring, mirrors.Paused, mirrors.Stopped, mirrors.Promoting)
+	pending := copies(selected)
 	earlier := slices.DeleteFunc(inStates(all, mirrors.FailedOver), func(name string) bool { return slices.Contains(pending, name) })
 	if len(pending) == 0 || len(earlier) == 0 || len(all.Settings.Groups) == 0 {
 		return nil
@@ -125,7 +139,7 @@ func (c *connection) warnOfFailover(ctx context.Context, before mirrors.Mirror, 
 	if named {
 		all, _ = c.state(ctx, before.Name, nil) // the wait for the failover reports a cluster that does not respond
 	}
-	for _, line := range earlierFailovers(before, all) {
+	for _, line := range slices.Concat(earlierFailovers(before, all), unknownNotes(before)) {
 		c.Warn(line)
 	}
 }

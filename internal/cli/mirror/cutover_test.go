@@ -3,6 +3,7 @@ package mirror
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client/health"
@@ -37,5 +38,16 @@ func TestAFailoverNamesTheTopicsOfADrill(t *testing.T) {
 		if lines := earlierFailovers(before, after); lines != nil {
 			t.Errorf("a failover of %v warns of %q", before.Topics, lines)
 		}
+	}
+}
+
+func TestAFailoverWarnsThatANewControllerLacksNotes(t *testing.T) {
+	m := mirrors.Mirror{Topics: []mirrors.Topic{{Name: "t", State: mirrors.Mirroring}}}
+	if len(unknownNotes(m)) != 1 {
+		t.Error("no warning, although the controller has not read the source")
+	}
+	m.MetadataCopied = new(time.UnixMilli(1))
+	if lines := unknownNotes(m); lines != nil {
+		t.Errorf("the controller has read the source, but the command warns of %q", lines)
 	}
 }
