@@ -102,6 +102,9 @@ func (s *session) decode(c *call, body []byte) (func(), error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkCoordinator(c, req); err != nil {
+		return nil, err
+	}
 	return s.dispatch(c, req)
 }
 

@@ -98,6 +98,7 @@ GROUP_AUTHORIZATION_FAILED or CLUSTER_AUTHORIZATION_FAILED, and listings omit th
 | time to send a request, or to read a buffered response | 30 s plus 1 s per 64 KiB; while other clients wait for memory, a rate that completes it in 30 s |
 | idle connection | connections.max.idle.ms |
 | connections that have sent no request for 10 s | as many as fit in a quarter of the client memory at 16 KiB each, and none while new connections wait for a slot; the oldest are closed first |
+| requests for a group that another broker coordinates | 5 consecutive attempts per connection, counted at most once per second; the broker then closes the connection, so that Java clients use the coordinator's current address |
 | client id | 1 KiB |
 | members per group | group.max.size, at most 10,000 |
 | pending member ids (assigned but not used yet) | 10,000 per broker, each kept for its session timeout; further members get NOT_COORDINATOR |

@@ -42,6 +42,7 @@ type session struct {
 
 	softwareName, softwareVersion string             // from ApiVersions
 	misrouted                     bool               // the client expects another cluster or node; see errMisrouted
+	wrongCoordinator              wrongCoordinator   // see checkCoordinator
 	telemetry                     *telemetry.Session // nil until the first telemetry request
 
 	// The following fields describe the request that is being served.
