@@ -302,6 +302,23 @@ func TestALargeRegistryNeedsSeveralBatches(t *testing.T) {
 	b.want("*0/1=1 *1/1=2 *2/1=3 *3/1=4")
 }
 
+func TestAMirrorAvoidsTheIDsOfNamedContexts(t *testing.T) {
+	const foreignID = 250_000
+	a, b := newSites(t)
+	log := schemalog.New()
+	log.Apply(schemalog.Record{
+		Key:   []byte(`{"keytype":"SCHEMA","subject":":.eu:a","version":1}`),
+		Value: fmt.Appendf(nil, `{"id":%d,"schema":"\"int\""}`, foreignID),
+	})
+	var err error
+	a.State, _, err = new(Translation).Update(log, b.State)
+	a.write(nil, err)
+	b.mirror(a, Unclaimed, false)
+	if id := b.register("own", "x"); id <= foreignID {
+		t.Errorf("the new ID is %d, want one above %d", id, foreignID)
+	}
+}
+
 func TestTranslationOfAnotherRegistry(t *testing.T) {
 	a, b := newSites(t)
 	log := schemalog.New()

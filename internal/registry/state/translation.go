@@ -42,7 +42,7 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (_ *State, notes 
 		t.pending[versionKey(v.Subject, v.Number)] = v
 		sorted[v.Subject] = sorted[v.Subject] || v.Sorted
 	}
-	t.apply(Key{Kind: KindCounter}.record(counterValue{LastID: log.MaxID}))
+	t.apply(Key{Kind: KindCounter}.record(counterValue{LastID: log.HighestID()}))
 	t.removeDeleted()
 	slices.SortStableFunc(versions, func(a, b *schemalog.Version) int { return cmp.Compare(a.ID, b.ID) })
 	for _, v := range versions {
