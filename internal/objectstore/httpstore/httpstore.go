@@ -86,7 +86,7 @@ func Explain(err error) error {
 	}
 	switch {
 	case has[x509.UnknownAuthorityError](err):
-		return fmt.Errorf("%w; set remote.storage.truststore.location to the store's CA certificate", err)
+		return fmt.Errorf("%w; set remote.storage.truststore.location to the store's CA certificate, and restart the node if that file has changed", err)
 	case has[*tls.CertificateVerificationError](err), has[tls.RecordHeaderError](err), errors.Is(err, http.ErrSchemeMismatch):
 		return err
 	case unanswered, has[*net.OpError](err), has[*xml.SyntaxError](err), errors.Is(err, io.ErrUnexpectedEOF):
