@@ -33,13 +33,13 @@ func (m *Manager) keptLoss() string {
 		"'chronik-server backup verify %d' lists; replace the objects, or release the point", id, id)
 }
 
-// findBrokenPoints compares a sweep's listing with the references. Those must be from an earlier sweep, because a listing
-// can miss the objects that are written meanwhile.
-func (m *Manager) findBrokenPoints(ctx context.Context, keys []string, kept point.Kept, points []metadata.BackupPoint,
+// findBrokenPoints records the points that need lost objects. lost must come from the references of an earlier sweep,
+// because a listing can miss the objects that are written meanwhile.
+func (m *Manager) findBrokenPoints(ctx context.Context, lost map[string]span, kept point.Kept, points []metadata.BackupPoint,
 	complete metadata.BackupPoint,
 ) error {
 	cluster, r := m.o.Cluster.Image().ClusterID(), &m.references
-	lost, spans := r.lostAmong(cluster, keys), map[span]bool{}
+	spans := map[span]bool{}
 	for s := range maps.Values(lost) {
 		spans[s] = true
 	}
@@ -82,7 +82,7 @@ func anyIncludes(spans map[span]bool, sequence int64) bool {
 
 // lostAmong returns the referenced objects that a sorted listing lacks, or that are marked as corrupt. An index or a base
 // is lost only together with its copy. It then appears under the key of a data object, because the references lack kinds.
-func (r *references) lostAmong(cluster string, keys []string) map[string]span {
+func (r *references) lostAmong(cluster string, keys []string, hasTiered func(key string) bool) map[string]span {
 	listed := func(key string) bool {
 		_, found := slices.BinarySearch(keys, key)
 		return found
@@ -101,7 +101,7 @@ func (r *references) lostAmong(cluster string, keys []string) map[string]span {
 	}
 	own := manifest.ClusterPrefix(cluster)
 	for key, s := range r.tiered {
-		if strings.HasPrefix(key, own) && (!listed(key) || listed(key+corruptSuffix)) {
+		if strings.HasPrefix(key, own) && (!hasTiered(key) || hasTiered(key+corruptSuffix)) {
 			lost[key] = s
 		}
 	}

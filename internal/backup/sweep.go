@@ -43,7 +43,8 @@ func widen[K comparable](spans map[K]span, key K, sequence int64) {
 }
 
 // Garbage implements tier.Backups.
-func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string) (garbage []string, err error) {
+func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string, hasTiered func(key string) bool,
+) (garbage []string, err error) {
 	cluster, state, r := img.ClusterID(), img.Backup(), &m.references
 	var points []metadata.BackupPoint
 	stored := map[string]point.Name{}
@@ -60,7 +61,7 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	if err := m.replaceKeptRoots(ctx, kept, points); err != nil {
 		return nil, err
 	}
-	if err := m.findBrokenPoints(ctx, keys, kept, points, state.Complete); err != nil {
+	if err := m.findBrokenPoints(ctx, r.lostAmong(cluster, keys, hasTiered), kept, points, state.Complete); err != nil {
 		return nil, err
 	}
 	newestIsBroken := m.damage.affects(state.Complete) // so an earlier complete point may be the last intact one

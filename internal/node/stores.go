@@ -142,6 +142,7 @@ func (n *Node) buildRemoteReads() (err error) {
 	if err != nil {
 		return err
 	}
+	n.stores.tier.OnRepair(n.stores.remote.Repaired)
 	n.replicas.SetRemote(n.stores.remote)
 	n.storage.SetCache(n.stores.remote.DropCache)
 	return nil

@@ -4,18 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
-// When the operator resolves a conflict, fails back or undoes a drill, the objects of the other history remain until
-// sweeps, restore points and locks release them. A repair would take them for spares: they may have the right offsets and
-// leader epochs, but other records or other outcomes of transactions. So the leader marks them before it continues.
+// After an unclean election, a resolved conflict, a failback or the undoing of a drill, the objects of the other history
+// remain until sweeps, restore points and locks release them. A repair or a restore would take them for spares: they may
+// have the right offsets and leader epochs, but other records or other outcomes of transactions. So the leader marks
+// them before it continues.
 
 const abandonWorkers = 8
 
@@ -46,31 +49,91 @@ func (v *view) abandonUnlisted(ctx context.Context, inv *inventory, root *manife
 	return v.abandon(ctx, inv, func(name metadata.ObjectName) bool { return !listed[name] })
 }
 
-// abandonCleared marks the earlier objects of a partition with an empty pointer, except those that have expired. If a
-// failback or the undoing of a drill invalidates all objects, the controller clears the pointer without the leader.
-func (v *view) abandonCleared(ctx context.Context) error {
-	inv, err := v.takeInventory(ctx, v.cluster)
+// abandonAbove marks the data objects of earlier leaders and manifests that end above the offset at which uploads
+// continue. A leader has not committed them, or the controller has cleared the pointer that referred to them.
+func (v *view) abandonAbove(ctx context.Context, root *manifest.Root, offset int64) error {
+	var oldest int64 // version in the tail; the leader that committed it has marked the earlier objects
+	listed := map[metadata.ObjectName]bool{}
+	for i, o := range root.Tail {
+		if i == 0 || o.Name.Version < oldest {
+			oldest = o.Name.Version
+		}
+		listed[o.Name] = true
+	}
+	sizes := listing{}
+	err := v.m.scan(ctx, v.id.Prefix(v.cluster), func(info objectstore.Info) {
+		_, name, kind, ok := manifest.ParseKey(v.cluster, manifest.TrimSuffix(info.Key))
+		uploading := name.Version == v.version && name.Epoch == v.epoch
+		if ok && kind == manifest.KindData && name.Version >= oldest && !listed[name] && !uploading {
+			sizes[info.Key] = info.Size
+		}
+	})
 	if err != nil {
 		return err
 	}
-	retained := []manifest.Extent{{Start: v.pointer.Start, End: math.MaxInt64}}
-	return v.abandon(ctx, inv, func(name metadata.ObjectName) bool {
-		uploading := name.Version == v.version && name.Epoch == v.epoch
-		return !uploading && v.m.mayFill(ctx, v.id.Key(name, manifest.KindData), inv.sizes, retained)
-	})
+	keys, err := v.endingAbove(ctx, sizes, offset)
+	if err != nil {
+		return err
+	}
+	return v.markAbandoned(ctx, keys)
 }
 
-// abandon marks the matching data objects. It calls match concurrently.
-func (v *view) abandon(ctx context.Context, inv *inventory, match func(metadata.ObjectName) bool) error {
+// endingAbove returns the unmarked data objects of a listing that have a footer, and end above an offset.
+func (v *view) endingAbove(ctx context.Context, sizes listing, offset int64) (keys []string, err error) {
+	var mu sync.Mutex
 	workers, ctx := errgroup.WithContext(ctx)
 	workers.SetLimit(abandonWorkers)
-	for _, name := range inv.data {
+	for key := range sizes {
+		if key != manifest.TrimSuffix(key) || sizes.has(key+manifest.AbandonedSuffix) {
+			continue
+		}
 		workers.Go(func() error {
-			mark := v.id.Key(name, manifest.KindData) + manifest.AbandonedSuffix
-			if inv.sizes.has(mark) || !match(name) {
+			index, err := object.ReadIndex(storedObject{ctx, v.m, key}, sizes[key])
+			if isFault(err) || errors.Is(err, objectstore.ErrArchived) { // must not stop the uploads
 				return nil
 			}
-			err := v.m.put(ctx, mark, nil)
+			if err != nil || index.End <= offset {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			keys = append(keys, key)
+			return nil
+		})
+	}
+	err = workers.Wait()
+	return keys, err
+}
+
+// abandon marks the matching data objects.
+func (v *view) abandon(ctx context.Context, inv *inventory, match func(metadata.ObjectName) bool) error {
+	var keys []string
+	for _, name := range inv.data {
+		if key := v.id.Key(name, manifest.KindData); match(name) && !inv.sizes.has(key+manifest.AbandonedSuffix) {
+			keys = append(keys, key)
+		}
+	}
+	return v.markAbandoned(ctx, keys)
+}
+
+// markAbandoned marks objects that were listed before the call. A leader that has missed an election would mark the
+// uploads of its successor, so it confirms its epoch first.
+func (v *view) markAbandoned(ctx context.Context, keys []string) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	img, err := v.m.currentImage(ctx)
+	if err != nil {
+		return err
+	}
+	if p := img.Partition(v.id.Topic, v.id.Index); p == nil || p.LeaderEpoch != v.epoch {
+		return interrupted(replica.ErrNotLeader)
+	}
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(abandonWorkers)
+	for _, key := range keys {
+		workers.Go(func() error {
+			err := v.m.put(ctx, key+manifest.AbandonedSuffix, nil)
 			if errors.Is(err, objectstore.ErrLocked) { // an earlier attempt has written it
 				return nil
 			}

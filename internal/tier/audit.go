@@ -114,7 +114,7 @@ func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string
 			return err
 		}
 	}
-	if m.ledger.record(r, s.faults, m.checkInterval()) {
+	if m.recordFaults(r, s.faults) {
 		m.o.Logger.Warn("tiered objects are missing or corrupt", "topic", log.ID().Topic, "partition", r.id.Index,
 			"objects", len(s.faults), "first", s.faults[0].key)
 	}
@@ -122,12 +122,21 @@ func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string
 		return unread
 	}
 	remaining, err := m.reuploadAll(ctx, r, s)
-	m.ledger.record(r, remaining, m.checkInterval())
+	m.recordFaults(r, remaining)
 	if l := (*m.leaders.Load())[r.id]; l != nil && len(remaining) > 0 {
 		l.mendDue.Store(true)
 		chans.Signal(m.scheduleNow)
 	}
 	return cmp.Or(err, unread)
+}
+
+// recordFaults replaces the faults of a partition, and reports whether they are its first.
+func (m *Manager) recordFaults(r replicaLog, faults []fault) (first bool) {
+	earlier, _ := m.ledger.faultsOf(r.id)
+	if len(earlier) > 0 && len(faults) == 0 && m.onRepair != nil {
+		m.onRepair(r.id)
+	}
+	return m.ledger.record(r, faults, m.checkInterval())
 }
 
 // scrub reads the suspected objects, and on the leader some random ones. It also reads the objects that are recorded as

@@ -77,9 +77,9 @@ func TestSweepsKeepOnlyTheObjectsThatCanFillAGap(t *testing.T) {
 			o = manifest.NewPlaceholder(v.newName(), 1, 2, 0, 0)
 		}
 		commitAll(t, v, o)
-		objects, err := v.m.listObjects(t.Context(), "c/")
+		stored, err := v.m.takeCensus(t.Context(), "c")
 		must(t, err)
-		got, err := v.m.findGarbage(t.Context(), v.m.o.Cluster.Image(), listingOf(objects))
+		got, err := v.m.findGarbage(t.Context(), v.m.o.Cluster.Image(), stored)
 		must(t, err)
 		slices.Sort(got)
 		slices.Sort(want)

@@ -37,6 +37,8 @@ type leader struct {
 
 	// uploaded has the objects of an unfinished upload, so that a retry continues after them. Only steps use it.
 	uploaded []manifest.Object
+	// prepared means that prepareUpload has marked the objects of earlier leaders. Only steps use it.
+	prepared bool
 	// described has the unreferenced data objects whose footers mend has read, by key. Only steps use it.
 	described map[string]unlistedObject
 }

@@ -42,8 +42,9 @@ type Backups interface {
 	// KeepNewest exempts the newest of those points, and the newest complete one, from expiry.
 	KeepNewest(ctx context.Context) error
 	// Garbage returns those of the unreferenced keys that no restore point needs either, and the keys that backups no
-	// longer need. img is newer than keys, which are sorted. The result is valid even if there is an error.
-	Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string) ([]string, error)
+	// longer need. keys has the sorted keys of a listing, except those of partitions, which hasTiered looks up. img is newer
+	// than that listing. The result is valid even if there is an error.
+	Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string, hasTiered func(key string) bool) ([]string, error)
 }
 
 // Options configure a Manager. All fields are required.
@@ -68,13 +69,14 @@ type Options struct {
 
 // Manager is the write side of tiered storage on one broker.
 type Manager struct {
-	o       Options
-	metrics *metrics
-	quota   rate.Pacer
-	ledger  *ledger
-	backups Backups      // may be nil
-	consent Consent      // may be nil
-	spools  atomic.Int64 // names the files in SpoolDir
+	o        Options
+	metrics  *metrics
+	quota    rate.Pacer
+	ledger   *ledger
+	backups  Backups                  // may be nil
+	consent  Consent                  // may be nil
+	onRepair func(manifest.Partition) // may be nil
+	spools   atomic.Int64             // names the files in SpoolDir
 
 	leaders  atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
 	owned    atomic.Bool                                    // the result of the last conclusive owner check
@@ -107,6 +109,10 @@ func New(o Options) *Manager {
 
 // SetBackups connects the manager to backups. It must precede Run.
 func (m *Manager) SetBackups(b Backups) { m.backups = b }
+
+// OnRepair sets the function that is called when a partition no longer has missing or corrupt objects. The function must
+// not block. OnRepair must precede Run.
+func (m *Manager) OnRepair(notify func(manifest.Partition)) { m.onRepair = notify }
 
 // Run works until ctx is done. The broker must be registered.
 func (m *Manager) Run(ctx context.Context) error {

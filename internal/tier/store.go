@@ -69,13 +69,22 @@ func (m *Manager) list(ctx context.Context, prefix string) (keys []string, err e
 
 // listObjects is list with the sizes of the objects.
 func (m *Manager) listObjects(ctx context.Context, prefix string) (objects []objectstore.Info, err error) {
+	err = m.scan(ctx, prefix, func(info objectstore.Info) { objects = append(objects, info) })
+	if err != nil {
+		return nil, err
+	}
+	return objects, nil
+}
+
+// scan visits the objects under a prefix.
+func (m *Manager) scan(ctx context.Context, prefix string, visit func(objectstore.Info)) error {
 	for info, err := range m.o.Store.List(ctx, prefix) {
 		if err != nil {
-			return nil, m.counted(ctx, opList, err)
+			return m.counted(ctx, opList, err)
 		}
-		objects = append(objects, info)
+		visit(info)
 	}
-	return objects, m.counted(ctx, opList, nil)
+	return m.counted(ctx, opList, nil)
 }
 
 // load reads and decodes a whole object.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -55,22 +54,20 @@ func (s *sweeper) sweep(ctx context.Context) error {
 		return interrupted(err) // the owner check reports it
 	}
 	// The order matters: the image must know the topic of every listed object that is still in use.
-	objects, err := m.listObjects(ctx, manifest.ClusterPrefix(m.o.Cluster.Image().ClusterID()))
+	stored, err := m.takeCensus(ctx, m.o.Cluster.Image().ClusterID())
 	if err != nil {
 		return err
 	}
-	sizes := listingOf(objects)
-	keys := slices.Sorted(maps.Keys(sizes))
 	img, err := m.currentImage(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := newestOwner(img, keys); err != nil {
+	if _, err := newestOwner(img, stored.others); err != nil {
 		return interrupted(err)
 	}
-	found, unreadable := m.findGarbage(ctx, img, sizes)
+	found, unreadable := m.findGarbage(ctx, img, stored)
 	if m.backups != nil {
-		found, err = m.backups.Garbage(ctx, img, keys, found)
+		found, err = m.backups.Garbage(ctx, img, stored.others, found, stored.has)
 		unreadable = cmp.Or(unreadable, err)
 	}
 	var confirmed []string
@@ -94,47 +91,53 @@ func (s *sweeper) sweep(ctx context.Context) error {
 
 // findGarbage returns the keys that img does not refer to, and that no later image can refer to. It ignores keys
 // that it does not understand. A partition with an unreadable manifest keeps all its objects, and causes an error.
-func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, sizes listing) (garbage []string, err error) {
-	settled := map[manifest.Partition][]string{}
-	for key := range sizes {
-		id, name, _, ok := manifest.ParseKey(img.ClusterID(), manifest.TrimSuffix(key))
-		switch p := img.Partition(id.Topic, id.Index); {
-		case !ok:
-			if sequence := ownerSequence(img, key); 0 < sequence && sequence < img.StoreOwner().Sequence {
-				garbage = append(garbage, key)
-			}
-		case p == nil:
+func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, stored *census) (garbage []string, err error) {
+	for _, key := range stored.others {
+		if sequence := ownerSequence(img, key); 0 < sequence && sequence < img.StoreOwner().Sequence {
 			garbage = append(garbage, key)
-		case p.Tier().Adopting:
-			// The leader may still adopt any manifest.
-		case name.Version <= p.Tier().Version || name.Epoch < p.LeaderEpoch:
-			settled[id] = append(settled[id], key)
 		}
 	}
 	var mu sync.Mutex
 	var workers errgroup.Group
 	workers.SetLimit(sweepWorkers)
-	for id, keys := range settled {
+	for id := range stored.partitions {
 		workers.Go(func() error {
-			used, gaps, err := m.referenced(ctx, id, img.Partition(id.Topic, id.Index).Tier(), sizes)
-			if err != nil {
-				return err
-			}
-			keys = slices.DeleteFunc(keys, func(key string) bool {
-				if marked, isMark := strings.CutSuffix(key, manifest.AbandonedSuffix); isMark {
-					return sizes.has(marked) && !used[marked] // a restore point or a lock may keep the object
-				}
-				key = strings.TrimSuffix(key, manifest.CorruptSuffix)
-				return used[key] || m.mayFill(ctx, key, sizes, gaps)
-			})
+			keys, err := m.partitionGarbage(ctx, img, id, stored.listing(id))
 			mu.Lock()
 			defer mu.Unlock()
 			garbage = append(garbage, keys...)
-			return nil
+			return err
 		})
 	}
 	err = workers.Wait()
 	return garbage, err
+}
+
+func (m *Manager) partitionGarbage(ctx context.Context, img *metadata.Image, id manifest.Partition, sizes listing) ([]string, error) {
+	p := img.Partition(id.Topic, id.Index)
+	var settled []string
+	for key := range sizes {
+		switch _, name, _, _ := manifest.ParseKey(img.ClusterID(), manifest.TrimSuffix(key)); {
+		case p != nil && p.Tier().Adopting:
+			// The leader may still adopt any manifest.
+		case p == nil || name.Version <= p.Tier().Version || name.Epoch < p.LeaderEpoch:
+			settled = append(settled, key)
+		}
+	}
+	if p == nil || len(settled) == 0 {
+		return settled, nil
+	}
+	used, gaps, err := m.referenced(ctx, id, p.Tier(), sizes)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(settled, func(key string) bool {
+		if marked, isMark := strings.CutSuffix(key, manifest.AbandonedSuffix); isMark {
+			return sizes.has(marked) && !used[marked] // a restore point or a lock may keep the object
+		}
+		key = strings.TrimSuffix(key, manifest.CorruptSuffix)
+		return used[key] || m.mayFill(ctx, key, sizes, gaps)
+	}), nil
 }
 
 // referenced returns the keys of all objects that a pointer needs, and the offsets for which the listing has no intact

@@ -81,14 +81,15 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func liveHeap() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
 func TestStateDoesNotGrowWithObjects(t *testing.T) {
-	live := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
 	measure := func(objects int64) (raft int, heap int64) {
 		store := storetest.NewMem()
 		l := newLeader(store)
@@ -98,10 +99,10 @@ func TestStateDoesNotGrowWithObjects(t *testing.T) {
 		if p.Bytes != objects*objectBytes {
 			t.Fatalf("pointer %+v", p)
 		}
-		live() // settles what earlier tests have left
-		with := live()
+		liveHeap() // settles what earlier tests have left
+		with := liveHeap()
 		runtime.KeepAlive(l)
-		heap = with - live()
+		heap = with - liveHeap()
 		runtime.KeepAlive(store)
 		return metadata.RecordSize(metadata.TierRecord(metadata.ID{}, 0, p)), heap
 	}

@@ -3,19 +3,16 @@ package tier
 import (
 	"context"
 	"io"
-	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
-// A data object that the manifest does not list may be a spare, or may have lost its entry. It may also have records
-// that an unclean election, a failback or the undoing of a drill has replaced. The leader epoch of its last batch
-// distinguishes these, because two logs with the same epoch at an offset are equal up to that offset.
+// A data object that the manifest does not list may be a spare, may have lost its entry, or may belong to a discarded
+// history; see manifest.History.
 
 const describeWorkers = 8
 
@@ -25,20 +22,6 @@ type unlistedObject struct {
 	// lastOffset and lastEpoch belong to the last intact batch. Both are -1 if its epoch is unknown.
 	lastOffset int64
 	lastEpoch  int32
-}
-
-// belongsTo reports whether the object has the records of a cluster's log with these leader epochs.
-func (o unlistedObject) belongsTo(cluster string, epochs []manifest.Epoch) bool {
-	history := manifest.Root{Epochs: epochs}
-	expected := history.EpochAt(o.lastOffset)
-	// A restore that has lost a root only estimates the epochs of its source: they may start late, or be missing.
-	switch {
-	case o.lastEpoch < 0 || expected < 0 || o.Name.Cluster != cluster:
-		return history.EpochAt(o.End-1) <= o.Name.Epoch // or else a later leader has written those offsets
-	case o.lastEpoch > expected:
-		return slices.ContainsFunc(epochs, func(e manifest.Epoch) bool { return e.Epoch == o.lastEpoch })
-	}
-	return o.lastEpoch == expected
 }
 
 // unlistedCandidates returns the other data objects with tiered records of the log that has these leader epochs.
@@ -51,9 +34,10 @@ func (v *view) unlistedCandidates(ctx context.Context, s *survey, listed []candi
 	if err := v.describeAll(ctx, s, known); err != nil {
 		return nil, err
 	}
+	history := manifest.History{Epochs: epochs, LeaderEpoch: v.epoch}
 	for key, o := range v.described {
 		// The epochs of an abandoned history prove nothing, because both histories have used them.
-		replaced := !o.belongsTo(v.cluster, epochs) || s.has(key+manifest.AbandonedSuffix)
+		replaced := !history.Includes(o.Object, o.lastOffset, o.lastEpoch) || s.has(key+manifest.AbandonedSuffix)
 		if known[key] || s.sizes[key] != o.Size || o.End <= v.pointer.Start || o.End > v.pointer.End || replaced {
 			continue
 		}
@@ -116,29 +100,6 @@ func describe(src io.ReaderAt, size, retainFrom int64) (o unlistedObject, err er
 		Size: x.Size, IndexSize: x.FooterSize, RetainFrom: retainFrom,
 		Extent: manifest.Extent{Start: x.Base, End: x.End, Bytes: x.Size - x.FooterSize, MaxTimestamp: x.MaxTimestamp},
 	}
-	o.lastOffset, o.lastEpoch = -1, -1
-	last, err := lastIntactBatch(src, x)
-	if last != nil && last.LeaderEpoch() >= 0 {
-		o.lastOffset, o.lastEpoch = last.LastOffset(), last.LeaderEpoch()
-	}
+	o.lastOffset, o.lastEpoch, err = x.LastEpoch(src)
 	return o, err
-}
-
-// lastIntactBatch returns nil if all chunks are corrupt.
-func lastIntactBatch(src io.ReaderAt, x *object.Index) (last record.Batch, err error) {
-	for _, chunk := range slices.Backward(x.Chunks) {
-		content := make([]byte, chunk.Size)
-		if _, err := src.ReadAt(content, chunk.Pos); err != nil {
-			return nil, err
-		}
-		for batch, err := range chunk.Batches(content) {
-			if err == nil {
-				last = batch
-			}
-		}
-		if last != nil {
-			break
-		}
-	}
-	return last, nil
 }

@@ -1,8 +1,11 @@
 package tier
 
 import (
+	"errors"
 	"log/slog"
+	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -49,6 +52,8 @@ func TestARepairUsesOnlyTheObjectsOfItsHistory(t *testing.T) {
 		"batches without epochs":     {batches: []int32{-1, -1}, history: []manifest.Epoch{{Epoch: 1}}, used: true},
 		"replaced by a later leader": {batches: []int32{1, 1}, history: []manifest.Epoch{{Epoch: 1}, {Epoch: 2, Start: 1}}},
 		"an earlier leader returned": {batches: []int32{1, 2}, history: []manifest.Epoch{{Epoch: 1}, {Epoch: 3, Start: 2}}},
+		"an adopted last offset":     {batches: []int32{1, 1}, history: []manifest.Epoch{{Epoch: 1}, {Epoch: 2, Start: 1}, {Epoch: 1002, Start: 2}}, used: true},
+		"a later adoption":           {batches: []int32{1, 1}, history: []manifest.Epoch{{Epoch: 1}, {Epoch: 2, Start: 1}, {Epoch: 1002, Start: 3}}},
 		"a corrupt last chunk":       {batches: []int32{2, 2}, history: []manifest.Epoch{{Epoch: 1}}, corruptLast: true},
 	} {
 		v := viewOf(newLeader(storetest.NewMem()))
@@ -128,7 +133,7 @@ func TestDiscardedHistoriesAreAbandoned(t *testing.T) {
 		"a cut": {func(v *view) error { return v.cut(t.Context(), 2, v.epoch) }, []int{2, 3}},
 		"a cleared pointer": {func(v *view) error {
 			v.pointer = v.pointer.Cleared(1)
-			return v.abandonCleared(t.Context())
+			return v.abandonAbove(t.Context(), &manifest.Root{}, 1)
 		}, []int{1, 2}},
 	} {
 		l := newLeader(storetest.NewMem())
@@ -161,6 +166,34 @@ func TestDiscardedHistoriesAreAbandoned(t *testing.T) {
 	}
 }
 
+func TestANewLeaderAbandonsOnlyUncommittedUploads(t *testing.T) {
+	store := storetest.NewFaults(storetest.NewMem())
+	l := newLeader(store)
+	o, _ := putBatches(t, viewOf(l), 0, 1, 4, 4)
+	commitAll(t, viewOf(l), o)
+	former := viewOf(&leader{m: l.m, id: l.id, epoch: l.epoch - 1})
+	_, spare := putBatches(t, former, 1, 1, 4)
+	_, uncommitted := putBatches(t, former, 2, 1, 4)
+	putBatches(t, viewOf(l), 2, 1, l.epoch)
+	root, err := l.m.loadManifest(t.Context(), l.id, former.pointer)
+	must(t, err)
+
+	if err := former.abandonAbove(t.Context(), root, 2); !errors.Is(err, errInterrupted) {
+		t.Errorf("a former leader gets the error %v", err)
+	}
+	store.Inject(storetest.Rule{Key: spare, Mode: storetest.Fail, Times: 1})
+	if err := viewOf(l).abandonAbove(t.Context(), root, 2); !errors.Is(err, storetest.ErrInjected) {
+		t.Errorf("a failed read yields the error %v", err)
+	}
+	must(t, viewOf(l).abandonAbove(t.Context(), root, 2))
+	keys, err := l.m.list(t.Context(), "")
+	must(t, err)
+	marks := slices.DeleteFunc(keys, func(key string) bool { return key == manifest.TrimSuffix(key) })
+	if want := []string{uncommitted + manifest.AbandonedSuffix}; !slices.Equal(marks, want) {
+		t.Errorf("the marks are %q, want %q", marks, want)
+	}
+}
+
 func TestAVerificationStreamsItsObject(t *testing.T) {
 	store := storetest.NewFaults(storetest.NewMem())
 	v := viewOf(newLeader(store))
@@ -168,5 +201,32 @@ func TestAVerificationStreamsItsObject(t *testing.T) {
 	must(t, storedObject{t.Context(), v.m, key}.verify(o))
 	if gets := store.Count(storetest.Get); gets != 2 {
 		t.Errorf("%d requests for the footer and the records", gets)
+	}
+}
+
+func TestACensusKeepsAllKeysInLittleMemory(t *testing.T) {
+	const objects = 20_000
+	id, want := manifest.Partition{Topic: metadata.ID{1}, Index: 7}, listing{}
+	suffixes := []string{"", manifest.CorruptSuffix, manifest.AbandonedSuffix, manifest.UndecidedSuffix}
+	for i := range objects {
+		name := metadata.ObjectName{Cluster: "c.d", Version: int64(i), Epoch: 3, Nonce: ^uint64(i)}
+		want[id.Key(name, manifest.KindData)+suffixes[i%len(suffixes)]] = int64(i)
+	}
+	before := liveHeap()
+	c := &census{cluster: "c.d", partitions: map[manifest.Partition][]censusEntry{}}
+	for key, size := range want {
+		c.add(objectstore.Info{Key: strings.Clone(key), Size: size})
+	}
+	if each := (liveHeap() - before) / objects; each > 64 {
+		t.Errorf("%d bytes for each object", each)
+	}
+	if !maps.Equal(c.listing(id), want) || len(c.others) > 0 {
+		t.Error("the census has changed keys or sizes")
+	}
+	c.sort()
+	for key := range want {
+		if plain := manifest.TrimSuffix(key); !c.has(key) || c.has(plain) != want.has(plain) {
+			t.Fatalf("the census has %s: %t, and without a suffix: %t", key, c.has(key), c.has(plain))
+		}
 	}
 }

@@ -29,8 +29,8 @@ func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	}
 	// A small request comes first, so that retries during an outage do not verify whole objects in vain.
 	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
-	if err == nil && v.pointer.Empty() { // there was no manifest to request
-		err = v.prepareFirstUpload(ctx)
+	if err == nil {
+		err = v.prepareUpload(ctx, root)
 	}
 	if err != nil {
 		return false, err
@@ -63,13 +63,16 @@ func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	return true, nil
 }
 
-// prepareFirstUpload sends at least one request. Only a partition that has been mirrored can have had another history.
-func (v *view) prepareFirstUpload(ctx context.Context) error {
-	img := v.m.o.Cluster.Image()
-	if p := img.Partition(v.id.Topic, v.id.Index); p != nil && p.Mirror() != nil {
-		return v.abandonCleared(ctx)
+// prepareUpload abandons the objects that the uploads of a new leader replace. A history changes only with the leader
+// epoch, so once is enough.
+func (v *view) prepareUpload(ctx context.Context, root *manifest.Root) (err error) {
+	switch {
+	case !v.prepared:
+		err = v.abandonAbove(ctx, root, max(v.pointer.End, v.log.LocalStart()))
+		v.prepared = err == nil
+	case v.pointer.Empty(): // there was no manifest to request
+		_, err = v.m.list(ctx, ownerPrefixOf(v.cluster))
 	}
-	_, err := v.m.list(ctx, ownerPrefix(img))
 	return err
 }
 

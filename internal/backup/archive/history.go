@@ -41,7 +41,8 @@ type HistoryReader struct {
 // described is a data object as its own content describes it.
 type described struct {
 	manifest.Object
-	firstEpoch int32
+	firstEpoch, lastEpoch int32
+	lastOffset            int64 // of the batch with lastEpoch
 }
 
 // HistoryReader returns the reader for a log whose tier pointer is not empty.
@@ -58,6 +59,7 @@ func (r *HistoryReader) Read(ctx context.Context) (History, error) {
 	root, err := r.archive.tierRoot(ctx, r.log)
 	if IsFault(err) {
 		h := History{Root: &manifest.Root{Start: pointer.Start, RetainFrom: pointer.RetainFrom}}
+		h.Root.Epochs = r.epochs(nil)
 		err = r.rebuild(ctx, &h, r.id.Key(pointer.Manifest, manifest.KindRoot), 0, pointer.End, err)
 		h.Root.Epochs = r.epochs(h.Root.Tail)
 		return h, err
@@ -115,15 +117,18 @@ func (r *HistoryReader) add(h *History, listKey string, objects []manifest.Objec
 
 // rebuild adds the objects that an unreadable manifest object has listed for a range of offsets.
 //
-// The store may also have objects that a former leader never committed. They hold the same records, because only
-// stable ones are uploaded, but may overlap. The latest object that continues the chain wins.
+// The store may also have objects that a former leader never committed, which may overlap. Among those with the records
+// of this history, the latest object that continues the chain wins.
 func (r *HistoryReader) rebuild(ctx context.Context, h *History, key string, start, end int64, cause error) error {
 	if err := r.describeAll(ctx); err != nil {
 		return err
 	}
 	var candidates, chain []manifest.Object
+	history := manifest.History{Epochs: h.Root.Epochs, LeaderEpoch: r.log.LastEpoch}
 	for _, d := range r.described {
-		candidates = append(candidates, d.Object)
+		if history.Includes(d.Object, d.lastOffset, d.lastEpoch) {
+			candidates = append(candidates, d.Object)
+		}
 	}
 	slices.SortFunc(candidates, func(a, b manifest.Object) int {
 		return cmp.Or(cmp.Compare(b.End, a.End), cmp.Compare(b.Name.Version, a.Name.Version), cmp.Compare(b.Name.Epoch, a.Name.Epoch),
@@ -207,7 +212,11 @@ func (r *HistoryReader) describe(ctx context.Context, o manifest.Object) (descri
 	if _, err := src.ReadAt(first, 0); err != nil {
 		return described{}, objectError(key, err)
 	}
-	d := described{o, -1}
+	d := described{Object: o, firstEpoch: -1}
+	d.lastOffset, d.lastEpoch, err = x.LastEpoch(src)
+	if err != nil {
+		return described{}, objectError(key, err)
+	}
 	for b, err := range x.Chunks[0].Batches(first) {
 		if err == nil {
 			d.firstEpoch = b.LeaderEpoch()
@@ -218,7 +227,8 @@ func (r *HistoryReader) describe(ctx context.Context, o manifest.Object) (descri
 }
 
 // epochs estimates the leader epochs of a history without a root. No epoch starts earlier than it really did, because
-// consumers in the preceding one would conclude that the log was truncated.
+// consumers in the preceding one would conclude that the log was truncated. The epoch at the end of each
+// object is exact, so that a later repair recognizes the object.
 func (r *HistoryReader) epochs(objects []manifest.Object) (epochs []manifest.Epoch) {
 	add := func(epoch int32, start int64) {
 		switch last := len(epochs) - 1; {
@@ -232,6 +242,7 @@ func (r *HistoryReader) epochs(objects []manifest.Object) (epochs []manifest.Epo
 	for _, o := range objects {
 		if d, found := r.described[o.Name]; found {
 			add(d.firstEpoch, o.Start)
+			add(d.lastEpoch, d.lastOffset)
 		}
 	}
 	add(r.log.Tier.LastEpoch, r.log.Tier.End-1)

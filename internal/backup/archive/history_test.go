@@ -59,6 +59,10 @@ func (h *storedHistory) put(label string, kind manifest.Kind, content []byte) me
 }
 
 func (h *storedHistory) putObject(label string, start, end int64) manifest.Object {
+	return h.putEpochs(label, start, end, func(offset int64) int32 { return int32(offset / 5) })
+}
+
+func (h *storedHistory) putEpochs(label string, start, end int64, epochAt func(offset int64) int32) manifest.Object {
 	builder := object.NewBuilder(start)
 	var content []byte
 	for offset := start; offset < end; offset++ {
@@ -67,7 +71,7 @@ func (h *storedHistory) putObject(label string, start, end int64) manifest.Objec
 		b, err := records.Build()
 		h.must(err)
 		b.SetBaseOffset(offset)
-		b.SetLeaderEpoch(int32(offset / 5))
+		b.SetLeaderEpoch(epochAt(offset))
 		h.must(builder.Add(b))
 		content = append(content, b...)
 	}
@@ -153,6 +157,39 @@ func TestOnlyTheRecordsOfBadDataObjectsAreLost(t *testing.T) {
 				t.Errorf("the last epoch is %d", last)
 			}
 		})
+	}
+}
+
+func TestDiscardedUploadsReplaceNoLostObject(t *testing.T) {
+	for list, start := range map[string]int64{"page1": 6, "root": 10} {
+		h := storeHistory(t)
+		h.version = 0
+		h.putEpochs("discarded", start, start+2, func(int64) int32 { return 0 })
+		h.must(h.store.Delete(t.Context(), h.keys[list]))
+		h.must(h.store.Delete(t.Context(), h.keys[fmt.Sprint("data", start/2)]))
+		a := New(h.store, "c")
+		history, err := a.HistoryReader(h.log).Read(t.Context())
+		h.must(err)
+		if got, want := h.lost(a, history), []int64{start, start + 1}; !slices.Equal(got, want) {
+			t.Errorf("without %s, the lost offsets are %v, want %v", list, got, want)
+		}
+	}
+}
+
+func TestARebuiltRootHasTheLastEpochOfEachObject(t *testing.T) {
+	h := storeHistory(t)
+	h.must(h.store.Delete(t.Context(), h.keys["root"]))
+	h.log.Tier.LastEpoch, h.log.LastEpoch = 3, 3+metadata.AdoptionLeap // as after a conflict that the store has won
+	history, err := New(h.store, "c").HistoryReader(h.log).Read(t.Context())
+	h.must(err)
+	var got []int32
+	for _, o := range history.Root.Tail {
+		if o.Size > 0 {
+			got = append(got, history.Root.EpochAt(o.End-1))
+		}
+	}
+	if want := []int32{0, 0, 1, 1, 1, 3}; !slices.Equal(got, want) {
+		t.Errorf("the objects end in the epochs %v, want %v", got, want)
 	}
 }
 

@@ -24,7 +24,7 @@ const (
 const (
 	// CorruptSuffix names an empty object, which shows all replicas and later leaders that the data object is corrupt.
 	CorruptSuffix = ".corrupt"
-	// AbandonedSuffix names an empty object, which records that an adoption has chosen another history.
+	// AbandonedSuffix names an empty object, which records that the data object belongs to a discarded history.
 	AbandonedSuffix = ".abandoned"
 	// UndecidedSuffix names a data object with records of transactions whose outcome is unknown.
 	UndecidedSuffix = ".undecided"

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"iter"
 	"math"
+	"slices"
 	"sort"
 
 	"github.com/chronik-stream/chronik/internal/record"
@@ -102,6 +104,30 @@ func (c Chunk) Batches(p []byte) iter.Seq2[record.Batch, error] {
 			rest = next
 		}
 	}
+}
+
+// LastEpoch returns the last offset and the leader epoch of the object's last intact batch. Both are -1 if all chunks are
+// corrupt, or if that batch has no epoch.
+func (x *Index) LastEpoch(src io.ReaderAt) (offset int64, epoch int32, err error) {
+	var last record.Batch
+	for _, chunk := range slices.Backward(x.Chunks) {
+		content := make([]byte, chunk.Size)
+		if _, err := src.ReadAt(content, chunk.Pos); err != nil {
+			return -1, -1, err
+		}
+		for batch, err := range chunk.Batches(content) {
+			if err == nil {
+				last = batch
+			}
+		}
+		if last != nil {
+			break
+		}
+	}
+	if last == nil || last.LeaderEpoch() < 0 {
+		return -1, -1, nil
+	}
+	return last.LastOffset(), last.LeaderEpoch(), nil
 }
 
 // MaxTimestamp returns the timestamp under which a whole batch is indexed. Logs of earlier releases have headers

@@ -37,6 +37,7 @@ type partitionName struct {
 
 type failure struct {
 	partitionName
+	id  manifest.Partition
 	err error
 	at  time.Time
 }
@@ -63,7 +64,7 @@ func (f *failures) record(l *replica.RemoteLog, what cache.Range, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
-		f.current[what] = failure{name, err, time.Now()}
+		f.current[what] = failure{name, manifest.Partition{Topic: l.TopicID, Index: l.Index}, err, time.Now()}
 		return
 	}
 	maps.DeleteFunc(f.current, func(r cache.Range, x failure) bool { return r == what || x.partitionName == name && !permanent(x.err) })
@@ -73,6 +74,15 @@ func (f *failures) expire() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	maps.DeleteFunc(f.current, func(_ cache.Range, x failure) bool { return time.Since(x.at) >= reportFor })
+}
+
+// Repaired withdraws the reports of a partition's missing and corrupt objects.
+func (r *Reader) Repaired(id manifest.Partition) {
+	r.failures.mu.Lock()
+	defer r.failures.mu.Unlock()
+	maps.DeleteFunc(r.failures.current, func(_ cache.Range, x failure) bool {
+		return x.id == id && permanent(x.err) && !errors.Is(x.err, objectstore.ErrArchived)
+	})
 }
 
 // Problems implements problem.Source. It reports the latest failure of each partition.
@@ -92,7 +102,7 @@ func (r *Reader) Problems() (problems []problem.Problem) {
 			p.Message = "with an archived object in the object store; its records are intact, and consumers wait until you restore it"
 		case permanent(x.err):
 			p.Message = "with a missing or corrupt object in the object store; unless a replica replaces it, restore the object, or delete " +
-				"the records through its offsets with 'chronik-server topic truncate' (this report clears a minute after the last failed read)"
+				"the records through its offsets with 'chronik-server topic truncate' (this report clears after a repair, or a minute after the last failed read)"
 		default:
 			p.Warning, p.Message = true, "with failing downloads from the object store; consumers of remote records wait until the cause is fixed"
 		}

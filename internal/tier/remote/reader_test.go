@@ -295,3 +295,21 @@ func TestCommittedReadsListAbortedTransactions(t *testing.T) {
 		}
 	})
 }
+
+func TestARepairWithdrawsOnlyTheReportsOfItsObjects(t *testing.T) {
+	for cause, remaining := range map[error]int{objectstore.ErrNotFound: 0, objectstore.ErrArchived: 1, objectstore.ErrDenied: 1} {
+		withReader(t, nil, func(r *rig) {
+			l := r.log(1, r.object(0, run(0, 1, 10)))
+			r.store.Inject(storetest.Rule{Ops: storetest.Get, Mode: storetest.Fail, Err: cause})
+			_, _, err := r.read(l, at(0))
+			r.Repaired(manifest.Partition{Index: 1})
+			if p := r.Problems(); len(p) != 1 {
+				r.t.Errorf("after the error %v and the repair of another partition: %+v", err, p)
+			}
+			r.Repaired(manifest.Partition{})
+			if p := r.Problems(); len(p) != remaining {
+				r.t.Errorf("after the error %v and a repair: %+v", err, p)
+			}
+		})
+	}
+}

@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	raftcluster "github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
 func TestARevertedClusterResumesAfterAdoption(t *testing.T) {
@@ -319,5 +321,44 @@ func TestARevertedClusterKeepsLaterPoints(t *testing.T) {
 		s.stop() // the adoption lasts, although the points are still ahead
 		s.start()
 		(&cluster{s.Fixture}).backUp()
+	})
+}
+
+func TestARebuiltManifestKeepsTheLastAdoptedObject(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.offload(1)
+		s.stop()
+		revert := s.backup()
+		s.start()
+		s.offload(1)
+		stored := s.want
+		s.stop()
+		revert()
+		s.start()
+		s.produce(1)
+		s.adopt("store")
+		s.want = stored
+		s.awaitStatus("object store", false)
+		s.awaitObjects(2, 1)
+		s.Must(s.raw.Delete(s.Ctx, s.keys(".manifest")[0]))
+		s.awaitObjects(2, 1)
+		s.verify(0)
+	})
+}
+
+func TestANewLeaderAbandonsAnUncommittedUpload(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.store.Inject(storetest.Rule{Ops: storetest.Delete, Key: ".data", Mode: storetest.Fail})
+		heal := s.store.Inject(storetest.Rule{Ops: storetest.Put, Key: ".manifest", Mode: storetest.Fail})
+		s.produce(1)
+		s.awaitObjects(1, 0)
+		want := []string{s.keys(".data")[0] + manifest.AbandonedSuffix}
+		s.stop()
+		heal()
+		s.start()
+		s.offload(0)
+		if got := s.keys(manifest.AbandonedSuffix); !slices.Equal(got, want) {
+			s.T.Errorf("the marks are %q, want %q", got, want)
+		}
 	})
 }
