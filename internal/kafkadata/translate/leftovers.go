@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
 // This file recognizes metadata that has no effect in Kafka, and that Kafka's tools mostly cannot delete. A migration
@@ -51,7 +51,7 @@ func unusedQuota(q kraft.ClientQuota, entity metadata.QuotaEntity) string {
 // tokens blocks the import while a delegation token is valid. Kafka removes expired tokens only while tokens are enabled.
 func (t *translator) tokens() {
 	const subject = "delegation tokens"
-	now, valid := time.Now().UnixMilli(), 0
+	now, valid := clock.Wall{}.NowMillis(), 0
 	for _, token := range t.from.Tokens {
 		if min(token.ExpirationTimestamp, token.MaxTimestamp) >= now {
 			valid++
