@@ -56,11 +56,26 @@ func TestMirrorCopy(t *testing.T) {
 
 		m.expectSameBatches(events, orders, trimmed, recreated, ledger, prepared)
 		m.expectSameTables(table, compacted)
+		m.awaitOffsetsHeldByTransaction()
+		w.finishTransaction()
 		m.expectSameMetadata()
 		if described := m.run("describe"); !strings.Contains(described, "alice") {
 			t.Errorf("the missing SCRAM user is not listed:\n%s", described)
 		}
 		m.run("verify")
+	})
+}
+
+// awaitOffsetsHeldByTransaction waits until the mirror reports that the workload's open transaction holds the group
+// offsets back.
+func (m *mirrored) awaitOffsetsHeldByTransaction() {
+	m.t.Helper()
+	wait.For(m.t, "the note about the open transaction", func() error {
+		described := m.run("describe")
+		if !strings.Contains(described, "offsets-held: topic "+ledger) || !strings.Contains(described, "open transaction") {
+			return errors.New(described)
+		}
+		return nil
 	})
 }
 
