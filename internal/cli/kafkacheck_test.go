@@ -28,10 +28,16 @@ func newKafkaNode(t *testing.T, id int, settings ...string) kafkaNode {
 		kraft.Topic{Name: "orders", TopicID: kraft.UUID{7}},
 		kraft.Partition{TopicID: kraft.UUID{7}, Replicas: []int32{2}, ISR: []int32{2}, Leader: 2},
 	} {
-		_, value, _ := kraft.Record{Data: data}.Encode()
+		_, value, err := kraft.Record{Data: data}.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
 		b.Add(0, nil, value)
 	}
-	batch, _ := b.Build()
+	batch, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
 	if err := os.MkdirAll(filepath.Join(s.dir, "data", "__cluster_metadata-0"), 0o700); err != nil {
 		t.Fatal(err)
 	}

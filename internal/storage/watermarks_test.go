@@ -139,7 +139,8 @@ func TestStoredWatermarksAreNotTooHigh(t *testing.T) {
 			if err := errors.Join(file.Truncate(int64(len(simpleBatch(4, 10)))), file.Close()); err != nil {
 				t.Fatal(err)
 			}
-			if l = d.Reopen(l); l.Err() != nil || l.End() != 4 {
+			l = d.Reopen(l)
+			if l.Err() != nil || l.End() != 4 {
 				t.Fatalf("the log ends at %d: %v", l.End(), l.Err())
 			}
 			return fsys

@@ -267,7 +267,8 @@ func (a *applications) awaitWrites() (written []message) {
 	a.t.Helper()
 	before := len(a.all("sent"))
 	a.await("new records", func() error {
-		if written = a.all("sent")[before:]; len(written) < 5*len(inputTopics)*len(a.libraries) {
+		written = a.all("sent")[before:]
+		if len(written) < 5*len(inputTopics)*len(a.libraries) {
 			return fmt.Errorf("only %d were sent", len(written))
 		}
 		return nil
