@@ -94,7 +94,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, error) {
+	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, []string, error) {
 		level, _ := schema.ParseLevel(cfg.RegistryCompatibility) // the configuration has checked it
 		return confluent.Encode(records, leaderEpoch, level)
 	}

@@ -17,8 +17,9 @@ import (
 // schemasName is the file with the schemas for Confluent's registry. Kafka ignores it.
 const schemasName = "confluent-schemas.tsv"
 
-// SchemaEncoder converts all records of the registry's topic, whose partition is in a leader epoch.
-type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) ([]byte, error)
+// SchemaEncoder converts all records of the registry's topic, whose partition is in a leader epoch. It also returns the
+// subjects in which Confluent's lookups miss a version, because they normalize and its text is not normalized.
+type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) (content []byte, unnormalized []string, err error)
 
 // registryPartition returns the zero value, whose ISR is empty, if the registry was never used.
 func registryPartition(image *kraft.Image) kraft.Partition {
@@ -31,13 +32,18 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 		r.add(kafkadata.Translated, subject, fmt.Sprintf("Kafka has none, so node %d writes the schemas to %s in its data directory", id, schemasName),
 			"load it into a new topic for Confluent's registry, as in docs/migration/export.md")
 	}
-	if _, err := n.schemas(image); err != nil {
+	_, unnormalized, err := n.schemas(image)
+	for _, name := range unnormalized {
+		r.add(kafkadata.Changed, "subject "+name, "it has normalize=true, so Confluent's lookups miss its versions that are not normalized",
+			"if producers have auto.register.schemas=false, register their schemas again after the load")
+	}
+	if err != nil {
 		r.block(subject, "its schemas cannot be read: "+err.Error(), "start Chronik, and repair or delete the topic "+metadata.SchemaRegistryTopic)
 	}
 }
 
 func (n *Node) writeSchemas(image *kraft.Image) error {
-	content, err := n.schemas(image)
+	content, _, err := n.schemas(image)
 	if content == nil || err != nil {
 		return err
 	}
@@ -45,15 +51,15 @@ func (n *Node) writeSchemas(image *kraft.Image) error {
 }
 
 // schemas returns nil unless this node has the replica of the registry's topic that is sure to be complete.
-func (n *Node) schemas(image *kraft.Image) ([]byte, error) {
+func (n *Node) schemas(image *kraft.Image) (content []byte, unnormalized []string, err error) {
 	p := registryPartition(image)
 	id := storage.LogID{Topic: metadata.SchemaRegistryTopic, TopicID: p.TopicID}
 	if !slices.Contains(p.ISR, n.ID) || !slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID == id }) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	files, err := n.fs.ReadDir(n.path(id.String()))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var records []coordinator.Record
 	collect := func(r record.Record) error {
@@ -66,7 +72,7 @@ func (n *Node) schemas(image *kraft.Image) ([]byte, error) {
 		}
 		name := filepath.Join(n.path(id.String()), info.Name)
 		if err := kafkadata.WalkSegment(n.fs, name, info.Size, collect); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+			return nil, nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return n.EncodeSchemas(records, p.LeaderEpoch)

@@ -49,10 +49,11 @@ type modeValue struct {
 
 // Encode converts all records of the registry's topic, whose partition is in a leader epoch. level applies unless the
 // records set one. Each line of the result is a key, a tab and a value, as kafka-console-producer.sh reads them.
-func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level) ([]byte, error) {
+// See unnormalizedSubjects for the second result.
+func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level) (content []byte, unnormalized []string, err error) {
 	s, err := state.Replay(records, level)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var out lines
 	var highest int32
@@ -76,7 +77,7 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	for _, subject := range s.ConfiguredSubjects() {
 		out.settings(s, &subject)
 	}
-	return out.Bytes(), nil
+	return out.Bytes(), unnormalizedSubjects(s), nil
 }
 
 type lines struct{ bytes.Buffer }

@@ -1,6 +1,7 @@
 package confluent
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,7 +23,7 @@ const (
 )
 
 func TestEncode(t *testing.T) {
-	got, err := Encode(records(
+	got, _, err := Encode(records(
 		derivedGUID, version, `counter/0/ {"lastId":7}`,
 		`schema/2/ {"guid":"00000000-0000-0000-0000-000000000001","schemaType":"JSON","schema":"{\n\t}"}`,
 		`version/2/a&b {"id":2,"ts":6,"deleted":true}`,
@@ -55,7 +56,7 @@ func TestIDsThatOthersMayHaveAssignedStayReserved(t *testing.T) {
 		{counter, 100_000, "Reserved1000001"},
 		{`source/0/other {"idFloor":30000}`, 0, "Reserved30001"},
 	} {
-		got, err := Encode(records(derivedGUID, version, counter, c.last), c.epoch, "")
+		got, _, err := Encode(records(derivedGUID, version, counter, c.last), c.epoch, "")
 		if text := string(got); err != nil || !strings.Contains(text, c.want) || strings.Contains(text, reservedSubject) != (c.want != "") {
 			t.Errorf("%+v: error %v and\n%s", c, err, got)
 		}
@@ -63,7 +64,19 @@ func TestIDsThatOthersMayHaveAssignedStayReserved(t *testing.T) {
 }
 
 func TestALostSchemaIsAnError(t *testing.T) {
-	if _, err := Encode(records(version), 0, ""); err == nil || !strings.Contains(err.Error(), "has lost schema 1") {
+	if _, _, err := Encode(records(version), 0, ""); err == nil || !strings.Contains(err.Error(), "has lost schema 1") {
 		t.Errorf("got error %v", err)
+	}
+}
+
+func TestUnnormalizedSubjects(t *testing.T) {
+	_, got, err := Encode(records(
+		`schema/1/ {"guid":"00000000-0000-0000-0000-000000000001","schemaType":"JSON","schema":"{\"type\":\"string\",\"title\":\"a\"}"}`,
+		`schema/2/ {"guid":"00000000-0000-0000-0000-000000000002","schemaType":"JSON","schema":"{\"title\":\"a\",\"type\":\"string\"}"}`,
+		`version/1/missed {"id":1}`, `version/1/sorted {"id":2}`, `version/1/deleted {"id":1,"deleted":true}`, `version/1/literal {"id":1}`,
+		`config/0/missed {"normalize":true}`, `config/0/sorted {"normalize":true}`, `config/0/deleted {"normalize":true}`, `counter/0/ {"lastId":2}`,
+	), 0, "")
+	if err != nil || !slices.Equal(got, []string{"missed"}) {
+		t.Errorf("got %q, error %v", got, err)
 	}
 }

@@ -1,0 +1,27 @@
+package confluent
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/registry/state"
+)
+
+// unnormalizedSubjects returns the subjects that normalize, but have a live version that is not in normal form. Chronik's
+// lookups find such a version. Confluent's do not, because they normalize only the schema in the request. Exporting the
+// normal form instead would change the order of the fields for consumers such as Kafka Connect.
+func unnormalizedSubjects(s *state.State) (subjects []string) {
+	unnormalized := func(v *state.Version) bool {
+		stored := s.SchemaOf(v)
+		parsed, err := s.Parse(stored, nil)
+		sorted := slices.IsSortedFunc(stored.References, func(a, b state.Reference) int { return strings.Compare(a.Name, b.Name) })
+		return !sorted || err == nil && parsed.Normalized() != stored.Text
+	}
+	for subject := range s.Subjects("", state.Live) {
+		setting := s.Config(subject).Normalize
+		if setting != nil && *setting && slices.ContainsFunc(s.Versions(subject, state.Live), unnormalized) {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
+}
