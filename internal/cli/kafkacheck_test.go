@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,6 +102,33 @@ func TestKafkaSecureReplacesSASLBetweenNodes(t *testing.T) {
 	broker.want(0, check, "can be imported")
 	broker.config += "raft.advertised.host=127.0.0.3"
 	broker.want(1, check, "would reject the certificate of the Raft port")
+}
+
+func TestKafkaSecurePrintsVariables(t *testing.T) {
+	for _, prefix := range []string{"KAFKA_", "KAFKA_CFG_"} {
+		n := newKafkaNode(t, 1)
+		var environ []string
+		for line := range strings.SplitSeq(n.config, "\n") {
+			name, value, _ := strings.Cut(line, "=")
+			environ = append(environ, prefix+strings.ToUpper(strings.ReplaceAll(name, ".", "_"))+"="+value)
+		}
+		code, out, errs := n.run("", environ, "kafka", "secure", "--kafka-env", "--dir", n.dir)
+		got, dir := strings.Fields(out), filepath.ToSlash(n.dir)
+		want := []string{
+			prefix + "LISTENER_SECURITY_PROTOCOL_MAP=IN:SASL_PLAINTEXT,CTL:SASL_PLAINTEXT,RAFT:SSL",
+			prefix + "LISTENER_NAME_RAFT_SSL_KEYSTORE_LOCATION=" + dir + "/node-1.pem",
+			prefix + "LISTENER_NAME_RAFT_SSL_TRUSTSTORE_LOCATION=" + dir + "/ca.pem",
+			prefix + "LISTENER_NAME_RAFT_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM=https",
+		}
+		if code != 0 || !slices.Equal(got, want) {
+			t.Fatalf("exit code %d, want the variables %q:\n%s%s", code, want, out, errs)
+		}
+		environ = slices.DeleteFunc(environ, func(variable string) bool { return strings.Contains(variable, "PROTOCOL_MAP=") })
+		code, out, errs = n.run("", append(environ, got...), "kafka", "check", "--kafka-env")
+		if code != 0 {
+			t.Errorf("the check fails with the variables %q:\n%s%s", got, out, errs)
+		}
+	}
 }
 
 func TestKafkaCheckKeepsTheRaftPortOfASoleVoterWithBrokers(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,15 +24,30 @@ import (
 type Options struct {
 	Dirs
 	NodeID    int32
-	ClusterID string       // empty accepts any
-	Verify    bool         // also read the flushed segments in full
+	ClusterID string // empty accepts any
+	Depth     Depth
 	Logger    *slog.Logger // may be nil
 }
+
+// Depth is how much a check reads of the flushed segments.
+type Depth int
+
+// Each depth includes the previous one.
+const (
+	// Quick is for a starting node, whose cluster is down. It reads both ends of each segment, and the batch headers of
+	// the logs that show a sign of transactions.
+	Quick Depth = iota
+	// Thorough reads the batch headers of all logs if the cluster has ever had a transactional producer. A log loses its
+	// signs of transactions when their producers expire.
+	Thorough
+	// Full reads every batch, and verifies its CRC.
+	Full
+)
 
 // Plan is the result of a check.
 type Plan struct {
 	Origin
-	Metadata *kraft.Log // nil after some blocking findings
+	Metadata *kraft.Log // nil if a blocking finding concerns the metadata log or the state
 	Findings Findings
 
 	fs         vfs.FS
@@ -51,16 +67,34 @@ func Check(ctx context.Context, fsys vfs.FS, o Options) (*Plan, error) {
 	p := &Plan{fs: fsys, options: o, Origin: Origin{BrokerEpoch: -1}, paths: map[string]string{}}
 	checkLogs := func() error { return p.checkLogs(ctx) }
 	for _, step := range []func() error{p.checkState, p.checkIdentity, p.list, p.checkMetadata, checkLogs, p.checkSpace} {
-		if err := step(); errors.Is(err, fs.ErrPermission) {
-			p.Findings.block("file ownership", err.Error(), ownerRemedy(strings.Join(o.all(), " ")))
-		} else if err != nil {
+		if err := p.blockIfDenied(step()); err != nil {
 			return nil, fmt.Errorf("check %s: %w", o.Data, err)
 		}
-		if p.Findings.Err() != nil {
+		if len(p.identities) != len(o.all()) { // checkState has found nothing to import, and has reported why
 			break
 		}
 	}
 	return p, nil
+}
+
+// blockIfDenied returns err, unless it is a lack of permission. One finding covers all of those, since they have one remedy.
+func (p *Plan) blockIfDenied(err error) error {
+	const subject = "file ownership"
+	if !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	if !slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Subject == subject }) {
+		p.Findings.block(subject, err.Error(), ownerRemedy(strings.Join(p.options.all(), " ")))
+	}
+	return nil
+}
+
+// ProbeLocks adds a finding if Lock would lack permission. The caller must not hold Lock, because closing a lock file
+// releases the locks that the process has on it.
+func (p *Plan) ProbeLocks() {
+	for _, dir := range p.options.all() {
+		_ = p.blockIfDenied(checkWritable(p.fs, filepath.Join(dir, lockName))) // checkWritable returns no other error
+	}
 }
 
 // checkState finds Kafka's meta.properties, which an interrupted import has moved to its journal.
@@ -81,17 +115,21 @@ func (p *Plan) checkState() error {
 		p.Findings.block(o.Data, "the directory holds no Kafka data", "specify Kafka's configuration with --config or --kafka-env, and check log.dirs")
 		return nil
 	}
-	for _, dir := range o.all() {
+	p.identities = make([][]byte, len(o.all()))
+	for i, dir := range o.all() {
 		content, err := vfs.ReadFile(p.fs, filepath.Join(dir, metaName))
-		if errors.Is(err, fs.ErrNotExist) {
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
 			p.Findings.block(dir, "meta.properties is missing", "check log.dirs and metadata.log.dir, and that their volumes are mounted")
-		} else if err != nil {
+		case err == nil && len(content) == 0:
+			p.Findings.block(dir, "meta.properties is empty", "restore the file that Kafka wrote")
+		case p.blockIfDenied(err) != nil:
 			return err
 		}
 		if found, _ := vfs.Exists(p.fs, originals(dir)); found {
 			p.Findings.block(originals(dir), "it remains from an earlier import", "move it out of the directory")
 		}
-		p.identities = append(p.identities, content)
+		p.identities[i] = content
 	}
 	return nil
 }
@@ -114,6 +152,9 @@ func (p *Plan) checkIdentity() error {
 	o := &p.options
 	p.NodeID, p.ClusterID = o.NodeID, o.ClusterID
 	for i, dir := range o.all() {
+		if len(p.identities[i]) == 0 { // checkState has reported it
+			continue
+		}
 		properties, syntaxErr := text.Properties(string(text.Decode(p.identities[i])))
 		meta := map[string]string{}
 		for _, property := range properties {
@@ -144,7 +185,10 @@ func (p *Plan) checkIdentity() error {
 
 // list locates Kafka's files, and reads its clean shutdown marker.
 func (p *Plan) list() error {
-	dirs := []string{originals(p.options.Data)}
+	var dirs []string
+	if p.phase != datadir.NoImport {
+		dirs = append(dirs, originals(p.options.Data))
+	}
 	if p.phase != datadir.Converting {
 		dirs = append(dirs, p.options.Data)
 	}

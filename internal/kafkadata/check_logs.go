@@ -2,6 +2,7 @@ package kafkadata
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -45,7 +47,7 @@ func (p *Plan) readCheckpoints() (checkpoints, error) {
 			continue
 		}
 		content, err := readText(p.fs, p.paths[name])
-		if err != nil {
+		if p.blockIfDenied(err) != nil {
 			return nil, err
 		}
 		switch all[name], err = storage.ParseOffsets(content); {
@@ -73,9 +75,12 @@ func (p *Plan) checkLogs(ctx context.Context) error {
 			names = append(names, name)
 		}
 	}
-	logs, findings := make([]*logPlan, len(names)), make([]Findings, len(names))
+	logs, findings, denials := make([]*logPlan, len(names)), make([]Findings, len(names)), make([]error, len(names))
 	err = p.parallel(ctx, "checking Kafka's logs", len(names), func(i int) (err error) {
 		logs[i], err = retryMissing(func() (*logPlan, error) { return p.checkLog(ctx, names[i], points, &findings[i]) })
+		if errors.Is(err, fs.ErrPermission) {
+			denials[i], err = err, nil
+		}
 		return err
 	})
 	if err != nil {
@@ -88,13 +93,21 @@ func (p *Plan) checkLogs(ctx context.Context) error {
 	if len(retired) > 0 {
 		p.Findings.note(Dropped, "deleted, stray and future logs", "%s", examples(retired))
 	}
-	return nil
+	return cmp.Or(denials...)
+}
+
+// image returns Kafka's metadata. It is empty if the metadata log cannot be read.
+func (p *Plan) image() *kraft.Image {
+	if p.Metadata == nil {
+		return &kraft.Image{}
+	}
+	return p.Metadata.Image
 }
 
 // checkLog returns nil for a log that is not imported.
 func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f *Findings) (*logPlan, error) {
 	const topicResource = 2
-	image := p.Metadata.Image
+	image := p.image()
 	topic, partition, _ := datadir.ParseLogName(name)
 	current, exists := image.TopicIDs[topic]
 	l := &logPlan{fs: p.fs, dir: p.paths[name], ImportedLog: storage.ImportedLog{
@@ -109,6 +122,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 		return nil, err
 	}
 	switch id, err := storage.ParseTopicID(content); {
+	case p.Metadata == nil: // the import is blocked, but the records can be checked
 	case err != nil && !exists:
 		f.note(Dropped, name, "the log belongs to no topic")
 		return nil, nil
@@ -122,10 +136,12 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 		l.ID.TopicID = id // this node's copy of the metadata may not have the topic yet
 	}
 	recoveryPoint := points.of(recoveryPointsName, name)
+	_, hasTransactions := image.TopicIDs[metadata.TransactionStateTopic]
 	r := &logReader{
-		logPlan: l, verify: p.options.Verify, flushed: recoveryPoint,
-		replicated: len(image.Topics[current].Partitions[partition].Replicas) > 1,
-		compacted:  l.CleanPoint >= 0 || strings.Contains(image.Configs[kraft.Resource{Type: topicResource, Name: topic}]["cleanup.policy"], "compact"),
+		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint,
+		transactional: p.options.Depth >= Thorough && hasTransactions,
+		replicated:    len(image.Topics[current].Partitions[partition].Replicas) > 1,
+		compacted:     l.CleanPoint >= 0 || strings.Contains(image.Configs[kraft.Resource{Type: topicResource, Name: topic}]["cleanup.policy"], "compact"),
 	}
 	if p.Clean {
 		r.flushed = segment.NoEnd
@@ -137,8 +153,8 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 			"in __consumer_offsets, commit or delete the old offsets first")
 	case (segment.IsCorrupt(err) || errors.Is(err, errUnlistedAbort)) && l.replaced(listed):
 		return nil, fmt.Errorf("%s: Kafka replaced a segment during the check; repeat the check: %w", name, fs.ErrNotExist)
-	case errors.Is(err, errUnlistedAbort):
-		f.block(name, err.Error(), "stop Kafka, and delete the segment's .index file; Kafka and the import then rebuild all of its indexes")
+	case errors.Is(err, errUnlistedAbort), errors.Is(err, errForgottenTransaction):
+		f.block(name, err.Error(), "stop Kafka, and delete the log's .index files; Kafka and the import then rebuild its transactions from the records")
 	case segment.IsCorrupt(err):
 		f.block(name, err.Error(), "if the partition has other replicas, move the log out of the directory; "+
 			"otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment")
@@ -182,7 +198,7 @@ func (p *Plan) summarize() {
 		p.Findings.note(Translated, "unflushed records", "Kafka is running or did not shut down cleanly, so the segments from its recovery points on are verified")
 	}
 	var missing []string
-	for _, topic := range p.Metadata.Image.Topics {
+	for _, topic := range p.image().Topics {
 		for index, partition := range topic.Partitions {
 			if name := fmt.Sprintf("%s-%d", topic.Name, index); slices.Contains(partition.Replicas, p.NodeID) && p.paths[name] == "" {
 				missing = append(missing, name)

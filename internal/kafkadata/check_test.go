@@ -1,9 +1,13 @@
 package kafkadata
 
 import (
+	"io/fs"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -13,7 +17,7 @@ func TestOldFormatInsideAFlushedSegment(t *testing.T) {
 	log := []byte(f.read(ordersFile(0, logSuffix)))
 	copy(log[len(batch(0)):], oldMessage(2, 1))
 	f.write(ordersFile(0, logSuffix), string(log))
-	f.wantError(must(Check(f.Context(), f.fs, Options{Dirs: f.dirs, NodeID: 1, Verify: true})).Findings.Err(), "message formats")
+	f.wantError(f.check(Full).Findings.Err(), "message formats")
 
 	f.mustImport()
 	_, l, _ := f.open(storage.DirectoryOptions{Clean: true})
@@ -55,5 +59,65 @@ func TestCheckDuringACompaction(t *testing.T) {
 			f.segment(0, batches(bases[0], bases[1])...)
 		}}}
 		f.ok(must(Check(f.Context(), running, Options{Dirs: f.dirs, NodeID: 1})).Findings.Err())
+	}
+}
+
+// wantBlocking requires exactly one blocking finding with each text, in order.
+func (f *fixture) wantBlocking(p *Plan, texts ...string) {
+	f.Helper()
+	blocking := slices.DeleteFunc(slices.Clone(p.Findings), func(x Finding) bool { return x.Outcome != Blocking })
+	if !slices.EqualFunc(blocking, texts, func(x Finding, text string) bool { return strings.Contains(x.Detail, text) }) {
+		f.Errorf("blocking findings %q, want %q", blocking, texts)
+	}
+}
+
+func TestCheckContinuesAfterBlockingFindings(t *testing.T) {
+	f := newFixture(t)
+	f.write(ordersFile(0, logSuffix), oldMessage(0, 0))
+	f.write(logStartsName, "0\n2\norders 0")
+	f.write("kafka.original/"+metadataLogName+"/"+offsetName(9, logSuffix), "")
+	f.write("kafka.original/earlier-0/"+offsetName(0, logSuffix), oldMessage(0, 0))
+	f.write(metaName, strings.Replace(kafkaMeta, "id=1", "id=2", 1))
+	f.faults().SetUsage(1<<30, 1<<20)
+	f.wantBlocking(f.check(Quick), "earlier import", "belongs to node 2", "corrupt", "message formats", "MiB are free")
+
+	f.remove(metaName)
+	f.remove(metadataLogName)
+	f.remove("orders-0/partition.metadata")
+	f.wantBlocking(f.check(Quick), "meta.properties is missing", "earlier import", "metadata log is missing", "corrupt", "message formats", "MiB are free")
+}
+
+func TestCheckContinuesAfterDeniedFiles(t *testing.T) {
+	f := newFixture(t)
+	f.write(ordersFile(0, logSuffix), oldMessage(0, 0))
+	f.write("denied-0/partition.metadata", "")
+	faults := f.faults()
+	for _, name := range []string{"denied-0/partition.metadata", cleanPointsName} {
+		faults.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: name, Err: fs.ErrPermission})
+	}
+	f.wantBlocking(f.check(Quick), "permission denied", "message formats")
+}
+
+func TestProbeLocks(t *testing.T) {
+	dirs := Dirs{Data: "/data", Metadata: "/metadata"}
+	for _, dir := range dirs.all() {
+		f := newFixtureOn(t, vfstest.NewMem(), dirs)
+		faults, lock := f.faults(), dir+"/"+lockName
+		probe := func() *Plan {
+			p := f.check(Thorough)
+			p.ProbeLocks()
+			return p
+		}
+		before := f.tree()
+		f.wantBlocking(probe())
+		f.wantTree(before)
+
+		f.write(lock, "")
+		held := must(f.fs.Lock(lock)) // by a running Kafka
+		f.wantBlocking(probe())
+		f.ok(held.Close())
+
+		faults.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: strings.TrimPrefix(lock, "/"), Err: fs.ErrPermission})
+		f.wantError(probe().Findings.Err(), "chown -R")
 	}
 }

@@ -56,14 +56,7 @@ func newFixture(t *testing.T) *fixture { return newFixtureOn(t, vfstest.NewMem()
 
 func newFixtureOn(t *testing.T, fsys vfs.FS, dirs Dirs) *fixture {
 	f := &fixture{T: t, fs: fsys, dirs: dirs, producers: producers.New()}
-	b := record.NewBuilder()
-	b.LeaderEpoch = 1
-	for _, data := range []any{kraft.Topic{Name: "orders", TopicID: ordersID}, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}}} {
-		_, value, err := kraft.Record{Data: data}.Encode()
-		f.ok(err)
-		b.Add(firstTime, nil, value)
-	}
-	f.write(filepath.Join(metadataLogDir(fsys, dirs), offsetName(0, logSuffix)), string(must(b.Build())))
+	f.metadataSegment(0, kraft.Topic{Name: "orders", TopicID: ordersID}, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}})
 	for _, dir := range dirs.all() {
 		f.write(filepath.Join(dir, metaName), kafkaMeta)
 	}
@@ -72,6 +65,17 @@ func newFixtureOn(t *testing.T, fsys vfs.FS, dirs Dirs) *fixture {
 	f.write("orders-0/partition.metadata", "version: 0\ntopic_id: "+ordersID.String())
 	f.write("orders-0/leader-epoch-checkpoint", "0\n1\n1 0\n")
 	return f
+}
+
+func (f *fixture) metadataSegment(base int64, records ...any) {
+	b := record.NewBuilder()
+	b.BaseOffset, b.LeaderEpoch = base, 1
+	for _, data := range records {
+		_, value, err := kraft.Record{Data: data}.Encode()
+		f.ok(err)
+		b.Add(firstTime, nil, value)
+	}
+	f.write(filepath.Join(metadataLogDir(f.fs, f.dirs), offsetName(base, logSuffix)), string(must(b.Build())))
 }
 
 func (f *fixture) path(name string) string {
@@ -186,6 +190,10 @@ func (f *fixture) threeSegments() {
 	for base := int64(0); base < 18; base += 6 {
 		f.segment(base, batches(base, base+6)...)
 	}
+}
+
+func (f *fixture) check(depth Depth) *Plan {
+	return must(Check(f.Context(), f.fs, Options{Dirs: f.dirs, NodeID: 1, Depth: depth}))
 }
 
 // tryImport does what a starting node does.

@@ -1,9 +1,14 @@
 package kafkadata
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
 // migratedMeta is what a broker keeps after a migration from ZooKeeper.
@@ -23,20 +28,73 @@ func TestBrokerMigratedFromZooKeeper(t *testing.T) {
 }
 
 // Kafka does not notice the loss of a transaction index while the segment has its offset index.
-func TestVerifyFindsALostTransactionIndex(t *testing.T) {
+func TestLostTransactionIndexBlocksTheImport(t *testing.T) {
 	f := newFixture(t)
 	f.segment(0, batch(0, inTransaction(10)), batch(2))
 	f.segment(4, abortMarker(4, 10), abortMarker(5, 11))
-	verify := func() error {
-		return must(Check(f.Context(), f.fs, Options{Dirs: f.dirs, NodeID: 1, Verify: true})).Findings.Err()
-	}
-	f.ok(verify())
+	f.ok(f.check(Full).Findings.Err())
 	f.remove(ordersFile(4, txnIndexSuffix))
-	f.wantError(verify(), "04.log: position 0: offset 4: the transaction index lacks")
+	_, err := f.tryImport()
+	f.wantError(err, "04.log: position 0: offset 4: the transaction index lacks")
+	f.remove(ordersFile(0, indexSuffix))
+	f.wantBlocking(f.check(Quick), "the transaction index lacks")
 
 	f.checkpoint(logStartsName, 2) // the aborted records are deleted
-	f.ok(verify())
+	f.wantBlocking(f.check(Full))
 	f.remove(logStartsName)
-	f.remove(ordersFile(4, indexSuffix)) // the remedy
-	f.ok(verify())
+	f.removeAll(indexSuffix) // the remedy
+	f.wantBlocking(f.check(Full))
+}
+
+// The transaction lies in the middle of a segment, which no sample reads.
+func TestSignsOfTransactions(t *testing.T) {
+	expireProducers := func(f *fixture) {
+		f.producers = producers.New()
+		f.remove(ordersFile(21, snapshotSuffix))
+		f.segment(21, batch(21))
+	}
+	for name, c := range map[string]struct {
+		change func(*fixture)
+		depth  Depth
+	}{
+		"snapshot":         {func(*fixture) {}, Quick},
+		"corrupt snapshot": {func(f *fixture) { expireProducers(f); f.write(ordersFile(21, snapshotSuffix), "torn") }, Quick},
+		"no snapshot":      {func(f *fixture) { f.removeAll(snapshotSuffix) }, Quick},
+		"other index":      {func(f *fixture) { expireProducers(f); f.write(ordersFile(21, txnIndexSuffix), "") }, Quick},
+		"sampled batch": {func(f *fixture) {
+			expireProducers(f)
+			f.write(ordersFile(21, logSuffix), string(batch(21, inTransaction(11))))
+		}, Quick},
+		"coordinator's topic": {func(f *fixture) {
+			expireProducers(f)
+			f.metadataSegment(2, kraft.Topic{Name: metadata.TransactionStateTopic, TopicID: kraft.UUID{8}})
+		}, Thorough},
+		"none": {expireProducers, Full},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.segment(0, slices.Concat(batches(0, 4), []record.Batch{batch(4, inTransaction(10)), abortMarker(6, 10)}, batches(7, 21))...)
+			f.remove(ordersFile(0, txnIndexSuffix))
+			c.change(f)
+			f.wantBlocking(f.check(c.depth), "the transaction index lacks")
+			if c.depth > Quick {
+				f.wantBlocking(f.check(c.depth - 1)) // the shallower check does not read the segment
+			}
+		})
+	}
+}
+
+func TestOpenTransactionThatKafkaForgetsBlocksTheImport(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batch(0, inTransaction(10)))
+	f.segment(2, batch(2))
+	f.removeAll(snapshotSuffix)
+	_, err := f.tryImport()
+	f.wantError(err, "an open transaction but no producer snapshot")
+	f.remove(ordersFile(2, timeIndexSuffix))
+	f.wantBlocking(f.check(Quick), "no producer snapshot")
+
+	f.segment(4, abortMarker(4, 10))
+	f.removeAll(snapshotSuffix)
+	f.wantBlocking(f.check(Quick))
 }

@@ -26,7 +26,8 @@ type logReader struct {
 	*logPlan
 	flushed               int64 // Kafka's recovery point
 	replicated, compacted bool
-	verify                bool // see Options
+	verify                bool // the depth is Full
+	transactional         bool // the log may have transactions
 
 	saved     []storage.Epoch // Kafka's leader epochs
 	adopted   int             // how many of them have been considered for Epochs
@@ -40,6 +41,7 @@ func (r *logReader) read(ctx context.Context) error {
 		return err
 	}
 	r.saved, _ = storage.ParseEpochs(content) // without them, every segment is scanned
+	stateless := r.kafkaLosesProducers()
 	if err := r.readSegments(ctx); err != nil {
 		return err
 	}
@@ -50,10 +52,15 @@ func (r *logReader) read(ctx context.Context) error {
 	if r.CleanPoint > r.End { // Kafka also restarts the compaction
 		r.CleanPoint = 0
 	}
+	r.transactional = r.transactional || r.filesSuggestTransactions()
 	if err := r.chooseSnapshot(); err != nil {
 		return err
 	}
-	return r.verifySegments(ctx)
+	open, err := r.verifySegments(ctx)
+	if err == nil && stateless && len(open) > 0 {
+		return errForgottenTransaction
+	}
+	return err
 }
 
 func (r *logReader) readSegments(ctx context.Context) error {
@@ -120,7 +127,7 @@ func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
 
 // sample accepts a segment if its first and last batches agree with the indexes and the leader epochs. That
 // normally excludes the old message formats in between, because Kafka discards the epochs when it appends such a message.
-// However, its crash recovery can rebuild them across one, which only Options.Verify then finds.
+// However, its crash recovery can rebuild them across one, which only the depth Full is sure to find.
 func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 	offsets, offsetsOK := r.indexTail(s, indexSuffix, segment.OffsetEntrySize)
 	times, timesOK := r.indexTail(s, timeIndexSuffix, segment.TimeEntrySize)
@@ -131,6 +138,7 @@ func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 		return false
 	}
 	first, last, end := b.Header.LeaderEpoch(), b.Header.LeaderEpoch(), b.NextOffset()
+	r.transactional = r.transactional || b.Header.IsTransactional()
 	start, entries := b.Header.BaseOffset(), segment.DecodeOffsetEntries(offsets)
 	if n := len(entries); n > 0 {
 		w.Pos = max(w.Pos, int64(entries[n-1].Pos))
@@ -140,6 +148,7 @@ func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 			return false
 		}
 		last, end = b.Header.LeaderEpoch(), b.NextOffset()
+		r.transactional = r.transactional || b.Header.IsTransactional()
 	}
 	// The zeros of a preallocated index fail these checks.
 	if end-1-s.base > math.MaxInt32 || segment.CheckOffsetEntries(entries, end-s.base, s.size) != nil ||
@@ -200,6 +209,7 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 		h := b.Header
 		r.compacted = r.compacted || h.BaseOffset() > s.end || h.Count() <= h.LastOffsetDelta()
 		s.hasMarkers = s.hasMarkers || h.IsControl()
+		r.transactional = r.transactional || h.IsTransactional()
 		r.fill(s.base, h.LeaderEpoch())
 		r.noteEpoch(h.LeaderEpoch(), h.BaseOffset())
 		s.end, r.End = b.NextOffset(), b.NextOffset()

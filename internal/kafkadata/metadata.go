@@ -6,12 +6,13 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // metadataLogDir returns the current location of Kafka's metadata log.
 func metadataLogDir(fsys vfs.FS, d Dirs) string {
 	dir := cmp.Or(d.Metadata, d.Data)
-	if moved, _ := vfs.Exists(fsys, filepath.Join(originals(dir), metadataLogName)); moved {
+	if moved, _ := vfs.Exists(fsys, filepath.Join(originals(dir), metadataLogName)); moved && !datadir.IsKafka(fsys, dir) {
 		dir = originals(dir)
 	}
 	return filepath.Join(dir, metadataLogName)

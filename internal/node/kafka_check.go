@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -20,39 +18,23 @@ import (
 )
 
 // CheckKafka reports what an import with cfg would do, and what would stop the node afterward. It changes nothing, so
-// Kafka may be running. With verify, it reads every batch.
-func CheckKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, verify bool) (*kafkadata.Plan, error) {
+// Kafka may be running. With depth, it reads every batch.
+func CheckKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata.Depth) (*kafkadata.Plan, error) {
 	env := Env{FS: fsys}
 	env.setDefaults()
 	env.unwatchedFS = fsys
-	plan, err := checkKafka(ctx, cfg, env, verify, env.Logger)
+	plan, err := checkKafka(ctx, cfg, env, depth, env.Logger)
 	if err != nil {
 		return nil, err
 	}
 	plan.Findings = append(plan.Findings, blockers(newNode(cfg, env).probePorts(ctx))...)
-	plan.Findings = append(plan.Findings, probeLock(fsys, cfg.DataDir)...)
+	plan.ProbeLocks()
 	return plan, nil
 }
 
-// probeLock opens Kafka's lock file for writing, which is the first thing that an import needs permission for. A node must
-// not call it while it holds the lock, because closing the file would release that.
-func probeLock(fsys vfs.FS, dataDir string) kafkadata.Findings {
-	file, err := fsys.OpenReadWrite(filepath.Join(dataDir, ".lock"))
-	if err == nil {
-		file.Close()
-	}
-	if !errors.Is(err, fs.ErrPermission) {
-		return nil
-	}
-	return kafkadata.Findings{{
-		Outcome: kafkadata.Blocking, Subject: "file ownership", Detail: "this user cannot write Kafka's files: " + err.Error(),
-		Remedy: "run the check and Chronik as the user that runs Kafka",
-	}}
-}
-
 // checkKafka is the part of CheckKafka that a starting node repeats before it changes a file.
-func checkKafka(ctx context.Context, cfg *config.Config, env Env, verify bool, log *slog.Logger) (*kafkadata.Plan, error) {
-	plan, img, err := seed.Check(ctx, env.FS, cfg, verify, log)
+func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadata.Depth, log *slog.Logger) (*kafkadata.Plan, error) {
+	plan, img, err := seed.Check(ctx, env.FS, cfg, depth, log)
 	if err != nil {
 		return nil, err
 	}

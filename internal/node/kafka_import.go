@@ -28,7 +28,7 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	}
 	defer lock.Close()
 	n.log.Info("checking Kafka's data directory", "path", dirs.Data)
-	plan, err := checkKafka(ctx, n.cfg, n.env, false, n.loggers.Logger("storage"))
+	plan, err := checkKafka(ctx, n.cfg, n.env, kafkadata.Quick, n.loggers.Logger("storage"))
 	if err != nil {
 		return err
 	}

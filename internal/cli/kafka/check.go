@@ -30,14 +30,19 @@ func checkCommand(g *command.Globals) *cobra.Command {
 		Long: "Lists what an import keeps, translates and drops, which defaults change, and what blocks it. Like a starting node, it\n" +
 			"loads the keys, certificates and other files that the configuration names. The command changes nothing, so Kafka may be\n" +
 			"running; it then reads the active segments in full. Run it on each node, with the configuration and the user that\n" +
-			"Chronik will have. The exit code is 1 if anything is blocking.",
+			"Chronik will have. The exit code is 1 if anything is blocking.\n\n" +
+			"If the cluster has used transactions, the check reads all batch headers, to find lost transaction indexes.",
 		Example: "  chronik-server kafka check --config /etc/kafka/server.properties\n  chronik-server kafka check --kafka-env",
 		Args:    command.NoArgs,
 	}
 	command.FormatVar(cmd.Flags(), &format)
 	cmd.Flags().BoolVar(&verify, "verify", false, "read all segments in full, to find corruption and old message formats anywhere")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		findings, err := check(g, cmd, verify)
+		depth := kafkadata.Thorough
+		if verify {
+			depth = kafkadata.Full
+		}
+		findings, err := check(g, cmd, depth)
 		if err != nil {
 			return err
 		}
@@ -54,7 +59,7 @@ func checkCommand(g *command.Globals) *cobra.Command {
 }
 
 // check reports the errors in the configuration, and continues with as much of the check as they allow.
-func check(g *command.Globals, cmd *cobra.Command, verify bool) (kafkadata.Findings, error) {
+func check(g *command.Globals, cmd *cobra.Command, depth kafkadata.Depth) (kafkadata.Findings, error) {
 	sources, err := g.Sources(cmd, config.ByPeers)
 	if err != nil {
 		return nil, err
@@ -68,16 +73,17 @@ func check(g *command.Globals, cmd *cobra.Command, verify bool) (kafkadata.Findi
 		return append(findings, unchecked("data", "the node's ID, directories or quorum")), nil
 	}
 	if loaded.Faithful {
-		plan, err := node.CheckKafka(cmd.Context(), vfs.OS{}, loaded.Config, verify)
+		plan, err := node.CheckKafka(cmd.Context(), vfs.OS{}, loaded.Config, depth)
 		if err != nil {
 			return nil, err
 		}
 		return append(findings, plan.Findings...), nil
 	}
-	plan, _, err := seed.Check(cmd.Context(), vfs.OS{}, loaded.Config, verify, nil)
+	plan, _, err := seed.Check(cmd.Context(), vfs.OS{}, loaded.Config, depth, nil)
 	if err != nil {
 		return nil, err
 	}
+	plan.ProbeLocks()
 	// A property that is missing from the salvaged configuration would be mistaken for a default.
 	ofData := slices.DeleteFunc(plan.Findings, func(f kafkadata.Finding) bool { return f.Outcome == kafkadata.Changed })
 	return append(append(findings, ofData...), unchecked("ports and certificates", "the listeners or their security")), nil

@@ -45,9 +45,9 @@ func Propose(fsys vfs.FS, cfg *config.Config, log *kraft.Log) (*Proposal, error)
 
 // Check is kafkadata.Check with the findings about the metadata and the settings. It also returns the translated
 // metadata, which is nil if the metadata log cannot be read.
-func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, verify bool, log *slog.Logger) (*kafkadata.Plan, *metadata.Image, error) {
+func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata.Depth, log *slog.Logger) (*kafkadata.Plan, *metadata.Image, error) {
 	plan, err := kafkadata.Check(ctx, fsys, kafkadata.Options{
-		Dirs: Dirs(cfg), NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Verify: verify, Logger: log,
+		Dirs: Dirs(cfg), NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Depth: depth, Logger: log,
 	})
 	if err != nil || plan.Metadata == nil {
 		return plan, nil, err

@@ -14,17 +14,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
 // deletion removes files from the only partition of a topic.
 type deletion struct {
 	topic    string
 	patterns []string
-	// blocks is the reason for which "kafka check --verify" rejects the log, if it does.
+	// blocks is the reason for which both "kafka check" and a starting node reject the log, if they do.
 	blocks string
-	// kafkaForgets means that Kafka loses the open transaction and serves its records as committed. Chronik must serve
-	// what Kafka served before the deletion.
-	kafkaForgets bool
 }
 
 // Each log has segments at the offsets 0, 3, 6 and 9; see writeSegments.
@@ -36,8 +35,10 @@ var deletions = []deletion{
 	{topic: "indexes-of-one-segment", patterns: []string{"*03.*index"}},
 	{topic: "transaction-indexes", patterns: []string{"*.txnindex"}, blocks: "the transaction index lacks"},
 	{topic: "last-snapshot", patterns: []string{"*11.snapshot"}},
-	{topic: "all-snapshots", patterns: []string{"*.snapshot"}, kafkaForgets: true},
+	{topic: "all-snapshots", patterns: []string{"*.snapshot"}, blocks: "an open transaction but no producer snapshot"},
 	{topic: "indexes-and-snapshots", patterns: []string{"*index", "*.snapshot"}},
+	{topic: "one-index-and-snapshots", patterns: []string{"*03.index", "*.snapshot"}},
+	{topic: "remedy-for-transaction-indexes", patterns: []string{"*.txnindex", "*.index"}},
 	{topic: "leader-epochs", patterns: []string{"leader-epoch-checkpoint"}},
 	{topic: "topic-id", patterns: []string{"partition.metadata"}, blocks: "partition.metadata is missing"},
 	{topic: "first-segment", patterns: []string{"*00.log"}},
@@ -112,7 +113,7 @@ func removeFiles(t *testing.T, dir string, patterns ...string) {
 }
 
 // expectSameRecords runs Kafka and then Chronik on a copy of a stopped node's data.
-func expectSameRecords(c *cluster, all []deletion, intact map[string]facts) {
+func expectSameRecords(c *cluster, all []deletion) {
 	imported := newCluster(c.t, latest, 1)
 	copyTree(c.t, c.nodes[0].DataDir(), imported.nodes[0].DataDir())
 	c.startKafka()
@@ -123,12 +124,6 @@ func expectSameRecords(c *cluster, all []deletion, intact map[string]facts) {
 	got := imported.served(all)
 	for _, d := range all {
 		want := inKafka[d.topic]
-		if d.kafkaForgets {
-			if len(want.differences(intact[d.topic])) == 0 {
-				c.t.Errorf("%s: Kafka has kept the open transaction", d.topic)
-			}
-			want = intact[d.topic]
-		}
 		for _, name := range want.differences(got[d.topic]) {
 			c.t.Errorf("%s: %s is %q, want %q", d.topic, name, got[d.topic][name], want[name])
 		}
@@ -144,7 +139,6 @@ func TestDeletedFiles(t *testing.T) {
 	for _, d := range deletions {
 		w.writeSegments(d.topic)
 	}
-	intact := origin.served(deletions)
 	origin.stop(syscall.SIGTERM)
 	restore := func(t *testing.T) (c *cluster, dir string) {
 		c = newCluster(t, latest, 1)
@@ -159,12 +153,12 @@ func TestDeletedFiles(t *testing.T) {
 			removeFiles(t, filepath.Join(dir, d.topic+"-0"), d.patterns...)
 		}
 		removeFiles(t, dir, "__cluster_metadata-0/*index", "__cluster_metadata-0/leader-epoch-checkpoint", "__transaction_state-*/*index")
-		expectSameRecords(c, tolerated, intact)
+		expectSameRecords(c, tolerated)
 	})
 	t.Run("checkpoints", func(t *testing.T) {
 		c, dir := restore(t)
 		removeFiles(t, dir, "*-offset-checkpoint", ".kafka_cleanshutdown")
-		expectSameRecords(c, deletions[:1], intact)
+		expectSameRecords(c, deletions[:1])
 	})
 	t.Run("blocking", func(t *testing.T) {
 		for _, d := range deletions {
@@ -173,9 +167,19 @@ func TestDeletedFiles(t *testing.T) {
 			}
 			c, dir := restore(t)
 			removeFiles(t, filepath.Join(dir, d.topic+"-0"), d.patterns...)
-			out, err := c.chronikOn(c.nodes[0], "kafka", "check", "--verify").CombinedOutput()
+			out, err := c.chronikOn(c.nodes[0], "kafka", "check").CombinedOutput()
 			if err == nil || !strings.Contains(string(out), d.blocks) {
 				t.Errorf("%s: the check does not block with %q: %v\n%s", d.topic, d.blocks, err, out)
+			}
+			c.startChronikNode(c.nodes[0], "-o", "kafka.import=true")
+			wait.For(t, "the node's exit", func() error {
+				if c.nodes[0].Running() {
+					return fmt.Errorf("it runs on %s", d.topic)
+				}
+				return nil
+			})
+			if log := c.nodes[0].LogTail(5); !strings.Contains(log, d.blocks) {
+				t.Errorf("%s: the start does not fail with %q:\n%s", d.topic, d.blocks, log)
 			}
 		}
 	})
