@@ -92,7 +92,7 @@ func (m *Manager) coordinate(ctx context.Context) {
 // step does the most urgent work, if there is any.
 func (c *coordinator) step(ctx context.Context) (worked bool, err error) {
 	settings, requested := c.o.Settings(), c.requests.take()
-	due := requested || settings.Enabled && time.Since(c.lastPoint) >= settings.Interval
+	due := requested || c.scheduled()
 	switch {
 	case (settings.Enabled || requested) && c.upkeep && (c.upkeepFirst || !due):
 		c.upkeepFirst = false
@@ -109,6 +109,12 @@ func (c *coordinator) step(ctx context.Context) (worked bool, err error) {
 		return false, c.settle(ctx)
 	}
 	return false, c.publishPending(ctx)
+}
+
+// scheduled reports whether the schedule requires a point now.
+func (c *coordinator) scheduled() bool {
+	settings := c.o.Settings()
+	return settings.Enabled && time.Since(c.lastPoint) >= settings.Interval
 }
 
 func (c *coordinator) idle(ctx context.Context) {
@@ -159,8 +165,11 @@ func (c *coordinator) writePoint(ctx context.Context) error {
 	if err := c.saveProgress(ctx); err != nil {
 		return err
 	}
-	// A first backup that takes long is no reason for points that lack most records.
-	if c.backlog > 0 && (!mayBePartial || c.catalog.state.Latest.ID == 0) {
+	if c.backlog > 0 && !c.o.Settings().Enabled { // without a schedule, a long upload misses no interval
+		c.overdueSince = time.Time{}
+	}
+	// Only the schedule justifies a point without the backlog, and not if the first backup would lack most records.
+	if c.backlog > 0 && (!mayBePartial || !c.scheduled() || c.catalog.state.Latest.ID == 0) {
 		return errBacklog
 	}
 	if !mayBePartial && before.first != nil {
@@ -188,7 +197,9 @@ func (c *coordinator) writePoint(ctx context.Context) error {
 	if err := c.publishPending(ctx); err != nil {
 		return err
 	}
-	c.requests.finish(p, nil)
+	if c.backlog == 0 { // "backup create" waits for the upload, however long it takes
+		c.requests.finish(p, nil)
+	}
 	return nil
 }
 

@@ -125,7 +125,9 @@ func Create(ctx context.Context, cl kmsg.Requestor, waiting func(*adminv1.Backup
 		return nil, err
 	}
 	create := &adminv1.CreateBackupRequest{TimeoutMs: int32(createWait.Milliseconds())}
-	for {
+	// The schedule writes partial points during a long upload. Those up to this ID may lack only its records.
+	var premature int64
+	for previous := first; ; {
 		resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_CreateBackup{CreateBackup: create}})
 		if p := resp.GetCreateBackup().GetPoint(); err == nil && p != nil {
 			return &Created{Point: *PointOf(p), NeedsSource: p.GetBorrows()}, nil
@@ -137,8 +139,13 @@ func Create(ctx context.Context, cl kmsg.Requestor, waiting func(*adminv1.Backup
 		if err != nil {
 			return nil, err
 		}
+		p := status.GetNewest()
+		if p.GetPartial() && max(previous.GetBacklogBytes(), status.GetBacklogBytes()) > 0 {
+			premature = p.GetId()
+		}
+		previous = status
 		// If each point takes longer than a request waits, only the status shows that one has been written.
-		if p := status.GetNewest(); p.GetId() > first.GetNewest().GetId() && p.GetTime() > first.GetNow() {
+		if p.GetId() > max(first.GetNewest().GetId(), premature) && p.GetTime() > first.GetNow() {
 			if created := listed(ctx, cl, p.GetId()); created != nil {
 				return created, nil
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
@@ -494,6 +495,10 @@ func TestACompactedBackupShrinksWithManualPoints(t *testing.T) {
 // startOnANearlyFullDisk returns a cluster with topics of which the copy quota admits one every eight seconds.
 func startOnANearlyFullDisk(t *testing.T) (w *writer, topics []string) {
 	w = startWriter(t, 1, "backup.enable=false", "remote.log.manager.copy.max.bytes.per.second=1100000")
+	return w, w.nearlyFillDisk()
+}
+
+func (w *writer) nearlyFillDisk() (topics []string) {
 	topics = []string{"a", "b", "c", "d"}
 	for _, topic := range topics {
 		w.CreateTopic(topic, 1, 1)
@@ -502,15 +507,15 @@ func startOnANearlyFullDisk(t *testing.T) (w *writer, topics []string) {
 	disk := w.Nodes[0].Files().(*vfstest.Mem)
 	disk.SetCapacity(1<<40, 0)
 	total, free, err := disk.Usage("/")
-	testcluster.Must(t, err)
+	w.Must(err)
 	disk.SetCapacity((total-free)*100/97, 0)
-	wait.For(t, "a nearly full disk", func() error {
+	wait.For(w.T, "a nearly full disk", func() error {
 		if problems := w.problems(w.Nodes[0].ID); !strings.Contains(problems, "free of") {
 			return fmt.Errorf("the problems are %s", problems)
 		}
 		return nil
 	})
-	return w, topics
+	return topics
 }
 
 func TestAManualBackupProgressesOnANearlyFullDiskAndAfterACrash(t *testing.T) {
@@ -532,4 +537,30 @@ func TestAManualBackupProgressesOnANearlyFullDiskAndAfterACrash(t *testing.T) {
 			w.wantOffsets(w.points()[0], topic, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8)
 		}
 	})
+}
+
+// The nearly full disk makes a backlog of a few megabytes, which otherwise takes hundreds.
+func TestARequestedPointWaitsForALongUpload(t *testing.T) {
+	for _, scheduled := range []bool{false, true} {
+		t.Run(fmt.Sprint("scheduled=", scheduled), func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				w := startWriter(t, 1, "backup.enable=false", "remote.log.manager.copy.max.bytes.per.second=1100000")
+				w.CreateTopic("idle", 1, 1)
+				w.backUp()
+				topics := w.nearlyFillDisk()
+				w.set("backup.enable", fmt.Sprint(scheduled))
+				patient := w.NewClient(kgo.RequestTimeoutOverhead(time.Minute))
+				created, err := backups.Create(w.Ctx, patient, func(*adminv1.BackupStatusResponse) {})
+				w.Must(err)
+				points := w.points()
+				p := points[slices.IndexFunc(points, func(p metadata.BackupPoint) bool { return p.ID == created.ID })]
+				for _, topic := range topics {
+					w.wantOffsets(p, topic, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8)
+				}
+				if slices.ContainsFunc(points, func(p metadata.BackupPoint) bool { return p.Partial }) != scheduled || p.Partial {
+					t.Errorf("the request has returned point %d of %+v", p.ID, points)
+				}
+			})
+		})
+	}
 }
