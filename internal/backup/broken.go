@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -50,17 +51,17 @@ func (m *Manager) findBrokenPoints(ctx context.Context, lost map[string]span, ke
 	}
 	r.lost = len(lost)
 
-	a, broken := archive.New(m.store, cluster), &brokenPoints{}
+	check, broken := &lossCheck{archive.New(m.store, cluster), lost, map[archive.Range]error{}}, &brokenPoints{}
 	for _, p := range affected {
 		if p != complete && !kept.Has(p) {
 			continue
 		}
-		needs, err := needsAny(ctx, a, p, lost)
-		if err != nil && !archive.IsFault(err) {
-			return fmt.Errorf("cannot check restore point %d for lost objects: %w", p.ID, err)
-		}
-		if !needs && err == nil {
+		err := check.run(ctx, p)
+		if err == nil {
 			continue
+		}
+		if !archive.IsFault(err) {
+			return fmt.Errorf("cannot check restore point %d for lost objects: %w", p.ID, err)
 		}
 		broken.all = append(broken.all, p)
 		if kept.Has(p) {
@@ -108,28 +109,44 @@ func (r *references) lostAmong(cluster string, keys []string, hasTiered func(key
 	return lost
 }
 
-// needsAny reports whether a restore of a point reads one of some objects. An index also refers to uploads for later points.
-func needsAny(ctx context.Context, a *archive.Archive, p metadata.BackupPoint, objects map[string]span) (bool, error) {
-	x, err := a.Load(ctx, p)
+// lossCheck reads what points need from the objects that seem lost. An index also refers to uploads for later points, and
+// a corruption marker remains after the operator has replaced its object.
+type lossCheck struct {
+	archive  *archive.Archive
+	suspects map[string]span
+	results  map[archive.Range]error // points share most of their ranges
+}
+
+// run returns the first error that a restore of a point would get from the suspects.
+func (c *lossCheck) run(ctx context.Context, p metadata.BackupPoint) error {
+	x, err := c.archive.Load(ctx, p)
 	if err != nil {
-		return false, err
-	}
-	isAmong := func(r archive.Range) bool {
-		_, found := objects[r.Key]
-		return found
+		return err
 	}
 	for _, l := range x.Logs {
-		ranges := a.Ranges(l, 0)
+		ranges := c.archive.Ranges(l, 0)
 		if !l.Tier.Empty() && l.Tier.Manifest.Cluster == p.Cluster {
-			tiered, err := a.Tiered(ctx, l)
+			tiered, err := c.archive.Tiered(ctx, l)
 			if err != nil {
-				return false, err
+				return err
 			}
 			ranges = append(ranges, tiered.Ranges...)
 		}
-		if slices.ContainsFunc(ranges, isAmong) {
-			return true, nil
+		for _, r := range ranges {
+			if err := c.read(ctx, r); err != nil {
+				return err
+			}
 		}
 	}
-	return false, nil
+	return nil
+}
+
+func (c *lossCheck) read(ctx context.Context, r archive.Range) error {
+	_, suspect := c.suspects[r.Key]
+	if _, known := c.results[r]; suspect && !known {
+		for _, err := range c.archive.Read(ctx, []archive.Range{r}, 0, math.MaxInt64) {
+			c.results[r] = err
+		}
+	}
+	return c.results[r]
 }

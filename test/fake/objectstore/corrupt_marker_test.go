@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
@@ -99,5 +100,22 @@ func TestACorruptBackupObjectIsNeitherForgottenNorCostsTheLastIntactPoint(t *tes
 		if faults := w.faults(w.Image().Backup().Complete); faults != nil {
 			t.Errorf("after a restart, a new point needs %q", faults)
 		}
+	})
+}
+
+func TestAKeptPointIsIntactAfterItsMarkedObjectIsReplaced(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, fullScrub, "backup.enable=false")
+		w.CreateTopic("t", 1, 1)
+		w.Produce("t", 0, "a")
+		w.Must(backups.Keep(w.Ctx, w.Kafka, w.backUp().GetId()))
+		key := w.archive.Ranges(w.log(w.points()[0], "t", 0), 0)[0].Key
+		intact := w.store.read(t, key)
+		w.store.corrupt(t, key)
+		w.awaitStored(".corrupt", 1)
+		w.backUp()
+		w.awaitStatus("kept restore point")
+		w.Must(objectstore.PutBytes(w.Ctx, w.store, key, intact))
+		w.awaitStatus("")
 	})
 }
