@@ -12,25 +12,26 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// topicConfigs returns the configuration of a restored topic, and a warning for each setting that it adds. A topic from
-// another cluster keeps that cluster's defaults where the defaults here would delete its records.
+// topicConfigs returns the configuration of a restored topic, and a warning for each setting that it adds. The topic keeps
+// the defaults of its point where the current ones would delete its records. That also applies to the cluster's own points.
 func (m *Manager) topicConfigs(ctx context.Context, s *source, c *contents, t *metadata.Topic) (map[string]string, []string, error) {
-	if s.name.Cluster == m.o.Cluster.Image().ClusterID() {
-		return t.Configs, nil, nil
-	}
-	theirs, err := m.defaultRetention(ctx, s, c)
-	if err != nil {
+	var warnings []string
+	writer, err := s.archive.Writer(ctx, s.name)
+	if archive.IsFault(err) {
+		warnings = append(warnings, fmt.Sprintf("the static defaults at the time of the point are unknown: %v; check the topic's "+
+			"cleanup.policy, retention.ms and retention.bytes", err))
+	} else if err != nil {
 		return nil, nil, err
 	}
-	configs := theirs.Preserving(point.RetentionOf(m.o.Resolve(nil)))
-	if t.Tiered() && strings.Contains(theirs.Policy, "compact") { // it is never compacted, whatever the default
-		delete(configs, "cleanup.policy")
+	theirs := m.defaultRetention(writer, c)
+	if t.Tiered() { // it is never compacted, whatever the default
+		theirs.Policy = "delete"
 	}
-	var warnings []string
+	configs := theirs.Preserving(point.RetentionOf(m.o.Resolve(nil)))
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		if _, overridden := t.Configs[name]; !overridden {
-			warnings = append(warnings, fmt.Sprintf("the topic gets %s=%s, the default of cluster %s, because the default of this "+
-				"cluster could delete its records", name, configs[name], s.name.Cluster))
+			warnings = append(warnings, fmt.Sprintf("the topic gets %s=%s, the default at the time of the point, because the "+
+				"current default of this cluster could delete its records", name, configs[name]))
 		}
 	}
 	maps.Copy(configs, t.Configs)
@@ -39,13 +40,9 @@ func (m *Manager) topicConfigs(ctx context.Context, s *source, c *contents, t *m
 
 // defaultRetention returns the defaults of the cluster that wrote a point. If its root lacks them, only the dynamic ones
 // are known, and the others are assumed to equal the defaults here.
-func (m *Manager) defaultRetention(ctx context.Context, s *source, c *contents) (point.Retention, error) {
-	root, err := s.archive.Root(ctx, s.name)
-	if err != nil && !archive.IsFault(err) {
-		return point.Retention{}, err
-	}
-	if root.Writer != nil && root.Writer.Defaults != (point.Retention{}) {
-		return root.Writer.Defaults, nil
+func (m *Manager) defaultRetention(writer *point.Writer, c *contents) point.Retention {
+	if writer != nil && writer.Defaults != (point.Retention{}) {
+		return writer.Defaults
 	}
 	dynamic := map[string]string{}
 	for name, value := range c.image.Config(metadata.ResourceBroker, "") {
@@ -53,5 +50,5 @@ func (m *Manager) defaultRetention(ctx context.Context, s *source, c *contents) 
 			dynamic[setting] = value
 		}
 	}
-	return point.RetentionOf(m.o.Resolve(dynamic)), nil
+	return point.RetentionOf(m.o.Resolve(dynamic))
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -42,10 +43,12 @@ type Store struct {
 	need atomic.Pointer[need]
 }
 
-// need caches Image.NeedsRestoreSource, which visits all partitions.
+// need caches what an image needs from the source, because finding that out visits all partitions.
 type need struct {
-	index  uint64
-	needed bool
+	index   uint64
+	cluster bool // see Image.NeedsRestoreSource
+	// topic is set if a topic restore reads a point of the source's cluster. The point may be in either store.
+	topic bool
 }
 
 var errNoStore = errors.New("no object store is configured; set remote.storage.url")
@@ -53,23 +56,29 @@ var errNoStore = errors.New("no object store is configured; set remote.storage.u
 // New returns a Store. It sends no request.
 func New(o Options) *Store { return &Store{o: o} }
 
-func (s *Store) needed(img *metadata.Image) bool {
+func (s *Store) needOf(img *metadata.Image) need {
 	if img.RestoreOrigin() == nil {
-		return false
+		return need{}
 	}
 	n := s.need.Load()
 	if n == nil || n.index != img.Index() {
-		n = &need{img.Index(), img.NeedsRestoreSource()}
+		fromSource := func(p metadata.BackupPoint) bool { return p.Cluster == img.RestoreOrigin().GetClusterId() }
+		n = &need{img.Index(), img.NeedsRestoreSource(), slices.ContainsFunc(img.RestoreSources(), fromSource)}
 		s.need.Store(n)
 	}
-	return n.needed
+	return *n
+}
+
+func (s *Store) hasSource(img *metadata.Image) bool {
+	return s.o.Source != nil && s.o.Location == img.RestoreOrigin().GetStore()
 }
 
 // Check returns an error if the cluster needs its source, and this node is not configured to read it.
 func (s *Store) Check() error {
 	img := s.o.Image()
-	if want := img.RestoreOrigin().GetStore(); s.needed(img) && (s.o.Source == nil || s.o.Location != want) {
-		return fmt.Errorf("the cluster still needs the source of its restore; restart the node with restore.from=%s", want)
+	if s.needOf(img).cluster && !s.hasSource(img) {
+		return fmt.Errorf("the cluster still needs the source of its restore; restart the node with restore.from=%s",
+			img.RestoreOrigin().GetStore())
 	}
 	return nil
 }
@@ -79,8 +88,11 @@ func (s *Store) Check() error {
 func (s *Store) inSource(key string) (bool, error) {
 	img := s.o.Image()
 	if img.RestoreOrigin() == nil || strings.HasPrefix(key, manifest.ClusterPrefix(img.ClusterID())) ||
-		strings.HasPrefix(key, point.ClustersPrefix) || !s.needed(img) {
+		strings.HasPrefix(key, point.ClustersPrefix) {
 		return false, nil
+	}
+	if n := s.needOf(img); !n.cluster { // a topic restore that has started in the source can outlast the cluster's restore
+		return n.topic && s.hasSource(img), nil
 	}
 	return true, s.Check()
 }

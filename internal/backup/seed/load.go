@@ -135,14 +135,14 @@ func selectCluster(ctx context.Context, o Options) (string, error) {
 }
 
 func (p *Point) read(ctx context.Context, a *archive.Archive, given func(string) bool) (err error) {
-	// The root may have a newer format than the index. A restore can do without the rest of its content.
-	root, err := a.Root(ctx, p.name)
+	writer, err := a.Writer(ctx, p.name) // this also fails if the root has a newer format than the index
 	if errors.Is(err, point.ErrCorrupt) {
-		p.log.Warn("ignoring the corrupt summary of the restore point", "error", err)
+		p.log.Warn("cannot read the source's static defaults from the restore point", "error", err,
+			"advice", "set log.cleanup.policy, log.retention.ms, log.retention.bytes and backup.enable as they were in the source")
 	} else if err != nil {
 		return err
 	}
-	p.inherited = inheritedSettings(root.Writer, given)
+	p.inherited = inheritedSettings(writer, given)
 	if p.index, err = a.Load(ctx, p.name); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
@@ -78,6 +79,73 @@ func TestARestoreKeepsTheDefaultsThatRetainRecords(t *testing.T) {
 		c.Kill()
 		c = start(t, withProperties(setup{from: shared}, "log.retention.hours", "1"))
 		want(c.Image().Config(metadata.ResourceBroker, ""), nil)
+	})
+}
+
+func TestARestoreKeepsTheEarlierDefaultsOfItsOwnCluster(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, setup{store: newStore("backups")})
+		c.CreateTopic("t", 1, 1)
+		c.CreateTopic("tiered", 1, 1, "remote.storage.enable=true")
+		c.backUp()
+		c.wantWarnings(&restoreRequest{Topic: "t", NewName: "unchanged"})
+		c.removeTopic("tiered")
+		c.set("log.retention.ms", "1000")
+		c.set("log.cleanup.policy", "compact")
+		c.wantWarnings(&restoreRequest{Topic: "t", NewName: "copy"}, "cleanup.policy=delete", "retention.ms=604800000")
+		c.wantWarnings(&restoreRequest{Topic: "tiered"}, "cleanup.policy=delete", "retention.ms=604800000")
+		want := map[string]string{"cleanup.policy": "delete", "retention.ms": "604800000"}
+		if got := c.Image().TopicByName("copy").Configs; !maps.Equal(got, want) {
+			t.Errorf("the settings are %v, want %v", got, want)
+		}
+	})
+}
+
+func TestTheDefaultsSurviveACorruptRoot(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false", "cluster.id=source", "log.cleanup.policy=compact")
+		w.CreateTopic("t", 1, 1)
+		w.backUp()
+		w.backUp()
+		points := w.points()
+		w.Kill()
+		w.store.corrupt(t, point.RootKey(points[1]))
+
+		c := start(t, setup{from: w.store})
+		if got := c.Image().Config(metadata.ResourceBroker, ""); got["log.cleanup.policy"] != "compact" {
+			t.Errorf("the defaults of the restored cluster are %v", got)
+		}
+		c.Kill()
+		c = start(t, withProperties(setup{store: w.store}, "cluster.id", "target"))
+		c.wantWarnings(&restoreRequest{Topic: "t", Cluster: "source"}, "cleanup.policy=compact")
+		w.store.corrupt(t, point.RootKey(points[0]))
+		c.wantWarnings(&restoreRequest{Topic: "t", NewName: "unknown", Cluster: "source"}, "defaults at the time of the point are unknown")
+	})
+}
+
+func TestATopicRestoreFromTheSourceOutlastsTheClusterRestore(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false", "cluster.id=source")
+		for _, topic := range []string{"deleted", "kept"} {
+			w.CreateTopic(topic, 1, 1)
+			w.Produce(topic, 0, "a")
+			w.backUp()
+		}
+		w.removeTopic("deleted")
+		w.backUp()
+		block := func(topic string) (heal func()) {
+			key := w.archive.Ranges(w.log(w.points()[1], topic, 0), 0)[0].Key
+			return w.store.Inject(storetest.Rule{Ops: storetest.Get, Key: key, Mode: storetest.Fail})
+		}
+		w.Kill()
+		continueTopic, continueCluster := block("deleted"), block("kept")
+
+		c := start(t, setup{store: newStore("own"), from: w.store})
+		c.startRestore(&restoreRequest{Topic: "deleted", Cluster: "source"})
+		continueCluster()
+		c.AwaitImage("the end of the cluster restore", func(img *metadata.Image) bool { return !img.NeedsRestoreSource() })
+		continueTopic()
+		c.wantKeys("deleted", 0, "a")
 	})
 }
 
