@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -65,6 +67,21 @@ func (v *veteran) use(r release) {
 func (v *veteran) runKafka() {
 	check(v.t, v.controller.Start())
 	v.startKafka()
+	v.awaitController()
+}
+
+// awaitController waits until the controller listens, which a running broker does not show. Unlike wait.For, it allows the
+// minutes that a JVM can take to start on a busy machine.
+func (v *veteran) awaitController() {
+	for v.controller.Running() && v.ctx.Err() == nil {
+		conn, err := net.Dial("tcp", v.controller.ControllerAddr)
+		if err == nil {
+			conn.Close()
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	v.t.Fatal("the controller does not listen")
 }
 
 // shutDown stops the broker first, because it needs the controller for a clean shutdown.
@@ -124,10 +141,25 @@ func (v *veteran) runWithZooKeeper() (clusterID string) {
 	return m.Cluster
 }
 
+// upgradeWithZooKeeper runs the release that will migrate, until every log has its topic ID. Kafka 2.8 has not stored the
+// IDs of new topics, and a broker in KRaft mode discards a log without one as stray.
+func (v *veteran) upgradeWithZooKeeper() {
+	v.use(v.migrator)
+	v.startKafka()
+	wait.For(v.t, "the topic IDs", func() error {
+		logs, err := filepath.Glob(filepath.Join(v.broker.DataDir(), "*-[0-9]"))
+		for _, log := range logs {
+			_, missing := os.Stat(filepath.Join(log, "partition.metadata"))
+			err = cmp.Or(err, missing)
+		}
+		return err
+	})
+	v.stop(syscall.SIGTERM)
+}
+
 // migrate follows "ZooKeeper to KRaft Migration" in Kafka's manual.
 func (v *veteran) migrate(clusterID string) {
 	const enable, protocol = "zookeeper.metadata.migration.enable", "inter.broker.protocol.version"
-	v.use(v.migrator)
 	check(v.t, v.controller.Configure(enable+"=true", "zookeeper.connect="+v.broker.ControllerAddr, "zookeeper.connection.timeout.ms=120000",
 		"inter.broker.listener.name=PLAINTEXT"))
 	format, err := v.controller.Java("kafka.tools.StorageTool", "format", "--cluster-id="+clusterID, "-c", v.controller.PropertiesFile())
@@ -148,6 +180,7 @@ func (v *veteran) migrate(clusterID string) {
 	check(v.t, v.broker.Configure(enable, protocol, "zookeeper.connect", "broker.id", "node.id=1", "process.roles=broker", kraftSettings))
 	v.startKafka()
 	v.expectBlocked("ZooKeeper migration")
+	v.workload("").awaitCommitted(ledger, "committed") // Kafka has kept the records
 
 	v.controller.Signal(syscall.SIGTERM)
 	_ = v.controller.Wait() // a JVM reports the signal as a failure
@@ -207,7 +240,9 @@ func recordHistory(t *testing.T, h history) (dir string, want facts) {
 		return dir, want
 	}
 	v := newVeteran(t, h)
-	v.migrate(v.runWithZooKeeper())
+	clusterID := v.runWithZooKeeper()
+	v.upgradeWithZooKeeper()
+	v.migrate(clusterID)
 	if h.last != h.migrator {
 		v.upgrade()
 	}
