@@ -9,7 +9,6 @@ import (
 
 	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
-	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -61,7 +60,7 @@ func (c *compiler) linkLeniently(parsed parser.Result, imports linker.Files) (li
 	if file.Edition == nil {
 		renameOptions(file, "features", hiddenFeatures)
 	}
-	_, err = options.InterpretOptionsLenient(linked)
+	err = interpretValidOptions(linked)
 	renameOptions(file, hiddenFeatures, "features")
 	if err == nil {
 		err = checkUninterpreted(file)
