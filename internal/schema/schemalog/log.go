@@ -210,6 +210,10 @@ func (l *Log) put(v *Version) {
 		return
 	}
 	v.uses++
+	if old := l.subjects[v.Subject][v.Number]; old != nil && old.ID != v.ID && old.uses == 1 {
+		l.warnf("ID %d is not copied, because ID %d has overwritten version %d of %q; if records have ID %[1]d, "+
+			"import its schema from the topic under another subject", old.ID, v.ID, v.Number, v.Subject)
+	}
 	l.remove(v.Subject, v.Number)
 	if l.subjects[v.Subject] == nil {
 		l.subjects[v.Subject] = map[int32]*Version{}

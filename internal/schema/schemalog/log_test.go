@@ -56,6 +56,9 @@ func TestReplay(t *testing.T) {
 				`{"keytype":"CLEAR_SUBJECT","subject":"a","magic":0} {"subject":"a"}`,
 			}, "a/2=2:y b/1=3:z(deleted)", 3, 0,
 		},
+		"an overwritten version loses its ID, with a warning": {
+			[]string{version("a", 1, 1, "x"), version("a", 1, 2, "y")}, "a/1=2:y", 2, 1,
+		},
 		"clearing without a subject applies to all": {
 			[]string{version("a", 1, 1, "x", deleted), `{"keytype":"CLEAR_SUBJECT","magic":0} {}`}, "", 1, 0,
 		},
