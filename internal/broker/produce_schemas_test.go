@@ -36,7 +36,7 @@ const withSchema1, withSchema2 = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x02"
 // validatedTopic creates the topic "orders", which validates its values.
 func (b *box) validatedTopic(configs ...string) (topicRef, gatedRegistry) {
 	registry, self := make(gatedRegistry), *b.ctl.Image().Broker(1)
-	b.broker.opts.Validator = validation.New(registry, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	b.broker.opts.Validator = validation.New(registry, 0, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	self.Registry = true
 	b.ctl.apply(metadata.BrokerRecord(&self))
 	return b.topicOf("orders", 1, append(configs, "confluent.value.schema.validation=true")...), registry

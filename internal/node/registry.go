@@ -103,7 +103,7 @@ func (n *Node) buildRegistry() {
 		},
 	})
 	rpc.Register(n.cluster, n.registry.schemas.Local())
-	n.registry.validator = validation.New(n.registry.schemas, o.Logger, n.env.Registry)
+	n.registry.validator = validation.New(n.registry.schemas, max(c.MemoryLimit, 0)/4, o.Logger, n.env.Registry)
 	n.registry.ready = make(chan struct{})
 	if !listens {
 		return

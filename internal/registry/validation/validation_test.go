@@ -91,7 +91,7 @@ type rig struct {
 
 func newRig(t testing.TB) *rig {
 	registry := &scriptedRegistry{schemas: map[schema.Key]*state.Resolved{}, delay: time.Millisecond}
-	return &rig{New(registry, slog.New(slog.DiscardHandler), prometheus.NewRegistry()), registry, t}
+	return &rig{New(registry, 0, slog.New(slog.DiscardHandler), prometheus.NewRegistry()), registry, t}
 }
 
 func withRig(t *testing.T, test func(r *rig)) {
@@ -386,6 +386,30 @@ func TestLookupsAreBounded(t *testing.T) {
 		r.setDelay(time.Second)
 		if err := r.produce(topicOf(values), many...); !errors.Is(err, ErrUnavailable) {
 			r.t.Errorf("slow lookups: %v", err)
+		}
+	})
+}
+
+func TestCompiledSchemasAreBounded(t *testing.T) {
+	withRig(t, func(r *rig) {
+		const room = 3
+		r.cache.compiledLimit = room * compiledFactors[schema.Avro] * int64(len(avroOrder))
+		for id := range int32(10) {
+			r.set(1+id, schema.Avro, avroOrder, "orders-value")
+		}
+		if err := r.produce(topicOf(values), message{value: idOf(10) + item}); err != nil {
+			r.t.Fatal(err)
+		}
+		for range 2 {
+			for id := range int32(9) {
+				if err := r.produce(topicOf(values, payload), message{value: idOf(1+id) + item}); err != nil {
+					r.t.Fatal(err)
+				}
+			}
+			time.Sleep(maxAge) // the lookups then replace the entries
+		}
+		if r.cache.len() != room+1 || r.cache.get(schema.Key{ID: 10}) == nil {
+			r.t.Errorf("the cache has %d schemas, want %d compiled ones, and the one that needs no compilation", r.cache.len(), room)
 		}
 	})
 }

@@ -66,10 +66,11 @@ type Validator struct {
 	payloadTimeout time.Duration // for the JSON payloads of a batch
 }
 
-// New creates a validator. It starts nothing.
-func New(registry Registry, log *slog.Logger, reg prometheus.Registerer) *Validator {
+// New creates a validator. It starts nothing. compiledBytes bounds the memory of the cached schemas' compiled forms, unless it
+// is 0.
+func New(registry Registry, compiledBytes int64, log *slog.Logger, reg prometheus.Registerer) *Validator {
 	v := &Validator{
-		registry: registry, log: log, cache: cache{limit: cacheBytes, entries: map[schema.Key]*entry{}},
+		registry: registry, log: log, cache: cache{limit: cacheBytes, compiledLimit: compiledBytes, entries: map[schema.Key]*entry{}},
 		failed: make(chan struct{}, 1), refreshes: make(chan schema.Key, maxRefreshes), compiling: make(chan struct{}, 1),
 		payloadTimeout: 5 * time.Second,
 	}
@@ -201,6 +202,7 @@ func (v *Validator) Lookup(ctx context.Context, r *Request) error {
 		if found.entry != nil && r.compile && found.entry.compiled.Load() == nil {
 			v.compiling <- struct{}{}
 			found.entry.compile()
+			v.cache.charge(key, found.entry.definition)
 			<-v.compiling
 		}
 	}
