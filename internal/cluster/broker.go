@@ -24,6 +24,8 @@ type Broker struct {
 	Store, StoreError string
 	// Registry is true if this node serves the schema registry (registry.listeners is set).
 	Registry bool
+	// SchemasLost is true if this node's replica of the schema registry's topic has lost records.
+	SchemasLost bool
 	// PreviousEpoch is the broker epoch at the last clean shutdown. It comes from the clean-shutdown file or,
 	// if a start removed that file but never registered, from the registration file
 	// (datadir.Registration.Stopped). It is -1 if neither file records a clean shutdown.
@@ -91,7 +93,7 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 		NodeId: c.opts.NodeID, Incarnation: c.opts.Incarnation[:], ClusterId: id.ClusterID, Generation: id.Generation,
 		Rack: b.Rack, Cordoned: b.Cordoned, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.opts.RaftAddr, BootId: b.BootID,
 		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.hello().GetKafka(),
-		Store: b.Store, StoreError: metadata.Clip(b.StoreError), Registry: b.Registry,
+		Store: b.Store, StoreError: metadata.Clip(b.StoreError), Registry: b.Registry, SchemasLost: b.SchemasLost,
 	}
 	for i, incarnation := range b.Interrupted {
 		if i == 0 {

@@ -62,6 +62,9 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 		d.createInitialUsers(b.ID, req.GetInitialUsers())
 		d.adoptMinISR(req.GetKafka())
 	}
+	if req.GetSchemasLost() {
+		d.skipSchemaIDs()
+	}
 	lost, done := d.electReplicas(b)
 	if !done {
 		return d.registerInParts(old)

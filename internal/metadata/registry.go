@@ -18,19 +18,22 @@ func (i *Image) ServesRegistry() bool {
 	return slices.ContainsFunc(i.Brokers(), func(b *Broker) bool { return b.Registry })
 }
 
-// The registry's log may lose the counter of schema IDs, in an unclean election or a cluster restore, while clients and
-// records still have the IDs. Both events therefore move the partition's leader epoch to a later range, and each range
-// has its own IDs.
+// The registry's log may lose the counter of schema IDs, in an unclean election, a cluster restore or a repair, while
+// clients and records still have the IDs. These events therefore move the partition's leader epoch to a later range, and each
+// range has separate IDs.
 const (
 	// RegistryEpochRange is the number of leader epochs in a range.
 	RegistryEpochRange = 100_000
-	registryIDRange    = 1_000_000
-	lastRegistryRange  = 2000
+	// SchemaIDRange is the number of schema IDs in a range.
+	SchemaIDRange = 1_000_000
+	// MaxSchemaIDFloor is the start of the last range.
+	MaxSchemaIDFloor  = lastRegistryRange * SchemaIDRange
+	lastRegistryRange = 2000
 )
 
 // SchemaIDFloor returns the ID above which a leader of SchemaRegistryTopic assigns schema IDs.
 func SchemaIDFloor(leaderEpoch int32) int32 {
-	return min(leaderEpoch/RegistryEpochRange, lastRegistryRange) * registryIDRange
+	return min(leaderEpoch/RegistryEpochRange, lastRegistryRange) * SchemaIDRange
 }
 
 // NextRegistryEpoch returns the first leader epoch with a higher SchemaIDFloor, if there is one.

@@ -36,5 +36,5 @@ func (n *Node) admitSchema(ctx context.Context, current *state.State, subject st
 	if err != nil {
 		return 0, err
 	}
-	return n.registry.follower.IDFloor(current, floor), nil
+	return n.registry.follower.IDFloor(current, current.Floor(floor)), nil
 }

@@ -43,6 +43,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/quota"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"
 	"github.com/chronik-stream/chronik/internal/replication/repair"
@@ -313,9 +314,13 @@ func (n *Node) startSteps(ctx context.Context) error {
 	if err := n.notes.registering(); err != nil {
 		return err
 	}
-	epoch, err := n.cluster.Register(ctx, n.registration())
+	registration := n.registration()
+	epoch, err := n.cluster.Register(ctx, registration)
 	if err != nil {
 		return err
+	}
+	if registration.SchemasLost {
+		n.clearSchemaLoss()
 	}
 	n.logInitialUsers()
 	n.logRestore()
@@ -410,6 +415,7 @@ func (n *Node) registration() cluster.Broker {
 		Store:         store,
 		StoreError:    storeError,
 		Registry:      len(n.cfg.RegistryListenerList) > 0,
+		SchemasLost:   loss.Marked(n.dir.fs, n.dir.path),
 
 		DirectoryEpochs: []int64{n.dir.registered.Epoch},
 		Interrupted:     n.dir.registered.Begun,

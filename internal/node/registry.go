@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -83,7 +84,6 @@ func (n *Node) buildRegistry() {
 	var api *registry.API
 	n.registry.schemas = registry.NewSchemas(o, registry.SchemaOptions{
 		MaxBytes: c.RegistryMaxBytes, Level: level, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
-		SkippedLostIDs: n.schemaLossHook(),
 		Serve: func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
 			return api.Serve(ctx, req)
 		},
@@ -122,15 +122,19 @@ func (n *Node) buildRegistry() {
 	n.registry.server = registry.NewServer(front)
 }
 
-// schemaLossHook returns registry.SchemaOptions.SkippedLostIDs.
-func (n *Node) schemaLossHook() func() {
-	if !loss.Marked(n.dir.fs, n.dir.path) {
-		return nil
+// clearSchemaLoss removes the marker of lost schemas after a registration that has reported it. The marker stays if the
+// controller may run an earlier release, which ignores the report.
+func (n *Node) clearSchemaLoss() {
+	isEarlier := func(b *metadata.Broker) bool {
+		return !b.Supports(metadata.RegistryVersion, metadata.LevelUnparsedSchemas)
 	}
-	return func() {
-		if err := loss.Clear(n.dir.fs, n.dir.path); err != nil {
-			n.log.Warn("cannot remove the marker of lost schemas", "error", err, "effect", "the next start skips further schema IDs")
-		}
+	if slices.ContainsFunc(n.cluster.Image().Brokers(), isEarlier) {
+		n.log.Warn("schema registry may assign the IDs of lost schemas again", "reason", "some nodes run an earlier release",
+			"advice", "register no schemas until you have upgraded all nodes, and restarted this one")
+		return
+	}
+	if err := loss.Clear(n.dir.fs, n.dir.path); err != nil {
+		n.log.Warn("cannot remove the marker of lost schemas", "error", err, "effect", "the next start skips further schema IDs")
 	}
 }
 

@@ -29,8 +29,6 @@ type SchemaOptions struct {
 	Listens    bool         // the node has registry.listeners
 	Controller binding.Controller
 	Peers      rpc.Conn
-	// SkippedLostIDs is nil unless this node's log has lost records. It is called once no lost ID can be assigned again.
-	SkippedLostIDs func()
 	// Serve handles an API request on the leader, with Read and Update.
 	Serve func(context.Context, *registryv1.Request) (*registryv1.Response, error)
 }
@@ -46,7 +44,6 @@ type Schemas struct {
 	term        atomic.Pointer[schemaTerm]
 	published   atomic.Pointer[publishedSchemas] // nil unless this node is the leader
 	idFloor     atomic.Int32
-	skippedIDs  atomic.Bool   // settings.SkippedLostIDs was called
 	unannounced chan struct{} // has a token if the node's registration may lack the registry
 }
 
@@ -69,14 +66,7 @@ func NewSchemas(o binding.Options, settings SchemaOptions) *Schemas {
 			own = &publishedSchemas{current, corrupt}
 			s.published.Store(own)
 		}
-		options := state.Options{MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Level: settings.Level, Publish: publish}
-		if settings.SkippedLostIDs != nil && !s.skippedIDs.Load() {
-			options.SkippedLostIDs = func() {
-				s.skippedIDs.Store(true)
-				settings.SkippedLostIDs()
-			}
-		}
-		return state.New(options)
+		return state.New(state.Options{MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Level: settings.Level, Publish: publish})
 	})
 	s.gauge("subjects", "Subjects in the schema registry, including soft-deleted ones.", func(u state.Usage) int64 { return int64(u.Subjects) })
 	s.gauge("versions", "Versions in the schema registry, including soft-deleted ones.", func(u state.Usage) int64 { return int64(u.Versions) })

@@ -120,7 +120,7 @@ func (c *call) schemaByID() (*entity, error) {
 func (c *call) getSchema() (any, error) {
 	e, err := c.schemaByID()
 	if err == nil && c.flag("fetchMaxId") {
-		e.MaxID = c.state.LastID()
+		e.MaxID = c.state.MaxID()
 	}
 	return e, err
 }

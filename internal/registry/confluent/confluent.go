@@ -51,7 +51,7 @@ type modeValue struct {
 // records set one. Each line of the result is a key, a tab and a value, as kafka-console-producer.sh reads them.
 // See unnormalizedSubjects for the second result.
 func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level) (content []byte, unnormalized []string, err error) {
-	s, err := state.Replay(records, level)
+	s, err := state.Replay(records, metadata.SchemaIDFloor(leaderEpoch), level)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -63,7 +63,7 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 			highest = max(highest, v.ID)
 		}
 	}
-	if used := max(s.HighestID(), metadata.SchemaIDFloor(leaderEpoch)); used > highest && used < math.MaxInt32 {
+	if used := s.Floor(0); used > highest && used < math.MaxInt32 {
 		// The subject exists if the schemas have been exported and copied back before.
 		number := int32(1)
 		for _, v := range s.Versions(reservedSubject, state.All) {

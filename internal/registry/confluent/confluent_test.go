@@ -54,6 +54,7 @@ func TestIDsThatOthersMayHaveAssignedStayReserved(t *testing.T) {
 	}{
 		{counter, 0, ""},
 		{counter, 100_000, "Reserved1000001"},
+		{`counter/0/ {"lastId":5000005}`, 100_000, "Reserved6000001"},
 		{`source/0/other {"idFloor":30000}`, 0, "Reserved30001"},
 	} {
 		got, _, err := Encode(records(derivedGUID, version, counter, c.last), c.epoch, "")

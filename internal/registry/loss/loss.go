@@ -1,7 +1,7 @@
 // Package loss records in a data directory that the schema registry's log has lost records.
 //
 // The lost records may include the counter of schema IDs, and nothing in the remaining log shows that. The marker therefore
-// stays until the registry has assigned an ID far above those that may be lost.
+// stays until the node has reported the loss to the controller, which makes the registry skip those IDs.
 package loss
 
 import (

@@ -9,9 +9,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
-// LastID returns the highest ID that was ever assigned.
-func (s *State) LastID() int32 { return s.lastID }
-
 // Schema returns the schema with an ID, also if all its versions are soft-deleted. It returns nil if there is none.
 func (s *State) Schema(id int32) *Schema {
 	if found := s.schemas.get(number(id)); found != nil && found.Retired == "" {

@@ -15,11 +15,8 @@ type Change func(s *State, nowMillis int64) ([]coordinator.Record, error)
 type Options struct {
 	// MaxBytes bounds Usage.Bytes. Existing state always loads, and accepts changes that do not grow it.
 	MaxBytes int64
-	// IDFloor is the ID above which new schemas get theirs. See metadata.SchemaIDFloor.
+	// IDFloor is the metadata.SchemaIDFloor of the leader epoch. It rises whenever the log may have lost records.
 	IDFloor int32
-	// SkippedLostIDs is nil unless the log may have lost its latest IDs. New IDs then start far above the remaining ones,
-	// and the machine calls it once such an ID is committed.
-	SkippedLostIDs func()
 	// Level is the compatibility level that applies unless one is set. Empty means BACKWARD.
 	Level schema.Level
 	// Publish receives each committed state, or why it is unusable, and nil when the machine is dropped. It must not block.
@@ -108,32 +105,16 @@ func (m *Machine) Committed(upTo coordinator.Position) {
 		m.committed = m.pending[0].state
 		m.pending = slices.Delete(m.pending, 0, 1)
 	}
-	if !m.loaded {
-		return
-	}
-	m.o.Publish(m.committed, m.corrupt)
-	if m.o.SkippedLostIDs != nil && m.committed.lastID > m.committed.idFloor {
-		m.o.SkippedLostIDs()
-		m.o.SkippedLostIDs = nil
+	if m.loaded {
+		m.o.Publish(m.committed, m.corrupt)
 	}
 }
 
 // Loaded implements coordinator.Machine.
 func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
 	m.loaded, m.corrupt = true, m.newest.verify()
-	if m.o.SkippedLostIDs != nil {
-		m.raiseFloor(m.newest.floorAfterLoss())
-	}
 	m.o.Publish(m.committed, m.corrupt)
 	return coordinator.Result{}
-}
-
-// raiseFloor changes the states in place, so none of them may have been published.
-func (m *Machine) raiseFloor(floor int32) {
-	m.committed.idFloor, m.newest.idFloor = floor, floor
-	for _, p := range m.pending {
-		p.state.idFloor = floor
-	}
 }
 
 // Expire implements coordinator.Machine. The machine sets no timers.

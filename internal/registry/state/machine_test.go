@@ -78,37 +78,6 @@ func TestReadsWaitForInheritedWrites(t *testing.T) {
 	}
 }
 
-func TestLostIDsAreSkipped(t *testing.T) {
-	for _, inherited := range []coordinator.Position{coordinator.Committed, coordinator.Inherited} {
-		skipped := 0
-		m := New(Options{MaxBytes: 1 << 20, Publish: func(*State, error) {}, SkippedLostIDs: func() { skipped++ }})
-		apply := func(position coordinator.Position, records []coordinator.Record) {
-			for _, r := range records {
-				r.Position = position
-				if err := m.Apply(r); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
-		apply(inherited, registration(t, new(State), "a", `"int"`))
-		m.Loaded(coordinator.Now{})
-		m.Committed(coordinator.Inherited)
-
-		const position = 7
-		s, _, _ := read(m)
-		apply(position, registration(t, s, "b", `"long"`))
-		if skipped != 0 {
-			t.Error("the loss is cleared before a new ID is committed")
-		}
-		m.Committed(position)
-		m.Committed(position + 1)
-		s, _, _ = read(m)
-		if s.LastID() != 300_001 || skipped != 1 {
-			t.Errorf("the new ID is %d, and the loss was cleared %d times; want 300001, once", s.LastID(), skipped)
-		}
-	}
-}
-
 func TestLostRecordsAreReported(t *testing.T) {
 	for lost := range 2 { // the schema, the counter
 		m := loaded(t, coordinator.Committed, slices.Delete(registration(t, new(State), "a", `"int"`), lost, lost+1))

@@ -46,19 +46,11 @@ func (p Pair) rangeAbove(id int32) int32 {
 // FloorBeside raises the floor for the ID of a new schema into one of this cluster's ranges. It applies even if the source
 // was never read.
 func (s *State) FloorBeside(p Pair, floor int32) int32 {
-	floor = max(floor, s.lastID, s.idFloor, s.sourceFloor())
+	floor = max(floor, s.Floor(0))
 	if p.inRange(floor) {
 		return floor
 	}
 	return p.rangeAbove(floor)
-}
-
-// floorAfterLoss returns an ID above those that lost records may have assigned. It skips three cycles, because the first
-// ID beside a mirror or the topic of another registry can be two cycles above the previous one.
-func (s *State) floorAfterLoss() int32 {
-	highest := max(s.lastID, s.idFloor, s.sourceFloor())
-	cycle := min(highest/idCycle+3, math.MaxInt32/idCycle)
-	return max(highest, cycle*idCycle)
 }
 
 // sourceFloor returns the ID up to which the sources that were read may have assigned IDs.

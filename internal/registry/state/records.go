@@ -25,6 +25,7 @@ const (
 	KindVersion Kind = "version"
 	KindConfig  Kind = "config"
 	KindMode    Kind = "mode"
+	KindFloor   Kind = "floor"
 	// KindSource and KindCopy require metadata.LevelStandby.
 	KindSource Kind = "source"
 	KindCopy   Kind = "copy"
@@ -35,7 +36,7 @@ type Key struct {
 	Kind Kind
 	// Number is the ID of a schema or the number of a version, and otherwise 0.
 	Number int32
-	// Subject is Global for the counter, schemas and global settings. For KindSource, it is a cluster ID.
+	// Subject is Global for the counter, the floor, schemas and global settings. For KindSource, it is a cluster ID.
 	Subject string
 }
 
@@ -47,7 +48,7 @@ func ParseKey(data []byte) (k Key, known bool, err error) {
 	k = Key{Kind: Kind(kind), Number: int32(n), Subject: subject}
 	var valid bool
 	switch k.Kind {
-	case KindCounter:
+	case KindCounter, KindFloor:
 		valid = n == 0 && subject == Global
 	case KindSchema:
 		valid = n > 0 && subject == Global

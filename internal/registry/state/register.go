@@ -165,6 +165,7 @@ func (r *Registration) holdsIn(s *State) bool {
 
 // identify returns the stored schema for a content, and the records that add it if it is new.
 func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Record, error) {
+	var skip []coordinator.Record
 	if wanted.ID != 0 {
 		if err := s.checkImport(&wanted); err != nil {
 			return nil, nil, err
@@ -176,11 +177,12 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 		if stored := first(s.digests.under(wanted.digest)); stored != nil {
 			return stored, nil, nil
 		}
-		lastID := max(s.lastID, s.idFloor, s.sourceFloor(), floor)
+		lastID := max(s.Floor(0), floor)
 		if lastID == math.MaxInt32 {
 			return nil, nil, Errorf(CodeNotPermitted, "All schema IDs up to %d are assigned; only imports with unused IDs are possible.", lastID)
 		}
 		wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted)
+		skip = s.recordSkip()
 	}
 	if s.guidTaken(wanted.GUID, wanted.digest) {
 		return nil, nil, Errorf(CodeNotPermitted, "GUID %s belongs to another schema.", wanted.GUID)
@@ -189,7 +191,7 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 	if wanted.ID > s.lastID {
 		records = append(records, Key{Kind: KindCounter}.record(counterValue{LastID: wanted.ID}))
 	}
-	return &wanted, records, nil
+	return &wanted, append(records, skip...), nil
 }
 
 // unambiguousGUID returns the schema's GUID or, if another content has that, the start of its digest.

@@ -13,15 +13,16 @@ import (
 // value is the empty registry.
 type State struct {
 	// One record each.
-	lastID   int32
-	idFloor  int32              // see Options.IDFloor
-	level    schema.Level       // see Options.Level
-	schemas  tree[*Schema]      // by ID
-	versions tree[*Version]     // by subject and number
-	configs  tree[*Config]      // by subject
-	modes    tree[*modeValue]   // by subject
-	sources  tree[*sourceValue] // by cluster ID
-	copies   tree[*copyValue]   // by subject
+	lastID       int32
+	idFloor      int32              // see Options.IDFloor
+	skippedFloor int32              // see floorValue
+	level        schema.Level       // see Options.Level
+	schemas      tree[*Schema]      // by ID
+	versions     tree[*Version]     // by subject and number
+	configs      tree[*Config]      // by subject
+	modes        tree[*modeValue]   // by subject
+	sources      tree[*sourceValue] // by cluster ID
+	copies       tree[*copyValue]   // by subject
 
 	// Indexes. Each entry follows from one record or is a count, so the order of keys in the log does not matter.
 	subjects  tree[*subject] // by name
@@ -83,6 +84,8 @@ func (s *State) apply(key Key, value []byte) error {
 			s.lastID = max(s.lastID, v.LastID)
 		}
 		return err
+	case KindFloor:
+		return s.applyFloor(value)
 	case KindSchema:
 		return s.applySchema(key, value)
 	case KindVersion:

@@ -18,11 +18,12 @@
 package clusterv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1888,7 +1889,9 @@ type RegisterRequest struct {
 	Roles      Roles      `protobuf:"varint,16,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
 	Kafka      *KafkaData `protobuf:"bytes,30,opt,name=kafka,proto3" json:"kafka,omitempty"`
 	// The node has registry.listeners.
-	Registry      bool `protobuf:"varint,80,opt,name=registry,proto3" json:"registry,omitempty"`
+	Registry bool `protobuf:"varint,80,opt,name=registry,proto3" json:"registry,omitempty"`
+	// An operator has accepted the loss of records in the node's replica of __schema_registry.
+	SchemasLost   bool `protobuf:"varint,81,opt,name=schemas_lost,json=schemasLost,proto3" json:"schemas_lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2066,6 +2069,13 @@ func (x *RegisterRequest) GetKafka() *KafkaData {
 func (x *RegisterRequest) GetRegistry() bool {
 	if x != nil {
 		return x.Registry
+	}
+	return false
+}
+
+func (x *RegisterRequest) GetSchemasLost() bool {
+	if x != nil {
+		return x.SchemasLost
 	}
 	return false
 }
@@ -8964,7 +8974,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\xd7\x06\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\xfa\x06\n" +
 	"\x0fRegisterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12 \n" +
@@ -8991,7 +9001,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"storeError\x12/\n" +
 	"\x05roles\x18\x10 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x123\n" +
 	"\x05kafka\x18\x1e \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\x12\x1a\n" +
-	"\bregistry\x18P \x01(\bR\bregistry\"R\n" +
+	"\bregistry\x18P \x01(\bR\bregistry\x12!\n" +
+	"\fschemas_lost\x18Q \x01(\bR\vschemasLost\"R\n" +
 	"\x10AnnounceRegistry\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"y\n" +
@@ -9533,155 +9544,158 @@ func file_chronik_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_chronik_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
-var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
-	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
-	(Roles)(0),                                          // 1: chronik.cluster.v1.Roles
-	(Want)(0),                                           // 2: chronik.cluster.v1.Want
-	(Storage)(0),                                        // 3: chronik.cluster.v1.Storage
-	(ConfigOp)(0),                                       // 4: chronik.cluster.v1.ConfigOp
-	(UpgradeType)(0),                                    // 5: chronik.cluster.v1.UpgradeType
-	(FenceCause)(0),                                     // 6: chronik.cluster.v1.FenceCause
-	(AlterPartitionReassignments_Origin)(0),             // 7: chronik.cluster.v1.AlterPartitionReassignments.Origin
-	(*IdentifyRequest)(nil),                             // 8: chronik.cluster.v1.IdentifyRequest
-	(*IdentifyResponse)(nil),                            // 9: chronik.cluster.v1.IdentifyResponse
-	(*ProbeRequest)(nil),                                // 10: chronik.cluster.v1.ProbeRequest
-	(*ProbeResponse)(nil),                               // 11: chronik.cluster.v1.ProbeResponse
-	(*LogEndsRequest)(nil),                              // 12: chronik.cluster.v1.LogEndsRequest
-	(*LogEndsResponse)(nil),                             // 13: chronik.cluster.v1.LogEndsResponse
-	(*HighWatermarksRequest)(nil),                       // 14: chronik.cluster.v1.HighWatermarksRequest
-	(*HighWatermarksResponse)(nil),                      // 15: chronik.cluster.v1.HighWatermarksResponse
-	(*BacklogsRequest)(nil),                             // 16: chronik.cluster.v1.BacklogsRequest
-	(*BacklogsResponse)(nil),                            // 17: chronik.cluster.v1.BacklogsResponse
-	(*Founder)(nil),                                     // 18: chronik.cluster.v1.Founder
-	(*Hello)(nil),                                       // 19: chronik.cluster.v1.Hello
-	(*RestoreOffer)(nil),                                // 20: chronik.cluster.v1.RestoreOffer
-	(*Ping)(nil),                                        // 21: chronik.cluster.v1.Ping
-	(*JoinRequest)(nil),                                 // 22: chronik.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),                                // 23: chronik.cluster.v1.JoinResponse
-	(*LeaveRequest)(nil),                                // 24: chronik.cluster.v1.LeaveRequest
-	(*CurrentIndexRequest)(nil),                         // 25: chronik.cluster.v1.CurrentIndexRequest
-	(*CurrentIndexResponse)(nil),                        // 26: chronik.cluster.v1.CurrentIndexResponse
-	(*Listener)(nil),                                    // 27: chronik.cluster.v1.Listener
-	(*FeatureRange)(nil),                                // 28: chronik.cluster.v1.FeatureRange
-	(*RegisterRequest)(nil),                             // 29: chronik.cluster.v1.RegisterRequest
-	(*AnnounceRegistry)(nil),                            // 30: chronik.cluster.v1.AnnounceRegistry
-	(*RegisterResponse)(nil),                            // 31: chronik.cluster.v1.RegisterResponse
-	(*Beat)(nil),                                        // 32: chronik.cluster.v1.Beat
-	(*BeatReply)(nil),                                   // 33: chronik.cluster.v1.BeatReply
-	(*PeerAddress)(nil),                                 // 34: chronik.cluster.v1.PeerAddress
-	(*RequestId)(nil),                                   // 35: chronik.cluster.v1.RequestId
-	(*Client)(nil),                                      // 36: chronik.cluster.v1.Client
-	(*Command)(nil),                                     // 37: chronik.cluster.v1.Command
-	(*Answer)(nil),                                      // 38: chronik.cluster.v1.Answer
-	(*ConfigEntry)(nil),                                 // 39: chronik.cluster.v1.ConfigEntry
-	(*ReplicaAssignment)(nil),                           // 40: chronik.cluster.v1.ReplicaAssignment
-	(*CreateTopics)(nil),                                // 41: chronik.cluster.v1.CreateTopics
-	(*CreateTopicsAnswer)(nil),                          // 42: chronik.cluster.v1.CreateTopicsAnswer
-	(*DeleteTopics)(nil),                                // 43: chronik.cluster.v1.DeleteTopics
-	(*DeleteTopicsAnswer)(nil),                          // 44: chronik.cluster.v1.DeleteTopicsAnswer
-	(*CreatePartitions)(nil),                            // 45: chronik.cluster.v1.CreatePartitions
-	(*CreatePartitionsAnswer)(nil),                      // 46: chronik.cluster.v1.CreatePartitionsAnswer
-	(*AllocateProducerIds)(nil),                         // 47: chronik.cluster.v1.AllocateProducerIds
-	(*AllocateProducerIdsAnswer)(nil),                   // 48: chronik.cluster.v1.AllocateProducerIdsAnswer
-	(*AlterConfigs)(nil),                                // 49: chronik.cluster.v1.AlterConfigs
-	(*AlterConfigsAnswer)(nil),                          // 50: chronik.cluster.v1.AlterConfigsAnswer
-	(*QuotaEntity)(nil),                                 // 51: chronik.cluster.v1.QuotaEntity
-	(*QuotaValue)(nil),                                  // 52: chronik.cluster.v1.QuotaValue
-	(*AlterClientQuotas)(nil),                           // 53: chronik.cluster.v1.AlterClientQuotas
-	(*AlterClientQuotasAnswer)(nil),                     // 54: chronik.cluster.v1.AlterClientQuotasAnswer
-	(*AlterScramCredentials)(nil),                       // 55: chronik.cluster.v1.AlterScramCredentials
-	(*AlterScramCredentialsAnswer)(nil),                 // 56: chronik.cluster.v1.AlterScramCredentialsAnswer
-	(*Acl)(nil),                                         // 57: chronik.cluster.v1.Acl
-	(*MirrorEntry)(nil),                                 // 58: chronik.cluster.v1.MirrorEntry
-	(*AdoptMirrorEntries)(nil),                          // 59: chronik.cluster.v1.AdoptMirrorEntries
-	(*SyncMirrorEntries)(nil),                           // 60: chronik.cluster.v1.SyncMirrorEntries
-	(*SyncMirrorEntriesAnswer)(nil),                     // 61: chronik.cluster.v1.SyncMirrorEntriesAnswer
-	(*CreateAcls)(nil),                                  // 62: chronik.cluster.v1.CreateAcls
-	(*CreateAclsAnswer)(nil),                            // 63: chronik.cluster.v1.CreateAclsAnswer
-	(*DeleteAcls)(nil),                                  // 64: chronik.cluster.v1.DeleteAcls
-	(*DeleteAclsAnswer)(nil),                            // 65: chronik.cluster.v1.DeleteAclsAnswer
-	(*UpdateFeatures)(nil),                              // 66: chronik.cluster.v1.UpdateFeatures
-	(*ElectLeaders)(nil),                                // 67: chronik.cluster.v1.ElectLeaders
-	(*ElectLeadersAnswer)(nil),                          // 68: chronik.cluster.v1.ElectLeadersAnswer
-	(*AlterPartitionReassignments)(nil),                 // 69: chronik.cluster.v1.AlterPartitionReassignments
-	(*AlterPartitionReassignmentsAnswer)(nil),           // 70: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	(*RegisterBroker)(nil),                              // 71: chronik.cluster.v1.RegisterBroker
-	(*RegisterBrokerAnswer)(nil),                        // 72: chronik.cluster.v1.RegisterBrokerAnswer
-	(*FenceBroker)(nil),                                 // 73: chronik.cluster.v1.FenceBroker
-	(*UnfenceBroker)(nil),                               // 74: chronik.cluster.v1.UnfenceBroker
-	(*ShutdownBroker)(nil),                              // 75: chronik.cluster.v1.ShutdownBroker
-	(*AssignDirectories)(nil),                           // 76: chronik.cluster.v1.AssignDirectories
-	(*AssignDirectoriesAnswer)(nil),                     // 77: chronik.cluster.v1.AssignDirectoriesAnswer
-	(*AlterPartition)(nil),                              // 78: chronik.cluster.v1.AlterPartition
-	(*AlterPartitionAnswer)(nil),                        // 79: chronik.cluster.v1.AlterPartitionAnswer
-	(*FailReplicas)(nil),                                // 80: chronik.cluster.v1.FailReplicas
-	(*FailReplicasAnswer)(nil),                          // 81: chronik.cluster.v1.FailReplicasAnswer
-	(*SetStorage)(nil),                                  // 82: chronik.cluster.v1.SetStorage
-	(*FormCluster)(nil),                                 // 83: chronik.cluster.v1.FormCluster
-	(*ActivateController)(nil),                          // 84: chronik.cluster.v1.ActivateController
-	(*RepairPartitions)(nil),                            // 85: chronik.cluster.v1.RepairPartitions
-	(*UnregisterBroker)(nil),                            // 86: chronik.cluster.v1.UnregisterBroker
-	(*AdmitNode)(nil),                                   // 87: chronik.cluster.v1.AdmitNode
-	(*LogEndsRequest_Partition)(nil),                    // 88: chronik.cluster.v1.LogEndsRequest.Partition
-	(*LogEndsResponse_LogEnd)(nil),                      // 89: chronik.cluster.v1.LogEndsResponse.LogEnd
-	(*HighWatermarksRequest_Partition)(nil),             // 90: chronik.cluster.v1.HighWatermarksRequest.Partition
-	(*BacklogsRequest_Position)(nil),                    // 91: chronik.cluster.v1.BacklogsRequest.Position
-	(*BacklogsResponse_Backlog)(nil),                    // 92: chronik.cluster.v1.BacklogsResponse.Backlog
-	(*RestoreOffer_Broker)(nil),                         // 93: chronik.cluster.v1.RestoreOffer.Broker
-	(*CreateTopics_Topic)(nil),                          // 94: chronik.cluster.v1.CreateTopics.Topic
-	(*CreateTopicsAnswer_Topic)(nil),                    // 95: chronik.cluster.v1.CreateTopicsAnswer.Topic
-	(*DeleteTopics_Topic)(nil),                          // 96: chronik.cluster.v1.DeleteTopics.Topic
-	(*DeleteTopicsAnswer_Topic)(nil),                    // 97: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	(*CreatePartitions_Topic)(nil),                      // 98: chronik.cluster.v1.CreatePartitions.Topic
-	(*CreatePartitionsAnswer_Topic)(nil),                // 99: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	(*AlterConfigs_Change)(nil),                         // 100: chronik.cluster.v1.AlterConfigs.Change
-	(*AlterConfigs_Resource)(nil),                       // 101: chronik.cluster.v1.AlterConfigs.Resource
-	(*AlterConfigsAnswer_Resource)(nil),                 // 102: chronik.cluster.v1.AlterConfigsAnswer.Resource
-	(*AlterClientQuotas_Entry)(nil),                     // 103: chronik.cluster.v1.AlterClientQuotas.Entry
-	(*AlterClientQuotasAnswer_Result)(nil),              // 104: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	(*AlterScramCredentials_Removal)(nil),               // 105: chronik.cluster.v1.AlterScramCredentials.Removal
-	(*AlterScramCredentials_Credential)(nil),            // 106: chronik.cluster.v1.AlterScramCredentials.Credential
-	(*AlterScramCredentialsAnswer_Result)(nil),          // 107: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	(*SyncMirrorEntries_Change)(nil),                    // 108: chronik.cluster.v1.SyncMirrorEntries.Change
-	(*CreateAclsAnswer_Result)(nil),                     // 109: chronik.cluster.v1.CreateAclsAnswer.Result
-	(*DeleteAcls_Filter)(nil),                           // 110: chronik.cluster.v1.DeleteAcls.Filter
-	(*DeleteAclsAnswer_Result)(nil),                     // 111: chronik.cluster.v1.DeleteAclsAnswer.Result
-	(*UpdateFeatures_Update)(nil),                       // 112: chronik.cluster.v1.UpdateFeatures.Update
-	(*ElectLeaders_Topic)(nil),                          // 113: chronik.cluster.v1.ElectLeaders.Topic
-	(*ElectLeadersAnswer_Partition)(nil),                // 114: chronik.cluster.v1.ElectLeadersAnswer.Partition
-	(*ElectLeadersAnswer_Topic)(nil),                    // 115: chronik.cluster.v1.ElectLeadersAnswer.Topic
-	(*AlterPartitionReassignments_Partition)(nil),       // 116: chronik.cluster.v1.AlterPartitionReassignments.Partition
-	(*AlterPartitionReassignments_Topic)(nil),           // 117: chronik.cluster.v1.AlterPartitionReassignments.Topic
-	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	(*AssignDirectories_Assignment)(nil),                // 120: chronik.cluster.v1.AssignDirectories.Assignment
-	(*AssignDirectoriesAnswer_Refused)(nil),             // 121: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	(*AlterPartition_Member)(nil),                       // 122: chronik.cluster.v1.AlterPartition.Member
-	(*AlterPartition_Partition)(nil),                    // 123: chronik.cluster.v1.AlterPartition.Partition
-	(*AlterPartitionAnswer_Partition)(nil),              // 124: chronik.cluster.v1.AlterPartitionAnswer.Partition
-	(*FailReplicas_Partition)(nil),                      // 125: chronik.cluster.v1.FailReplicas.Partition
-	(*KafkaData)(nil),                                   // 126: chronik.cluster.v1.KafkaData
-	(*SetNodeStates)(nil),                               // 127: chronik.cluster.v1.SetNodeStates
-	(*SetRebalancing)(nil),                              // 128: chronik.cluster.v1.SetRebalancing
-	(*FinishImport)(nil),                                // 129: chronik.cluster.v1.FinishImport
-	(*AdoptStore)(nil),                                  // 130: chronik.cluster.v1.AdoptStore
-	(*RestoreTopic)(nil),                                // 131: chronik.cluster.v1.RestoreTopic
-	(*PutMirror)(nil),                                   // 132: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),                                // 133: chronik.cluster.v1.DeleteMirror
-	(*ChangeMirror)(nil),                                // 134: chronik.cluster.v1.ChangeMirror
-	(*ReverseMirrorTopic)(nil),                          // 135: chronik.cluster.v1.ReverseMirrorTopic
-	(*CompleteRestore)(nil),                             // 136: chronik.cluster.v1.CompleteRestore
-	(*CommitTier)(nil),                                  // 137: chronik.cluster.v1.CommitTier
-	(*TrimTier)(nil),                                    // 138: chronik.cluster.v1.TrimTier
-	(*RegisterStore)(nil),                               // 139: chronik.cluster.v1.RegisterStore
-	(*RenewStoreOwner)(nil),                             // 140: chronik.cluster.v1.RenewStoreOwner
-	(*CommitBackup)(nil),                                // 141: chronik.cluster.v1.CommitBackup
-	(*SyncMirrorTopic)(nil),                             // 142: chronik.cluster.v1.SyncMirrorTopic
-	(*FinishPromotion)(nil),                             // 143: chronik.cluster.v1.FinishPromotion
-	(*ReportMirror)(nil),                                // 144: chronik.cluster.v1.ReportMirror
-}
+var (
+	file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+	file_chronik_cluster_v1_cluster_proto_msgTypes  = make([]protoimpl.MessageInfo, 118)
+	file_chronik_cluster_v1_cluster_proto_goTypes   = []any{
+		NodeState(0),                                        // 0: chronik.cluster.v1.NodeState
+		Roles(0),                                            // 1: chronik.cluster.v1.Roles
+		Want(0),                                             // 2: chronik.cluster.v1.Want
+		Storage(0),                                          // 3: chronik.cluster.v1.Storage
+		ConfigOp(0),                                         // 4: chronik.cluster.v1.ConfigOp
+		UpgradeType(0),                                      // 5: chronik.cluster.v1.UpgradeType
+		FenceCause(0),                                       // 6: chronik.cluster.v1.FenceCause
+		AlterPartitionReassignments_Origin(0),               // 7: chronik.cluster.v1.AlterPartitionReassignments.Origin
+		(*IdentifyRequest)(nil),                             // 8: chronik.cluster.v1.IdentifyRequest
+		(*IdentifyResponse)(nil),                            // 9: chronik.cluster.v1.IdentifyResponse
+		(*ProbeRequest)(nil),                                // 10: chronik.cluster.v1.ProbeRequest
+		(*ProbeResponse)(nil),                               // 11: chronik.cluster.v1.ProbeResponse
+		(*LogEndsRequest)(nil),                              // 12: chronik.cluster.v1.LogEndsRequest
+		(*LogEndsResponse)(nil),                             // 13: chronik.cluster.v1.LogEndsResponse
+		(*HighWatermarksRequest)(nil),                       // 14: chronik.cluster.v1.HighWatermarksRequest
+		(*HighWatermarksResponse)(nil),                      // 15: chronik.cluster.v1.HighWatermarksResponse
+		(*BacklogsRequest)(nil),                             // 16: chronik.cluster.v1.BacklogsRequest
+		(*BacklogsResponse)(nil),                            // 17: chronik.cluster.v1.BacklogsResponse
+		(*Founder)(nil),                                     // 18: chronik.cluster.v1.Founder
+		(*Hello)(nil),                                       // 19: chronik.cluster.v1.Hello
+		(*RestoreOffer)(nil),                                // 20: chronik.cluster.v1.RestoreOffer
+		(*Ping)(nil),                                        // 21: chronik.cluster.v1.Ping
+		(*JoinRequest)(nil),                                 // 22: chronik.cluster.v1.JoinRequest
+		(*JoinResponse)(nil),                                // 23: chronik.cluster.v1.JoinResponse
+		(*LeaveRequest)(nil),                                // 24: chronik.cluster.v1.LeaveRequest
+		(*CurrentIndexRequest)(nil),                         // 25: chronik.cluster.v1.CurrentIndexRequest
+		(*CurrentIndexResponse)(nil),                        // 26: chronik.cluster.v1.CurrentIndexResponse
+		(*Listener)(nil),                                    // 27: chronik.cluster.v1.Listener
+		(*FeatureRange)(nil),                                // 28: chronik.cluster.v1.FeatureRange
+		(*RegisterRequest)(nil),                             // 29: chronik.cluster.v1.RegisterRequest
+		(*AnnounceRegistry)(nil),                            // 30: chronik.cluster.v1.AnnounceRegistry
+		(*RegisterResponse)(nil),                            // 31: chronik.cluster.v1.RegisterResponse
+		(*Beat)(nil),                                        // 32: chronik.cluster.v1.Beat
+		(*BeatReply)(nil),                                   // 33: chronik.cluster.v1.BeatReply
+		(*PeerAddress)(nil),                                 // 34: chronik.cluster.v1.PeerAddress
+		(*RequestId)(nil),                                   // 35: chronik.cluster.v1.RequestId
+		(*Client)(nil),                                      // 36: chronik.cluster.v1.Client
+		(*Command)(nil),                                     // 37: chronik.cluster.v1.Command
+		(*Answer)(nil),                                      // 38: chronik.cluster.v1.Answer
+		(*ConfigEntry)(nil),                                 // 39: chronik.cluster.v1.ConfigEntry
+		(*ReplicaAssignment)(nil),                           // 40: chronik.cluster.v1.ReplicaAssignment
+		(*CreateTopics)(nil),                                // 41: chronik.cluster.v1.CreateTopics
+		(*CreateTopicsAnswer)(nil),                          // 42: chronik.cluster.v1.CreateTopicsAnswer
+		(*DeleteTopics)(nil),                                // 43: chronik.cluster.v1.DeleteTopics
+		(*DeleteTopicsAnswer)(nil),                          // 44: chronik.cluster.v1.DeleteTopicsAnswer
+		(*CreatePartitions)(nil),                            // 45: chronik.cluster.v1.CreatePartitions
+		(*CreatePartitionsAnswer)(nil),                      // 46: chronik.cluster.v1.CreatePartitionsAnswer
+		(*AllocateProducerIds)(nil),                         // 47: chronik.cluster.v1.AllocateProducerIds
+		(*AllocateProducerIdsAnswer)(nil),                   // 48: chronik.cluster.v1.AllocateProducerIdsAnswer
+		(*AlterConfigs)(nil),                                // 49: chronik.cluster.v1.AlterConfigs
+		(*AlterConfigsAnswer)(nil),                          // 50: chronik.cluster.v1.AlterConfigsAnswer
+		(*QuotaEntity)(nil),                                 // 51: chronik.cluster.v1.QuotaEntity
+		(*QuotaValue)(nil),                                  // 52: chronik.cluster.v1.QuotaValue
+		(*AlterClientQuotas)(nil),                           // 53: chronik.cluster.v1.AlterClientQuotas
+		(*AlterClientQuotasAnswer)(nil),                     // 54: chronik.cluster.v1.AlterClientQuotasAnswer
+		(*AlterScramCredentials)(nil),                       // 55: chronik.cluster.v1.AlterScramCredentials
+		(*AlterScramCredentialsAnswer)(nil),                 // 56: chronik.cluster.v1.AlterScramCredentialsAnswer
+		(*Acl)(nil),                                         // 57: chronik.cluster.v1.Acl
+		(*MirrorEntry)(nil),                                 // 58: chronik.cluster.v1.MirrorEntry
+		(*AdoptMirrorEntries)(nil),                          // 59: chronik.cluster.v1.AdoptMirrorEntries
+		(*SyncMirrorEntries)(nil),                           // 60: chronik.cluster.v1.SyncMirrorEntries
+		(*SyncMirrorEntriesAnswer)(nil),                     // 61: chronik.cluster.v1.SyncMirrorEntriesAnswer
+		(*CreateAcls)(nil),                                  // 62: chronik.cluster.v1.CreateAcls
+		(*CreateAclsAnswer)(nil),                            // 63: chronik.cluster.v1.CreateAclsAnswer
+		(*DeleteAcls)(nil),                                  // 64: chronik.cluster.v1.DeleteAcls
+		(*DeleteAclsAnswer)(nil),                            // 65: chronik.cluster.v1.DeleteAclsAnswer
+		(*UpdateFeatures)(nil),                              // 66: chronik.cluster.v1.UpdateFeatures
+		(*ElectLeaders)(nil),                                // 67: chronik.cluster.v1.ElectLeaders
+		(*ElectLeadersAnswer)(nil),                          // 68: chronik.cluster.v1.ElectLeadersAnswer
+		(*AlterPartitionReassignments)(nil),                 // 69: chronik.cluster.v1.AlterPartitionReassignments
+		(*AlterPartitionReassignmentsAnswer)(nil),           // 70: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+		(*RegisterBroker)(nil),                              // 71: chronik.cluster.v1.RegisterBroker
+		(*RegisterBrokerAnswer)(nil),                        // 72: chronik.cluster.v1.RegisterBrokerAnswer
+		(*FenceBroker)(nil),                                 // 73: chronik.cluster.v1.FenceBroker
+		(*UnfenceBroker)(nil),                               // 74: chronik.cluster.v1.UnfenceBroker
+		(*ShutdownBroker)(nil),                              // 75: chronik.cluster.v1.ShutdownBroker
+		(*AssignDirectories)(nil),                           // 76: chronik.cluster.v1.AssignDirectories
+		(*AssignDirectoriesAnswer)(nil),                     // 77: chronik.cluster.v1.AssignDirectoriesAnswer
+		(*AlterPartition)(nil),                              // 78: chronik.cluster.v1.AlterPartition
+		(*AlterPartitionAnswer)(nil),                        // 79: chronik.cluster.v1.AlterPartitionAnswer
+		(*FailReplicas)(nil),                                // 80: chronik.cluster.v1.FailReplicas
+		(*FailReplicasAnswer)(nil),                          // 81: chronik.cluster.v1.FailReplicasAnswer
+		(*SetStorage)(nil),                                  // 82: chronik.cluster.v1.SetStorage
+		(*FormCluster)(nil),                                 // 83: chronik.cluster.v1.FormCluster
+		(*ActivateController)(nil),                          // 84: chronik.cluster.v1.ActivateController
+		(*RepairPartitions)(nil),                            // 85: chronik.cluster.v1.RepairPartitions
+		(*UnregisterBroker)(nil),                            // 86: chronik.cluster.v1.UnregisterBroker
+		(*AdmitNode)(nil),                                   // 87: chronik.cluster.v1.AdmitNode
+		(*LogEndsRequest_Partition)(nil),                    // 88: chronik.cluster.v1.LogEndsRequest.Partition
+		(*LogEndsResponse_LogEnd)(nil),                      // 89: chronik.cluster.v1.LogEndsResponse.LogEnd
+		(*HighWatermarksRequest_Partition)(nil),             // 90: chronik.cluster.v1.HighWatermarksRequest.Partition
+		(*BacklogsRequest_Position)(nil),                    // 91: chronik.cluster.v1.BacklogsRequest.Position
+		(*BacklogsResponse_Backlog)(nil),                    // 92: chronik.cluster.v1.BacklogsResponse.Backlog
+		(*RestoreOffer_Broker)(nil),                         // 93: chronik.cluster.v1.RestoreOffer.Broker
+		(*CreateTopics_Topic)(nil),                          // 94: chronik.cluster.v1.CreateTopics.Topic
+		(*CreateTopicsAnswer_Topic)(nil),                    // 95: chronik.cluster.v1.CreateTopicsAnswer.Topic
+		(*DeleteTopics_Topic)(nil),                          // 96: chronik.cluster.v1.DeleteTopics.Topic
+		(*DeleteTopicsAnswer_Topic)(nil),                    // 97: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+		(*CreatePartitions_Topic)(nil),                      // 98: chronik.cluster.v1.CreatePartitions.Topic
+		(*CreatePartitionsAnswer_Topic)(nil),                // 99: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+		(*AlterConfigs_Change)(nil),                         // 100: chronik.cluster.v1.AlterConfigs.Change
+		(*AlterConfigs_Resource)(nil),                       // 101: chronik.cluster.v1.AlterConfigs.Resource
+		(*AlterConfigsAnswer_Resource)(nil),                 // 102: chronik.cluster.v1.AlterConfigsAnswer.Resource
+		(*AlterClientQuotas_Entry)(nil),                     // 103: chronik.cluster.v1.AlterClientQuotas.Entry
+		(*AlterClientQuotasAnswer_Result)(nil),              // 104: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+		(*AlterScramCredentials_Removal)(nil),               // 105: chronik.cluster.v1.AlterScramCredentials.Removal
+		(*AlterScramCredentials_Credential)(nil),            // 106: chronik.cluster.v1.AlterScramCredentials.Credential
+		(*AlterScramCredentialsAnswer_Result)(nil),          // 107: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+		(*SyncMirrorEntries_Change)(nil),                    // 108: chronik.cluster.v1.SyncMirrorEntries.Change
+		(*CreateAclsAnswer_Result)(nil),                     // 109: chronik.cluster.v1.CreateAclsAnswer.Result
+		(*DeleteAcls_Filter)(nil),                           // 110: chronik.cluster.v1.DeleteAcls.Filter
+		(*DeleteAclsAnswer_Result)(nil),                     // 111: chronik.cluster.v1.DeleteAclsAnswer.Result
+		(*UpdateFeatures_Update)(nil),                       // 112: chronik.cluster.v1.UpdateFeatures.Update
+		(*ElectLeaders_Topic)(nil),                          // 113: chronik.cluster.v1.ElectLeaders.Topic
+		(*ElectLeadersAnswer_Partition)(nil),                // 114: chronik.cluster.v1.ElectLeadersAnswer.Partition
+		(*ElectLeadersAnswer_Topic)(nil),                    // 115: chronik.cluster.v1.ElectLeadersAnswer.Topic
+		(*AlterPartitionReassignments_Partition)(nil),       // 116: chronik.cluster.v1.AlterPartitionReassignments.Partition
+		(*AlterPartitionReassignments_Topic)(nil),           // 117: chronik.cluster.v1.AlterPartitionReassignments.Topic
+		(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+		(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+		(*AssignDirectories_Assignment)(nil),                // 120: chronik.cluster.v1.AssignDirectories.Assignment
+		(*AssignDirectoriesAnswer_Refused)(nil),             // 121: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+		(*AlterPartition_Member)(nil),                       // 122: chronik.cluster.v1.AlterPartition.Member
+		(*AlterPartition_Partition)(nil),                    // 123: chronik.cluster.v1.AlterPartition.Partition
+		(*AlterPartitionAnswer_Partition)(nil),              // 124: chronik.cluster.v1.AlterPartitionAnswer.Partition
+		(*FailReplicas_Partition)(nil),                      // 125: chronik.cluster.v1.FailReplicas.Partition
+		(*KafkaData)(nil),                                   // 126: chronik.cluster.v1.KafkaData
+		(*SetNodeStates)(nil),                               // 127: chronik.cluster.v1.SetNodeStates
+		(*SetRebalancing)(nil),                              // 128: chronik.cluster.v1.SetRebalancing
+		(*FinishImport)(nil),                                // 129: chronik.cluster.v1.FinishImport
+		(*AdoptStore)(nil),                                  // 130: chronik.cluster.v1.AdoptStore
+		(*RestoreTopic)(nil),                                // 131: chronik.cluster.v1.RestoreTopic
+		(*PutMirror)(nil),                                   // 132: chronik.cluster.v1.PutMirror
+		(*DeleteMirror)(nil),                                // 133: chronik.cluster.v1.DeleteMirror
+		(*ChangeMirror)(nil),                                // 134: chronik.cluster.v1.ChangeMirror
+		(*ReverseMirrorTopic)(nil),                          // 135: chronik.cluster.v1.ReverseMirrorTopic
+		(*CompleteRestore)(nil),                             // 136: chronik.cluster.v1.CompleteRestore
+		(*CommitTier)(nil),                                  // 137: chronik.cluster.v1.CommitTier
+		(*TrimTier)(nil),                                    // 138: chronik.cluster.v1.TrimTier
+		(*RegisterStore)(nil),                               // 139: chronik.cluster.v1.RegisterStore
+		(*RenewStoreOwner)(nil),                             // 140: chronik.cluster.v1.RenewStoreOwner
+		(*CommitBackup)(nil),                                // 141: chronik.cluster.v1.CommitBackup
+		(*SyncMirrorTopic)(nil),                             // 142: chronik.cluster.v1.SyncMirrorTopic
+		(*FinishPromotion)(nil),                             // 143: chronik.cluster.v1.FinishPromotion
+		(*ReportMirror)(nil),                                // 144: chronik.cluster.v1.ReportMirror
+	}
+)
+
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	88,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
 	89,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd

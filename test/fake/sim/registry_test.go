@@ -231,19 +231,18 @@ func TestAnAcceptedLossSkipsSchemaIDsOnce(t *testing.T) {
 	withRegistryNodes(t, 3, func(r registryNodes) {
 		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1,`)
 		r.recover()
-		for _, n := range r.Nodes {
-			n.Kill()
-			if err := loss.Mark(n.Files(), "/data"); err != nil {
-				r.t.Fatal(err)
-			}
+		leader, repaired := r.roles()
+		repaired.Kill()
+		if err := loss.Mark(repaired.Files(), "/data"); err != nil {
+			r.t.Fatal(err)
 		}
 		r.recover()
-		r.want(r.Nodes[0], registerFixed("b", "2"), `"id":300001,`)
-		leader, _ := r.roles()
-		r.want(leader, registerFixed("c", "3"), `"id":300002,`)
-		if loss.Marked(leader.Files(), "/data") {
-			r.t.Error("the leader keeps the marker, and would skip IDs after each start")
+		if loss.Marked(repaired.Files(), "/data") {
+			r.t.Error("the node keeps the marker, and would skip IDs after each start")
 		}
+		r.want(leader, registerFixed("b", "2"), `"id":1000001,`)
+		leader.Kill()
+		r.want(repaired, registerFixed("c", "3"), `"id":1000002,`)
 	})
 }
 

@@ -1,0 +1,55 @@
+package state
+
+import (
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// Each event in which the log may lose records raises Options.IDFloor by one range of IDs. That floor alone would not cover
+// the IDs that an import, a mirror or the topic of another registry has pushed beyond it. The next new ID therefore skips one
+// range for each event, starting from the highest ID that is known. The log records which floor has had its skip.
+
+// lossRoom is how far a lost ID can be above the highest known one: the first ID beside a mirror or the topic of another
+// registry can be two cycles above the previous one.
+const lossRoom = 3 * idCycle
+
+// floorValue has the Options.IDFloor under which the last skip has happened.
+type floorValue struct {
+	IDFloor int32 `json:"idFloor"`
+}
+
+// Floor returns the ID above which the next new schema gets its own. foreign is an ID up to which another registry may
+// assign IDs, or 0.
+func (s *State) Floor(foreign int32) int32 {
+	return s.afterLosses(max(s.lastID, s.sourceFloor(), foreign))
+}
+
+// MaxID returns the highest ID that this registry may have assigned, also in records that its log has lost.
+func (s *State) MaxID() int32 { return s.afterLosses(s.lastID) }
+
+// afterLosses returns an ID above those that lost records may have assigned, given the highest known one.
+func (s *State) afterLosses(highest int32) int32 {
+	highest = max(highest, s.skippedFloor)
+	if s.idFloor <= s.skippedFloor {
+		return highest
+	}
+	rangeStart := (int64(highest) + lossRoom) / metadata.SchemaIDRange * metadata.SchemaIDRange
+	skipped := min(rangeStart+int64(s.idFloor-s.skippedFloor), metadata.MaxSchemaIDFloor)
+	return max(highest, int32(skipped))
+}
+
+// recordSkip returns the record that accompanies the first new ID after a loss, if any.
+func (s *State) recordSkip() []coordinator.Record {
+	if s.idFloor <= s.skippedFloor {
+		return nil
+	}
+	return []coordinator.Record{Key{Kind: KindFloor}.record(floorValue{IDFloor: s.idFloor})}
+}
+
+func (s *State) applyFloor(value []byte) error {
+	v, err := decode[floorValue](value)
+	if v != nil {
+		s.skippedFloor = max(s.skippedFloor, v.IDFloor)
+	}
+	return err
+}

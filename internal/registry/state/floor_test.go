@@ -1,0 +1,55 @@
+package state
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+func TestLostIDsAreSkipped(t *testing.T) {
+	for _, c := range []struct{ lastID, losses, want int32 }{
+		{5, 0, 6},
+		{5, 1, 1_000_001},
+		{999_999, 1, 2_000_001},
+		{5_000_005, 1, 6_000_001},
+		{5_000_005, 2, 7_000_001}, // the second loss may include the first skip
+		{math.MaxInt32 - 10, 1, math.MaxInt32 - 9},
+	} {
+		log := []coordinator.Record{Key{Kind: KindCounter}.record(counterValue{LastID: c.lastID})}
+		// register loads the log, as a new leader does, and returns the ID of a new schema.
+		register := func(losses int32) int32 {
+			s, err := Replay(log, losses*metadata.SchemaIDRange, "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			name := fmt.Sprint("F", len(log))
+			records := registration(t, s, name, `{"type":"fixed","size":1,"name":"`+name+`"}`)
+			next, err := s.Apply(records...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if s.MaxID() != next.lastID-1 {
+				t.Errorf("%+v: a copy reserves the IDs up to %d, but the next is %d", c, s.MaxID(), next.lastID)
+			}
+			log = append(log, records...)
+			return next.lastID
+		}
+		if first, second := register(c.losses), register(c.losses); first != c.want || second != first+1 {
+			t.Errorf("%+v: the new IDs are %d and %d", c, first, second)
+		}
+		want := min(int64(c.want)+metadata.SchemaIDRange/2, metadata.MaxSchemaIDFloor)
+		if got := register(c.losses + 1); int64(got) <= want {
+			t.Errorf("%+v: after a further loss, the new ID is %d, want one above %d", c, got, want)
+		}
+	}
+}
+
+func TestLostIDsBesideAnotherRegistryAreSkipped(t *testing.T) {
+	s := &State{idFloor: metadata.SchemaIDRange}
+	if got := s.Floor(5_100_000); got != 6_000_000 {
+		t.Errorf("the floor is %d, want 6000000", got)
+	}
+}
