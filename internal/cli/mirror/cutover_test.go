@@ -51,3 +51,20 @@ func TestAFailoverWarnsThatANewControllerLacksNotes(t *testing.T) {
 		t.Errorf("the controller has read the source, but the command warns of %q", lines)
 	}
 }
+
+func TestADescriptionDoesNotOverstateTheAgeOfOffsets(t *testing.T) {
+	m := mirrors.Mirror{MetadataCopied: new(time.UnixMilli(1)), Topics: []mirrors.Topic{{Name: "t"}}}
+	check := func(want bool) {
+		t.Helper()
+		var out strings.Builder
+		err := command.Result{Table: func(t *command.Table) { metadataLine(t, m) }}.Print(&out, "table")
+		if err != nil || strings.Contains(out.String(), "group offsets: as of") != want {
+			t.Errorf("the line is %q, want the time of the offsets: %t; error: %v", out.String(), want, err)
+		}
+	}
+	check(false) // after the cutover
+	m.ReadOnlyTopics = 1
+	check(true)
+	m.Notes = []mirrors.Note{{Kind: "offsets-held"}}
+	check(false)
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 func (c *connection) list() *cobra.Command {
@@ -72,6 +73,21 @@ func (c *connection) describe() *cobra.Command {
 	return cmd
 }
 
+// metadataLine shows the age of the copied metadata. A pass also succeeds if it holds the offsets back, or has nothing
+// left to copy.
+func metadataLine(t *command.Table, m mirrors.Mirror) {
+	held := slices.ContainsFunc(m.Notes, func(n mirrors.Note) bool { return n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD) })
+	switch {
+	case m.ReadOnlyTopics == 0 && len(m.Topics) > 0:
+	case m.MetadataCopied != nil && held:
+		t.Line("metadata: as of %s; the group offsets are older, because they wait for records", formatTime(*m.MetadataCopied))
+	case m.MetadataCopied != nil:
+		t.Line("metadata and group offsets: as of %s", formatTime(*m.MetadataCopied))
+	case m.ReadOnlyTopics > 0:
+		t.Line("metadata and group offsets: no complete copy is known")
+	}
+}
+
 func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 	t.Line("mirror %s of cluster %s: %s", m.Name, m.SourceClusterID, m.Mirror.String())
 	for _, line := range mirrors.Errors(m.Topics) {
@@ -90,11 +106,7 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 		t.Line("  omitted: %s on which you lack DESCRIBE permission", client.Plural(m.HiddenTopics, "topic"))
 	}
 	settingsLines(t, m.Settings)
-	if m.MetadataCopied != nil {
-		t.Line("metadata and group offsets: as of %s", formatTime(*m.MetadataCopied))
-	} else if m.ReadOnlyTopics > 0 {
-		t.Line("metadata and group offsets: no complete copy is known")
-	}
+	metadataLine(t, m)
 	schemaLines(t, m.Schemas)
 	t.Head("TOPIC", "STATE", "SINCE", "PARTITIONS", "LAG", "LAG TIME")
 	for _, topic := range m.Topics {
