@@ -77,6 +77,7 @@ var commands = map[reflect.Type]Traits{
 
 	// Requests of brokers.
 	kind[clusterv1.Command_FinishPromotion](): {Class: ClassBroker, Forwarded: true},
+	kind[clusterv1.Command_SetOffsetsAhead](): {Class: ClassBroker, Forwarded: true},
 	kind[clusterv1.Command_ReportMirror](): {
 		Class: ClassBroker, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetReportMirror().GetBrokerId() },

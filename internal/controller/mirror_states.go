@@ -182,3 +182,29 @@ func (d *decision) finishPromotion(c *clusterv1.FinishPromotion) (*clusterv1.Ans
 	}
 	return d.ok(), nil
 }
+
+// setOffsetsAhead stores the warnings about a mirror's offsets, which a failover needs even after a change of the controller.
+func (d *decision) setOffsetsAhead(c *clusterv1.SetOffsetsAhead) (*clusterv1.Answer, *metadata.Error) {
+	if err := d.img.RequireFeature("stored notes of mirrors", metadata.MirrorVersion, metadata.LevelStandby); err != nil {
+		return nil, err
+	}
+	if _, term := d.img.Controller(); term != c.GetTerm() {
+		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the controller has changed since the offsets were checked")
+	}
+	var recs []*metadata.Record
+	for _, change := range c.GetTopics() {
+		id, _ := toID(change.GetTopicId())
+		t := d.img.TopicByID(id)
+		if t == nil || t.Mirror == nil || t.Mirror.GetSinceMs() != change.GetSinceMs() {
+			return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "topic %s has changed since the offsets were checked", metadata.FormatID(id))
+		}
+		origin := proto.CloneOf(t.Mirror)
+		origin.OffsetsAhead = nil
+		if ahead := change.GetOffsetsAhead(); ahead.GetExemption() != 0 || ahead.GetPurged() {
+			origin.OffsetsAhead = &clusterv1.MirrorOffsetsAhead{Exemption: ahead.GetExemption(), Purged: ahead.GetPurged()}
+		}
+		recs = append(recs, metadata.MirrorTopicRecord(id, origin))
+	}
+	d.emit(recs...)
+	return d.ok(), nil
+}

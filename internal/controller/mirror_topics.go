@@ -215,10 +215,15 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 		m.Closed = false
 		d.emit(metadata.MirrorRecord(m))
 	}
-	d.emit(metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{
+	origin := &clusterv1.MirrorTopic{
 		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(c.GetSourceTopicId()),
 		State: mirroring, SinceMs: max(c.GetNowMs(), d.img.NowMillis()),
-	}))
+	}
+	// The truncation discards results, but not the offsets of their input.
+	if len(m.GetGroups()) > 0 && d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby {
+		origin.OffsetsAhead = &clusterv1.MirrorOffsetsAhead{Exemption: clusterv1.MirrorOffsetsAhead_EXEMPTION_REVERSAL}
+	}
+	d.emit(metadata.MirrorTopicRecord(id, origin))
 	for i, p := range t.Partitions {
 		point := &clusterv1.MirrorPoint{LeaderEpoch: -1}
 		if i < len(c.GetPoints()) {

@@ -74,6 +74,11 @@ func (p *Partition) ReadOnly() bool {
 	return p.mirror.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN
 }
 
+// Truncating reports whether the replicas of a mirrored partition are discarding records that its source lacks.
+func (p *Partition) Truncating() bool {
+	return p.mirror.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING
+}
+
 // CutsTier reports whether the object store has records that a running failback has yet to drop.
 func (p *Partition) CutsTier() bool {
 	return p.mirror != nil && p.mirror.TierLimit != nil && p.Tier().Exceeds(p.mirror.GetTierLimit(), p.mirror.GetPoint().GetLeaderEpoch())

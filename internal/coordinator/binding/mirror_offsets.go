@@ -208,7 +208,10 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 	for t := range img.MirrorTopics(req.GetMirror()) {
 		topics[t.Name] = t.Mirroring()
 	}
-	resp := &mirrorv1.ListResponse{}
+	resp, starts := &mirrorv1.ListResponse{}, logStarts{}
+	for _, s := range req.GetLogStarts() {
+		starts[partitionID{string(s.GetTopicId()), s.GetPartition()}] = s.GetOffset()
+	}
 	for _, partition := range req.GetPartitions() {
 		groups, err := g.listShard(ctx, partition, topics)
 		if err != nil {
@@ -217,11 +220,31 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 		for _, copied := range groups {
 			g.addShareState(ctx, img, topics, &copied)
 			if len(copied.Topics) > 0 || copied.Moved {
-				resp.Groups = append(resp.Groups, &mirrorv1.ListResponse_Group{Id: []byte(copied.ID), Topics: copied.Topics, Moved: copied.Moved})
+				resp.Groups = append(resp.Groups, &mirrorv1.ListResponse_Group{
+					Id: []byte(copied.ID), Topics: copied.Topics, Moved: copied.Moved, Expired: starts.expired(copied.Offsets),
+				})
 			}
 		}
 	}
 	return resp, nil
+}
+
+type partitionID struct {
+	topic string // the ID
+	index int32
+}
+
+// logStarts has the log start offsets of some partitions.
+type logStarts map[partitionID]int64
+
+// expired returns the offsets whose records are deleted.
+func (s logStarts) expired(offsets []group.Offset) (expired []*mirrorv1.Offset) {
+	for _, o := range offsets {
+		if start, found := s[partitionID{string(o.TopicID[:]), o.Partition}]; found && o.Offset < start {
+			expired = append(expired, &mirrorv1.Offset{TopicId: o.TopicID[:], Partition: o.Partition, Offset: o.Offset})
+		}
+	}
+	return expired
 }
 
 func (g *Groups) listShard(ctx context.Context, partition int32, topics map[string]bool) ([]group.CopiedGroup, error) {

@@ -57,6 +57,15 @@ func TestDelayedCopiesOfOffsetsAreIgnored(t *testing.T) {
 		store(1, 9, b.epoch, 12, 10)   // of an earlier controller
 		store(2, 6, b.epoch-1, 13, 10) // to an earlier coordinator
 		store(3, 1, b.epoch, 7, 7)
+		publish(metadata.MirrorRecord(&clusterv1.Mirror{Name: "m"}))
+		for start, want := range map[int64]int{7: 0, 8: 1} {
+			listed, err := g.ListCopied(ctx, &mirrorv1.ListRequest{
+				Mirror: "m", Partitions: []int32{0}, LogStarts: []*mirrorv1.Offset{{TopicId: topic[:], Offset: start}},
+			})
+			if err != nil || len(listed.GetGroups()) != 1 || len(listed.GetGroups()[0].GetExpired()) != want {
+				t.Errorf("with log start offset %d, the list is %v, want %d expired offsets; error: %v", start, listed, want, err)
+			}
+		}
 		enter(clusterv1.MirrorState_MIRROR_STATE_STOPPED)
 		store(3, 2, b.epoch, 14, 7)
 		enter(clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER)

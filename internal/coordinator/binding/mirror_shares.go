@@ -70,7 +70,7 @@ func (p shareProgress) drilled() bool {
 	return p.moved() || p.advanced() && p.Replaced.LeaderEpoch >= p.partition.Mirror().GetOwnEpoch()
 }
 
-// addShareState adds the topics in which a share group has a copied start offset, and marks it if it has moved here.
+// addShareState adds the copied start offsets of a share group with their topics, and marks it if it has moved here.
 func (g *Groups) addShareState(ctx context.Context, img *metadata.Image, topics map[string]bool, copied *group.CopiedGroup) {
 	for id, partitions := range copied.Shared {
 		t := img.TopicByID(id)
@@ -78,7 +78,13 @@ func (g *Groups) addShareState(ctx context.Context, img *metadata.Image, topics 
 			continue
 		}
 		progress, _ := g.readProgress(ctx, copied.ID, t, partitions) // the list omits what is unavailable
-		if slices.ContainsFunc(progress, func(p shareProgress) bool { return p.StartOffset >= 0 && !delivered(img, p.key, p.Summary) }) {
+		before := len(copied.Offsets)
+		for _, p := range progress {
+			if p.StartOffset >= 0 && !delivered(img, p.key, p.Summary) {
+				copied.Offsets = append(copied.Offsets, group.Offset{TopicID: t.ID, Partition: p.key.Partition, Offset: p.StartOffset})
+			}
+		}
+		if len(copied.Offsets) > before {
 			copied.Topics = append(copied.Topics, t.Name)
 		}
 		copied.Moved = copied.Moved || slices.ContainsFunc(progress, shareProgress.moved)

@@ -163,6 +163,8 @@ type CopiedGroup struct {
 	ID string
 	// Topics are the sorted topics of its committed offsets, except the local ones.
 	Topics []string
+	// Offsets are its committed offsets in those topics, except the local ones.
+	Offsets []Offset
 	// Shared are the partitions of a share group.
 	Shared     consumer.Set
 	HasMembers bool
@@ -181,6 +183,7 @@ func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, 
 		for tp, c := range g.offsets {
 			if !c.Local && topics[tp.Topic] {
 				copied.Topics = append(copied.Topics, tp.Topic)
+				copied.Offsets = append(copied.Offsets, Offset{TopicID: c.TopicID, Partition: tp.Partition, Offset: c.Offset})
 			}
 			copied.Moved = copied.Moved || c.Local && topics[tp.Topic] && c.wasCopied()
 		}

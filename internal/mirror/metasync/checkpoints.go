@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +25,8 @@ const catchUpPause = 250 * time.Millisecond
 type checkpoint struct {
 	groups *sourceGroups
 	ends   map[metadata.ID]*sourceEnds
+	// overtaken is set if a promotion has copied newer offsets, whose results may lie above the ends.
+	overtaken bool
 }
 
 // obstacle is why the copy of a topic has not reached a checkpoint.
@@ -34,58 +35,77 @@ type obstacle struct {
 	endsUnknown bool // waiting does not help
 }
 
-// copyReachedOffsets copies the offsets of the newest checkpoint that the topics have reached. Under steady load with
-// some lag that is never the current one, so the oldest unreached checkpoint is held for later passes.
+// copyReachedOffsets copies the offsets of the newest checkpoint that the topics have reached.
 func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure {
-	p.waits, p.purged = nil, nil
-	if !r.groups.hasOffsets() {
-		p.held, p.skipped = nil, nil
-		clear(p.cutOver)
+	noOffsets := !r.groups.hasOffsets() && len(r.groups.errs) == 0
+	if noOffsets && !p.anyAhead() {
+		p.held, p.waits, p.skipped, p.compared = nil, nil, nil, true
 		return nil
 	}
 	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r)}
+	reached := p.advance(ctx, current, r)
+	if noOffsets { // the checkpoint only ends earlier warnings
+		p.waits = nil
+	}
+	if err := p.markExempt(ctx, r); err != nil {
+		p.notes.fail(err)
+		return nil
+	}
+	var failures []copyFailure
+	if reached != nil {
+		failures = p.copyCheckpoint(ctx, reached, r)
+	}
+	if err := p.reviseAhead(ctx, r, reached, failures); err != nil {
+		p.notes.fail(err)
+	}
+	return failures
+}
+
+// advance returns the newest checkpoint that the topics have reached, or nil. Under steady load with some lag that is
+// never the current one, so the oldest unreached checkpoint is held for later passes.
+func (p *pass) advance(ctx context.Context, current *checkpoint, r *reading) *checkpoint {
 	obstacles := p.obstacles(current, r)
 	if len(obstacles) > 0 && !unreachable(obstacles) && clock.Sleep(ctx, catchUpPause) == nil {
 		r.local, r.schemas = p.readLocal(ctx)
 		obstacles = p.obstacles(current, r)
 	}
 	obstacles = append(obstacles, p.uncreated(r)...)
+	p.lagging, p.waits = obstacles, nil
 	if len(obstacles) == 0 {
 		p.held = nil
-		return p.copyCheckpoint(ctx, current, r)
+		return current
 	}
 	held := p.held
 	p.held = current
 	if held == nil {
 		if unreachable(obstacles) {
-			p.waits, p.purged = obstacles, p.purgedTopics(r)
+			p.waits = obstacles
 		}
 		return nil
 	}
 	shrunk := held.exceeds(current)
 	switch earlier := p.obstacles(held, r); {
 	case len(earlier) == 0:
-		return p.copyCheckpoint(ctx, held, r)
+		return held
 	case !unreachable(earlier) && !shrunk:
 		p.held, obstacles = held, earlier
 	}
-	p.waits, p.purged = obstacles, p.purgedTopics(r)
+	p.waits = obstacles
 	return nil
 }
 
 // copyCheckpoint copies the offsets of a checkpoint that has no obstacles.
 func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []copyFailure {
-	ahead := p.exemptTopics(r)
-	for id, why := range p.ahead {
-		if c.ends[id] == nil { // it was still stopped when the checkpoint was read
-			ahead[id] = why
-		}
-	}
-	p.ahead, p.copied = ahead, c.groups
 	failures := p.copyOffsets(ctx, &reading{groups: c.groups, local: r.local, listed: r.listed})
-	p.skipped = slices.DeleteFunc(slices.Clone(failures), func(f copyFailure) bool { return !f.skipped })
-	if len(p.skipped) == len(failures) {
-		maps.DeleteFunc(p.cutOver, func(id metadata.ID, _ bool) bool { return c.ends[id] != nil })
+	p.compared = len(c.groups.errs) == 0
+	p.skipped = slices.DeleteFunc(p.skipped, func(f copyFailure) bool {
+		g := c.groups.byID[f.group]
+		return p.compared || g != nil && len(g.offsets) > 0 // the source may fail for only some groups
+	})
+	for _, f := range failures {
+		if f.skipped {
+			p.skipped = append(p.skipped, f)
+		}
 	}
 	return failures
 }
@@ -124,29 +144,6 @@ func (p *pass) uncreated(r *reading) (obstacles []obstacle) {
 		}
 	}
 	return obstacles
-}
-
-// purgedTopics returns the topics in which a group has consumed records since its offsets were last copied, and the
-// source has deleted them, as Streams does. The copy follows that deletion without waiting for their results.
-func (p *pass) purgedTopics(r *reading) map[string]bool {
-	if p.copied == nil {
-		return nil
-	}
-	purged := map[string]bool{}
-	for id, then := range p.copied.byID {
-		now := r.groups.byID[id]
-		for name, offsets := range then.offsets {
-			t := r.groups.topics[name]
-			if now == nil || t == nil || purged[name] {
-				continue
-			}
-			purged[name] = slices.ContainsFunc(offsets, func(stored sourceOffset) bool {
-				return stored.partition >= 0 && stored.Offset < r.status(t, int(stored.partition)).GetLogStart() &&
-					slices.ContainsFunc(now.offsets[name], func(o sourceOffset) bool { return o.partition == stored.partition && o.Offset > stored.Offset })
-			})
-		}
-	}
-	return purged
 }
 
 // unreached returns why a failover could lose a record of a topic below the checkpoint's ends, or "".
@@ -208,6 +205,7 @@ func (c *checkpoint) forget(topics []*metadata.Topic) {
 	if c == nil {
 		return
 	}
+	c.overtaken = true
 	for _, t := range topics {
 		delete(c.groups.topics, t.Name)
 	}
@@ -222,61 +220,17 @@ func (p *pass) noteHeld() {
 		}
 		p.notes.add(note{kind: kindOffsetsHeld, topic: o.topic, message: "the offsets of all groups wait for this topic, because " + o.why})
 	}
-	for _, t := range p.topics(stateMirroring, statePromoting, statePaused, stateStopped) {
-		if p.purged[t.Name] {
-			p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "the source has deleted records that groups have consumed " +
-				"since their offsets were copied; after a failover, the results of those records can be missing"})
-		}
-	}
-}
-
-// exemptTopics returns the topics for which offsets do not wait, with the reasons.
-func (p *pass) exemptTopics(r *reading) map[metadata.ID]string {
-	exempt := map[metadata.ID]string{}
-	for _, t := range p.topics(stateStopped) {
-		exempt[t.ID] = "it had stopped"
-	}
-	for _, t := range p.topics(stateMirroring, statePromoting, statePaused) {
-		for i, partition := range t.Partitions {
-			if inFirstCopy(partition, r.status(t, i)) {
-				exempt[t.ID] = "its first copy had not finished"
-			}
-		}
-	}
-	return exempt
-}
-
-// noteAhead notes the topics for which the stored offsets have not waited. It needs no source, because the note
-// matters most before a failover.
-func (p *pass) noteAhead() {
-	ahead := p.ahead
-	if ahead == nil && p.listed == nil && len(p.mirror.GetGroups()) > 0 { // an earlier controller may have stored offsets
-		ahead = p.exemptTopics(&reading{})
-	}
-	for _, t := range p.topics(statePromoted, stateFailedOver) {
-		p.cutOver[t.ID] = true
-	}
-	for _, t := range p.topics(stateMirroring, statePromoting, statePaused, stateStopped) {
-		why := ahead[t.ID]
-		if p.cutOver[t.ID] { // a truncation discards the results of a drill, but not the offsets of their input
-			why = "they were committed before it became a copy again"
-		}
-		if why != "" {
-			p.notes.add(note{kind: kindOffsetsAhead, topic: t.Name, message: "the offsets of groups have not waited for this topic, because " +
-				why + "; after a failover, an application that writes to it can skip input"})
-		}
-	}
 }
 
 // noteSkipped repeats the notes of the groups that keep local offsets. Like noteAhead, it needs no source.
 func (p *pass) noteSkipped(ctx context.Context) {
-	if len(p.topics(stateMirroring, statePromoting, statePaused, stateStopped)) == 0 {
+	if len(p.copies()) == 0 {
 		return
 	}
 	for _, f := range p.skipped {
 		p.notes.add(f.note())
 	}
-	if p.listed != nil {
+	if p.compared {
 		return
 	}
 	// Only the coordinators know the groups that an earlier controller has found, or that have moved since.

@@ -126,7 +126,7 @@ func TestOffsetsDoNotWaitForExemptTopics(t *testing.T) {
 
 				p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
 				p.wantNote(p.pass(), ahead)
-				p.w.ahead = nil // as on a new controller
+				p.electController()
 				p.wantNote(p.pass(), ahead)
 
 				// The exemption has ended, but the stored offsets are ahead until the topic has reached them.
@@ -134,6 +134,8 @@ func TestOffsetsDoNotWaitForExemptTopics(t *testing.T) {
 				p.output = func(s *mirrorv1.PartitionStatus) { s.SyncedMs = 0 }
 				p.pass()
 				p.copyOutputUpTo(1)
+				p.wantNote(p.passes(), "OFFSETS_AHEAD out")
+				p.electController()
 				p.wantNote(p.passes(), "OFFSETS_AHEAD out")
 				p.copyOutputUpTo(2)
 				p.want(p.pass(), "")
@@ -179,27 +181,6 @@ func TestOffsetsWaitForATopicThatIsCreatedDuringThePass(t *testing.T) {
 	})
 }
 
-func TestInputThatIsDeletedWhileOffsetsWaitIsNoted(t *testing.T) {
-	onPipeline(t, func(p *pipeline) {
-		const purged = "OFFSETS_AHEAD in: the source has deleted records that groups have consumed"
-		start, status := int64(1), p.status
-		p.status = func(s *mirrorv1.PartitionStatus) {
-			status(s)
-			s.LogStart = start
-		}
-		p.copyOutputUpTo(1)
-		p.process()
-		p.wantNoNote(p.passes(), purged)
-		start = 2
-		p.wantNote(p.pass(), purged)
-		p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
-		p.wantNote(p.pass(), purged)
-		p.change(clusterv1.ChangeMirror_ACTION_RESUME)
-		p.copyOutputUpTo(2)
-		p.want(p.pass(), "")
-	})
-}
-
 func TestHeldOffsetsDoNotReplaceTheFinalOnesOfAPromotion(t *testing.T) {
 	onPipeline(t, func(p *pipeline) {
 		p.copyOutputUpTo(1)
@@ -222,9 +203,16 @@ func TestTheOffsetsOfADrillAreNotedUntilTheyAreReplaced(t *testing.T) {
 		p.wantNoNote(p.pass(), "OFFSETS_AHEAD")
 		p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
 		out := p.image().TopicByName("out")
-		origin := proto.CloneOf(out.Mirror)
-		origin.State = stateMirroring
-		p.apply(metadata.MirrorTopicRecord(out.ID, origin))
+		p.command(&clusterv1.Command{Kind: &clusterv1.Command_ReportMirror{ReportMirror: &clusterv1.ReportMirror{
+			BrokerId: 1, Partitions: []*clusterv1.ReportMirror_Partition{{
+				TopicId: out.ID[:], LeaderEpoch: out.Partitions[0].LeaderEpoch,
+				Request: &clusterv1.ReportMirror_Partition_Sealed{Sealed: &clusterv1.MirrorPoint{Offset: 1}},
+			}},
+		}}})
+		p.command(&clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{
+			Mirror: "m", TopicId: out.ID[:], SourceTopicId: out.Mirror.GetSourceTopicId(),
+		}}})
+		p.electController()
 		p.wantNote(p.pass(), "OFFSETS_AHEAD out: the offsets of groups have not waited for this topic, because they were committed before")
 
 		p.change(clusterv1.ChangeMirror_ACTION_RESUME)

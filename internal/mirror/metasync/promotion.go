@@ -53,6 +53,9 @@ func (p *pass) promote(ctx context.Context, r *reading) error {
 	if r, err = p.read(ctx, topics, true); err != nil {
 		return err
 	}
+	if err := p.markLagging(ctx, r); err != nil {
+		return err
+	}
 	topics, ends, err := p.unblocked(ctx, r, p.copyFinal(ctx, r, configs))
 	if err != nil {
 		return err

@@ -24,6 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
@@ -81,6 +82,7 @@ func onRig(t *testing.T, m *clusterv1.Mirror, test func(*rig), opts ...kfake.Opt
 		r.apply(metadata.MirrorRecord(m), metadata.BrokerRecord(&metadata.Broker{
 			ID: 1, Epoch: 1, Directories: []metadata.ID{{1}}, Listeners: []metadata.Listener{{Host: "h", Port: 1}},
 		}))
+		r.apply(controllerRecord(1))
 		for _, f := range metadata.SupportedFeatures() {
 			r.apply(metadata.FeatureRecord(f.Name, f.Max))
 		}
@@ -89,6 +91,16 @@ func onRig(t *testing.T, m *clusterv1.Mirror, test func(*rig), opts ...kfake.Opt
 		}))
 		test(r)
 	})
+}
+
+func controllerRecord(term uint64) *metadata.Record {
+	return &metadata.Record{Kind: &metadatav1.Record_ControllerActive{ControllerActive: &metadatav1.ControllerActive{Node: 1, Term: term}}}
+}
+
+// electController replaces the worker with one that knows only the image.
+func (r *rig) electController() {
+	r.apply(controllerRecord(r.w.term + 1))
+	r.w = newWorker(r.w.Syncer, r.image().Mirror("m"), r.w.term+1, r.w.stop)
 }
 
 func (r *rig) must(err error) {
@@ -175,7 +187,7 @@ func (r *rig) CopyOffsets(_ context.Context, _ int32, req *mirrorv1.CopyRequest)
 }
 
 // ListGroups implements Nodes.
-func (r *rig) ListGroups(context.Context, *metadata.Image, string) (groups []*mirrorv1.ListResponse_Group) {
+func (r *rig) ListGroups(context.Context, *metadata.Image, string, ...*mirrorv1.Offset) (groups []*mirrorv1.ListResponse_Group) {
 	for _, g := range r.groups {
 		groups = append(groups, proto.CloneOf(g))
 	}

@@ -3,8 +3,8 @@
 // source for later writes.
 //
 // It runs on the controller's node. A pass compares the source with the image and repairs the difference, so a new
-// controller needs no state of its predecessor. The controller and the group coordinators check each change again,
-// because the pass that decided it may be outdated.
+// controller needs only the image, which also has the warnings about offsets. The controller and the group coordinators
+// check each change again, because the pass that decided it may be outdated.
 //
 // # Concurrency
 //
@@ -31,7 +31,7 @@ import (
 type Nodes interface {
 	Status(ctx context.Context, img *metadata.Image, mirror string) (_ *mirrorv1.StatusResponse, unreachable []int32)
 	CopyOffsets(ctx context.Context, node int32, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
-	ListGroups(ctx context.Context, img *metadata.Image, mirror string) []*mirrorv1.ListResponse_Group
+	ListGroups(ctx context.Context, img *metadata.Image, mirror string, logStarts ...*mirrorv1.Offset) []*mirrorv1.ListResponse_Group
 }
 
 // Options are the dependencies of a Syncer. All are required.

@@ -106,6 +106,9 @@ func (p *pass) updateTopics(
 				local, set := t.Configs[name]
 				return set == (value != nil) && local == text(value)
 			})
+			if slices.ContainsFunc(t.Partitions, (*metadata.Partition).Truncating) { // the policy decides whether a replica empties its log
+				delete(values, "cleanup.policy")
+			}
 		}
 		gainedID := len(t.Mirror.GetSourceTopicId()) == 0 && s.id != metadata.ID{}
 		if len(values) > 0 || len(s.epochs) > len(t.Partitions) || gainedID {
@@ -160,7 +163,7 @@ func (p *pass) noteConfigs() {
 func (p *pass) noteUnmirrored() {
 	img := p.img.Load()
 	if p.listed != nil {
-		p.unmirrored = slices.Concat(p.notes.byKind[kindConflict], p.notes.byKind[kindError])
+		p.unmirrored = slices.Concat(p.notes.byKind[kindConflict], p.notes.byKind[kindError], p.notes.byKind[kindNotCopied])
 	}
 	selection, err := mirror.NewSelection(p.mirror)
 	p.unmirrored = slices.DeleteFunc(p.unmirrored, func(n note) bool {

@@ -49,14 +49,11 @@ type worker struct {
 	lateWrites  map[metadata.ID]int64
 	users       sourceUsers
 	denials     groupDenials
-	held        *checkpoint            // the oldest one that the topics have not reached, or nil
-	waits       []obstacle             // that held back the offsets when they were last read
-	copied      *sourceGroups          // whose offsets were last copied, or nil
-	purged      map[string]bool        // the topics that have lost records above those offsets, while newer ones wait
-	ahead       map[metadata.ID]string // the topics that were exempt in the last copy of offsets, with the reasons
-	cutOver     map[metadata.ID]bool   // the topics that have been writable since their offsets were last copied
-	skipped     []copyFailure          // the groups that kept local offsets in the last copy of offsets
-	unmirrored  []note                 // about the selected topics without a copy, when the source last listed them
+	held        *checkpoint           // the oldest one that the topics have not reached, or nil
+	waits       []obstacle            // that held back the offsets when they were last read
+	unstored    map[metadata.ID]ahead // replaces the image's field below metadata.LevelStandby
+	skipped     []copyFailure         // the groups that kept local offsets in the last copy of offsets
+	unmirrored  []note                // about the selected topics without a copy, when the source last listed them
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 }
@@ -65,7 +62,7 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 	w := &worker{
 		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
 		stop: stop, wake: make(chan struct{}, 1), configNotes: map[string][]string{}, restored: map[metadata.MirrorEntry]time.Time{},
-		cutOver: map[metadata.ID]bool{},
+		unstored: map[metadata.ID]ahead{},
 	}
 	w.status.Store(&mirrorv1.SyncStatus{})
 	return w
@@ -143,6 +140,8 @@ type pass struct {
 	selection mirror.Selection
 	client    *source.Client
 	listed    map[string]*sourceTopic // nil until the source has listed its topics
+	lagging   []obstacle              // to the offsets that this pass has read
+	compared  bool                    // the offsets of all groups were compared with the source's
 	notes     notes
 }
 

@@ -206,7 +206,8 @@ func eachCoordinator(img *metadata.Image, f func(node int32, partitions []int32)
 
 // ListGroups returns the groups that have copied offsets in a mirror's topics, sorted by id. It omits the groups of
 // coordinators that are unavailable, or whose release cannot list them.
-func (g *Gatherer) ListGroups(ctx context.Context, img *metadata.Image, mirror string) (groups []*mirrorv1.ListResponse_Group) {
+func (g *Gatherer) ListGroups(ctx context.Context, img *metadata.Image, mirror string, logStarts ...*mirrorv1.Offset,
+) (groups []*mirrorv1.ListResponse_Group) {
 	t := img.TopicByName(metadata.OffsetsTopic)
 	if t == nil {
 		return nil
@@ -224,7 +225,7 @@ func (g *Gatherer) ListGroups(ctx context.Context, img *metadata.Image, mirror s
 	var calls sync.WaitGroup
 	for i, node := range nodes {
 		calls.Go(func() {
-			responses[i], _ = g.groupsOf(ctx, node, &mirrorv1.ListRequest{Mirror: mirror, Partitions: led[node]})
+			responses[i], _ = g.groupsOf(ctx, node, &mirrorv1.ListRequest{Mirror: mirror, Partitions: led[node], LogStarts: logStarts})
 		})
 	}
 	calls.Wait()

@@ -18,12 +18,11 @@
 package clusterv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2643,6 +2642,7 @@ type Command struct {
 	//	*Command_SyncMirrorTopic
 	//	*Command_FinishPromotion
 	//	*Command_ReportMirror
+	//	*Command_SetOffsetsAhead
 	//	*Command_FormCluster
 	//	*Command_ActivateController
 	//	*Command_RepairPartitions
@@ -3072,6 +3072,15 @@ func (x *Command) GetReportMirror() *ReportMirror {
 	return nil
 }
 
+func (x *Command) GetSetOffsetsAhead() *SetOffsetsAhead {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetOffsetsAhead); ok {
+			return x.SetOffsetsAhead
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetFormCluster() *FormCluster {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_FormCluster); ok {
@@ -3292,6 +3301,10 @@ type Command_ReportMirror struct {
 	ReportMirror *ReportMirror `protobuf:"bytes,96,opt,name=report_mirror,json=reportMirror,proto3,oneof"`
 }
 
+type Command_SetOffsetsAhead struct {
+	SetOffsetsAhead *SetOffsetsAhead `protobuf:"bytes,97,opt,name=set_offsets_ahead,json=setOffsetsAhead,proto3,oneof"`
+}
+
 type Command_FormCluster struct {
 	// What the controller tells itself.
 	FormCluster *FormCluster `protobuf:"bytes,50,opt,name=form_cluster,json=formCluster,proto3,oneof"`
@@ -3396,6 +3409,8 @@ func (*Command_SyncMirrorTopic) isCommand_Kind() {}
 func (*Command_FinishPromotion) isCommand_Kind() {}
 
 func (*Command_ReportMirror) isCommand_Kind() {}
+
+func (*Command_SetOffsetsAhead) isCommand_Kind() {}
 
 func (*Command_FormCluster) isCommand_Kind() {}
 
@@ -9044,7 +9059,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xcd\x1d\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xa0\x1e\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -9096,7 +9111,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x11announce_registry\x18P \x01(\v2$.chronik.cluster.v1.AnnounceRegistryH\x00R\x10announceRegistry\x12Q\n" +
 	"\x11sync_mirror_topic\x18^ \x01(\v2#.chronik.cluster.v1.SyncMirrorTopicH\x00R\x0fsyncMirrorTopic\x12P\n" +
 	"\x10finish_promotion\x18_ \x01(\v2#.chronik.cluster.v1.FinishPromotionH\x00R\x0ffinishPromotion\x12G\n" +
-	"\rreport_mirror\x18` \x01(\v2 .chronik.cluster.v1.ReportMirrorH\x00R\freportMirror\x12D\n" +
+	"\rreport_mirror\x18` \x01(\v2 .chronik.cluster.v1.ReportMirrorH\x00R\freportMirror\x12Q\n" +
+	"\x11set_offsets_ahead\x18a \x01(\v2#.chronik.cluster.v1.SetOffsetsAheadH\x00R\x0fsetOffsetsAhead\x12D\n" +
 	"\fform_cluster\x182 \x01(\v2\x1f.chronik.cluster.v1.FormClusterH\x00R\vformCluster\x12Y\n" +
 	"\x13activate_controller\x183 \x01(\v2&.chronik.cluster.v1.ActivateControllerH\x00R\x12activateController\x12S\n" +
 	"\x11repair_partitions\x184 \x01(\v2$.chronik.cluster.v1.RepairPartitionsH\x00R\x10repairPartitions\x12>\n" +
@@ -9544,158 +9560,156 @@ func file_chronik_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_chronik_cluster_v1_cluster_proto_rawDescData
 }
 
-var (
-	file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-	file_chronik_cluster_v1_cluster_proto_msgTypes  = make([]protoimpl.MessageInfo, 118)
-	file_chronik_cluster_v1_cluster_proto_goTypes   = []any{
-		NodeState(0),                                        // 0: chronik.cluster.v1.NodeState
-		Roles(0),                                            // 1: chronik.cluster.v1.Roles
-		Want(0),                                             // 2: chronik.cluster.v1.Want
-		Storage(0),                                          // 3: chronik.cluster.v1.Storage
-		ConfigOp(0),                                         // 4: chronik.cluster.v1.ConfigOp
-		UpgradeType(0),                                      // 5: chronik.cluster.v1.UpgradeType
-		FenceCause(0),                                       // 6: chronik.cluster.v1.FenceCause
-		AlterPartitionReassignments_Origin(0),               // 7: chronik.cluster.v1.AlterPartitionReassignments.Origin
-		(*IdentifyRequest)(nil),                             // 8: chronik.cluster.v1.IdentifyRequest
-		(*IdentifyResponse)(nil),                            // 9: chronik.cluster.v1.IdentifyResponse
-		(*ProbeRequest)(nil),                                // 10: chronik.cluster.v1.ProbeRequest
-		(*ProbeResponse)(nil),                               // 11: chronik.cluster.v1.ProbeResponse
-		(*LogEndsRequest)(nil),                              // 12: chronik.cluster.v1.LogEndsRequest
-		(*LogEndsResponse)(nil),                             // 13: chronik.cluster.v1.LogEndsResponse
-		(*HighWatermarksRequest)(nil),                       // 14: chronik.cluster.v1.HighWatermarksRequest
-		(*HighWatermarksResponse)(nil),                      // 15: chronik.cluster.v1.HighWatermarksResponse
-		(*BacklogsRequest)(nil),                             // 16: chronik.cluster.v1.BacklogsRequest
-		(*BacklogsResponse)(nil),                            // 17: chronik.cluster.v1.BacklogsResponse
-		(*Founder)(nil),                                     // 18: chronik.cluster.v1.Founder
-		(*Hello)(nil),                                       // 19: chronik.cluster.v1.Hello
-		(*RestoreOffer)(nil),                                // 20: chronik.cluster.v1.RestoreOffer
-		(*Ping)(nil),                                        // 21: chronik.cluster.v1.Ping
-		(*JoinRequest)(nil),                                 // 22: chronik.cluster.v1.JoinRequest
-		(*JoinResponse)(nil),                                // 23: chronik.cluster.v1.JoinResponse
-		(*LeaveRequest)(nil),                                // 24: chronik.cluster.v1.LeaveRequest
-		(*CurrentIndexRequest)(nil),                         // 25: chronik.cluster.v1.CurrentIndexRequest
-		(*CurrentIndexResponse)(nil),                        // 26: chronik.cluster.v1.CurrentIndexResponse
-		(*Listener)(nil),                                    // 27: chronik.cluster.v1.Listener
-		(*FeatureRange)(nil),                                // 28: chronik.cluster.v1.FeatureRange
-		(*RegisterRequest)(nil),                             // 29: chronik.cluster.v1.RegisterRequest
-		(*AnnounceRegistry)(nil),                            // 30: chronik.cluster.v1.AnnounceRegistry
-		(*RegisterResponse)(nil),                            // 31: chronik.cluster.v1.RegisterResponse
-		(*Beat)(nil),                                        // 32: chronik.cluster.v1.Beat
-		(*BeatReply)(nil),                                   // 33: chronik.cluster.v1.BeatReply
-		(*PeerAddress)(nil),                                 // 34: chronik.cluster.v1.PeerAddress
-		(*RequestId)(nil),                                   // 35: chronik.cluster.v1.RequestId
-		(*Client)(nil),                                      // 36: chronik.cluster.v1.Client
-		(*Command)(nil),                                     // 37: chronik.cluster.v1.Command
-		(*Answer)(nil),                                      // 38: chronik.cluster.v1.Answer
-		(*ConfigEntry)(nil),                                 // 39: chronik.cluster.v1.ConfigEntry
-		(*ReplicaAssignment)(nil),                           // 40: chronik.cluster.v1.ReplicaAssignment
-		(*CreateTopics)(nil),                                // 41: chronik.cluster.v1.CreateTopics
-		(*CreateTopicsAnswer)(nil),                          // 42: chronik.cluster.v1.CreateTopicsAnswer
-		(*DeleteTopics)(nil),                                // 43: chronik.cluster.v1.DeleteTopics
-		(*DeleteTopicsAnswer)(nil),                          // 44: chronik.cluster.v1.DeleteTopicsAnswer
-		(*CreatePartitions)(nil),                            // 45: chronik.cluster.v1.CreatePartitions
-		(*CreatePartitionsAnswer)(nil),                      // 46: chronik.cluster.v1.CreatePartitionsAnswer
-		(*AllocateProducerIds)(nil),                         // 47: chronik.cluster.v1.AllocateProducerIds
-		(*AllocateProducerIdsAnswer)(nil),                   // 48: chronik.cluster.v1.AllocateProducerIdsAnswer
-		(*AlterConfigs)(nil),                                // 49: chronik.cluster.v1.AlterConfigs
-		(*AlterConfigsAnswer)(nil),                          // 50: chronik.cluster.v1.AlterConfigsAnswer
-		(*QuotaEntity)(nil),                                 // 51: chronik.cluster.v1.QuotaEntity
-		(*QuotaValue)(nil),                                  // 52: chronik.cluster.v1.QuotaValue
-		(*AlterClientQuotas)(nil),                           // 53: chronik.cluster.v1.AlterClientQuotas
-		(*AlterClientQuotasAnswer)(nil),                     // 54: chronik.cluster.v1.AlterClientQuotasAnswer
-		(*AlterScramCredentials)(nil),                       // 55: chronik.cluster.v1.AlterScramCredentials
-		(*AlterScramCredentialsAnswer)(nil),                 // 56: chronik.cluster.v1.AlterScramCredentialsAnswer
-		(*Acl)(nil),                                         // 57: chronik.cluster.v1.Acl
-		(*MirrorEntry)(nil),                                 // 58: chronik.cluster.v1.MirrorEntry
-		(*AdoptMirrorEntries)(nil),                          // 59: chronik.cluster.v1.AdoptMirrorEntries
-		(*SyncMirrorEntries)(nil),                           // 60: chronik.cluster.v1.SyncMirrorEntries
-		(*SyncMirrorEntriesAnswer)(nil),                     // 61: chronik.cluster.v1.SyncMirrorEntriesAnswer
-		(*CreateAcls)(nil),                                  // 62: chronik.cluster.v1.CreateAcls
-		(*CreateAclsAnswer)(nil),                            // 63: chronik.cluster.v1.CreateAclsAnswer
-		(*DeleteAcls)(nil),                                  // 64: chronik.cluster.v1.DeleteAcls
-		(*DeleteAclsAnswer)(nil),                            // 65: chronik.cluster.v1.DeleteAclsAnswer
-		(*UpdateFeatures)(nil),                              // 66: chronik.cluster.v1.UpdateFeatures
-		(*ElectLeaders)(nil),                                // 67: chronik.cluster.v1.ElectLeaders
-		(*ElectLeadersAnswer)(nil),                          // 68: chronik.cluster.v1.ElectLeadersAnswer
-		(*AlterPartitionReassignments)(nil),                 // 69: chronik.cluster.v1.AlterPartitionReassignments
-		(*AlterPartitionReassignmentsAnswer)(nil),           // 70: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-		(*RegisterBroker)(nil),                              // 71: chronik.cluster.v1.RegisterBroker
-		(*RegisterBrokerAnswer)(nil),                        // 72: chronik.cluster.v1.RegisterBrokerAnswer
-		(*FenceBroker)(nil),                                 // 73: chronik.cluster.v1.FenceBroker
-		(*UnfenceBroker)(nil),                               // 74: chronik.cluster.v1.UnfenceBroker
-		(*ShutdownBroker)(nil),                              // 75: chronik.cluster.v1.ShutdownBroker
-		(*AssignDirectories)(nil),                           // 76: chronik.cluster.v1.AssignDirectories
-		(*AssignDirectoriesAnswer)(nil),                     // 77: chronik.cluster.v1.AssignDirectoriesAnswer
-		(*AlterPartition)(nil),                              // 78: chronik.cluster.v1.AlterPartition
-		(*AlterPartitionAnswer)(nil),                        // 79: chronik.cluster.v1.AlterPartitionAnswer
-		(*FailReplicas)(nil),                                // 80: chronik.cluster.v1.FailReplicas
-		(*FailReplicasAnswer)(nil),                          // 81: chronik.cluster.v1.FailReplicasAnswer
-		(*SetStorage)(nil),                                  // 82: chronik.cluster.v1.SetStorage
-		(*FormCluster)(nil),                                 // 83: chronik.cluster.v1.FormCluster
-		(*ActivateController)(nil),                          // 84: chronik.cluster.v1.ActivateController
-		(*RepairPartitions)(nil),                            // 85: chronik.cluster.v1.RepairPartitions
-		(*UnregisterBroker)(nil),                            // 86: chronik.cluster.v1.UnregisterBroker
-		(*AdmitNode)(nil),                                   // 87: chronik.cluster.v1.AdmitNode
-		(*LogEndsRequest_Partition)(nil),                    // 88: chronik.cluster.v1.LogEndsRequest.Partition
-		(*LogEndsResponse_LogEnd)(nil),                      // 89: chronik.cluster.v1.LogEndsResponse.LogEnd
-		(*HighWatermarksRequest_Partition)(nil),             // 90: chronik.cluster.v1.HighWatermarksRequest.Partition
-		(*BacklogsRequest_Position)(nil),                    // 91: chronik.cluster.v1.BacklogsRequest.Position
-		(*BacklogsResponse_Backlog)(nil),                    // 92: chronik.cluster.v1.BacklogsResponse.Backlog
-		(*RestoreOffer_Broker)(nil),                         // 93: chronik.cluster.v1.RestoreOffer.Broker
-		(*CreateTopics_Topic)(nil),                          // 94: chronik.cluster.v1.CreateTopics.Topic
-		(*CreateTopicsAnswer_Topic)(nil),                    // 95: chronik.cluster.v1.CreateTopicsAnswer.Topic
-		(*DeleteTopics_Topic)(nil),                          // 96: chronik.cluster.v1.DeleteTopics.Topic
-		(*DeleteTopicsAnswer_Topic)(nil),                    // 97: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-		(*CreatePartitions_Topic)(nil),                      // 98: chronik.cluster.v1.CreatePartitions.Topic
-		(*CreatePartitionsAnswer_Topic)(nil),                // 99: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-		(*AlterConfigs_Change)(nil),                         // 100: chronik.cluster.v1.AlterConfigs.Change
-		(*AlterConfigs_Resource)(nil),                       // 101: chronik.cluster.v1.AlterConfigs.Resource
-		(*AlterConfigsAnswer_Resource)(nil),                 // 102: chronik.cluster.v1.AlterConfigsAnswer.Resource
-		(*AlterClientQuotas_Entry)(nil),                     // 103: chronik.cluster.v1.AlterClientQuotas.Entry
-		(*AlterClientQuotasAnswer_Result)(nil),              // 104: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-		(*AlterScramCredentials_Removal)(nil),               // 105: chronik.cluster.v1.AlterScramCredentials.Removal
-		(*AlterScramCredentials_Credential)(nil),            // 106: chronik.cluster.v1.AlterScramCredentials.Credential
-		(*AlterScramCredentialsAnswer_Result)(nil),          // 107: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-		(*SyncMirrorEntries_Change)(nil),                    // 108: chronik.cluster.v1.SyncMirrorEntries.Change
-		(*CreateAclsAnswer_Result)(nil),                     // 109: chronik.cluster.v1.CreateAclsAnswer.Result
-		(*DeleteAcls_Filter)(nil),                           // 110: chronik.cluster.v1.DeleteAcls.Filter
-		(*DeleteAclsAnswer_Result)(nil),                     // 111: chronik.cluster.v1.DeleteAclsAnswer.Result
-		(*UpdateFeatures_Update)(nil),                       // 112: chronik.cluster.v1.UpdateFeatures.Update
-		(*ElectLeaders_Topic)(nil),                          // 113: chronik.cluster.v1.ElectLeaders.Topic
-		(*ElectLeadersAnswer_Partition)(nil),                // 114: chronik.cluster.v1.ElectLeadersAnswer.Partition
-		(*ElectLeadersAnswer_Topic)(nil),                    // 115: chronik.cluster.v1.ElectLeadersAnswer.Topic
-		(*AlterPartitionReassignments_Partition)(nil),       // 116: chronik.cluster.v1.AlterPartitionReassignments.Partition
-		(*AlterPartitionReassignments_Topic)(nil),           // 117: chronik.cluster.v1.AlterPartitionReassignments.Topic
-		(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-		(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-		(*AssignDirectories_Assignment)(nil),                // 120: chronik.cluster.v1.AssignDirectories.Assignment
-		(*AssignDirectoriesAnswer_Refused)(nil),             // 121: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-		(*AlterPartition_Member)(nil),                       // 122: chronik.cluster.v1.AlterPartition.Member
-		(*AlterPartition_Partition)(nil),                    // 123: chronik.cluster.v1.AlterPartition.Partition
-		(*AlterPartitionAnswer_Partition)(nil),              // 124: chronik.cluster.v1.AlterPartitionAnswer.Partition
-		(*FailReplicas_Partition)(nil),                      // 125: chronik.cluster.v1.FailReplicas.Partition
-		(*KafkaData)(nil),                                   // 126: chronik.cluster.v1.KafkaData
-		(*SetNodeStates)(nil),                               // 127: chronik.cluster.v1.SetNodeStates
-		(*SetRebalancing)(nil),                              // 128: chronik.cluster.v1.SetRebalancing
-		(*FinishImport)(nil),                                // 129: chronik.cluster.v1.FinishImport
-		(*AdoptStore)(nil),                                  // 130: chronik.cluster.v1.AdoptStore
-		(*RestoreTopic)(nil),                                // 131: chronik.cluster.v1.RestoreTopic
-		(*PutMirror)(nil),                                   // 132: chronik.cluster.v1.PutMirror
-		(*DeleteMirror)(nil),                                // 133: chronik.cluster.v1.DeleteMirror
-		(*ChangeMirror)(nil),                                // 134: chronik.cluster.v1.ChangeMirror
-		(*ReverseMirrorTopic)(nil),                          // 135: chronik.cluster.v1.ReverseMirrorTopic
-		(*CompleteRestore)(nil),                             // 136: chronik.cluster.v1.CompleteRestore
-		(*CommitTier)(nil),                                  // 137: chronik.cluster.v1.CommitTier
-		(*TrimTier)(nil),                                    // 138: chronik.cluster.v1.TrimTier
-		(*RegisterStore)(nil),                               // 139: chronik.cluster.v1.RegisterStore
-		(*RenewStoreOwner)(nil),                             // 140: chronik.cluster.v1.RenewStoreOwner
-		(*CommitBackup)(nil),                                // 141: chronik.cluster.v1.CommitBackup
-		(*SyncMirrorTopic)(nil),                             // 142: chronik.cluster.v1.SyncMirrorTopic
-		(*FinishPromotion)(nil),                             // 143: chronik.cluster.v1.FinishPromotion
-		(*ReportMirror)(nil),                                // 144: chronik.cluster.v1.ReportMirror
-	}
-)
-
+var file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
+var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
+	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
+	(Roles)(0),                                          // 1: chronik.cluster.v1.Roles
+	(Want)(0),                                           // 2: chronik.cluster.v1.Want
+	(Storage)(0),                                        // 3: chronik.cluster.v1.Storage
+	(ConfigOp)(0),                                       // 4: chronik.cluster.v1.ConfigOp
+	(UpgradeType)(0),                                    // 5: chronik.cluster.v1.UpgradeType
+	(FenceCause)(0),                                     // 6: chronik.cluster.v1.FenceCause
+	(AlterPartitionReassignments_Origin)(0),             // 7: chronik.cluster.v1.AlterPartitionReassignments.Origin
+	(*IdentifyRequest)(nil),                             // 8: chronik.cluster.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),                            // 9: chronik.cluster.v1.IdentifyResponse
+	(*ProbeRequest)(nil),                                // 10: chronik.cluster.v1.ProbeRequest
+	(*ProbeResponse)(nil),                               // 11: chronik.cluster.v1.ProbeResponse
+	(*LogEndsRequest)(nil),                              // 12: chronik.cluster.v1.LogEndsRequest
+	(*LogEndsResponse)(nil),                             // 13: chronik.cluster.v1.LogEndsResponse
+	(*HighWatermarksRequest)(nil),                       // 14: chronik.cluster.v1.HighWatermarksRequest
+	(*HighWatermarksResponse)(nil),                      // 15: chronik.cluster.v1.HighWatermarksResponse
+	(*BacklogsRequest)(nil),                             // 16: chronik.cluster.v1.BacklogsRequest
+	(*BacklogsResponse)(nil),                            // 17: chronik.cluster.v1.BacklogsResponse
+	(*Founder)(nil),                                     // 18: chronik.cluster.v1.Founder
+	(*Hello)(nil),                                       // 19: chronik.cluster.v1.Hello
+	(*RestoreOffer)(nil),                                // 20: chronik.cluster.v1.RestoreOffer
+	(*Ping)(nil),                                        // 21: chronik.cluster.v1.Ping
+	(*JoinRequest)(nil),                                 // 22: chronik.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),                                // 23: chronik.cluster.v1.JoinResponse
+	(*LeaveRequest)(nil),                                // 24: chronik.cluster.v1.LeaveRequest
+	(*CurrentIndexRequest)(nil),                         // 25: chronik.cluster.v1.CurrentIndexRequest
+	(*CurrentIndexResponse)(nil),                        // 26: chronik.cluster.v1.CurrentIndexResponse
+	(*Listener)(nil),                                    // 27: chronik.cluster.v1.Listener
+	(*FeatureRange)(nil),                                // 28: chronik.cluster.v1.FeatureRange
+	(*RegisterRequest)(nil),                             // 29: chronik.cluster.v1.RegisterRequest
+	(*AnnounceRegistry)(nil),                            // 30: chronik.cluster.v1.AnnounceRegistry
+	(*RegisterResponse)(nil),                            // 31: chronik.cluster.v1.RegisterResponse
+	(*Beat)(nil),                                        // 32: chronik.cluster.v1.Beat
+	(*BeatReply)(nil),                                   // 33: chronik.cluster.v1.BeatReply
+	(*PeerAddress)(nil),                                 // 34: chronik.cluster.v1.PeerAddress
+	(*RequestId)(nil),                                   // 35: chronik.cluster.v1.RequestId
+	(*Client)(nil),                                      // 36: chronik.cluster.v1.Client
+	(*Command)(nil),                                     // 37: chronik.cluster.v1.Command
+	(*Answer)(nil),                                      // 38: chronik.cluster.v1.Answer
+	(*ConfigEntry)(nil),                                 // 39: chronik.cluster.v1.ConfigEntry
+	(*ReplicaAssignment)(nil),                           // 40: chronik.cluster.v1.ReplicaAssignment
+	(*CreateTopics)(nil),                                // 41: chronik.cluster.v1.CreateTopics
+	(*CreateTopicsAnswer)(nil),                          // 42: chronik.cluster.v1.CreateTopicsAnswer
+	(*DeleteTopics)(nil),                                // 43: chronik.cluster.v1.DeleteTopics
+	(*DeleteTopicsAnswer)(nil),                          // 44: chronik.cluster.v1.DeleteTopicsAnswer
+	(*CreatePartitions)(nil),                            // 45: chronik.cluster.v1.CreatePartitions
+	(*CreatePartitionsAnswer)(nil),                      // 46: chronik.cluster.v1.CreatePartitionsAnswer
+	(*AllocateProducerIds)(nil),                         // 47: chronik.cluster.v1.AllocateProducerIds
+	(*AllocateProducerIdsAnswer)(nil),                   // 48: chronik.cluster.v1.AllocateProducerIdsAnswer
+	(*AlterConfigs)(nil),                                // 49: chronik.cluster.v1.AlterConfigs
+	(*AlterConfigsAnswer)(nil),                          // 50: chronik.cluster.v1.AlterConfigsAnswer
+	(*QuotaEntity)(nil),                                 // 51: chronik.cluster.v1.QuotaEntity
+	(*QuotaValue)(nil),                                  // 52: chronik.cluster.v1.QuotaValue
+	(*AlterClientQuotas)(nil),                           // 53: chronik.cluster.v1.AlterClientQuotas
+	(*AlterClientQuotasAnswer)(nil),                     // 54: chronik.cluster.v1.AlterClientQuotasAnswer
+	(*AlterScramCredentials)(nil),                       // 55: chronik.cluster.v1.AlterScramCredentials
+	(*AlterScramCredentialsAnswer)(nil),                 // 56: chronik.cluster.v1.AlterScramCredentialsAnswer
+	(*Acl)(nil),                                         // 57: chronik.cluster.v1.Acl
+	(*MirrorEntry)(nil),                                 // 58: chronik.cluster.v1.MirrorEntry
+	(*AdoptMirrorEntries)(nil),                          // 59: chronik.cluster.v1.AdoptMirrorEntries
+	(*SyncMirrorEntries)(nil),                           // 60: chronik.cluster.v1.SyncMirrorEntries
+	(*SyncMirrorEntriesAnswer)(nil),                     // 61: chronik.cluster.v1.SyncMirrorEntriesAnswer
+	(*CreateAcls)(nil),                                  // 62: chronik.cluster.v1.CreateAcls
+	(*CreateAclsAnswer)(nil),                            // 63: chronik.cluster.v1.CreateAclsAnswer
+	(*DeleteAcls)(nil),                                  // 64: chronik.cluster.v1.DeleteAcls
+	(*DeleteAclsAnswer)(nil),                            // 65: chronik.cluster.v1.DeleteAclsAnswer
+	(*UpdateFeatures)(nil),                              // 66: chronik.cluster.v1.UpdateFeatures
+	(*ElectLeaders)(nil),                                // 67: chronik.cluster.v1.ElectLeaders
+	(*ElectLeadersAnswer)(nil),                          // 68: chronik.cluster.v1.ElectLeadersAnswer
+	(*AlterPartitionReassignments)(nil),                 // 69: chronik.cluster.v1.AlterPartitionReassignments
+	(*AlterPartitionReassignmentsAnswer)(nil),           // 70: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	(*RegisterBroker)(nil),                              // 71: chronik.cluster.v1.RegisterBroker
+	(*RegisterBrokerAnswer)(nil),                        // 72: chronik.cluster.v1.RegisterBrokerAnswer
+	(*FenceBroker)(nil),                                 // 73: chronik.cluster.v1.FenceBroker
+	(*UnfenceBroker)(nil),                               // 74: chronik.cluster.v1.UnfenceBroker
+	(*ShutdownBroker)(nil),                              // 75: chronik.cluster.v1.ShutdownBroker
+	(*AssignDirectories)(nil),                           // 76: chronik.cluster.v1.AssignDirectories
+	(*AssignDirectoriesAnswer)(nil),                     // 77: chronik.cluster.v1.AssignDirectoriesAnswer
+	(*AlterPartition)(nil),                              // 78: chronik.cluster.v1.AlterPartition
+	(*AlterPartitionAnswer)(nil),                        // 79: chronik.cluster.v1.AlterPartitionAnswer
+	(*FailReplicas)(nil),                                // 80: chronik.cluster.v1.FailReplicas
+	(*FailReplicasAnswer)(nil),                          // 81: chronik.cluster.v1.FailReplicasAnswer
+	(*SetStorage)(nil),                                  // 82: chronik.cluster.v1.SetStorage
+	(*FormCluster)(nil),                                 // 83: chronik.cluster.v1.FormCluster
+	(*ActivateController)(nil),                          // 84: chronik.cluster.v1.ActivateController
+	(*RepairPartitions)(nil),                            // 85: chronik.cluster.v1.RepairPartitions
+	(*UnregisterBroker)(nil),                            // 86: chronik.cluster.v1.UnregisterBroker
+	(*AdmitNode)(nil),                                   // 87: chronik.cluster.v1.AdmitNode
+	(*LogEndsRequest_Partition)(nil),                    // 88: chronik.cluster.v1.LogEndsRequest.Partition
+	(*LogEndsResponse_LogEnd)(nil),                      // 89: chronik.cluster.v1.LogEndsResponse.LogEnd
+	(*HighWatermarksRequest_Partition)(nil),             // 90: chronik.cluster.v1.HighWatermarksRequest.Partition
+	(*BacklogsRequest_Position)(nil),                    // 91: chronik.cluster.v1.BacklogsRequest.Position
+	(*BacklogsResponse_Backlog)(nil),                    // 92: chronik.cluster.v1.BacklogsResponse.Backlog
+	(*RestoreOffer_Broker)(nil),                         // 93: chronik.cluster.v1.RestoreOffer.Broker
+	(*CreateTopics_Topic)(nil),                          // 94: chronik.cluster.v1.CreateTopics.Topic
+	(*CreateTopicsAnswer_Topic)(nil),                    // 95: chronik.cluster.v1.CreateTopicsAnswer.Topic
+	(*DeleteTopics_Topic)(nil),                          // 96: chronik.cluster.v1.DeleteTopics.Topic
+	(*DeleteTopicsAnswer_Topic)(nil),                    // 97: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	(*CreatePartitions_Topic)(nil),                      // 98: chronik.cluster.v1.CreatePartitions.Topic
+	(*CreatePartitionsAnswer_Topic)(nil),                // 99: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	(*AlterConfigs_Change)(nil),                         // 100: chronik.cluster.v1.AlterConfigs.Change
+	(*AlterConfigs_Resource)(nil),                       // 101: chronik.cluster.v1.AlterConfigs.Resource
+	(*AlterConfigsAnswer_Resource)(nil),                 // 102: chronik.cluster.v1.AlterConfigsAnswer.Resource
+	(*AlterClientQuotas_Entry)(nil),                     // 103: chronik.cluster.v1.AlterClientQuotas.Entry
+	(*AlterClientQuotasAnswer_Result)(nil),              // 104: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	(*AlterScramCredentials_Removal)(nil),               // 105: chronik.cluster.v1.AlterScramCredentials.Removal
+	(*AlterScramCredentials_Credential)(nil),            // 106: chronik.cluster.v1.AlterScramCredentials.Credential
+	(*AlterScramCredentialsAnswer_Result)(nil),          // 107: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	(*SyncMirrorEntries_Change)(nil),                    // 108: chronik.cluster.v1.SyncMirrorEntries.Change
+	(*CreateAclsAnswer_Result)(nil),                     // 109: chronik.cluster.v1.CreateAclsAnswer.Result
+	(*DeleteAcls_Filter)(nil),                           // 110: chronik.cluster.v1.DeleteAcls.Filter
+	(*DeleteAclsAnswer_Result)(nil),                     // 111: chronik.cluster.v1.DeleteAclsAnswer.Result
+	(*UpdateFeatures_Update)(nil),                       // 112: chronik.cluster.v1.UpdateFeatures.Update
+	(*ElectLeaders_Topic)(nil),                          // 113: chronik.cluster.v1.ElectLeaders.Topic
+	(*ElectLeadersAnswer_Partition)(nil),                // 114: chronik.cluster.v1.ElectLeadersAnswer.Partition
+	(*ElectLeadersAnswer_Topic)(nil),                    // 115: chronik.cluster.v1.ElectLeadersAnswer.Topic
+	(*AlterPartitionReassignments_Partition)(nil),       // 116: chronik.cluster.v1.AlterPartitionReassignments.Partition
+	(*AlterPartitionReassignments_Topic)(nil),           // 117: chronik.cluster.v1.AlterPartitionReassignments.Topic
+	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	(*AssignDirectories_Assignment)(nil),                // 120: chronik.cluster.v1.AssignDirectories.Assignment
+	(*AssignDirectoriesAnswer_Refused)(nil),             // 121: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	(*AlterPartition_Member)(nil),                       // 122: chronik.cluster.v1.AlterPartition.Member
+	(*AlterPartition_Partition)(nil),                    // 123: chronik.cluster.v1.AlterPartition.Partition
+	(*AlterPartitionAnswer_Partition)(nil),              // 124: chronik.cluster.v1.AlterPartitionAnswer.Partition
+	(*FailReplicas_Partition)(nil),                      // 125: chronik.cluster.v1.FailReplicas.Partition
+	(*KafkaData)(nil),                                   // 126: chronik.cluster.v1.KafkaData
+	(*SetNodeStates)(nil),                               // 127: chronik.cluster.v1.SetNodeStates
+	(*SetRebalancing)(nil),                              // 128: chronik.cluster.v1.SetRebalancing
+	(*FinishImport)(nil),                                // 129: chronik.cluster.v1.FinishImport
+	(*AdoptStore)(nil),                                  // 130: chronik.cluster.v1.AdoptStore
+	(*RestoreTopic)(nil),                                // 131: chronik.cluster.v1.RestoreTopic
+	(*PutMirror)(nil),                                   // 132: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),                                // 133: chronik.cluster.v1.DeleteMirror
+	(*ChangeMirror)(nil),                                // 134: chronik.cluster.v1.ChangeMirror
+	(*ReverseMirrorTopic)(nil),                          // 135: chronik.cluster.v1.ReverseMirrorTopic
+	(*CompleteRestore)(nil),                             // 136: chronik.cluster.v1.CompleteRestore
+	(*CommitTier)(nil),                                  // 137: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 138: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 139: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 140: chronik.cluster.v1.RenewStoreOwner
+	(*CommitBackup)(nil),                                // 141: chronik.cluster.v1.CommitBackup
+	(*SyncMirrorTopic)(nil),                             // 142: chronik.cluster.v1.SyncMirrorTopic
+	(*FinishPromotion)(nil),                             // 143: chronik.cluster.v1.FinishPromotion
+	(*ReportMirror)(nil),                                // 144: chronik.cluster.v1.ReportMirror
+	(*SetOffsetsAhead)(nil),                             // 145: chronik.cluster.v1.SetOffsetsAhead
+}
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	88,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
 	89,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
@@ -9765,110 +9779,111 @@ var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	142, // 65: chronik.cluster.v1.Command.sync_mirror_topic:type_name -> chronik.cluster.v1.SyncMirrorTopic
 	143, // 66: chronik.cluster.v1.Command.finish_promotion:type_name -> chronik.cluster.v1.FinishPromotion
 	144, // 67: chronik.cluster.v1.Command.report_mirror:type_name -> chronik.cluster.v1.ReportMirror
-	83,  // 68: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	84,  // 69: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	85,  // 70: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	87,  // 71: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	86,  // 72: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	60,  // 73: chronik.cluster.v1.Command.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntries
-	42,  // 74: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	44,  // 75: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	46,  // 76: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	48,  // 77: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	50,  // 78: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	54,  // 79: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	68,  // 80: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	70,  // 81: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	61,  // 82: chronik.cluster.v1.Answer.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntriesAnswer
-	56,  // 83: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	63,  // 84: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	65,  // 85: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	72,  // 86: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	77,  // 87: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	79,  // 88: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	81,  // 89: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	94,  // 90: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	95,  // 91: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	96,  // 92: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	97,  // 93: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	98,  // 94: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	99,  // 95: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	101, // 96: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	102, // 97: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	103, // 98: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	104, // 99: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	105, // 100: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	106, // 101: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	107, // 102: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	57,  // 103: chronik.cluster.v1.MirrorEntry.acl:type_name -> chronik.cluster.v1.Acl
-	51,  // 104: chronik.cluster.v1.MirrorEntry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	58,  // 105: chronik.cluster.v1.AdoptMirrorEntries.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	108, // 106: chronik.cluster.v1.SyncMirrorEntries.changes:type_name -> chronik.cluster.v1.SyncMirrorEntries.Change
-	57,  // 107: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	109, // 108: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	110, // 109: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	111, // 110: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	112, // 111: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	113, // 112: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	115, // 113: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	117, // 114: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 115: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	119, // 116: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	29,  // 117: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 118: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	120, // 119: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	121, // 120: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	123, // 121: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	124, // 122: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	125, // 123: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 124: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 125: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	22,  // 126: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	40,  // 127: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	39,  // 128: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	40,  // 129: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 130: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	100, // 131: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	51,  // 132: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	52,  // 133: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	58,  // 134: chronik.cluster.v1.SyncMirrorEntries.Change.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	57,  // 135: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 136: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	114, // 137: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	116, // 138: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	118, // 139: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	122, // 140: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 141: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 142: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	21,  // 143: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	25,  // 144: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	29,  // 145: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	32,  // 146: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	37,  // 147: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 148: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 149: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 150: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 151: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	22,  // 152: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	24,  // 153: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 154: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 155: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	21,  // 156: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	26,  // 157: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	31,  // 158: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	33,  // 159: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	38,  // 160: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 161: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 162: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 163: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 164: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	23,  // 165: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	38,  // 166: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	154, // [154:167] is the sub-list for method output_type
-	141, // [141:154] is the sub-list for method input_type
-	141, // [141:141] is the sub-list for extension type_name
-	141, // [141:141] is the sub-list for extension extendee
-	0,   // [0:141] is the sub-list for field type_name
+	145, // 68: chronik.cluster.v1.Command.set_offsets_ahead:type_name -> chronik.cluster.v1.SetOffsetsAhead
+	83,  // 69: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	84,  // 70: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	85,  // 71: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	87,  // 72: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	86,  // 73: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	60,  // 74: chronik.cluster.v1.Command.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntries
+	42,  // 75: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	44,  // 76: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	46,  // 77: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	48,  // 78: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	50,  // 79: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	54,  // 80: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	68,  // 81: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	70,  // 82: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	61,  // 83: chronik.cluster.v1.Answer.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntriesAnswer
+	56,  // 84: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	63,  // 85: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	65,  // 86: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	72,  // 87: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	77,  // 88: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	79,  // 89: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	81,  // 90: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	94,  // 91: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	95,  // 92: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	96,  // 93: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	97,  // 94: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	98,  // 95: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	99,  // 96: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	101, // 97: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	102, // 98: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	103, // 99: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	104, // 100: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	105, // 101: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	106, // 102: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	107, // 103: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	57,  // 104: chronik.cluster.v1.MirrorEntry.acl:type_name -> chronik.cluster.v1.Acl
+	51,  // 105: chronik.cluster.v1.MirrorEntry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	58,  // 106: chronik.cluster.v1.AdoptMirrorEntries.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	108, // 107: chronik.cluster.v1.SyncMirrorEntries.changes:type_name -> chronik.cluster.v1.SyncMirrorEntries.Change
+	57,  // 108: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	109, // 109: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	110, // 110: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	111, // 111: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	112, // 112: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	113, // 113: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	115, // 114: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	117, // 115: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 116: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	119, // 117: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	29,  // 118: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 119: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	120, // 120: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	121, // 121: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	123, // 122: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	124, // 123: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	125, // 124: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 125: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 126: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	22,  // 127: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	40,  // 128: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	39,  // 129: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	40,  // 130: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 131: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	100, // 132: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	51,  // 133: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	52,  // 134: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	58,  // 135: chronik.cluster.v1.SyncMirrorEntries.Change.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	57,  // 136: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 137: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	114, // 138: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	116, // 139: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	118, // 140: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	122, // 141: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 142: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 143: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	21,  // 144: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	25,  // 145: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	29,  // 146: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	32,  // 147: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	37,  // 148: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 149: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 150: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 151: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 152: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	22,  // 153: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	24,  // 154: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 155: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 156: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	21,  // 157: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	26,  // 158: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	31,  // 159: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	33,  // 160: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	38,  // 161: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 162: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 163: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 164: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 165: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	23,  // 166: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	38,  // 167: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	155, // [155:168] is the sub-list for method output_type
+	142, // [142:155] is the sub-list for method input_type
+	142, // [142:142] is the sub-list for extension type_name
+	142, // [142:142] is the sub-list for extension extendee
+	0,   // [0:142] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -9924,6 +9939,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_SyncMirrorTopic)(nil),
 		(*Command_FinishPromotion)(nil),
 		(*Command_ReportMirror)(nil),
+		(*Command_SetOffsetsAhead)(nil),
 		(*Command_FormCluster)(nil),
 		(*Command_ActivateController)(nil),
 		(*Command_RepairPartitions)(nil),

@@ -144,6 +144,64 @@ func (MirrorPhase) EnumDescriptor() ([]byte, []int) {
 	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{1}
 }
 
+// Why the stored offsets of groups have not waited for the topic. A higher value replaces a lower one.
+type MirrorOffsetsAhead_Exemption int32
+
+const (
+	MirrorOffsetsAhead_EXEMPTION_UNSPECIFIED MirrorOffsetsAhead_Exemption = 0
+	MirrorOffsetsAhead_EXEMPTION_FIRST_COPY  MirrorOffsetsAhead_Exemption = 1
+	MirrorOffsetsAhead_EXEMPTION_STOPPED     MirrorOffsetsAhead_Exemption = 2
+	// The final offsets of another topic's promotion were stored.
+	MirrorOffsetsAhead_EXEMPTION_PROMOTION MirrorOffsetsAhead_Exemption = 3
+	// A failback or an undo has discarded records of the topic.
+	MirrorOffsetsAhead_EXEMPTION_REVERSAL MirrorOffsetsAhead_Exemption = 4
+)
+
+// Enum value maps for MirrorOffsetsAhead_Exemption.
+var (
+	MirrorOffsetsAhead_Exemption_name = map[int32]string{
+		0: "EXEMPTION_UNSPECIFIED",
+		1: "EXEMPTION_FIRST_COPY",
+		2: "EXEMPTION_STOPPED",
+		3: "EXEMPTION_PROMOTION",
+		4: "EXEMPTION_REVERSAL",
+	}
+	MirrorOffsetsAhead_Exemption_value = map[string]int32{
+		"EXEMPTION_UNSPECIFIED": 0,
+		"EXEMPTION_FIRST_COPY":  1,
+		"EXEMPTION_STOPPED":     2,
+		"EXEMPTION_PROMOTION":   3,
+		"EXEMPTION_REVERSAL":    4,
+	}
+)
+
+func (x MirrorOffsetsAhead_Exemption) Enum() *MirrorOffsetsAhead_Exemption {
+	p := new(MirrorOffsetsAhead_Exemption)
+	*p = x
+	return p
+}
+
+func (x MirrorOffsetsAhead_Exemption) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MirrorOffsetsAhead_Exemption) Descriptor() protoreflect.EnumDescriptor {
+	return file_chronik_cluster_v1_mirror_proto_enumTypes[2].Descriptor()
+}
+
+func (MirrorOffsetsAhead_Exemption) Type() protoreflect.EnumType {
+	return &file_chronik_cluster_v1_mirror_proto_enumTypes[2]
+}
+
+func (x MirrorOffsetsAhead_Exemption) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MirrorOffsetsAhead_Exemption.Descriptor instead.
+func (MirrorOffsetsAhead_Exemption) EnumDescriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{2, 0}
+}
+
 type ChangeMirror_Action int32
 
 const (
@@ -184,11 +242,11 @@ func (x ChangeMirror_Action) String() string {
 }
 
 func (ChangeMirror_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_chronik_cluster_v1_mirror_proto_enumTypes[2].Descriptor()
+	return file_chronik_cluster_v1_mirror_proto_enumTypes[3].Descriptor()
 }
 
 func (ChangeMirror_Action) Type() protoreflect.EnumType {
-	return &file_chronik_cluster_v1_mirror_proto_enumTypes[2]
+	return &file_chronik_cluster_v1_mirror_proto_enumTypes[3]
 }
 
 func (x ChangeMirror_Action) Number() protoreflect.EnumNumber {
@@ -197,7 +255,7 @@ func (x ChangeMirror_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMirror_Action.Descriptor instead.
 func (ChangeMirror_Action) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11, 0}
 }
 
 // Mirror selects what is copied from a source cluster. The source's addresses and credentials are node settings.
@@ -340,7 +398,11 @@ type MirrorTopic struct {
 	// Why the topic has stopped, and the remedy.
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// When the state was entered.
-	SinceMs       int64 `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	SinceMs int64 `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	// Absent unless a failover can make applications skip input. From chronik.mirror.version 2 on.
+	OffsetsAhead *MirrorOffsetsAhead `protobuf:"bytes,30,opt,name=offsets_ahead,json=offsetsAhead,proto3" json:"offsets_ahead,omitempty"`
+	// The policy has changed after the cutover, and compaction may have removed records before. From chronik.mirror.version 2 on.
+	WasCompacted  bool `protobuf:"varint,31,opt,name=was_compacted,json=wasCompacted,proto3" json:"was_compacted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +479,74 @@ func (x *MirrorTopic) GetSinceMs() int64 {
 	return 0
 }
 
+func (x *MirrorTopic) GetOffsetsAhead() *MirrorOffsetsAhead {
+	if x != nil {
+		return x.OffsetsAhead
+	}
+	return nil
+}
+
+func (x *MirrorTopic) GetWasCompacted() bool {
+	if x != nil {
+		return x.WasCompacted
+	}
+	return false
+}
+
+// MirrorOffsetsAhead is why a topic can make an application skip input after a failover.
+type MirrorOffsetsAhead struct {
+	state     protoimpl.MessageState       `protogen:"open.v1"`
+	Exemption MirrorOffsetsAhead_Exemption `protobuf:"varint,1,opt,name=exemption,proto3,enum=chronik.cluster.v1.MirrorOffsetsAhead_Exemption" json:"exemption,omitempty"`
+	// The source has deleted records that groups have consumed, but whose results may not be copied.
+	Purged        bool `protobuf:"varint,2,opt,name=purged,proto3" json:"purged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorOffsetsAhead) Reset() {
+	*x = MirrorOffsetsAhead{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorOffsetsAhead) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorOffsetsAhead) ProtoMessage() {}
+
+func (x *MirrorOffsetsAhead) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorOffsetsAhead.ProtoReflect.Descriptor instead.
+func (*MirrorOffsetsAhead) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *MirrorOffsetsAhead) GetExemption() MirrorOffsetsAhead_Exemption {
+	if x != nil {
+		return x.Exemption
+	}
+	return MirrorOffsetsAhead_EXEMPTION_UNSPECIFIED
+}
+
+func (x *MirrorOffsetsAhead) GetPurged() bool {
+	if x != nil {
+		return x.Purged
+	}
+	return false
+}
+
 // MirrorPoint is the end of a log.
 type MirrorPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -430,7 +560,7 @@ type MirrorPoint struct {
 
 func (x *MirrorPoint) Reset() {
 	*x = MirrorPoint{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +572,7 @@ func (x *MirrorPoint) String() string {
 func (*MirrorPoint) ProtoMessage() {}
 
 func (x *MirrorPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +585,7 @@ func (x *MirrorPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPoint.ProtoReflect.Descriptor instead.
 func (*MirrorPoint) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{2}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MirrorPoint) GetOffset() int64 {
@@ -490,7 +620,7 @@ type MirrorProgress struct {
 
 func (x *MirrorProgress) Reset() {
 	*x = MirrorProgress{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +632,7 @@ func (x *MirrorProgress) String() string {
 func (*MirrorProgress) ProtoMessage() {}
 
 func (x *MirrorProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +645,7 @@ func (x *MirrorProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorProgress.ProtoReflect.Descriptor instead.
 func (*MirrorProgress) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{3}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MirrorProgress) GetSourceEnd() int64 {
@@ -572,7 +702,7 @@ type MirrorTransaction struct {
 
 func (x *MirrorTransaction) Reset() {
 	*x = MirrorTransaction{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +714,7 @@ func (x *MirrorTransaction) String() string {
 func (*MirrorTransaction) ProtoMessage() {}
 
 func (x *MirrorTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +727,7 @@ func (x *MirrorTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTransaction.ProtoReflect.Descriptor instead.
 func (*MirrorTransaction) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{4}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MirrorTransaction) GetProducerId() int64 {
@@ -647,7 +777,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -659,7 +789,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -672,7 +802,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{5}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MirrorPartition) GetPhase() MirrorPhase {
@@ -749,7 +879,7 @@ type PutMirror struct {
 
 func (x *PutMirror) Reset() {
 	*x = PutMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +891,7 @@ func (x *PutMirror) String() string {
 func (*PutMirror) ProtoMessage() {}
 
 func (x *PutMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +904,7 @@ func (x *PutMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutMirror.ProtoReflect.Descriptor instead.
 func (*PutMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{6}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutMirror) GetMirror() *Mirror {
@@ -801,7 +931,7 @@ type DeleteMirror struct {
 
 func (x *DeleteMirror) Reset() {
 	*x = DeleteMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +943,7 @@ func (x *DeleteMirror) String() string {
 func (*DeleteMirror) ProtoMessage() {}
 
 func (x *DeleteMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +956,7 @@ func (x *DeleteMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMirror.ProtoReflect.Descriptor instead.
 func (*DeleteMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{7}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteMirror) GetName() string {
@@ -851,7 +981,7 @@ type MirrorSourceTopic struct {
 
 func (x *MirrorSourceTopic) Reset() {
 	*x = MirrorSourceTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +993,7 @@ func (x *MirrorSourceTopic) String() string {
 func (*MirrorSourceTopic) ProtoMessage() {}
 
 func (x *MirrorSourceTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +1006,7 @@ func (x *MirrorSourceTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSourceTopic.ProtoReflect.Descriptor instead.
 func (*MirrorSourceTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MirrorSourceTopic) GetName() string {
@@ -923,7 +1053,7 @@ type SyncMirrorTopic struct {
 
 func (x *SyncMirrorTopic) Reset() {
 	*x = SyncMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +1065,7 @@ func (x *SyncMirrorTopic) String() string {
 func (*SyncMirrorTopic) ProtoMessage() {}
 
 func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +1078,7 @@ func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorTopic.ProtoReflect.Descriptor instead.
 func (*SyncMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SyncMirrorTopic) GetMirror() string {
@@ -993,7 +1123,7 @@ type ChangeMirror struct {
 
 func (x *ChangeMirror) Reset() {
 	*x = ChangeMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1135,7 @@ func (x *ChangeMirror) String() string {
 func (*ChangeMirror) ProtoMessage() {}
 
 func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1148,7 @@ func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMirror.ProtoReflect.Descriptor instead.
 func (*ChangeMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ChangeMirror) GetMirror() string {
@@ -1064,7 +1194,7 @@ type FinishPromotion struct {
 
 func (x *FinishPromotion) Reset() {
 	*x = FinishPromotion{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1076,7 +1206,7 @@ func (x *FinishPromotion) String() string {
 func (*FinishPromotion) ProtoMessage() {}
 
 func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1089,7 +1219,7 @@ func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishPromotion.ProtoReflect.Descriptor instead.
 func (*FinishPromotion) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FinishPromotion) GetTopicId() []byte {
@@ -1120,6 +1250,61 @@ func (x *FinishPromotion) GetNowMs() int64 {
 	return 0
 }
 
+// SetOffsetsAhead replaces MirrorTopic.offsets_ahead. It changes nothing, and fails, if the controller or the state of
+// one of the topics has changed. It requires chronik.mirror.version 2.
+type SetOffsetsAhead struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The controller's term.
+	Term          uint64                   `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Topics        []*SetOffsetsAhead_Topic `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetOffsetsAhead) Reset() {
+	*x = SetOffsetsAhead{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetOffsetsAhead) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetOffsetsAhead) ProtoMessage() {}
+
+func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetOffsetsAhead.ProtoReflect.Descriptor instead.
+func (*SetOffsetsAhead) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SetOffsetsAhead) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *SetOffsetsAhead) GetTopics() []*SetOffsetsAhead_Topic {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
 // ReverseMirrorTopic makes an existing topic a mirrored one. Its replicas first discard the records above the points.
 type ReverseMirrorTopic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1137,7 +1322,7 @@ type ReverseMirrorTopic struct {
 
 func (x *ReverseMirrorTopic) Reset() {
 	*x = ReverseMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1334,7 @@ func (x *ReverseMirrorTopic) String() string {
 func (*ReverseMirrorTopic) ProtoMessage() {}
 
 func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1347,7 @@ func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorTopic.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReverseMirrorTopic) GetMirror() string {
@@ -1219,7 +1404,7 @@ type ReportMirror struct {
 
 func (x *ReportMirror) Reset() {
 	*x = ReportMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1416,7 @@ func (x *ReportMirror) String() string {
 func (*ReportMirror) ProtoMessage() {}
 
 func (x *ReportMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1429,7 @@ func (x *ReportMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror.ProtoReflect.Descriptor instead.
 func (*ReportMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReportMirror) GetBrokerId() int32 {
@@ -1279,7 +1464,7 @@ type MirrorSourceTopic_Config struct {
 
 func (x *MirrorSourceTopic_Config) Reset() {
 	*x = MirrorSourceTopic_Config{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1476,7 @@ func (x *MirrorSourceTopic_Config) String() string {
 func (*MirrorSourceTopic_Config) ProtoMessage() {}
 
 func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1489,7 @@ func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSourceTopic_Config.ProtoReflect.Descriptor instead.
 func (*MirrorSourceTopic_Config) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9, 0}
 }
 
 func (x *MirrorSourceTopic_Config) GetName() string {
@@ -1319,6 +1504,67 @@ func (x *MirrorSourceTopic_Config) GetValue() string {
 		return *x.Value
 	}
 	return ""
+}
+
+type SetOffsetsAhead_Topic struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// The MirrorTopic.since_ms that the sender has seen.
+	SinceMs       int64               `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	OffsetsAhead  *MirrorOffsetsAhead `protobuf:"bytes,3,opt,name=offsets_ahead,json=offsetsAhead,proto3" json:"offsets_ahead,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetOffsetsAhead_Topic) Reset() {
+	*x = SetOffsetsAhead_Topic{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetOffsetsAhead_Topic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetOffsetsAhead_Topic) ProtoMessage() {}
+
+func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetOffsetsAhead_Topic.ProtoReflect.Descriptor instead.
+func (*SetOffsetsAhead_Topic) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13, 0}
+}
+
+func (x *SetOffsetsAhead_Topic) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *SetOffsetsAhead_Topic) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *SetOffsetsAhead_Topic) GetOffsetsAhead() *MirrorOffsetsAhead {
+	if x != nil {
+		return x.OffsetsAhead
+	}
+	return nil
 }
 
 type ReportMirror_Partition struct {
@@ -1341,7 +1587,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1599,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1612,7 @@ func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Partition.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *ReportMirror_Partition) GetTopicId() []byte {
@@ -1498,7 +1744,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1756,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1769,7 @@ func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Aborting.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Aborting) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 1}
 }
 
 func (x *ReportMirror_Aborting) GetTransactions() []*MirrorTransaction {
@@ -1557,14 +1803,25 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x14max_bytes_per_second\x18\t \x01(\x03R\x11maxBytesPerSecond\x12\x16\n" +
 	"\x06paused\x18\n" +
 	" \x01(\bR\x06paused\x12\x16\n" +
-	"\x06closed\x18\v \x01(\bR\x06closed\"\xe3\x01\n" +
+	"\x06closed\x18\v \x01(\bR\x06closed\"\xd5\x02\n" +
 	"\vMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12&\n" +
 	"\x0fsource_topic_id\x18\x03 \x01(\fR\rsourceTopicId\x125\n" +
 	"\x05state\x18\x04 \x01(\x0e2\x1f.chronik.cluster.v1.MirrorStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x19\n" +
-	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\"H\n" +
+	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12K\n" +
+	"\roffsets_ahead\x18\x1e \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\x12#\n" +
+	"\rwas_compacted\x18\x1f \x01(\bR\fwasCompacted\"\x87\x02\n" +
+	"\x12MirrorOffsetsAhead\x12N\n" +
+	"\texemption\x18\x01 \x01(\x0e20.chronik.cluster.v1.MirrorOffsetsAhead.ExemptionR\texemption\x12\x16\n" +
+	"\x06purged\x18\x02 \x01(\bR\x06purged\"\x88\x01\n" +
+	"\tExemption\x12\x19\n" +
+	"\x15EXEMPTION_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14EXEMPTION_FIRST_COPY\x10\x01\x12\x15\n" +
+	"\x11EXEMPTION_STOPPED\x10\x02\x12\x17\n" +
+	"\x13EXEMPTION_PROMOTION\x10\x03\x12\x16\n" +
+	"\x12EXEMPTION_REVERSAL\x10\x04\"H\n" +
 	"\vMirrorPoint\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12!\n" +
 	"\fleader_epoch\x18\x02 \x01(\x11R\vleaderEpoch\"\xd2\x01\n" +
@@ -1628,7 +1885,14 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12@\n" +
 	"\vsource_ends\x18\x03 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\n" +
 	"sourceEnds\x12\x15\n" +
-	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"\xe7\x01\n" +
+	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"\xf5\x01\n" +
+	"\x0fSetOffsetsAhead\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x12A\n" +
+	"\x06topics\x18\x02 \x03(\v2).chronik.cluster.v1.SetOffsetsAhead.TopicR\x06topics\x1a\x8a\x01\n" +
+	"\x05Topic\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
+	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xe7\x01\n" +
 	"\x12ReverseMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12&\n" +
@@ -1683,52 +1947,60 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_cluster_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
-	(MirrorState)(0),                 // 0: chronik.cluster.v1.MirrorState
-	(MirrorPhase)(0),                 // 1: chronik.cluster.v1.MirrorPhase
-	(ChangeMirror_Action)(0),         // 2: chronik.cluster.v1.ChangeMirror.Action
-	(*Mirror)(nil),                   // 3: chronik.cluster.v1.Mirror
-	(*MirrorTopic)(nil),              // 4: chronik.cluster.v1.MirrorTopic
-	(*MirrorPoint)(nil),              // 5: chronik.cluster.v1.MirrorPoint
-	(*MirrorProgress)(nil),           // 6: chronik.cluster.v1.MirrorProgress
-	(*MirrorTransaction)(nil),        // 7: chronik.cluster.v1.MirrorTransaction
-	(*MirrorPartition)(nil),          // 8: chronik.cluster.v1.MirrorPartition
-	(*PutMirror)(nil),                // 9: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),             // 10: chronik.cluster.v1.DeleteMirror
-	(*MirrorSourceTopic)(nil),        // 11: chronik.cluster.v1.MirrorSourceTopic
-	(*SyncMirrorTopic)(nil),          // 12: chronik.cluster.v1.SyncMirrorTopic
-	(*ChangeMirror)(nil),             // 13: chronik.cluster.v1.ChangeMirror
-	(*FinishPromotion)(nil),          // 14: chronik.cluster.v1.FinishPromotion
-	(*ReverseMirrorTopic)(nil),       // 15: chronik.cluster.v1.ReverseMirrorTopic
-	(*ReportMirror)(nil),             // 16: chronik.cluster.v1.ReportMirror
-	(*MirrorSourceTopic_Config)(nil), // 17: chronik.cluster.v1.MirrorSourceTopic.Config
-	(*ReportMirror_Partition)(nil),   // 18: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),    // 19: chronik.cluster.v1.ReportMirror.Aborting
+	(MirrorState)(0),                  // 0: chronik.cluster.v1.MirrorState
+	(MirrorPhase)(0),                  // 1: chronik.cluster.v1.MirrorPhase
+	(MirrorOffsetsAhead_Exemption)(0), // 2: chronik.cluster.v1.MirrorOffsetsAhead.Exemption
+	(ChangeMirror_Action)(0),          // 3: chronik.cluster.v1.ChangeMirror.Action
+	(*Mirror)(nil),                    // 4: chronik.cluster.v1.Mirror
+	(*MirrorTopic)(nil),               // 5: chronik.cluster.v1.MirrorTopic
+	(*MirrorOffsetsAhead)(nil),        // 6: chronik.cluster.v1.MirrorOffsetsAhead
+	(*MirrorPoint)(nil),               // 7: chronik.cluster.v1.MirrorPoint
+	(*MirrorProgress)(nil),            // 8: chronik.cluster.v1.MirrorProgress
+	(*MirrorTransaction)(nil),         // 9: chronik.cluster.v1.MirrorTransaction
+	(*MirrorPartition)(nil),           // 10: chronik.cluster.v1.MirrorPartition
+	(*PutMirror)(nil),                 // 11: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),              // 12: chronik.cluster.v1.DeleteMirror
+	(*MirrorSourceTopic)(nil),         // 13: chronik.cluster.v1.MirrorSourceTopic
+	(*SyncMirrorTopic)(nil),           // 14: chronik.cluster.v1.SyncMirrorTopic
+	(*ChangeMirror)(nil),              // 15: chronik.cluster.v1.ChangeMirror
+	(*FinishPromotion)(nil),           // 16: chronik.cluster.v1.FinishPromotion
+	(*SetOffsetsAhead)(nil),           // 17: chronik.cluster.v1.SetOffsetsAhead
+	(*ReverseMirrorTopic)(nil),        // 18: chronik.cluster.v1.ReverseMirrorTopic
+	(*ReportMirror)(nil),              // 19: chronik.cluster.v1.ReportMirror
+	(*MirrorSourceTopic_Config)(nil),  // 20: chronik.cluster.v1.MirrorSourceTopic.Config
+	(*SetOffsetsAhead_Topic)(nil),     // 21: chronik.cluster.v1.SetOffsetsAhead.Topic
+	(*ReportMirror_Partition)(nil),    // 22: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),     // 23: chronik.cluster.v1.ReportMirror.Aborting
 }
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
-	1,  // 1: chronik.cluster.v1.MirrorPartition.phase:type_name -> chronik.cluster.v1.MirrorPhase
-	6,  // 2: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	5,  // 3: chronik.cluster.v1.MirrorPartition.point:type_name -> chronik.cluster.v1.MirrorPoint
-	7,  // 4: chronik.cluster.v1.MirrorPartition.aborted:type_name -> chronik.cluster.v1.MirrorTransaction
-	3,  // 5: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
-	17, // 6: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
-	11, // 7: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	2,  // 8: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	5,  // 9: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
-	5,  // 10: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	18, // 11: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
-	6,  // 12: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	19, // 13: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	5,  // 14: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	7,  // 15: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	6,  // 1: chronik.cluster.v1.MirrorTopic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	2,  // 2: chronik.cluster.v1.MirrorOffsetsAhead.exemption:type_name -> chronik.cluster.v1.MirrorOffsetsAhead.Exemption
+	1,  // 3: chronik.cluster.v1.MirrorPartition.phase:type_name -> chronik.cluster.v1.MirrorPhase
+	8,  // 4: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	7,  // 5: chronik.cluster.v1.MirrorPartition.point:type_name -> chronik.cluster.v1.MirrorPoint
+	9,  // 6: chronik.cluster.v1.MirrorPartition.aborted:type_name -> chronik.cluster.v1.MirrorTransaction
+	4,  // 7: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
+	20, // 8: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
+	13, // 9: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	3,  // 10: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	7,  // 11: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
+	21, // 12: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
+	7,  // 13: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	22, // 14: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	6,  // 15: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	8,  // 16: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	23, // 17: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	7,  // 18: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	9,  // 19: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -1736,9 +2008,9 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 	if File_chronik_cluster_v1_mirror_proto != nil {
 		return
 	}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[5].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[14].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[15].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[6].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[16].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[18].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -1750,8 +2022,8 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   17,
+			NumEnums:      4,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -25,7 +25,9 @@ type ListRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	// Partitions of __consumer_offsets that the receiving node leads.
-	Partitions    []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	Partitions []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	// The log start offsets for ListResponse.Group.expired.
+	LogStarts     []*Offset `protobuf:"bytes,3,rep,name=log_starts,json=logStarts,proto3" json:"log_starts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -70,6 +72,13 @@ func (x *ListRequest) GetMirror() string {
 func (x *ListRequest) GetPartitions() []int32 {
 	if x != nil {
 		return x.Partitions
+	}
+	return nil
+}
+
+func (x *ListRequest) GetLogStarts() []*Offset {
+	if x != nil {
+		return x.LogStarts
 	}
 	return nil
 }
@@ -599,7 +608,9 @@ type ListResponse_Group struct {
 	// Without the topics in which the group has only offsets that were committed in this cluster.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// A client has replaced a copied offset in this cluster.
-	Moved         bool `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`
+	Moved bool `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`
+	// The copied offsets that are below ListRequest.log_starts.
+	Expired       []*Offset `protobuf:"bytes,4,rep,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -653,6 +664,13 @@ func (x *ListResponse_Group) GetMoved() bool {
 		return x.Moved
 	}
 	return false
+}
+
+func (x *ListResponse_Group) GetExpired() []*Offset {
+	if x != nil {
+		return x.Expired
+	}
+	return nil
 }
 
 type CopyResponse_Failure struct {
@@ -730,18 +748,21 @@ var File_chronik_mirror_v1_offsets_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\n" +
-	"\x1fchronik/mirror/v1/offsets.proto\x12\x11chronik.mirror.v1\"E\n" +
+	"\x1fchronik/mirror/v1/offsets.proto\x12\x11chronik.mirror.v1\"\x7f\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\x05R\n" +
-	"partitions\"\x94\x01\n" +
+	"partitions\x128\n" +
+	"\n" +
+	"log_starts\x18\x03 \x03(\v2\x19.chronik.mirror.v1.OffsetR\tlogStarts\"\xc9\x01\n" +
 	"\fListResponse\x12=\n" +
-	"\x06groups\x18\x01 \x03(\v2%.chronik.mirror.v1.ListResponse.GroupR\x06groups\x1aE\n" +
+	"\x06groups\x18\x01 \x03(\v2%.chronik.mirror.v1.ListResponse.GroupR\x06groups\x1az\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x14\n" +
-	"\x05moved\x18\x03 \x01(\bR\x05moved\"/\n" +
+	"\x05moved\x18\x03 \x01(\bR\x05moved\x123\n" +
+	"\aexpired\x18\x04 \x03(\v2\x19.chronik.mirror.v1.OffsetR\aexpired\"/\n" +
 	"\rRewindRequest\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\x05R\n" +
@@ -815,23 +836,25 @@ var file_chronik_mirror_v1_offsets_proto_goTypes = []any{
 	(*CopyResponse_Failure)(nil), // 11: chronik.mirror.v1.CopyResponse.Failure
 }
 var file_chronik_mirror_v1_offsets_proto_depIdxs = []int32{
-	10, // 0: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
-	7,  // 1: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
-	8,  // 2: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
-	11, // 3: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
-	6,  // 4: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
-	2,  // 5: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
-	4,  // 6: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
-	0,  // 7: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
-	9,  // 8: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
-	3,  // 9: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
-	5,  // 10: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
-	1,  // 11: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
-	8,  // [8:12] is the sub-list for method output_type
-	4,  // [4:8] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	8,  // 0: chronik.mirror.v1.ListRequest.log_starts:type_name -> chronik.mirror.v1.Offset
+	10, // 1: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
+	7,  // 2: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
+	8,  // 3: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
+	11, // 4: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
+	8,  // 5: chronik.mirror.v1.ListResponse.Group.expired:type_name -> chronik.mirror.v1.Offset
+	6,  // 6: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
+	2,  // 7: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
+	4,  // 8: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
+	0,  // 9: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
+	9,  // 10: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
+	3,  // 11: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
+	5,  // 12: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
+	1,  // 13: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
+	10, // [10:14] is the sub-list for method output_type
+	6,  // [6:10] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_offsets_proto_init() }
