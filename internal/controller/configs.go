@@ -35,6 +35,7 @@ func (d *decision) alterConfigs(c *clusterv1.AlterConfigs) (*clusterv1.Answer, *
 			result.Code, result.Message = int32(err.Code), err.Message
 		case rec != nil && !c.GetValidateOnly():
 			wasTiered := metadata.Tiered(d.img.Config(metadata.ResourceType(r.GetType()), r.GetName()))
+			d.rememberCompaction(rec.GetConfig())
 			d.emitAndApply(rec) // apply now, so that Limits.Resources includes it when the next resource is checked
 			if wasTiered {
 				d.dropDisabledTier(r.GetName())

@@ -3,6 +3,7 @@ package controller
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -128,4 +129,21 @@ func (d *decision) checkMirroredProperties(c *metadatav1.Config) *metadata.Error
 		}
 	}
 	return nil
+}
+
+// rememberCompaction precedes a client's change of properties. If that ends the compaction of a topic after its
+// cutover, an undo must still know that the log may lack records of the source.
+func (d *decision) rememberCompaction(c *metadatav1.Config) {
+	t := d.img.TopicByName(c.GetName())
+	if c.GetType() != metadatav1.ConfigType_CONFIG_TYPE_TOPIC || t == nil || t.Mirror == nil ||
+		d.img.FeatureLevel(metadata.MirrorVersion) < metadata.LevelStandby {
+		return
+	}
+	const policy = "cleanup.policy"
+	changes := slices.ContainsFunc(c.GetEntries(), func(e *metadatav1.Config_Entry) bool { return e.GetName() == policy })
+	if changes && strings.Contains(t.Configs[policy], "compact") {
+		origin := proto.CloneOf(t.Mirror)
+		origin.WasCompacted = true
+		d.emitAndApply(metadata.MirrorTopicRecord(t.ID, origin))
+	}
 }

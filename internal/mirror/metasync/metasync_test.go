@@ -275,3 +275,22 @@ func TestAllConfigurationsGetTheirTurn(t *testing.T) {
 		t.Errorf("%d of %d configurations were read", len(read), len(topics))
 	}
 }
+
+func TestThePolicyIsKeptUntilAllReplicasHaveTruncated(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		policy := "compact"
+		_, err := r.admin.CreateTopic(r.t.Context(), 1, 1, map[string]*string{"cleanup.policy": &policy}, "a")
+		r.must(err)
+		r.pass()
+		policy = "delete"
+		_, err = r.admin.AlterTopicConfigs(r.t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "a")
+		r.must(err)
+		passIn := func(phase clusterv1.MirrorPhase) string {
+			r.apply(metadata.MirrorPartitionRecord(r.image().TopicByName("a").ID, 0, &clusterv1.MirrorPartition{Phase: phase}))
+			r.pass()
+			return r.image().TopicByName("a").Configs["cleanup.policy"]
+		}
+		r.want(passIn(clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING), "compact")
+		r.want(passIn(clusterv1.MirrorPhase_MIRROR_PHASE_COPYING), "delete")
+	})
+}

@@ -58,7 +58,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	}
 	var commands []*clusterv1.Command
 	for _, t := range topics {
-		if reason := origins.obstacle(img, t); reason != "" {
+		if reason := cmp.Or(origins.obstacle(img, t), s.compactionObstacle(t)); reason != "" {
 			if len(req.GetTopics()) > 0 {
 				return nil, nil, invalidf("the cutover of topic %s cannot be undone: %s", t.Name, reason)
 			}
@@ -87,6 +87,14 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	return commands, result, nil
 }
 
+// compactionObstacle covers a drill that has disabled compaction again, because the replicas empty only a compacted log.
+func (s *Service) compactionObstacle(t *metadata.Topic) string {
+	if c := s.o.Resolve(t.Configs); c.Compacted() || !t.Mirror.GetWasCompacted() {
+		return ""
+	}
+	return "compaction may have removed records since its cutover; set cleanup.policy=compact here, so that it is copied from the start"
+}
+
 // topicsToUndo also returns the topics that an earlier request has undone. A promoted topic must be named, because
 // a promotion is rarely a drill.
 func topicsToUndo(img *metadata.Image, m *clusterv1.Mirror, names []string) (topics []*metadata.Topic, undone []string, _ error) {
@@ -106,7 +114,7 @@ func topicsToUndo(img *metadata.Image, m *clusterv1.Mirror, names []string) (top
 	for t := range img.MirrorTopics(m.GetName()) {
 		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 			topics = append(topics, t)
-		} else if slices.ContainsFunc(t.Partitions, isTruncating) {
+		} else if slices.ContainsFunc(t.Partitions, (*metadata.Partition).Truncating) {
 			undone = append(undone, t.Name)
 		}
 	}
@@ -121,10 +129,6 @@ func deletedInDrill(img *metadata.Image, m *clusterv1.Mirror, names []string) ([
 		return nil, err
 	}
 	return slices.DeleteFunc(mirror.DeletedTopics(img, m.GetName()), func(e metadata.MirrorEntry) bool { return !selection.Topic(e.Topic) }), nil
-}
-
-func isTruncating(p *metadata.Partition) bool {
-	return p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING
 }
 
 // origins is what a source reports about the topics that were cut over from it.

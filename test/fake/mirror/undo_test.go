@@ -6,10 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -158,6 +160,32 @@ func TestADrillIsUndone(t *testing.T) {
 		testcluster.Must(t, err)
 		awaitCopied(dst, src, topics...)
 		src.expectCommitted("t", "shared", "revived", "real", "kept")
+	})
+}
+
+func TestAnUndoCopiesATopicAgainThatTheDrillHasCompacted(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		setPolicy := func(policy string) {
+			results, err := dst.Admin.AlterTopicConfigs(dst.Ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "t")
+			testcluster.Must(t, err)
+			testcluster.Must(t, results[0].Err)
+		}
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "shared")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.failOver("t")
+		setPolicy("compact")
+		setPolicy("delete")
+		_, err := dst.undo(true, "t")
+		wantText(t, err, "compaction may have removed records")
+
+		setPolicy("compact")
+		_, err = dst.undo(true, "t")
+		testcluster.Must(t, err)
+		dst.AwaitImage("the source's policy", func(img *metadata.Image) bool { return img.TopicByName("t").Configs["cleanup.policy"] == "delete" })
+		awaitCopied(src, dst, "t")
 	})
 }
 
