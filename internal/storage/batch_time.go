@@ -34,8 +34,13 @@ func (l *Log) BatchTimestamp(from, below int64) (timestamp int64, found bool, er
 		if err != nil {
 			return -1, false, err
 		}
-		if !header.IsControl() && !l.isAborted(header) {
-			return header.MaxTimestamp(), header.Count() > 0, nil
+		aborted, err := l.isAborted(header)
+		if err != nil {
+			return -1, false, err
+		}
+		// If readOn has stopped at an empty batch because a read failed, the next iteration returns that error.
+		if header.Count() > 0 && !header.IsControl() && !aborted {
+			return header.MaxTimestamp(), true, nil
 		}
 		run.to = skipped.around(s.Next).to
 	}
@@ -44,12 +49,12 @@ func (l *Log) BatchTimestamp(from, below int64) (timestamp int64, found bool, er
 }
 
 // isAborted reports whether a batch is known to belong to an aborted transaction.
-func (l *Log) isAborted(header record.Batch) bool {
-	if !header.IsTransactional() {
-		return false
+func (l *Log) isAborted(header record.Batch) (bool, error) {
+	if !header.IsTransactional() || header.IsControl() {
+		return false, nil
 	}
 	aborted, err := l.collectAborted(*l.segments.Load(), header.BaseOffset(), header.BaseOffset()+1)
-	return err == nil && slices.ContainsFunc(aborted, func(a record.AbortedTxn) bool { return a.ProducerID == header.ProducerID() })
+	return slices.ContainsFunc(aborted, func(a record.AbortedTxn) bool { return a.ProducerID == header.ProducerID() }), err
 }
 
 const (

@@ -1,6 +1,10 @@
 package storage
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/record"
+)
 
 func TestBatchTimestampCrossesALongAbortedRunInSteps(t *testing.T) {
 	l := newCleanable(t, LogOptions{SegmentBytes: 1 << 20}, CleanerOptions{})
@@ -33,4 +37,18 @@ func TestBatchTimestampCrossesALongAbortedRunInSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(1, "a time")
+}
+
+func TestBatchTimestampReportsAFailedReadAfterAnEmptyBatch(t *testing.T) {
+	l := newCleanable(t, LogOptions{SegmentBytes: 1 << 20}, CleanerOptions{})
+	l.batch(func(b *record.Builder) { b.ProducerID, b.ProducerEpoch, b.BaseSequence = 1, 0, 0 }, "a=1")
+	l.put("a=2")
+	l.clean() // keeps the producer's last batch without its record
+	if _, found, err := l.BatchTimestamp(0, 2); !found || err != nil {
+		t.Fatalf("before the fault: found %t, %v", found, err)
+	}
+	corruptBatch(t, l.Log, 1)
+	if _, found, err := l.BatchTimestamp(0, 2); err == nil {
+		t.Errorf("found %t, without an error", found)
+	}
 }
