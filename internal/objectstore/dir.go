@@ -257,10 +257,17 @@ func (d *dir) Delete(ctx context.Context, key string) error {
 			return err
 		}
 		for folder := path.Dir(key); folder != "."; folder = path.Dir(folder) {
-			if d.fs.Remove(d.path(folder)) != nil {
-				break // it is not empty
+			if !d.removeIfEmpty(folder) {
+				break
 			}
 		}
 		return nil
 	})
+}
+
+// removeIfEmpty reports whether it has removed a directory. It keeps a symbolic link, whose removal would succeed however
+// many objects its target has.
+func (d *dir) removeIfEmpty(folder string) bool {
+	info, err := d.fs.Stat(d.path(folder))
+	return err == nil && !info.Symlink && d.fs.Remove(d.path(folder)) == nil
 }

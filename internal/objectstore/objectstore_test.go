@@ -132,6 +132,24 @@ func TestADirectoryThatWasReplacedHasNoMissingObjects(t *testing.T) {
 	must(t, PutBytes(t.Context(), s, "a/b", nil))
 }
 
+func TestADeletionKeepsALinkToADirectory(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("symbolic links need a privilege")
+	}
+	root := t.TempDir()
+	must(t, os.Symlink(t.TempDir(), filepath.Join(root, "linked")))
+	s := NewDir(vfs.OS{}, root)
+	must(t, PutBytes(t.Context(), s, "linked/kept/a", nil))
+	must(t, PutBytes(t.Context(), s, "linked/deleted/a", nil))
+	must(t, s.Delete(t.Context(), "linked/deleted/a"))
+	if _, err := ReadAll(t.Context(), s, "linked/kept/a", 1); err != nil {
+		t.Errorf("another object below the link: %v", err)
+	}
+	if _, err := os.Stat(filepath.Join(root, "linked", "deleted")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the empty directory: %v", err)
+	}
+}
+
 func listingError(t *testing.T, s Store, prefix string) (err error) {
 	for _, err = range s.List(t.Context(), prefix) {
 	}

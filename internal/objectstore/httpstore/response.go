@@ -61,6 +61,10 @@ func Body(content io.ReadCloser, header http.Header, off int64) (io.ReadCloser, 
 	}
 	if first != off {
 		content.Close()
+		// Some servers return an empty object, whatever the range.
+		if b.announced == 0 && header.Get("Content-Length") == "0" {
+			return nil, fmt.Errorf("%w: it is empty", objectstore.ErrTruncated)
+		}
 		return nil, errors.New("the server ignored the requested range; check that the store and any proxy support range requests")
 	}
 	return b, nil

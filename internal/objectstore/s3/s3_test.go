@@ -325,6 +325,7 @@ func TestErrorsNameTheRemedy(t *testing.T) {
 		{409, "<Error><Code>ObjectLockedByBucketPolicy</Code></Error>", "the object is locked"},
 		{400, "Client sent an HTTP request to an HTTPS server.", "HTTPS server"},
 		{200, "the whole object", "ignored the requested range"},
+		{200, "", "the object is truncated"},
 	} {
 		s := open(t, staticKey, "", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Last-Modified", http.TimeFormat)

@@ -91,7 +91,10 @@ func (OS) Stat(name string) (FileInfo, error) {
 	if err != nil {
 		return FileInfo{}, err
 	}
-	return fileInfo(filepath.Base(name), info), nil
+	entry := fileInfo(filepath.Base(name), info)
+	link, err := os.Lstat(name)
+	entry.Symlink = err == nil && link.Mode()&fs.ModeSymlink != 0
+	return entry, nil
 }
 
 func fileInfo(name string, info fs.FileInfo) FileInfo {

@@ -44,7 +44,7 @@ type FileInfo struct {
 	Size    int64  // bytes
 	IsDir   bool
 	Special bool // a pipe, a socket or a device: to open it may wait for ever
-	Symlink bool // the other fields describe its target; only ReadDir sets it
+	Symlink bool // the other fields describe its target
 	Shared  bool // a file with more than one hard link
 	ModTime time.Time
 	ID      FileID
