@@ -144,9 +144,10 @@ func (m *Manager) recordFaults(r replicaLog, faults []fault) (first bool) {
 func (m *Manager) scrub(ctx context.Context, r replicaLog, s *survey, suspects []string, credit *atomic.Int64) (failure error) {
 	var remaining []fault
 	for _, f := range s.faults {
-		if f.kind == manifest.KindData && s.sizes[f.key] == f.Size {
+		if f.kind == manifest.KindData && s.sizes[f.key] >= f.Size {
 			err := storedObject{ctx, m, f.key}.verify(f.Object)
-			if err == nil {
+			// Trailing bytes harm no read. They hide the footer from a rebuild, so a replica that can replaces the object.
+			if err == nil && (s.sizes[f.key] == f.Size || f.Start < r.log.LocalStart()) {
 				_ = m.delete(ctx, f.key+manifest.CorruptSuffix) // or else each audit reads the object again
 				continue
 			}

@@ -191,12 +191,7 @@ func TestABrokerThatStartsAcceptsAnEmptyStoreOnlyWithEvidence(t *testing.T) {
 func TestPlaceholdersNeedTheirFeatureLevel(t *testing.T) {
 	l := newLeader(storetest.NewMem())
 	l.m.o.Logger = slog.New(slog.DiscardHandler)
-	must(t, l.m.o.FS.MkdirAll("/data"))
-	dir, err := storage.OpenDirectory(storage.DirectoryOptions{FS: l.m.o.FS, Path: "/data"})
-	must(t, err)
-	must(t, dir.Recover(t.Context()))
-	log, err := dir.Create(storage.LogID{Topic: "t", TopicID: l.id.Topic}, storage.LogOptions{})
-	must(t, err)
+	log := newLog(t, l, 0)
 	must(t, commitObjects(t.Context(), viewOf(l), manifest.PageObjects+1))
 	root, err := l.m.loadManifest(t.Context(), l.id, viewOf(l).pointer)
 	must(t, err)
@@ -212,6 +207,73 @@ func TestPlaceholdersNeedTheirFeatureLevel(t *testing.T) {
 		must(t, err)
 		if committed != (level == metadata.LevelKeptPoints) || committed != (v.gaps.Load() == nil) {
 			t.Errorf("level %d: committed %t, with the gaps %v", level, committed, v.gaps.Load())
+		}
+	}
+}
+
+func TestAnOwnerRenewsATokenWhoseObjectHasLostItsAddress(t *testing.T) {
+	for _, owned := range []bool{true, false} {
+		m := newLeader(storetest.NewMem()).m
+		must(t, m.claim(t.Context(), 0))
+		key := ownerKey(m.o.Cluster.Image())
+		must(t, m.put(t.Context(), key, []byte(`{"addresses":["i:1"]}`)))
+		m.owned.Store(owned)
+		err := m.claim(t.Context(), 0)
+		if renewed := ownerKey(m.o.Cluster.Image()) != key; renewed != owned || errors.Is(err, errForeign) == owned {
+			t.Errorf("owned %t: renewed %t, with the error %v", owned, renewed, err)
+		}
+	}
+}
+
+func TestTrailingBytesLoseNoRecords(t *testing.T) {
+	v := viewOf(newLeader(storetest.NewMem()))
+	o, key := putObject(t, v, 0, 1)
+	commitAll(t, v, o)
+	content, err := objectstore.ReadAll(t.Context(), v.m.o.Store, key, o.Size)
+	must(t, err)
+	must(t, v.m.put(t.Context(), key, append(content, 0)))
+	for localStart, faults := range []int{1, 0} { // a replica that has the records replaces the object
+		log := newLog(t, v.leader, int64(localStart))
+		s, err := v.m.survey(t.Context(), v.id, viewOf(v.leader).pointer, v.cluster)
+		must(t, err)
+		must(t, v.m.scrub(t.Context(), replicaLog{id: v.id, log: log}, s, nil, new(atomic.Int64)))
+		if len(s.faults) != faults {
+			t.Errorf("local start %d: the faults are %v", localStart, s.faults)
+		}
+	}
+}
+
+// newLog returns an empty log that starts at an offset.
+func newLog(t *testing.T, l *leader, start int64) *storage.Log {
+	disk := vfstest.NewMem()
+	must(t, disk.MkdirAll("/data"))
+	dir, err := storage.OpenDirectory(storage.DirectoryOptions{FS: disk, Path: "/data"})
+	must(t, err)
+	must(t, dir.Recover(t.Context()))
+	log, err := dir.Create(storage.LogID{Topic: "t", TopicID: l.id.Topic}, storage.LogOptions{})
+	must(t, err)
+	reset := []storage.Truncation{{Log: log, Offset: start, Reset: true, LeaderEpoch: l.epoch}}
+	dir.TruncateTo(reset)
+	must(t, reset[0].Err)
+	return log
+}
+
+func TestACorruptObjectYieldsOnlyToSparesWithAllItsReadableRecords(t *testing.T) {
+	v := viewOf(newLeader(storetest.NewMem()))
+	o, key := putObject(t, v, 0, 4)
+	commitAll(t, v, o)
+	v = viewOf(v.leader)
+	content, err := objectstore.ReadAll(t.Context(), v.m.o.Store, key, o.Size)
+	must(t, err)
+	content[o.Bytes*3/8] ^= 1 // offset 1
+	must(t, v.m.put(t.Context(), key, content))
+	first, _ := putObject(t, v, 0, 1)
+	last, _ := putObject(t, v, 2, 4)
+	for _, spares := range [][]candidate{{v.intact(first)}, {v.intact(last)}, {v.intact(first), v.intact(last)}} {
+		all := append(spares, v.corrupt(o))
+		must(t, v.demoteSuperseded(t.Context(), all))
+		if replaced := heaviestChain(all)[0].Name != o.Name; replaced != (len(spares) == 2) {
+			t.Errorf("%d spares: the object is replaced: %t", len(spares), replaced)
 		}
 	}
 }

@@ -51,6 +51,8 @@ type view struct {
 	owner    metadata.StoreOwner
 	pointer  metadata.TierPointer
 	version  int64 // of the next commit, and of its objects
+	// replicated means that the partition has other replicas.
+	replicated bool
 
 	settings   *config.Topic
 	log        *storage.Log
@@ -67,7 +69,7 @@ func (l *leader) pointerView() (*view, *replica.Partition, error) {
 	p, err := l.m.o.Replicas.ByID(l.id.Topic, l.id.Index)
 	return &view{
 		leader: l, cluster: img.ClusterID(), adoption: state.Tier().Adoption, owner: owner,
-		pointer: state.Tier(), version: state.Tier().Version + 1,
+		pointer: state.Tier(), version: state.Tier().Version + 1, replicated: len(state.Replicas) > 1,
 	}, p, interrupted(err)
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
@@ -20,11 +19,12 @@ import (
 // candidate is an object that a new manifest may list.
 type candidate struct {
 	manifest.Object
-	weight int64
+	weight  int64
+	corrupt bool
 }
 
-// The weight of an intact object is proportional to its offsets. A corrupt one yields only to a complete replacement.
-// A missing one yields to any, but is better than a placeholder, because it may return.
+// The weight of an intact object is proportional to its offsets. A corrupt one yields only to a replacement of all its
+// readable records. A missing one yields to any, but is better than a placeholder, because it may return.
 const (
 	weightPerOffset  = 4
 	corruptionWeight = -2
@@ -45,24 +45,25 @@ func (v *view) mend(ctx context.Context) (worked bool, err error) {
 	if err != nil || len(s.faults) == 0 {
 		return false, err
 	}
-	if err := v.demoteUnindexed(ctx, s); err != nil {
-		return false, err
-	}
 	listed := v.listedCandidates(s)
 	unlisted, err := v.unlistedCandidates(ctx, s, listed, v.epochs())
 	if err != nil {
 		return false, err
 	}
-	chosen := heaviestChain(append(unlisted, listed...))
-	if s.readable() && totalWeight(chosen) <= totalWeight(listed) {
+	all := slices.Concat(listed, unlisted)
+	if err := v.demoteSuperseded(ctx, all); err != nil {
+		return false, err
+	}
+	current := totalWeight(all[:len(listed)])
+	chosen := heaviestChain(all)
+	if s.readable() && totalWeight(chosen) <= current {
 		return false, nil
 	}
 	if err := v.m.checkShared(ctx); err != nil {
 		return false, interrupted(err) // the owner check reports it
 	}
 	objects := v.fillGaps(chosen)
-	// The sweeper of an earlier release deletes an object that the operator restores in place of a placeholder.
-	if gaps := gapsOf(objects); len(gaps) > 0 && v.m.o.Cluster.Image().FeatureLevel(metadata.BackupVersion) < metadata.LevelKeptPoints {
+	if gaps := gapsOf(objects); len(gaps) > 0 && !v.mayWritePlaceholders() {
 		if s.readable() { // the audit reports and repairs the objects that the manifest names
 			return false, nil
 		}
@@ -82,21 +83,6 @@ func (v *view) mend(ctx context.Context) (worked bool, err error) {
 	v.m.ledger.retry(v.id, nil)
 	chans.Signal(v.m.auditNow)
 	return true, nil
-}
-
-// demoteUnindexed lets the corrupt objects without a footer count as missing, because none of their records is readable.
-func (v *view) demoteUnindexed(ctx context.Context, s *survey) error {
-	for i, f := range s.faults {
-		if f.kind != manifest.KindData || !f.corrupt {
-			continue
-		}
-		_, err := storedObject{ctx, v.m, f.key}.verifyFooter(f.Object)
-		if err != nil && !isFault(err) {
-			return err
-		}
-		s.faults[i].corrupt = err == nil
-	}
-	return nil
 }
 
 // uploadGaps uploads the local records of offsets that have no object as spares, which the next mend finds.
@@ -121,7 +107,11 @@ func (v *view) uploadGaps(ctx context.Context, gaps []manifest.Extent) error {
 }
 
 func (v *view) intact(o manifest.Object) candidate {
-	return candidate{o, weightPerOffset * (o.End - max(o.Start, v.pointer.Start))}
+	return candidate{Object: o, weight: weightPerOffset * (o.End - max(o.Start, v.pointer.Start))}
+}
+
+func (v *view) corrupt(o manifest.Object) candidate {
+	return candidate{Object: o, weight: v.intact(o).weight + corruptionWeight, corrupt: true}
 }
 
 // listedCandidates returns the entries of the current manifest that are readable and no placeholders.
@@ -133,9 +123,9 @@ func (v *view) listedCandidates(s *survey) (listed []candidate) {
 		switch {
 		case f.kind != manifest.KindData || f.Placeholder():
 		case f.corrupt:
-			listed = append(listed, candidate{f.Object, v.intact(f.Object).weight + corruptionWeight})
+			listed = append(listed, v.corrupt(f.Object))
 		default:
-			listed = append(listed, candidate{f.Object, missingWeight})
+			listed = append(listed, candidate{Object: f.Object, weight: missingWeight})
 		}
 	}
 	return listed

@@ -59,6 +59,13 @@ func decodeOwner(content []byte) (o ownerObject, err error) {
 	return o, nil
 }
 
+// lists reports whether the object has the address of a broker, which may be nil. Only a broker's own address counts: in a
+// copy, other registrations may still be those of the original. A broker that is new or has moved waits until a listed
+// broker renews the token.
+func (o ownerObject) lists(b *metadata.Broker) bool {
+	return b != nil && (slices.Contains(o.Addresses, b.RaftAddr) || slices.Contains(o.Addresses, clientAddress(b)))
+}
+
 func ownerPrefix(img *metadata.Image) string { return ownerPrefixOf(img.ClusterID()) }
 
 func ownerPrefixOf(cluster string) string { return manifest.ClusterPrefix(cluster) + "owner/" }
@@ -242,17 +249,17 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 	unwritten := owner.Sequence > 0 && newest != ownerKey(img)
 	if adopting := unwritten && owner.Adoption == owner.Sequence; newest != "" && !adopting {
 		stored, err = load(ctx, m, newest, decodeOwner)
-		if errors.Is(err, ErrCorruptOwner) && m.owned.Load() { // an earlier check has found this broker's address
-			stored = ownerObject{Addresses: addresses(img)}
+		self := img.Broker(m.o.NodeID)
+		if err == nil && !stored.lists(self) {
+			err = fmt.Errorf("%w: its owner object lists the addresses %s", errForeign, strings.Join(stored.Addresses, ", "))
+		}
+		// The object has no checksum. If an earlier check has found this broker's address, and no other copy has
+		// taken the token since, the object lacks that address through corruption, or because it is outdated.
+		corrupt := errors.Is(err, ErrCorruptOwner) || errors.Is(err, errForeign)
+		if corrupt && m.owned.Load() && self != nil {
 			after = owner.Sequence
 		} else if err != nil {
 			return false, err
-		}
-		// Only this broker's own address counts: in a copy, other registrations may still be those of the original.
-		// A broker that is new or has moved waits until a listed broker renews the token.
-		self := img.Broker(m.o.NodeID)
-		if self == nil || !slices.Contains(stored.Addresses, self.RaftAddr) && !slices.Contains(stored.Addresses, clientAddress(self)) {
-			return false, fmt.Errorf("%w: its owner object lists the addresses %s", errForeign, strings.Join(stored.Addresses, ", "))
 		}
 	}
 	if !m.Owned() {

@@ -13,8 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
-// A rescue is the last upload from a log that is about to be discarded. Unlike an audit, it also uploads a part of a
-// corrupt object, and does not wait for the leader to use the result. The sweeper keeps such spares; see mayFill.
+// A rescue is the last upload from a log that is about to be discarded. Unlike an eviction, it does not wait for the
+// leader to use the result. The sweeper keeps such spares; see mayFill.
 
 // Rescue implements replica.Tier. The partition is offline meanwhile. So it ignores corrupt local records, which
 // nothing can repair until the partition has opened, and archived objects.
@@ -89,8 +89,7 @@ func (m *Manager) rescue(ctx context.Context, r replicaLog, root *manifest.Root,
 		r.log.SetRetentionBound(shared)
 	}
 	start, end := r.committedPart(root, f.Extent)
-	needed := func(c object.Loss) bool { return c.Start < end && start < c.End }
-	if start >= end || len(f.chunks) > 0 && !slices.ContainsFunc(f.chunks, needed) {
+	if start >= end || len(f.chunks) > 0 && !overlapsAny(f.chunks, start, end) {
 		return nil
 	}
 	if err := m.uploadLastCopy(ctx, r, root, f); err != nil {
@@ -121,7 +120,13 @@ func (m *Manager) uploadLastCopy(ctx context.Context, r replicaLog, root *manife
 	}
 	start, end := r.committedPart(root, f.Extent)
 	if from, stable := r.localPart(root, f.Extent); from < stable {
-		if err := m.uploadSpares(ctx, r, from, stable); err != nil {
+		var err error
+		if len(f.chunks) > 0 {
+			err = m.split(ctx, r, f, from, stable)
+		} else {
+			err = m.uploadSpares(ctx, r, from, stable)
+		}
+		if err != nil {
 			return err
 		}
 		start = stable

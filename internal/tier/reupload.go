@@ -61,8 +61,11 @@ func (m *Manager) reupload(ctx context.Context, r replicaLog, s *survey, f fault
 	switch {
 	case hasSpare || start >= end:
 		return false, nil
-	case len(f.chunks) > 0 && incomplete: // most records are readable, so only a complete replacement is an improvement
+	case len(f.chunks) > 0 && incomplete: // the replacement must include the intact chunks
 		err = m.patch(ctx, r, f, r.spareKey())
+		if errors.Is(err, errDiffers) && overlapsAny(f.chunks, start, end) {
+			err = m.split(ctx, r, f, start, end)
+		}
 	default:
 		err = m.uploadSpares(ctx, r, start, end)
 	}
@@ -88,7 +91,8 @@ func (r replicaLog) localPart(root *manifest.Root, e manifest.Extent) (start, en
 
 // committedPart is localPart with the records from the first open transaction on. It may return start > end.
 func (r replicaLog) committedPart(root *manifest.Root, e manifest.Extent) (start, end int64) {
-	return max(e.Start, r.log.LocalStart()), r.sharedEnd(root, min(e.End, r.log.RetentionBound()))
+	// A manifest may lack the epochs of a placeholder, so the comparison starts at the tiered end.
+	return max(e.Start, r.log.LocalStart()), min(e.End, r.sharedEnd(root, min(r.pointer.End, r.log.RetentionBound())))
 }
 
 // sharedEnd returns the highest offset, up to a limit, below which the log has the manifest's history. A former leader
@@ -156,19 +160,23 @@ func (m *Manager) uploadRange(ctx context.Context, r replicaLog, start, end int6
 			below = min(end, sealed[i].End)
 		}
 		err := withObject(r.log, start, below, func(info object.Info, content io.ReaderAt) error {
-			key := r.spareKey() + suffix
 			start = info.End
-			err := m.putData(ctx, info.Size, func(ctx context.Context) error { return m.o.Store.Put(ctx, key, content, info.Size) })
-			if err != nil {
-				return err
-			}
-			return m.readBack(ctx, key, manifest.Object{Extent: manifest.Extent{End: info.End}, Size: info.Size, IndexSize: info.FooterSize})
+			return m.putVerified(ctx, r.spareKey()+suffix, info, content)
 		})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// putVerified writes a data object, and reads it back.
+func (m *Manager) putVerified(ctx context.Context, key string, info object.Info, content io.ReaderAt) error {
+	err := m.putData(ctx, info.Size, func(ctx context.Context) error { return m.o.Store.Put(ctx, key, content, info.Size) })
+	if err != nil {
+		return err
+	}
+	return m.readBack(ctx, key, manifest.Object{Extent: manifest.Extent{End: info.End}, Size: info.Size, IndexSize: info.FooterSize})
 }
 
 // withObject builds the object that starts at an offset and ends at or below another, and lends it to use. It may

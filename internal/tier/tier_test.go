@@ -254,7 +254,7 @@ func TestAMendedManifestCoversTheMostOffsets(t *testing.T) {
 	stored := func(version, start, end int64) candidate {
 		return v.intact(manifest.Object{Name: metadata.ObjectName{Version: version}, Extent: manifest.Extent{Start: start, End: end, Bytes: 1}})
 	}
-	missing, corrupt := candidate{stored(1, 0, 50).Object, missingWeight}, stored(1, 0, 50)
+	missing, corrupt := candidate{Object: stored(1, 0, 50).Object, weight: missingWeight}, stored(1, 0, 50)
 	corrupt.weight += corruptionWeight
 	for want, candidates := range map[string][]candidate{
 		"[5-50:lost]":                 nil,

@@ -43,7 +43,7 @@ func (v *view) unlistedCandidates(ctx context.Context, s *survey, listed []candi
 		}
 		c := v.intact(o.Object)
 		if s.has(key + manifest.CorruptSuffix) {
-			c.weight += corruptionWeight
+			c = v.corrupt(o.Object)
 		}
 		unlisted = append(unlisted, c)
 	}

@@ -24,8 +24,8 @@ const (
 // upload copies the next sealed segments to the store, and commits them.
 func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	due := dueSegments(v.localSpans(), v.settings, v.m.o.Clock.NowMillis())
-	if len(due) == 0 {
-		return false, nil
+	if err := v.checkGap(len(due) > 0); err != nil || len(due) == 0 {
+		return false, err
 	}
 	// A small request comes first, so that retries during an outage do not verify whole objects in vain.
 	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
@@ -54,7 +54,7 @@ func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	if len(v.uploaded) == 0 { // compaction has emptied the segments
 		return false, nil
 	}
-	root.Append(v.uploaded, v.epochs())
+	root.Append(v.withGap(v.uploaded), v.epochs())
 	root.Producers, root.Aborted = snap.EndProducers, abortedFrom(snap, snap.End)
 	if err := v.commit(ctx, root); err != nil {
 		return false, err
@@ -68,7 +68,11 @@ func (v *view) upload(ctx context.Context) (worked bool, err error) {
 func (v *view) prepareUpload(ctx context.Context, root *manifest.Root) (err error) {
 	switch {
 	case !v.prepared:
-		err = v.abandonAbove(ctx, root, max(v.pointer.End, v.log.LocalStart()))
+		continuesAt := v.pointer.End
+		if v.pointer.Empty() {
+			continuesAt = max(continuesAt, v.log.LocalStart())
+		}
+		err = v.abandonAbove(ctx, root, continuesAt)
 		v.prepared = err == nil
 	case v.pointer.Empty(): // there was no manifest to request
 		_, err = v.m.list(ctx, ownerPrefixOf(v.cluster))
@@ -107,7 +111,7 @@ func (v *view) nextOffset(snap *storage.Snapshot) int64 {
 	switch {
 	case len(v.uploaded) > 0:
 		return v.uploaded[len(v.uploaded)-1].End
-	case v.pointer.Empty():
+	case v.pointer.Empty() || v.replicated: // see withGap
 		return snap.Start
 	}
 	return v.pointer.End

@@ -65,7 +65,15 @@ func (s storedObject) verify(o manifest.Object) error {
 	if err != nil {
 		return err
 	}
-	var corrupt object.Losses
+	corrupt, err := s.verifyChunks(index)
+	if err == nil && len(corrupt) > 0 {
+		return corrupt
+	}
+	return err
+}
+
+// verifyChunks reads the records of a data object, and returns its corrupt chunks.
+func (s storedObject) verifyChunks(index *object.Index) (corrupt object.Losses, err error) {
 	err = s.m.request(s.ctx, opGet, func(ctx context.Context) error {
 		body, err := s.m.o.Store.Get(ctx, s.key, 0, index.Size-index.FooterSize)
 		if err != nil {
@@ -75,10 +83,7 @@ func (s storedObject) verify(o manifest.Object) error {
 		corrupt, err = s.corruptChunks(body, index.Chunks)
 		return err
 	})
-	if err == nil && len(corrupt) > 0 {
-		return corrupt
-	}
-	return err
+	return corrupt, err
 }
 
 // corruptChunks reads consecutive chunks, and returns those with a wrong checksum.

@@ -87,8 +87,8 @@ var tierUploadMutants = []mutant{
 		Tests: tests{"test/fake/objectstore": "TestAnUnforkedCopyNeitherUploadsNorDeletes"},
 		Edits: []edit{{
 			File: "internal/tier/owner.go",
-			Old:  `!slices.Contains(stored.Addresses, clientAddress(self))`,
-			New:  `!slices.Contains(stored.Addresses, clientAddress(self)) && !MUTATED`,
+			Old:  `!stored.lists(self)`,
+			New:  `!stored.lists(self) && !MUTATED`,
 		}},
 	},
 	{

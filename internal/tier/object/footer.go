@@ -56,8 +56,9 @@ func footerSize(p []byte) (int64, error) {
 	if len(t) < trailerSize || string(t[atMagic:]) != magic {
 		return 0, fmt.Errorf("%w: the footer is missing; the object is truncated or has another format", ErrCorrupt)
 	}
+	// No checksum covers the version. A later one needs a feature level, so a broker meets it only as corruption.
 	if v := be.Uint32(t[atVersion:]); v != version {
-		return 0, fmt.Errorf("%w %d: this release reads version %d", ErrVersion, v, version)
+		return 0, fmt.Errorf("%w: its footer has version %d, but this release reads version %d", ErrCorrupt, v, version)
 	}
 	return (int64(be.Uint32(t[atChunks:]))+int64(be.Uint32(t[atAborted:])))*entrySize + trailerSize, nil
 }

@@ -16,12 +16,8 @@ import (
 // ChunkBytes is the size limit of a chunk with more than one batch.
 const ChunkBytes = 64 << 10
 
-var (
-	// ErrCorrupt means that an object does not have the content that was written.
-	ErrCorrupt = errors.New("corrupt data object")
-	// ErrVersion means that a later release wrote the object.
-	ErrVersion = errors.New("unsupported data object version")
-)
+// ErrCorrupt means that an object does not have the content that was written.
+var ErrCorrupt = errors.New("corrupt data object")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

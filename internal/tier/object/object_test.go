@@ -106,7 +106,7 @@ func TestEveryFlippedBitAndTruncationIsDetected(t *testing.T) {
 		}
 		for bit := range 8 {
 			p[i] ^= 1 << bit
-			if _, err := verify(p); !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
+			if _, err := verify(p); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("bit %d of byte %d: %v", bit, i, err)
 			}
 			p[i] ^= 1 << bit

@@ -46,7 +46,7 @@ type failure struct {
 func permanent(err error) bool {
 	for _, cause := range []error{
 		objectstore.ErrNotFound, objectstore.ErrTruncated, objectstore.ErrArchived,
-		object.ErrCorrupt, object.ErrVersion, manifest.ErrCorrupt, manifest.ErrNewer,
+		object.ErrCorrupt, manifest.ErrCorrupt, manifest.ErrNewer,
 	} {
 		if errors.Is(err, cause) {
 			return true

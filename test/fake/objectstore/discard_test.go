@@ -216,8 +216,7 @@ func TestAReplicaWithAPartOfACorruptObjectRepairsThatPartAndEvictsIt(t *testing.
 					c.leader.Start()
 				}
 				c.evictOn(c.follower)
-				results, err := c.Admin.DeleteRecords(c.Ctx, kadm.Offsets{ledgerTopic: {0: {Topic: ledgerTopic, At: int64(test.readable)}}})
-				c.Must(errors.Join(err, results.Error()))
+				c.truncate(int64(test.readable))
 				c.wantKeys(ledgerTopic, 0, c.keys[test.readable:]...)
 			})
 		})
@@ -272,4 +271,43 @@ func TestAnOutdatedFollowerSavesTheRecordsOfAnOpenTransaction(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAReplicaUploadsItsPartOfAnObjectThatIsAlsoCorruptBeforeThatPart(t *testing.T) {
+	for name, release := range map[string]func(c *lastCopy){
+		"eviction": func(c *lastCopy) { c.set("log.local.retention.ms", "1", c.follower.ID) },
+		"removal":  func(c *lastCopy) { c.assign(c.leader.ID) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLastCopy(t, func(c *lastCopy) {
+				key := c.straddle()
+				content := c.store.read(c.T, key)
+				content[len(content)/10] ^= 1   // offset 3
+				content[len(content)*6/10] ^= 1 // offset 5
+				c.Must(objectstore.PutBytes(c.Ctx, c.store, key, content))
+				release(c)
+				c.Await("three spares", func() bool { return c.dataObjects(c.store) == 4+3 })
+				c.Must(c.leader.Stop()) // the next leader audits the partition
+				c.leader.Start()
+				c.Await("the release of the last copy", func() bool { return !c.followerHasLog() || c.localStart(c.follower.ID) == c.end })
+				c.Await("a new manifest", func() bool { return c.objectAt(c.store, 4) != key })
+				c.truncate(4)
+				c.wantKeys(ledgerTopic, 0, c.keys[4:]...)
+			})
+		})
+	}
+}
+
+func (l *ledger) dataObjects(s *store) (n int) {
+	for _, key := range s.keys(l.T, l.id().Prefix(l.Image().ClusterID())) {
+		if strings.HasSuffix(key, "."+string(manifest.KindData)) {
+			n++
+		}
+	}
+	return n
+}
+
+func (l *ledger) truncate(offset int64) {
+	results, err := l.Admin.DeleteRecords(l.Ctx, kadm.Offsets{ledgerTopic: {0: {Topic: ledgerTopic, At: offset}}})
+	l.Must(errors.Join(err, results.Error()))
 }
