@@ -126,7 +126,7 @@ fuzz: ## 10 min | - | run every fuzz target in FUZZDIRS for FUZZTIME (10s)
 
 ##@ Other programs
 
-clients: build ## 5 min | cc, JDK, kcat | test nine Kafka clients and Kafka's own tools (also needs Maven, npm and pip)
+clients: build ## 5 min | cc, JDK, kcat | test nine Kafka clients and Kafka's own tools (also needs Maven, npm, pip and MIT Kerberos)
 	cd test/interop/clients && CGO_ENABLED=1 $(TEST) -timeout 40m $(TESTFLAGS) ./...
 
 java: ## 1 min | JDK, Maven | download Apache Kafka and the other dependencies in test/harness/kafka/pom.xml
@@ -149,7 +149,7 @@ console: build ## 1 min | Chromium, npm | type-check the web console's script, a
 eos: build ## 12 min | JDK, Maven | kill nodes and exactly-once applications: Streams, Connect, MirrorMaker, Flink, Spring; TEST_SECONDS (120) each
 	$(TEST) -timeout 24h -tags eos -v $(TESTFLAGS) ./test/interop/eos
 
-migration: build ## 15 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients, with deleted files, and after ZooKeeper; as root, also with the image's variables
+migration: build ## 15 min | JDK, mvn, kcat | import, undo and export with Kafka 3.3, 3.9 and 4.4, also under running clients, with deleted files, after ZooKeeper, and with MIT Kerberos; as root, also with the image's variables
 	$(TEST) -timeout 40m -tags migration -skip '^TestMirror' -v $(TESTFLAGS) ./test/interop/migration
 
 mirror: build ## 13 min | JDK, mvn, kcat | mirror Kafka 2.8, 3.9, 4.4 and Chronik while nodes are killed; promote, fail over and fail back with real clients (also needs pip)

@@ -3,7 +3,7 @@
 
 export DEBIAN_FRONTEND=noninteractive
 programs=$PWD/bin/programs
-export PATH=$PATH:$programs/bin:$programs/conda/bin
+export PATH=$PATH:$programs/bin:$programs/conda/bin:$programs/krb5/usr/bin:$programs/krb5/usr/sbin
 
 # from_debian PROGRAM[:PACKAGE,...]... installs the packages of the missing programs.
 from_debian() {
@@ -49,6 +49,27 @@ unpack_prometheus() {
   rm -r "$dir"
 }
 
+# unpack_kerberos unpacks MIT's KDC and tools, because installing them would start servers and search DNS for a realm.
+unpack_kerberos() {
+  local dir file package packages=(krb5-kdc krb5-admin-server krb5-user) libraries=(libsasl2-modules-gssapi-mit)
+  if command -v krb5kdc kadmin.local kinit | awk 'END { exit NR != 3 }' && dpkg -s "${libraries[0]}" >/dev/null 2>&1; then
+    return 0
+  fi
+  echo "unpacking ${packages[*]}"
+  apt-get update -qq >/dev/null
+  while read -r package; do
+    libraries+=("$package")
+  done < <(apt-cache depends --important "${packages[@]}" | awk '/Depends: lib(k|gss|verto|ss)/ { print $2 }' | sort -u)
+  apt-get install -y -qq --no-install-recommends "${libraries[@]}" >/dev/null
+  dir=$(mktemp -d)
+  (cd "$dir" && apt-get download -qq "${packages[@]}" 2>/dev/null)
+  mkdir -p "$programs/krb5"
+  for file in "$dir"/*.deb; do
+    dpkg-deb -x "$file" "$programs/krb5"
+  done
+  rm -r "$dir"
+}
+
 install_common() {
   local python=()
   python3 -m pip --version >/dev/null 2>&1 || python+=(:python3-pip)
@@ -56,4 +77,5 @@ install_common() {
   from_debian kcat ip:iproute2 gcc:gcc,libc6-dev chromium npm:nodejs,npm shellcheck javac:default-jdk-headless mvn:maven \
     openssl "${python[@]}"
   unpack_prometheus promtool
+  unpack_kerberos
 }

@@ -68,7 +68,7 @@ func TestMistakesEndTheStart(t *testing.T) {
 		{"listeners=SSL://127.0.0.1:9093,PLAINTEXT://127.0.0.1:9093", "-o listeners: SSL and PLAINTEXT have the same port 9093; use a separate port for each"},
 		{
 			sasl,
-			"sasl.enabled.mechanisms=GSSAPI: unsupported mechanism for listener SASL_PLAINTEXT; use one or more of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER",
+			"sasl.enabled.mechanisms=GSSAPI: listener SASL_PLAINTEXT has no Kerberos keytab and principal; set keyTab and principal of Krb5LoginModule in gssapi.sasl.jaas.config, or use one or more of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER",
 		},
 		{
 			tls + " principal.builder.class=com.example.Builder",

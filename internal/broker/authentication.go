@@ -129,6 +129,10 @@ func (l *authState) handshake(s *session, mechanism string, version int16) (code
 func (l *authState) next(s *session, token []byte) (reply []byte, lifetime time.Duration, err error) {
 	users := s.broker.Users()
 	reply, done, err := l.take(s, token)
+	if rejected, ok := errors.AsType[*sasl.Refused](err); ok && rejected.Retry {
+		s.recordAuthFailure(err)
+		s.client.Close(err) // without a response, because clients do not retry an authentication error
+	}
 	if err != nil {
 		s.failAuthentication(err)
 		return nil, 0, err
@@ -160,7 +164,7 @@ func (l *authState) next(s *session, token []byte) (reply []byte, lifetime time.
 		s.setUser(user)
 	}
 	s.broker.metrics.authentications.WithLabelValues(s.client.Endpoint().Name, l.state.Mechanism(), "accepted").Inc()
-	if l.state.Mechanism() != sasl.OAuthBearer { // OAuth users belong to the identity provider, so they cannot be deleted here
+	if !l.state.External() {
 		l.named.Store(l.state.Named())
 		s.broker.userSessions.add(s)
 		if !l.state.Named() && s.broker.Users().Deleted(s.user, users) { // the user was deleted during the password check
@@ -258,6 +262,9 @@ func (s *session) token(frame []byte) func() {
 		reply, _, err := s.auth.next(s, token)
 		if err != nil { // the raw token exchange has no error field, so close the connection
 			s.client.Close(err)
+			return
+		}
+		if reply == nil { // GSSAPI ends with a token of the client
 			return
 		}
 		out := s.client.Out()

@@ -209,7 +209,7 @@ func TestConnectionsAndLogins(t *testing.T) {
 		{what: "a file that is not there", at: "OPEN", options: []string{"--command-config=/none"}, want: "--command-config=/none: cannot be read: no such file or directory"},
 		{what: "a trust store that is not there", at: "SSL", options: []string{"tls.ca=/none"}, want: "-X tls.ca=/none: cannot be read: no such file or directory"},
 		{what: "an unknown option", at: "OPEN", options: []string{"sasl.usernam=x"}, want: "-X sasl.usernam: is not a connection or authentication property; did you mean sasl.username?"},
-		{what: "a mechanism of no one", at: "OPEN", options: []string{"sasl.mechanism=GSSAPI"}, want: "-X sasl.mechanism=GSSAPI: is not supported; use SCRAM-SHA-256"},
+		{what: "a mechanism of no one", at: "OPEN", options: []string{"sasl.mechanism=AWS_MSK_IAM"}, want: "-X sasl.mechanism=AWS_MSK_IAM: is not supported; use SCRAM-SHA-256"},
 	} {
 		args := []string{"topic", "list", "-b", s.at[tt.at]}
 		for _, o := range tt.options {

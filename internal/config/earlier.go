@@ -52,6 +52,8 @@ var gainedEffect = map[Kind][]string{
 		"replica.selector.class",
 		"sasl.enabled.mechanisms",
 		"sasl.jaas.config",
+		"sasl.kerberos.principal.to.local.rules",
+		"sasl.kerberos.service.name",
 		"sasl.oauthbearer.allow.unverified.audience",
 		"sasl.oauthbearer.allow.unverified.issuer",
 		"sasl.oauthbearer.clock.skew.seconds",

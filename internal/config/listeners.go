@@ -421,6 +421,9 @@ func (c *Config) unused(p *Property) bool {
 	if strings.HasPrefix(p.Name, restorePrefix) && !strings.HasPrefix(p.Name, restorePrefix+"retention.") { // the pause also follows a topic restore
 		return c.Restore.Source.URL == ""
 	}
+	if isOfKerberos(p) {
+		return !c.usedByKerberos(p)
+	}
 	if strings.HasPrefix(p.Name, "telemetry.") {
 		return c.TelemetryURL == ""
 	}

@@ -32,6 +32,9 @@ type Settings struct {
 	InitialUsers     string // initial.users; ParseInitialUsers reads it
 	InitialUsersFile string // initial.users.file
 
+	KerberosConfigFile   string // kerberos.config.file
+	KerberosDefaultRealm string // kerberos.default.realm
+
 	Authorizer   string // authorizer.class.name; "" for none. Rights has what follows from these
 	SuperUsers   string // super.users
 	AllowIfNoACL bool   // allow.everyone.if.no.acl.found

@@ -25,7 +25,7 @@ const (
 	noJavaTLS        = "TLS is provided by Go, and store formats are detected from their content" + shownOnly
 	noClasses        = "Java classes are not loaded: Kafka's built-in classes with equivalent behavior are accepted, and others are rejected."
 	noStoragePlugins = "Java classes are not loaded: the settings of Aiven's plugin and of LocalTieredStorage are translated."
-	noSASL           = "Kerberos is not supported, and nodes do not use SASL with each other" + shownOnly
+	noSASL           = "Nodes do not use SASL with each other, and need no Kerberos tickets" + shownOnly
 )
 
 // ignoredGroups has the properties of Kafka's brokers that have no effect here, by reason. They are accepted, so that a
@@ -213,8 +213,6 @@ var ignoredGroups = []struct {
 		{Name: "sasl.client.callback.handler.class", Type: Class, Unset: true, Doc: "The SASL client callback handler class."},
 		{Name: "sasl.kerberos.kinit.cmd", Type: String, Default: "/usr/bin/kinit", Change: PerBroker, Doc: "The path of kinit."},
 		{Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000", Change: PerBroker, Doc: "The minimum interval between Kerberos logins."},
-		{Name: "sasl.kerberos.principal.to.local.rules", Type: List, Default: "DEFAULT", Change: PerBroker, Doc: "The rules that map a Kerberos principal to a short name."},
-		{Name: "sasl.kerberos.service.name", Type: String, Unset: true, Change: PerBroker, Doc: "The Kerberos service name."},
 		{Name: "sasl.kerberos.ticket.renew.jitter", Type: Double, Default: "0.05", Change: PerBroker, Doc: "The jitter of the ticket renewal time."},
 		{Name: "sasl.kerberos.ticket.renew.window.factor", Type: Double, Default: "0.8", Change: PerBroker, Doc: "The fraction of its lifetime after which a ticket is renewed."},
 		{Name: "sasl.login.callback.handler.class", Type: Class, Unset: true, Doc: "The SASL login callback handler class."},

@@ -8,24 +8,26 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
-// loginMechanisms are those with which clients can log in.
-var loginMechanisms = slices.Concat([]string{"PLAIN"}, scramMechanisms, []string{oauthBearer})
-
-var scramMechanisms = []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}
+var (
+	scramMechanisms           = []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}
+	mechanismsWithoutKerberos = slices.Concat([]string{"PLAIN"}, scramMechanisms, []string{oauthBearer})
+	// loginMechanisms are those with which clients can log in.
+	loginMechanisms = slices.Concat(mechanismsWithoutKerberos, []string{gssapi})
+)
 
 // saslProperties declares the logins of clients. They are read by their names, for each listener.
 func saslProperties() []Property {
 	return append([]Property{
 		{
 			Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", Change: PerBroker,
-			Doc: "The SASL mechanisms enabled on SASL_PLAINTEXT and SASL_SSL listeners: " + strings.Join(loginMechanisms, ", ") + ". Such a listener needs at least one; the default, GSSAPI (Kerberos), is not supported.",
+			Doc: "The SASL mechanisms enabled on SASL_PLAINTEXT and SASL_SSL listeners: " + strings.Join(loginMechanisms, ", ") + ". Such a listener needs at least one. The default, GSSAPI (Kerberos), needs a keytab in " + KerberosModule + ".",
 		},
 		{
 			Name: "sasl.jaas.config", Type: Password, Unset: true, Limit: checked("a Kafka login module", jaas.Check),
 			Doc: "The JAAS configuration of the mechanism that prefixes the name. In plain.sasl.jaas.config, options " +
 				"user_<name>=\"<password>\" of " + jaas.Plain + " define users who can authenticate with PLAIN on this node, in addition to the cluster's users. In " +
 				"oauthbearer.sasl.jaas.config, the ssl.* options, such as ssl.truststore.location, configure TLS to the " +
-				"identity provider.",
+				"identity provider. In " + KerberosModule + ", keyTab and principal of " + jaas.Kerberos + " name the keytab and the service principal.",
 		},
 		{
 			Name: "initial.users", Type: Password, Own: true, Unset: true, Limit: notEmpty(checked("the format of kafka-storage --add-scram", checkInitialUsers)),
@@ -52,7 +54,7 @@ func saslProperties() []Property {
 			Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100", Limit: between(0, 20_000),
 			Doc: "The delay before the response to a failed authentication.",
 		},
-	}, tokenProperties()...)
+	}, slices.Concat(tokenProperties(), kerberosProperties())...)
 }
 
 // checkLogins refuses a listener at which nobody could log in.
@@ -81,6 +83,11 @@ func (c *Config) checkLogins() *Error {
 		}
 		if slices.Contains(list, oauthBearer) {
 			if e := c.checkTokens(&l); e != nil {
+				return e
+			}
+		}
+		if slices.Contains(list, gssapi) {
+			if e := c.checkKerberos(&l, v); e != nil {
 				return e
 			}
 		}

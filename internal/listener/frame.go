@@ -75,7 +75,10 @@ func (c *Client) frameIsWhole(size int) {
 // garbage returns the error for bytes that are not a request, and logs what they look like.
 func (c *Client) garbage(have []byte, why error) error {
 	hint := ""
-	if !c.served.Load() {
+	switch {
+	case c.tokens == 0 && isKerberosToken(have):
+		hint = "a Kerberos token without SaslHandshake, as older sarama and franz-go send; upgrade the client"
+	case !c.served.Load():
 		hint = guess(have)
 	}
 	c.listener.metrics.garbage.Inc()
@@ -101,4 +104,11 @@ func isHTTP(have []byte) bool {
 		}
 	}
 	return false
+}
+
+// isKerberosToken reports whether a frame starts with the tag of a GSSAPI token, a length, and the OID of Kerberos.
+func isKerberosToken(have []byte) bool {
+	const tag, maxLength, oid = 0x60, 5, "\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02"
+	start := have[sizeBytes:min(len(have), sizeBytes+1+maxLength+len(oid))]
+	return bytes.HasPrefix(start, []byte{tag}) && bytes.Contains(start, []byte(oid))
 }

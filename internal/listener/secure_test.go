@@ -22,6 +22,7 @@ func TestWrongProtocolsEndAtOnce(t *testing.T) {
 	}{
 		{false, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS: this port is plaintext"},
 		{false, "GET / HTTP/1.1\r\n\r\n", "HTTP: this is the Kafka port"},
+		{false, "\x00\x00\x02\x04\x60\x82\x02\x00\x06\x09\x2a\x86\x48\x86\xf7\x12\x01\x02\x02\x01\x00", "Kerberos token without SaslHandshake"},
 		{true, "GET / HTTP/1.1\r\n\r\n", "HTTP: this is the Kafka port"},
 		{true, string(request(keyEcho, "hello")), "Kafka protocol without TLS: the client needs security.protocol=SSL"},
 	} {

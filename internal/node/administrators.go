@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
@@ -52,7 +53,7 @@ func lacksAdministrator(cfg *config.Config, img *metadata.Image) *config.Error {
 type clients struct {
 	anonymous bool     // some do not have to say who they are
 	named     bool     // some have to
-	any       bool     // certificates or tokens can name any user
+	any       bool     // certificates, tokens or Kerberos tickets can name any user
 	users     []string // who have passwords
 }
 
@@ -80,7 +81,7 @@ func whoComes(cfg *config.Config, img *metadata.Image) *clients {
 		}
 		c.named = true
 		mechanisms := config.Items(setting("sasl.enabled.mechanisms"))
-		c.any = c.any || slices.Contains(mechanisms, "OAUTHBEARER")
+		c.any = c.any || slices.Contains(mechanisms, sasl.OAuthBearer) || slices.Contains(mechanisms, sasl.GSSAPI)
 		plain := slices.Contains(mechanisms, "PLAIN")
 		if plain {
 			for user := range jaas.PlainPasswords(setting("plain.sasl.jaas.config")) {

@@ -212,11 +212,11 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 	if err := c.Live.CheckBroker(d); err != nil {
 		return err
 	}
-	if len(c.n.net.secured) == 0 {
-		return nil
-	}
 	next, err := c.With(d)
 	if err != nil {
+		return err
+	}
+	if err := c.n.checkKerberosChange(c.Config(), next); err != nil {
 		return err
 	}
 	for _, p := range c.n.net.secured {

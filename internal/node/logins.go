@@ -30,7 +30,10 @@ func (n *Node) logins(c *listener.Client) *broker.Authentication {
 	if !at.SASL {
 		return nil
 	}
-	return n.loginsAt(at, n.checkToken(c))
+	port := n.net.ports[slices.IndexFunc(n.net.ports, func(p *clientPort) bool { return p.endpoint == at })]
+	logins := n.loginsAt(at, n.checkToken(c, port.tokens))
+	logins.Server.Kerberos = func() (sasl.KerberosExchange, error) { return n.beginKerberos(port) }
+	return logins
 }
 
 // loginsAt makes the logins of a listener of its properties.
@@ -58,9 +61,8 @@ func (n *Node) loginsAt(at *listener.Endpoint, tokens func(string) (user string,
 const tokenTimeout = 10 * time.Second
 
 // checkToken returns what checks the token of a client, nil if its listener knows no identity provider.
-func (n *Node) checkToken(c *listener.Client) func(string) (user string, ends int64, err error) {
-	i := slices.IndexFunc(n.net.ports, func(p *clientPort) bool { return p.endpoint == c.Endpoint() })
-	if i < 0 || n.net.ports[i].tokens == nil {
+func (n *Node) checkToken(c *listener.Client, tokens *oauth.Checker) func(string) (user string, ends int64, err error) {
+	if tokens == nil {
 		return nil
 	}
 	return func(token string) (string, int64, error) {
@@ -68,7 +70,7 @@ func (n *Node) checkToken(c *listener.Client) func(string) (user string, ends in
 		defer done()
 		ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 		defer cancel()
-		t, err := n.net.ports[i].tokens.Check(ctx, token, func(work func()) error { return n.broker.InTurn(ctx, c.Host(), work) })
+		t, err := tokens.Check(ctx, token, func(work func()) error { return n.broker.InTurn(ctx, c.Host(), work) })
 		if errors.Is(err, oauth.ErrUndecided) {
 			c.Close(err) // without an answer, so that the client tries again: many give up for good when they are refused
 		}

@@ -50,6 +50,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/rpc"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/security/kerberos"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -103,12 +104,13 @@ type Node struct {
 
 // network has the node's ports and their TLS settings.
 type network struct {
-	ports        []*clientPort   // in the order of the configuration
-	secured      []securedPort   // those of all ports with TLS
-	certificates chan struct{}   // has a token when properties have changed, so that keys and certificates are read again
-	advertised   config.Endpoint // of the listener for brokers
-	raft         *rpc.Security   // of the Raft port; nil: it is plaintext
-	raftHost     string          // by which other nodes reach the Raft port
+	replays      kerberos.Replays // of all GSSAPI listeners
+	ports        []*clientPort    // in the order of the configuration
+	secured      []securedPort    // those of all ports with TLS
+	certificates chan struct{}    // has a token when properties have changed, so that keys and certificates are read again
+	advertised   config.Endpoint  // of the listener for brokers
+	raft         *rpc.Security    // of the Raft port; nil: it is plaintext
+	raftHost     string           // by which other nodes reach the Raft port
 	admin        *adminhttp.Server
 	adminTLS     func() *tls.Config // nil: plaintext
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/listener"
@@ -18,7 +19,8 @@ type clientPort struct {
 	bound    net.Listener
 	early    *listener.Early // holds connections until the node is ready
 	endpoint *listener.Endpoint
-	tokens   *oauth.Checker // nil: the listener knows no identity provider
+	tokens   *oauth.Checker                   // nil: the listener knows no identity provider
+	kerberos atomic.Pointer[kerberosAcceptor] // nil until GSSAPI is needed
 
 	told   config.Endpoint // the address that its clients are told
 	public bool            // they are told one
@@ -31,6 +33,10 @@ func (n *Node) bindClients(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		acceptor, err := n.newAcceptor(n.cfg, &l)
+		if err != nil {
+			return err
+		}
 		bound, err := n.listen(ctx, "tcp", l.Addr())
 		if err != nil {
 			host, port := "--bind-addr", "--kafka-port"
@@ -39,7 +45,9 @@ func (n *Node) bindClients(ctx context.Context) error {
 			}
 			return bindError("Kafka", l.Addr(), host, port, err)
 		}
-		n.net.ports = append(n.net.ports, &clientPort{Listener: l, bound: bound, early: listener.NewEarly(bound), endpoint: n.endpoint(&l), tokens: tokens})
+		port := &clientPort{Listener: l, bound: bound, early: listener.NewEarly(bound), endpoint: n.endpoint(&l), tokens: tokens}
+		port.kerberos.Store(acceptor)
+		n.net.ports = append(n.net.ports, port)
 	}
 	return nil
 }

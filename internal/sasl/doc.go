@@ -7,6 +7,7 @@
 //   - SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677), with the credentials in the cluster metadata.
 //   - PLAIN (RFC 4616), with the same credentials and with the passwords in the node's configuration.
 //   - OAUTHBEARER (RFC 7628), with tokens that the caller validates.
+//   - GSSAPI (RFC 4752), with an exchange of package kerberos that the caller supplies.
 //
 // # User enumeration
 //

@@ -24,6 +24,8 @@ type Server struct {
 	Passwords map[string]string
 	// Tokens checks a token for OAUTHBEARER. It returns the user, and when the token ends by the wall clock, in ms. Nil where that is not offered.
 	Tokens func(token string) (user string, ends int64, err error)
+	// Kerberos starts an authentication with GSSAPI. It is nil where that is not offered.
+	Kerberos func() (KerberosExchange, error)
 }
 
 // Errors of the order in which a client does things.
@@ -39,6 +41,8 @@ type Refused struct {
 	User string // as the client says
 	Why  string
 	Tell string // what the client may know; "": nothing but the refusal
+	// Retry means that another attempt may succeed, so the connection should close without a response.
+	Retry bool
 }
 
 // Error implements error.
@@ -70,6 +74,9 @@ func (l *Login) Ends() int64 { return l.ends }
 
 // Named reports whether the last login was with one of Server.Passwords, so that it owes nothing to the cluster's user of that name.
 func (l *Login) Named() bool { return l.named }
+
+// External reports whether the user belongs to an identity provider or a KDC, so that the cluster cannot delete it.
+func (l *Login) External() bool { return l.mechanism == OAuthBearer || l.mechanism == GSSAPI }
 
 // Failing is why the login under way will fail once the client has answered to that; nil if nothing speaks against it yet.
 func (l *Login) Failing() error {
@@ -105,6 +112,9 @@ func (l *Login) Handshake(mechanism string) error {
 	case mechanism == OAuthBearer && l.s.Tokens != nil:
 		l.exchange = &oauthBearer{s: l.s, l: l}
 		return nil
+	case mechanism == GSSAPI && l.s.Kerberos != nil:
+		l.exchange = l.s.beginGSSAPI()
+		return nil
 	}
 	for _, m := range metadata.ScramMechanisms {
 		if m.String() == mechanism {
@@ -121,7 +131,7 @@ func (l *Login) Hashes(token []byte) bool {
 	return ok && p.hashes(token)
 }
 
-// Next takes a client's token and returns the server's. With done, User has logged in. After an error, which is a *Refused but for ErrState, the
+// Next takes a client's token and returns the server's, or nil if it has none. With done, User has logged in. After an error, which is a *Refused but for ErrState, the
 // connection must be closed.
 func (l *Login) Next(token []byte) (reply []byte, done bool, err error) {
 	if l.exchange == nil {

@@ -36,6 +36,7 @@ var switches = [][]string{
 	{"maintenanceNodes=null", "maintenanceNodes={0}"},
 	{"schemaRegistry=null", "schemaRegistry.enabled=true"},
 	{"tieredStorage=null", "tieredStorage.url=s3://b,serviceAccountName=s,backup.enabled=true", "tieredStorage.url=s3://b,tieredStorage.secretName=s,tieredStorage.caSecretName=s"},
+	{"kerberos=null", kerberos},
 	{"mirroring=null", "mirroring.secretName=s"},
 	{"restore=null", "restore.from=s3://b,restore.point=7", "restore.from=s3://b,restore.clusterId=c,restore.allowPartial=true,restore.secretName=s,restore.caSecretName=s"},
 }
@@ -43,12 +44,14 @@ var switches = [][]string{
 const (
 	mutualTLS = "tls.secretName=s,tls.clientAuth=required"
 	scraped   = "monitoring.serviceMonitor=true,monitoring.secretName=s"
+	kerberos  = "kerberos.secretName=s,kerberos.realm=EXAMPLE.COM"
 )
 
 // rejected reports whether the chart rejects a combination by design.
 func rejected(row []string) bool {
 	has := func(value string) bool { return slices.Contains(row, value) }
 	return has(mutualTLS) && has("console.enabled=true") ||
+		has(kerberos) && (has("sasl.secretName=,console.allowAnonymous=true") || has("external.enabled=true")) ||
 		has(scraped) && has("tls.secretName=") && strings.Contains(strings.Join(row, ","), "sasl.secretName=s")
 }
 

@@ -31,4 +31,34 @@ var securityMutants = []mutant{
 			New:  `err != nil || len(hosts) == 0 || MUTATED {`,
 		}},
 	},
+	{
+		Name:  "kerberos-any-realm",
+		Bug:   "DEFAULT maps the principals of every realm",
+		Tests: tests{"internal/security/kerberos": "TestRejections"},
+		Edits: []edit{{
+			File: "internal/security/kerberos/rules.go",
+			Old:  `parameters[0] == defaultRealm`,
+			New:  `parameters[0] == defaultRealm || MUTATED`,
+		}},
+	},
+	{
+		Name:  "kerberos-accepts-replay",
+		Bug:   "a recorded Kerberos token authenticates again",
+		Tests: tests{"internal/security/kerberos": "TestReplayedToken"},
+		Edits: []edit{{
+			File: "internal/security/kerberos/replays.go",
+			Old:  `replayed || !expires`,
+			New:  `replayed && !MUTATED || !expires`,
+		}},
+	},
+	{
+		Name:  "kerberos-accepts-expired",
+		Bug:   "an expired Kerberos ticket authenticates",
+		Tests: tests{"internal/security/kerberos": "TestRejections"},
+		Edits: []edit{{
+			File: "internal/security/kerberos/acceptor.go",
+			Old:  `now.Sub(ticket.EndTime) > skew:`,
+			New:  `now.Sub(ticket.EndTime) > skew && !MUTATED:`,
+		}},
+	},
 }

@@ -109,6 +109,13 @@ sasl:
   # More super users, such as "User:ops".
   superUsers: []
 
+# Adds GSSAPI to the client listeners. It requires sasl.secretName, because the chart's own commands use SCRAM.
+kerberos:
+  # A Secret with kafka.keytab, which has the keys of SERVICE/HOST@REALM for the advertised hosts of all nodes.
+  secretName: ""
+  realm: ""
+  serviceName: kafka
+
 # The schema registry, on port 8081 of every node and of the bootstrap Service. It uses the "tls" and "sasl" settings.
 schemaRegistry:
   enabled: false

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
@@ -208,13 +209,16 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 		return fmt.Errorf("%s: the SASL handshake failed: %w", seed, client.Cause(err))
 	}
 	session, message, err := m.Authenticate(ctx, seed)
-	for done := false; err == nil && !done; {
+	for done := false; err == nil && (!done || len(message) > 0); {
 		var answer kmsg.SASLAuthenticateResponse
 		if err = p.ask(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: message}, &answer); err != nil {
 			break
 		}
 		if err = kerr.ErrorForCode(answer.ErrorCode); err != nil {
 			return c.loginRefused(seed, m.Name())
+		}
+		if done { // GSSAPI ends with a message of the client
+			break
 		}
 		done, message, err = session.Challenge(answer.SASLAuthBytes)
 	}
@@ -226,6 +230,9 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 }
 
 func (c *Client) loginRefused(seed, mechanism string) error {
+	if mechanism == properties.ByKerberos {
+		return refusef("%s rejected the Kerberos ticket; see the node's log", seed)
+	}
 	if c.security.User == "" {
 		return refusef("%s rejected the token: it has expired or was issued for another audience; see the node's log", seed)
 	}

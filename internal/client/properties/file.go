@@ -72,6 +72,7 @@ func (p *Properties) lines(from, name string) ([]text.Property, error) {
 // left out. Values may lie elsewhere, as in the settings of a node.
 func (p *Properties) File(from, name string, environ []string) error {
 	p.next(strings.HasPrefix(from, "-"))
+	p.environ = environ
 	lines, err := p.lines(from, name)
 	if err != nil {
 		return err

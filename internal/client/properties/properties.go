@@ -66,6 +66,10 @@ var known = []property{
 	{name: "sasl.oauthbearer.client.credentials.client.secret", also: []string{"sasl.oauthbearer.client.secret"}, secret: true},
 	{name: "sasl.oauthbearer.scope"},
 	{name: "sasl.oauthbearer.extensions"},
+	{name: kerberosService},
+	{name: kerberosPrincipal},
+	{name: kerberosKeytab},
+	{name: kerberosConfig},
 
 	{name: registryURL, secret: true},
 	{name: registrySource},
@@ -86,7 +90,7 @@ func find(name string) *property {
 // others are names that clients have for the security of connections, that nodes do not have, and that have no effect here.
 var others = []string{
 	"ssl.curves.list", "ssl.sigalgs.list", "ssl.ca.certificate.stores", "ssl.engine.location", "ssl.engine.id", "ssl.providers",
-	"sasl.kerberos.principal", "sasl.kerberos.keytab", "sasl.oauthbearer.method", "sasl.oauthbearer.config", "sasl.oauthbearer.grant.type",
+	"sasl.oauthbearer.method", "sasl.oauthbearer.config", "sasl.oauthbearer.grant.type",
 	"sasl.oauthbearer.header.urlencode",
 }
 
@@ -130,9 +134,10 @@ type Properties struct {
 	// ReadFile, if not nil, reads the properties file and the stores and tokens that it names.
 	ReadFile func(name string) ([]byte, error)
 
-	values map[*property]value
-	source int
-	typed  bool
+	values  map[*property]value
+	source  int
+	typed   bool
+	environ []string // for the variables of Kerberos
 }
 
 // next begins a source that goes before those that were read already.
@@ -199,6 +204,7 @@ func variable(name string) string {
 // the value.
 func (p *Properties) Environment(environ []string) error {
 	p.next(false)
+	p.environ = environ
 	names := map[string]string{}
 	for _, name := range Names() {
 		names[variable(name)] = name

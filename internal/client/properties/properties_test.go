@@ -172,7 +172,7 @@ func TestMistakes(t *testing.T) {
 	for options, want := range map[string]string{
 		"security.protocol=TLS":                "-X security.protocol=TLS: unknown protocol; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
 		"tls.enabled=yes":                      "-X tls.enabled=yes: must be true or false",
-		"sasl.mechanism=AWS_MSK_IAM":           "-X sasl.mechanism=AWS_MSK_IAM: is not supported; use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER",
+		"sasl.mechanism=AWS_MSK_IAM":           "-X sasl.mechanism=AWS_MSK_IAM: is not supported; use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER or GSSAPI",
 		"sasl.mechanism=PLAIN":                 "sasl.username: is missing: PLAIN requires a user name; set it, or set username in sasl.jaas.config",
 		"sasl.jaas.config=secret":              "-X sasl.jaas.config: a login module consists of a class name, a flag such as required, options, and a semicolon",
 		"tls.ca=/none/ca.pem":                  "-X tls.ca=/none/ca.pem: cannot be read: no such file or directory",

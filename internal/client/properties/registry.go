@@ -75,6 +75,8 @@ func (p *Properties) inheritedCredentials(ask func(user string) (string, error))
 	case err != nil:
 	case a.mechanisms[0] == byToken:
 		access.Token, err = p.tokenSource(a)
+	case a.mechanisms[0] == ByKerberos:
+		err = p.wrong(registrySource, "cannot pass Kerberos credentials to a registry", "use USER_INFO with "+registryUser)
 	case a.user == "":
 		err = p.wrong("sasl.username", "is missing: SASL_INHERIT requires a user name", "set it, or set username in sasl.jaas.config")
 	default:

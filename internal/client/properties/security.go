@@ -29,6 +29,7 @@ const (
 	byScram256 = "SCRAM-SHA-256"
 	byScram512 = "SCRAM-SHA-512"
 	byToken    = "OAUTHBEARER"
+	ByKerberos = "GSSAPI"
 )
 
 // Security makes what the properties say. ask is called for a password that is missing.
@@ -50,7 +51,7 @@ func (p *Properties) SecurityOf(user, password string) (*Security, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case a.mechanisms[0] == byToken:
+	case !a.usesPassword():
 		return nil, p.wrong("sasl.mechanism", "does not authenticate users by password", "use SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN")
 	case user == "" || password == "":
 		return nil, errors.New("a user name and a password are required")
@@ -74,6 +75,9 @@ func (p *Properties) security(a *credentials, ask func(user string) (string, err
 		return s, nil
 	}
 	s.User, s.Chosen = a.user, len(a.mechanisms) == 1
+	if a.mechanisms[0] == ByKerberos {
+		return s, p.addKerberos(s, a)
+	}
 	if a.mechanisms[0] == byToken {
 		s.User = ""
 		m, err := p.token(a)
@@ -110,7 +114,7 @@ func (p *Properties) Account() (user, password string, err error) {
 	if err != nil && p.excludesSASL() {
 		return "", "", nil
 	}
-	if err != nil || a.mechanisms[0] == byToken {
+	if err != nil || !a.usesPassword() {
 		return "", "", err
 	}
 	return a.user, a.password, nil
@@ -130,6 +134,10 @@ type credentials struct {
 	scope          string
 	options        map[string]string // of the login module
 	mechanisms     []string          // those that fit, at least one; a choice of the client's is the only one
+}
+
+func (a *credentials) usesPassword() bool {
+	return a.mechanisms[0] != byToken && a.mechanisms[0] != ByKerberos
 }
 
 // account gathers what sasl.jaas.config and the properties beside it say.
@@ -162,14 +170,16 @@ func (p *Properties) account() (*credentials, error) {
 	}
 	a.user = cmp.Or(a.user, p.get("sasl.oauthbearer.client.credentials.client.id"))
 	switch m := strings.ToUpper(p.get("sasl.mechanism")); {
-	case slices.Contains([]string{byPlain, byScram256, byScram512, byToken}, m):
+	case slices.Contains([]string{byPlain, byScram256, byScram512, byToken, ByKerberos}, m):
 		a.mechanisms = []string{m}
 	case m != "":
-		return nil, p.wrong("sasl.mechanism", "is not supported", "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER")
+		return nil, p.wrong("sasl.mechanism", "is not supported", "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER or GSSAPI")
 	case strings.HasSuffix(class, ".PlainLoginModule"):
 		a.mechanisms = []string{byPlain}
 	case strings.HasSuffix(class, ".OAuthBearerLoginModule"), p.has("sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.client.credentials.client.id"):
 		a.mechanisms = []string{byToken}
+	case a.user == "" && (class == jaas.Kerberos || p.has(kerberosService, kerberosKeytab)): // the default of Java and librdkafka
+		a.mechanisms = []string{ByKerberos}
 	default:
 		a.mechanisms = []string{byScram256, byScram512, byPlain}
 	}

@@ -41,7 +41,7 @@ func (s *Set) systemProperties() config.Inputs {
 	return properties
 }
 
-// ReadJVMOptions applies the JAAS file that KAFKA_OPTS names, and rejects JVM options that are not safe to ignore.
+// ReadJVMOptions applies the JAAS file and the Kerberos settings of KAFKA_OPTS, and rejects JVM options that are not safe to ignore.
 func (s *Set) ReadJVMOptions() {
 	properties := s.systemProperties()
 	for _, name := range slices.Sorted(maps.Keys(tlsOptions)) {
@@ -52,14 +52,14 @@ func (s *Set) ReadJVMOptions() {
 	if in, ok := properties[JAASOption]; ok {
 		s.ReadJAAS(strings.TrimPrefix(strings.TrimPrefix(in.Text, "="), "file:"), in.Origin)
 	}
+	s.readKerberosOptions(properties)
 }
 
 // ReadJAAS applies a JAAS file to each mechanism of a SASL listener that has no sasl.jaas.config.
 func (s *Set) ReadJAAS(path string, origin config.Origin) {
 	note := config.Note{Name: JAASOption, Origin: origin, Outcome: config.Ignored, Detail: "No listener needs the JAAS file"}
 	for _, listener := range s.SASLListeners() {
-		mechanisms, _ := s.ForListener(listener, "sasl.enabled.mechanisms")
-		for _, mechanism := range config.Items(strings.ToLower(mechanisms.Text)) {
+		for _, mechanism := range s.mechanisms(listener) {
 			property := mechanism + ".sasl.jaas.config"
 			if _, set := s.ForListener(listener, property); set || config.Lookup(property) == nil {
 				continue

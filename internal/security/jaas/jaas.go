@@ -37,7 +37,7 @@ const (
 	Plain       = "org.apache.kafka.common.security.plain.PlainLoginModule"
 	Scram       = "org.apache.kafka.common.security.scram.ScramLoginModule"
 	OAuthBearer = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
-	kerberos    = "com.sun.security.auth.module.Krb5LoginModule" // accepted and ignored
+	Kerberos    = "com.sun.security.auth.module.Krb5LoginModule"
 )
 
 // maxSize is the size of the largest configuration.
@@ -164,8 +164,8 @@ func Check(text string) error {
 		return err
 	}
 	for _, m := range modules {
-		if m.Class != Plain && m.Class != Scram && m.Class != OAuthBearer && m.Class != kerberos {
-			return fmt.Errorf("unsupported login module; use %s, %s or %s", Plain, Scram, OAuthBearer)
+		if m.Class != Plain && m.Class != Scram && m.Class != OAuthBearer && m.Class != Kerberos {
+			return fmt.Errorf("unsupported login module; use %s, %s, %s or %s", Plain, Scram, OAuthBearer, Kerberos)
 		}
 	}
 	return nil

@@ -50,6 +50,7 @@ var outside = []struct {
 	{"go.yaml.in/yaml/", []string{"internal/config", "internal/cli/command"}},
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/security/certs"}},
 	{"github.com/go-jose/go-jose/", []string{"internal/security/oauth"}},
+	{"github.com/oiweiwei/", []string{"internal/security/kerberos"}},
 	{"github.com/golang-jwt/jwt/", []string{"internal/security/oauth"}},
 	{"github.com/pavlo-v-chernykh/keystore-go/", []string{"internal/security/certs"}},
 	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/node/adminhttp", "internal/backup/point"}},

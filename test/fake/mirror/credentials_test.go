@@ -167,7 +167,7 @@ func TestSourceMistakesAreExplained(t *testing.T) {
 			{librdkafkaSCRAM, "no password"},
 			{librdkafkaSCRAM + wrong, "check the credentials"},
 			{javaSASL("PLAIN", jaas.Plain, wrong), "check the credentials"},
-			{javaSASL("GSSAPI", jaas.Plain, wrong), "sasl.mechanism=GSSAPI: is not supported"},
+			{javaSASL("AWS_MSK_IAM", jaas.Plain, wrong), "sasl.mechanism=AWS_MSK_IAM: is not supported"},
 			{saslServer + trustCA + "sasl.mechanism=OAUTHBEARER\nsasl.password=" + wrong, "check the credentials"},
 			{strings.ReplaceAll(javaSASL("PLAIN", jaas.Plain, wrong), ";", ""), "sasl.jaas.config"},
 			{strings.ReplaceAll(librdkafkaSCRAM+wrong, "\n", " "), "put each property on a separate line"},

@@ -74,7 +74,7 @@ and are fenced by a successor, on one node and on three. Each then reads only th
 
 Each client also uses TLS, mutual TLS, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER while every node is killed once. Two clients
 have limits of their own: kafka-go needs a few lines of user code for OAUTHBEARER, and the kcat of Debian and Ubuntu cannot request tokens
-from an identity provider.
+from an identity provider. Java, kcat and franz-go also authenticate with Kerberos, against MIT's KDC.
 
 The Java client, franz-go and librdkafka (in confluent-kafka ` + version(readFile(t, "../clients/python/requirements.txt"), `confluent-kafka==(\S+)`) + ` for Python) use the [consumer protocol](../applications/groups.md)
 with a pattern and a static member while every node is killed in turn. Each group then migrates to the classic protocol and back.

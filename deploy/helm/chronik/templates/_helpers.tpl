@@ -32,6 +32,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end -}}
 
+{{/* The login module of a listener. The arguments are the values under "kerberos", and the advertised host. */}}
+{{- define "chronik.kerberosModule" -}}
+{{- $kerberos := first . -}}
+{{- $principal := printf "%s/%s@%s" ($kerberos.serviceName | default "kafka") (last .) $kerberos.realm -}}
+com.sun.security.auth.module.Krb5LoginModule required keyTab="/etc/chronik/kerberos/kafka.keytab" principal="{{ $principal }}";
+{{- end -}}
+
 {{- define "chronik.registryScheme" -}}
 http{{ if .Values.tls.secretName }}s{{ end }}
 {{- end -}}
@@ -85,10 +92,13 @@ raft.new.nodes:
 {{- if .Values.sasl.secretName }}
 {{- $user := "${directory:/etc/chronik/sasl:username}" }}
 {{- $credential := print "[name=" $user ",password=\"${directory:/etc/chronik/sasl:password}\"]" }}
-sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512
+sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512{{ if (.Values.kerberos).secretName }},GSSAPI{{ end }}
 initial.users: SCRAM-SHA-256={{ $credential }},SCRAM-SHA-512={{ $credential }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users: {{ prepend .Values.sasl.superUsers (print "User:" $user) | join ";" | quote }}
+{{- end }}
+{{- if (.Values.kerberos).secretName }}
+kerberos.default.realm: {{ quote .Values.kerberos.realm }}
 {{- end }}
 {{- if (.Values.schemaRegistry).enabled }}
 registry.listeners: {{ include "chronik.registryScheme" . }}://:8081

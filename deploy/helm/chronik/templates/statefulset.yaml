@@ -115,6 +115,14 @@ spec:
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
               {{- end }}
             {{- end }}
+            {{- if (.Values.kerberos).secretName }}
+            - name: CHRONIK_GSSAPI_SASL_JAAS_CONFIG
+              value: {{ include "chronik.kerberosModule" (list .Values.kerberos (print $name "-$(CHRONIK_NODE_ID)." (include "chronik.domain" .))) | quote }}
+            {{- if .Values.external.enabled }}
+            - name: CHRONIK_LISTENER_NAME_EXTERNAL_GSSAPI_SASL_JAAS_CONFIG
+              value: {{ include "chronik.kerberosModule" (list .Values.kerberos "$(EXTERNAL_HOST)") | quote }}
+            {{- end }}
+            {{- end }}
             {{- include "chronik.clientCredentials" . | trim | nindent 12 }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
@@ -179,6 +187,9 @@ spec:
             {{- if (.Values.restore).caSecretName }}
             - {name: restore-ca, mountPath: /etc/chronik/restore-ca, readOnly: true}
             {{- end }}
+            {{- if (.Values.kerberos).secretName }}
+            - {name: kerberos, mountPath: /etc/chronik/kerberos, readOnly: true}
+            {{- end }}
             {{- if (.Values.mirroring).secretName }}
             - {name: mirrors, mountPath: /etc/chronik/mirrors, readOnly: true}
             {{- end }}
@@ -196,6 +207,10 @@ spec:
         {{- with (.Values.restore).caSecretName }}
         - name: restore-ca
           secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
+        {{- with (.Values.kerberos).secretName }}
+        - name: kerberos
+          secret: {secretName: {{ quote . }}}
         {{- end }}
         {{- with (.Values.mirroring).secretName }}
         - name: mirrors

@@ -35,3 +35,11 @@
 {{- fail "the values under restore require restore.from; without it, the release would start as an empty cluster" }}
 {{- end }}
 {{- end }}
+{{- if (.Values.kerberos).secretName }}
+{{- if not (and .Values.sasl.secretName .Values.kerberos.realm) }}
+{{- fail "kerberos.secretName requires kerberos.realm and sasl.secretName" }}
+{{- end }}
+{{- if and .Values.external.enabled (not .Values.external.host) }}
+{{- fail "a Kerberos principal needs a host name; set external.host" }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,84 @@
+package properties
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/kerberos"
+	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
+)
+
+const (
+	kerberosService   = "sasl.kerberos.service.name"
+	kerberosPrincipal = "sasl.kerberos.principal"
+	kerberosKeytab    = "sasl.kerberos.keytab"
+	kerberosConfig    = "kerberos.config.file"
+)
+
+// kerberosOptions combines librdkafka's properties with the options of Java's login module. A keytab takes precedence
+// over the ticket cache, because it outlasts every ticket.
+func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
+	o := kerberos.ClientOptions{
+		Service:     cmp.Or(p.get(kerberosService), a.options["serviceName"], "kafka"),
+		Principal:   a.options["principal"],
+		Keytab:      p.get(kerberosKeytab),
+		TicketCache: cmp.Or(a.options["ticketCache"], p.getenv("KRB5CCNAME"), fmt.Sprint("/tmp/krb5cc_", os.Getuid())),
+		ConfigFiles: cmp.Or(p.get(kerberosConfig), p.getenv(krb5conf.Variable)),
+		FS:          vfs.OS{},
+	}
+	if o.Keytab == "" && strings.EqualFold(a.options["useKeyTab"], "true") {
+		o.Keytab = cmp.Or(a.options["keyTab"], "/etc/krb5.keytab")
+	}
+	if o.Keytab != "" { // librdkafka uses its principal only to get a ticket with the keytab
+		o.Principal = cmp.Or(p.get(kerberosPrincipal), o.Principal)
+	}
+	return o
+}
+
+func (p *Properties) getenv(name string) string {
+	for _, entry := range p.environ {
+		if text, ok := strings.CutPrefix(entry, name+"="); ok {
+			return text
+		}
+	}
+	return ""
+}
+
+// addKerberos completes s for GSSAPI.
+func (p *Properties) addKerberos(s *Security, a *credentials) error {
+	client, err := kerberos.NewClient(p.kerberosOptions(a))
+	if err != nil {
+		return p.wrong("sasl.mechanism", err.Error(), "")
+	}
+	s.User = "" // the cluster's rules decide the user name
+	s.Logins = []sasl.Mechanism{gssapi{client}}
+	return nil
+}
+
+// gssapi adapts a Kerberos client to sasl.Mechanism.
+type gssapi struct{ client *kerberos.Client }
+
+func (gssapi) Name() string { return ByKerberos }
+
+func (g gssapi) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, nil, err
+	}
+	session, token, err := g.client.Begin(ctx, host)
+	return gssapiSession{session}, token, err
+}
+
+type gssapiSession struct{ *kerberos.Session }
+
+func (s gssapiSession) Challenge(token []byte) (done bool, last []byte, err error) {
+	last, err = s.Finish(token)
+	return true, last, err
+}

@@ -1,0 +1,53 @@
+package properties
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/security/jaas"
+)
+
+func TestKerberosOptions(t *testing.T) {
+	const module = "sasl.jaas.config=" + jaas.Kerberos + " required "
+	for content, want := range map[string]string{
+		"sasl.mechanism=GSSAPI": "kafka,,,/env/cache,/env/conf",
+		module + `useKeyTab=true keyTab="/k" principal="a@R" serviceName="s";`:            "s,a@R,/k,/env/cache,/env/conf",
+		module + `useTicketCache=true ticketCache="/c" keyTab="/unused" principal="a@R";`: "kafka,a@R,,/c,/env/conf",
+		"sasl.kerberos.keytab=/k\nsasl.kerberos.principal=a\nkerberos.config.file=/conf":  "kafka,a,/k,/env/cache,/conf",
+		"sasl.kerberos.service.name=s\nsasl.kerberos.principal=kafkaclient":               "s,,,/env/cache,/env/conf",
+	} {
+		p := &Properties{}
+		if err := p.File("--command-config", file(t, content), []string{"KRB5CCNAME=/env/cache", "KRB5_CONFIG=/env/conf"}); err != nil {
+			t.Fatal(err)
+		}
+		a, err := p.account()
+		if err != nil {
+			t.Fatal(err)
+		}
+		o := p.kerberosOptions(a)
+		got := strings.Join([]string{o.Service, o.Principal, o.Keytab, o.TicketCache, o.ConfigFiles}, ",")
+		if got != want || a.mechanisms[0] != ByKerberos {
+			t.Errorf("%q: %s with %v, want %s", content, got, a.mechanisms, want)
+		}
+	}
+}
+
+func TestKerberosAndPasswords(t *testing.T) {
+	s, err := securityOf(t, "sasl.kerberos.service.name=kafka\nsasl.username=alice\nsasl.password=secret")
+	if err != nil || s.Logins[0].Name() != byScram256 {
+		t.Errorf("a user name must select SCRAM: %v, %v", s, err)
+	}
+
+	p := &Properties{}
+	if err := p.Options("-X", []string{"sasl.mechanism=GSSAPI", "basic.auth.credentials.source=SASL_INHERIT"}); err != nil {
+		t.Fatal(err)
+	}
+	// The console would otherwise accept any password, and act as the principal.
+	if _, err := p.SecurityOf("alice", "guess"); !strings.Contains(fmt.Sprint(err), "does not authenticate users by password") {
+		t.Errorf("sign-in: %v", err)
+	}
+	if _, err := p.RegistryCredentials(noTerminal); !strings.Contains(fmt.Sprint(err), "cannot pass Kerberos credentials") {
+		t.Errorf("registry: %v", err)
+	}
+}

@@ -1,0 +1,122 @@
+package kerberos
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/oiweiwei/gokrb5.fork/v9/iana/flags"
+	"github.com/oiweiwei/gokrb5.fork/v9/iana/keyusage"
+	"github.com/oiweiwei/gokrb5.fork/v9/messages"
+	"github.com/oiweiwei/gokrb5.fork/v9/types"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
+)
+
+// AcceptorOptions are the settings and dependencies of an Acceptor.
+type AcceptorOptions struct {
+	Principal string // of the service; tickets for other principals in the keytab are rejected
+	Keytab    string // its path
+	Rules     Rules
+	Config    *krb5conf.Config
+	Replays   *Replays
+	FS        vfs.FS
+	Clock     clock.Clock
+	Logger    *slog.Logger
+}
+
+// Acceptor authenticates the clients of one service principal.
+type Acceptor struct {
+	options   AcceptorOptions
+	service   principal
+	permitted enctypes
+	keys      *keyring
+}
+
+// NewAcceptor returns an error unless the keytab has a usable key for the principal.
+func NewAcceptor(o AcceptorOptions) (*Acceptor, error) {
+	service, err := parsePrincipal(o.Principal, o.Config.DefaultRealm)
+	if err != nil {
+		return nil, err
+	}
+	permitted := permittedEnctypes(o.Config.PermittedEnctypes)
+	keys := &keyring{fs: o.FS, path: o.Keytab, service: service, permitted: permitted, log: o.Logger}
+	if err := keys.reload(); err != nil {
+		return nil, err
+	}
+	return &Acceptor{options: o, service: service, permitted: permitted, keys: keys}, nil
+}
+
+// ServiceName returns what clients must set as sasl.kerberos.service.name.
+func (a *Acceptor) ServiceName() string { return a.service.components[0] }
+
+// retriable is a rejection that a later attempt of the same client may avoid.
+type retriable struct{ error }
+
+// IsRetriable reports whether the broker should close the connection without a response. Clients then retry, whereas
+// most of them give up after an authentication error.
+func IsRetriable(err error) bool {
+	_, ok := errors.AsType[retriable](err)
+	return ok
+}
+
+// openTicket decrypts a ticket for this service. It tries every key of the ticket's type, because key versions are only
+// a hint: keytabs for Active Directory often have version 0.
+func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart, error) {
+	if service := (principal{ticket.SName.NameString, ticket.Realm}); !service.equal(a.service) {
+		return nil, fmt.Errorf("the ticket is for the service %.100q, but this listener is %s", service, a.service)
+	}
+	sealed := ticket.EncPart
+	if err := a.permitted.check("ticket", sealed.EType); err != nil {
+		return nil, err
+	}
+	keys, version, hasKey := a.keys.current(), uint32(sealed.KVNO), false
+	for _, entry := range keys {
+		if entry.Key.KeyType != sealed.EType {
+			continue
+		}
+		var content messages.EncTicketPart
+		if decrypt(sealed, entry.Key, keyusage.KDC_REP_TICKET, content.Unmarshal) == nil {
+			return &content, nil
+		}
+		hasKey = hasKey || entry.KVNO == version || entry.KVNO == 0
+	}
+	if hasKey {
+		return nil, errors.New("the ticket cannot be decrypted: it was altered, or the keytab and the KDC have different keys")
+	}
+	missing := fmt.Errorf("the keytab has no %s key with version %d; export the current keys from the KDC", enctypeName(sealed.EType), version)
+	if version > keys[0].KVNO { // a rotation has reached the KDC, but not yet this node
+		return nil, retriable{missing}
+	}
+	return nil, missing
+}
+
+// authenticate verifies that a ticket is valid now, and that the client has just used its session key.
+func (a *Acceptor) authenticate(ticket *messages.EncTicketPart, sealed types.EncryptedData) (*types.Authenticator, error) {
+	if err := a.permitted.check("session key", ticket.Key.KeyType); err != nil {
+		return nil, err
+	}
+	var proof types.Authenticator
+	if decrypt(sealed, ticket.Key, keyusage.AP_REQ_AUTHENTICATOR, proof.Unmarshal) != nil {
+		return nil, errors.New("the authenticator cannot be decrypted: it was altered, or belongs to another ticket")
+	}
+	client := principal{ticket.CName.NameString, ticket.CRealm}
+	now, skew := time.UnixMilli(a.options.Clock.NowMillis()), a.options.Config.ClockSkew
+	sent := proof.CTime.Add(time.Duration(proof.Cusec) * time.Microsecond)
+	switch offset := now.Sub(sent).Abs(); {
+	case !client.equal(principal{proof.CName.NameString, proof.CRealm}):
+		return nil, errors.New("the authenticator names another client than the ticket")
+	case offset > skew:
+		return nil, fmt.Errorf("clock skew: the client's clock differs by %s, and the limit is %s; synchronize the clocks", offset.Round(time.Second), skew)
+	case now.Sub(ticket.EndTime) > skew:
+		return nil, fmt.Errorf("the ticket expired at %s; the client must renew it", ticket.EndTime.UTC().Format(time.RFC3339))
+	case ticket.StartTime.Sub(now) > skew || ticket.Flags.At(flags.Invalid) == 1:
+		return nil, retriable{errors.New("the ticket is not valid yet; check the clock of the KDC")}
+	case !a.options.Replays.add(sealed.Cipher, client.String(), sent.Add(skew), now):
+		return nil, retriable{errors.New("the authenticator is a replay of an earlier one")}
+	}
+	return &proof, nil
+}

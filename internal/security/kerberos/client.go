@@ -1,0 +1,147 @@
+package kerberos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/oiweiwei/gokrb5.fork/v9/messages"
+	"github.com/oiweiwei/gokrb5.fork/v9/types"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// ClientOptions are the settings of a Client. It reads the files again whenever it needs a new ticket.
+type ClientOptions struct {
+	Service     string // the first component of the brokers' principals
+	Principal   string // of the client; the default is the first one in the keytab or the cache
+	Keytab      string // its path; if empty, TicketCache applies
+	TicketCache string // its path
+	ConfigFiles string // as for krb5conf.Load
+	FS          vfs.FS
+}
+
+// Client authenticates to brokers. It keeps a ticket for each host, and replaces it on demand before it expires.
+type Client struct {
+	options  ClientOptions
+	requests singleflight.Group // by host
+
+	mu      sync.Mutex
+	tickets map[string]*heldTicket // by host
+}
+
+type heldTicket struct {
+	*ticket
+	renewAt time.Time
+	// unconfirmed is when the ticket was first sent after a broker last accepted it. It is zero if it was not.
+	unconfirmed time.Time
+}
+
+const (
+	// renewalPoint is the fraction of its remaining lifetime after which a new ticket is replaced.
+	renewalPoint = 0.8
+	// retryInterval is how long a ticket stays in use although its broker rejects it, or its renewal has failed.
+	retryInterval = 30 * time.Second
+)
+
+// NewClient checks the files, but does not contact the KDC.
+func NewClient(o ClientOptions) (*Client, error) {
+	if _, err := loadIdentity(o); err != nil {
+		return nil, err
+	}
+	return &Client{options: o, tickets: map[string]*heldTicket{}}, nil
+}
+
+// Begin starts an authentication to the broker on a host, and returns the first token.
+func (c *Client) Begin(ctx context.Context, host string) (*Session, []byte, error) {
+	host = strings.ToLower(strings.TrimSuffix(host, "."))
+	var result singleflight.Result
+	select {
+	case result = <-c.requests.DoChan(host, func() (any, error) { return c.ticketFor(host) }):
+	case <-ctx.Done():
+		result.Err = fmt.Errorf("the KDC has not responded: %w", ctx.Err())
+	}
+	if result.Err != nil {
+		return nil, nil, fmt.Errorf("cannot get a Kerberos ticket for %s/%s: %w", c.options.Service, host, result.Err)
+	}
+	held := result.Val.(*heldTicket)
+	proof, err := types.NewAuthenticator(held.client.realm, held.client.name())
+	if err != nil {
+		return nil, nil, err
+	}
+	proof.Cksum = (flagIntegrity | flagSequence).checksum() // the signed offer of layers authenticates the broker
+	request, err := messages.NewAPReq(held.sealed, held.key, proof)
+	if err != nil {
+		return nil, nil, err
+	}
+	message, err := request.Marshal()
+	return &Session{client: c, held: held, sequence: uint32(proof.SeqNumber)}, frame(requestToken, message), err
+}
+
+// ticketFor returns the ticket to send to a host. If the KDC is unavailable, the previous ticket serves until it expires.
+func (c *Client) ticketFor(host string) (*heldTicket, error) {
+	held, due := c.held(host)
+	if !due {
+		return held, nil
+	}
+	var fresh *ticket
+	identity, err := loadIdentity(c.options)
+	if err == nil {
+		fresh, err = identity.serviceTicket(c.options.Service, host)
+	}
+	now := time.Now()
+	switch {
+	case err == nil:
+		held = &heldTicket{ticket: fresh, renewAt: now.Add(time.Duration(renewalPoint * float64(fresh.expires.Sub(now))))}
+	case held != nil && now.Before(held.expires):
+		held = &heldTicket{ticket: held.ticket, renewAt: now.Add(min(retryInterval, held.expires.Sub(now)))}
+	default:
+		return nil, err
+	}
+	held.unconfirmed = now
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tickets[host] = held
+	return held, nil
+}
+
+// held returns the current ticket for a host, if any, and whether it must be replaced. A broker rejects a valid ticket
+// after it has lost the ticket's key.
+func (c *Client) held(host string) (_ *heldTicket, due bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	held, now := c.tickets[host], time.Now()
+	if held == nil {
+		return nil, true
+	}
+	if held.unconfirmed.IsZero() {
+		held.unconfirmed = now
+	}
+	return held, !now.Before(held.renewAt) || now.Sub(held.unconfirmed) >= retryInterval
+}
+
+// Session is the client's side of one authentication.
+type Session struct {
+	client   *Client
+	held     *heldTicket
+	sequence uint32
+}
+
+// Finish verifies the broker's token, and returns the client's last token.
+func (s *Session) Finish(token []byte) ([]byte, error) {
+	offer, _, err := fromBroker.unwrap(s.held.key, token)
+	if err != nil {
+		return nil, fmt.Errorf("the broker has not proved its Kerberos identity: %w", err)
+	}
+	s.client.mu.Lock()
+	s.held.unconfirmed = time.Time{}
+	s.client.mu.Unlock()
+	if offer[0]&layerNone == 0 {
+		return nil, errors.New("the broker requires a SASL security layer, which is not supported")
+	}
+	return fromClient.wrap(s.held.key, s.sequence, []byte(onlyNoLayer))
+}

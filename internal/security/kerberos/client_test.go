@@ -1,0 +1,134 @@
+package kerberos
+
+import (
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// The tests in test/interop cover the exchanges with a real KDC. These use ticket caches, and a realm without a KDC.
+
+// writeCache writes a ticket cache in format version 4, with one ticket for the broker.
+func (f *fixture) writeCache(path string, a *attempt) {
+	sealed := f.sealTicket(a)
+	encoded, err := sealed.Marshal()
+	check(f, err)
+	cache := []byte{5, 4, 0, 0}
+	number := func(n int64) { cache = binary.BigEndian.AppendUint32(cache, uint32(n)) }
+	text := func(s string) {
+		number(int64(len(s)))
+		cache = append(cache, s...)
+	}
+	for _, p := range []principal{alice, alice, broker} {
+		number(1)
+		number(int64(len(p.components)))
+		for _, part := range append([]string{p.realm}, p.components...) {
+			text(part)
+		}
+	}
+	cache = binary.BigEndian.AppendUint16(cache, uint16(a.ticket.Key.KeyType))
+	text(string(a.ticket.Key.KeyValue))
+	for _, at := range []time.Time{a.ticket.AuthTime, a.ticket.StartTime, a.ticket.EndTime, a.ticket.EndTime} {
+		number(at.Unix())
+	}
+	cache = append(cache, make([]byte, 1+4+4+4)...) // no user-to-user key, flags, addresses or authorization data
+	text(string(encoded))
+	text("")
+	check(f, os.WriteFile(path, cache, 0o600))
+}
+
+func clientOptions(t *testing.T) ClientOptions {
+	dir := t.TempDir()
+	o := ClientOptions{Service: "kafka", TicketCache: filepath.Join(dir, "cache"), ConfigFiles: filepath.Join(dir, "conf"), FS: vfs.OS{}}
+	check(t, os.WriteFile(o.ConfigFiles, []byte("[libdefaults]\ndns_lookup_kdc = false\n"), 0o600))
+	return o
+}
+
+func (f *fixture) connect(c *Client) error {
+	f.clock.Set(time.Now().UnixMilli())
+	session, token, err := c.Begin(f.Context(), "B1.")
+	if err != nil {
+		return err
+	}
+	exchange := f.Begin()
+	if token, _, err = exchange.Step(token); err != nil {
+		return err
+	}
+	token, err = session.Finish(token)
+	check(f, err)
+	_, _, err = exchange.Step(token)
+	return err
+}
+
+func TestClientReplacesItsTicket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+		f.writeCache(o.TicketCache, f.attempt(alice))
+		c, err := NewClient(o)
+		check(t, err)
+		check(t, f.connect(c))
+
+		check(t, os.Remove(o.TicketCache))
+		time.Sleep(59 * time.Minute)
+		check(t, f.connect(c)) // the renewal fails, but the ticket is still valid
+		time.Sleep(time.Minute)
+		wantError(t, f.connect(c), "cannot get a Kerberos ticket for kafka/b1: cannot read the ticket cache")
+		f.writeCache(o.TicketCache, f.attempt(alice))
+		check(t, f.connect(c))
+
+		// The broker loses the key of the ticket.
+		f.entry = newEntry(broker, 2, aes256)
+		check(t, os.WriteFile(f.options.Keytab, marshalKeytab(t, f.entry), 0o600))
+		f.writeCache(o.TicketCache, f.attempt(alice))
+		wantError(t, f.connect(c), "key with version 1")
+		time.Sleep(retryInterval)
+		check(t, f.connect(c))
+
+		time.Sleep(50 * time.Minute)
+		f.clock.Set(time.Now().UnixMilli())
+		f.writeCache(o.TicketCache, f.attempt(alice))
+		check(t, f.connect(c))
+		if left := time.Until(c.tickets["b1"].expires); left != time.Hour {
+			t.Errorf("the client has kept a ticket that expires in %s", left)
+		}
+	})
+}
+
+func TestClientVerifiesTheBroker(t *testing.T) {
+	f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+	f.writeCache(o.TicketCache, f.attempt(alice))
+	c, err := NewClient(o)
+	check(t, err)
+	session, _, err := c.Begin(t.Context(), "b1")
+	check(t, err)
+	forged, err := fromBroker.wrap(newKey(aes256), 0, []byte(onlyNoLayer))
+	check(t, err)
+	_, err = session.Finish(forged)
+	wantError(t, err, "has not proved its Kerberos identity")
+
+	_, _, err = c.Begin(t.Context(), "b2")
+	wantError(t, err, "no unexpired ticket-granting ticket")
+}
+
+func TestUnusableClientFiles(t *testing.T) {
+	f, valid := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+	f.writeCache(valid.TicketCache, f.attempt(alice))
+	for want, change := range map[string]func(*ClientOptions){
+		"no unexpired ticket of bob@EXAMPLE.COM":   func(o *ClientOptions) { o.Principal = "bob" },
+		"caches of type KEYRING are not supported": func(o *ClientOptions) { o.TicketCache = "KEYRING:persistent:1000" },
+		"corrupt or not a ticket cache":            func(o *ClientOptions) { o.TicketCache = "FILE:" + o.ConfigFiles },
+		"corrupt or not a keytab":                  func(o *ClientOptions) { o.Keytab = o.TicketCache },
+		"no key for bob@EXAMPLE.COM":               func(o *ClientOptions) { o.Keytab, o.Principal = f.options.Keytab, "bob" },
+		"cannot read the Kerberos configuration":   func(o *ClientOptions) { o.ConfigFiles += ".missing" },
+	} {
+		o := valid
+		change(&o)
+		_, err := NewClient(o)
+		wantError(t, err, want)
+	}
+}

@@ -1,0 +1,116 @@
+package kerberos
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/oiweiwei/gokrb5.fork/v9/credentials"
+	"github.com/oiweiwei/gokrb5.fork/v9/messages"
+	"github.com/oiweiwei/gokrb5.fork/v9/types"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
+)
+
+// ticket is a ticket as its client holds it.
+type ticket struct {
+	client, service principal
+	sealed          messages.Ticket
+	key             types.EncryptionKey
+	expires         time.Time
+}
+
+// identity is the content of a client's files. It has either keys or cached tickets.
+type identity struct {
+	principal principal
+	config    *krb5conf.Config
+	permitted enctypes
+	keys      []types.EncryptionKey // the newest first
+	cached    []*ticket             // not expired
+}
+
+func loadIdentity(o ClientOptions) (*identity, error) {
+	config, err := krb5conf.Load(o.FS, o.ConfigFiles)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the Kerberos configuration: %w", err)
+	}
+	id := &identity{config: config, permitted: permittedEnctypes(config.PermittedEnctypes)}
+	if o.Keytab != "" {
+		return id, id.loadKeytab(o)
+	}
+	return id, id.loadCache(o)
+}
+
+// choosePrincipal selects the configured principal, or else the first one in a file.
+func (id *identity) choosePrincipal(configured string, first principal) (err error) {
+	id.principal = first
+	if configured != "" {
+		id.principal, err = parsePrincipal(configured, cmp.Or(id.config.DefaultRealm, first.realm))
+	}
+	return err
+}
+
+func (id *identity) loadKeytab(o ClientOptions) error {
+	content, err := readKeytab(o.FS, o.Keytab)
+	if err != nil {
+		return err
+	}
+	entries, err := parseKeytab(o.Keytab, content)
+	if err != nil {
+		return err
+	}
+	if err := id.choosePrincipal(o.Principal, ownerOf(entries[0])); err != nil {
+		return err
+	}
+	entries, err = keysOf(id.principal, o.Keytab, entries, id.permitted)
+	for _, entry := range entries {
+		id.keys = append(id.keys, entry.Key)
+	}
+	return err
+}
+
+func (id *identity) loadCache(o ClientOptions) error {
+	const advice = "run kinit, or configure a keytab"
+	path := filePath(o.TicketCache)
+	if kind, _, found := strings.Cut(path, ":"); found && len(kind) > 1 && !strings.Contains(kind, "/") {
+		return fmt.Errorf("ticket caches of type %s are not supported; set KRB5CCNAME=FILE:/path and %s", kind, advice)
+	}
+	content, err := vfs.ReadNamed(o.FS, path, maxFileSize)
+	if err != nil {
+		return fmt.Errorf("cannot read the ticket cache: %w; %s", err, advice)
+	}
+	var cache credentials.CCache
+	if decode(cache.Unmarshal, content) != nil {
+		return fmt.Errorf("%s is corrupt or not a ticket cache; %s", path, advice)
+	}
+	if err := id.choosePrincipal(o.Principal, cachedPrincipal(cache.DefaultPrincipal)); err != nil {
+		return err
+	}
+	for _, entry := range cache.GetEntries() {
+		t := &ticket{client: cachedPrincipal(entry.Client), key: entry.Key, expires: entry.EndTime}
+		if t.client.equal(id.principal) && time.Now().Before(t.expires) && decode(t.sealed.Unmarshal, entry.Ticket) == nil {
+			t.service = principal{t.sealed.SName.NameString, t.sealed.Realm}
+			id.cached = append(id.cached, t)
+		}
+	}
+	if len(id.cached) == 0 {
+		return fmt.Errorf("the ticket cache %s has no unexpired ticket of %s; %s", path, id.principal, advice)
+	}
+	return nil
+}
+
+func cachedPrincipal(p credentials.Principal) principal {
+	return principal{p.PrincipalName.NameString, p.Realm}
+}
+
+// cachedTicket returns the cache's latest ticket for a service, or nil.
+func (id *identity) cachedTicket(service principal) (latest *ticket) {
+	for _, t := range id.cached {
+		if t.service.equal(service) {
+			latest = t
+		}
+	}
+	return latest
+}

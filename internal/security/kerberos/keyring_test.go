@@ -1,0 +1,68 @@
+package kerberos
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/oiweiwei/gokrb5.fork/v9/iana/etypeID"
+)
+
+func TestKeyRotation(t *testing.T) {
+	old, next := newEntry(broker, 1, aes256), newEntry(broker, 2, aes256)
+	f := newFixture(t, old)
+	write := func(content []byte) { check(t, os.WriteFile(f.options.Keytab, content, 0o600)) }
+	before := f.attempt(alice)
+
+	both := marshalKeytab(t, old, next)
+	write(both)
+	f.entry = next
+	f.wantUser(f.attempt(alice), "alice")
+	f.wantUser(before, "alice")
+
+	for _, unusable := range [][]byte{nil, both[:len(both)-9], marshalKeytab(t, newEntry(alice, 1, aes256))} {
+		write(unusable)
+		f.wantUser(before, "alice")
+	}
+
+	write(marshalKeytab(t, next))
+	_, err := f.run(before)
+	wantError(t, err, "key with version 1")
+
+	log := f.log.String()
+	if strings.Count(log, "reloaded keytab") != 2 || strings.Count(log, "cannot reload keytab") != 1 || strings.Contains(log, keyPrefix) {
+		t.Errorf("the log is:\n%s", log)
+	}
+}
+
+func TestKeytabWithoutVersions(t *testing.T) {
+	current := newEntry(broker, 0, aes256)
+	f := newFixture(t, newEntry(broker, 0, aes256), current)
+	f.entry = current
+	f.entry.KVNO = 7
+	f.wantUser(f.attempt(alice), "alice")
+
+	f.entry = newEntry(broker, 8, aes256)
+	_, err := f.run(f.attempt(alice))
+	wantError(t, err, "the keytab and the KDC have different keys")
+}
+
+func TestUnusableKeytabs(t *testing.T) {
+	valid := newEntry(broker, 1, aes256)
+	options, whole := newFixture(t, valid).options, marshalKeytab(t, valid)
+	for want, content := range map[string][]byte{
+		"corrupt or not a keytab": whole[:len(whole)-1],
+		"no key for kafka/b1@EXAMPLE.COM, but has keys for alice@EXAMPLE.COM": marshalKeytab(t, newEntry(alice, 1, aes256)),
+		"unsupported encryption type rc4-hmac":                                marshalKeytab(t, newEntry(broker, 1, etypeID.RC4_HMAC)),
+	} {
+		check(t, os.WriteFile(options.Keytab, content, 0o600))
+		_, err := NewAcceptor(options)
+		wantError(t, err, want)
+		if err != nil && strings.Contains(err.Error(), keyPrefix) {
+			t.Errorf("the error quotes a key: %v", err)
+		}
+	}
+	options.Principal = "kafka/@" + realm
+	_, err := NewAcceptor(options)
+	wantError(t, err, "is not of the form")
+}

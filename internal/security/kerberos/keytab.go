@@ -1,0 +1,54 @@
+package kerberos
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oiweiwei/gokrb5.fork/v9/keytab"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+// maxFileSize limits keytabs and ticket caches.
+const maxFileSize = 2 << 20
+
+// filePath removes the prefix with which Java and MIT Kerberos may name a keytab or a ticket cache.
+func filePath(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:")
+}
+
+func readKeytab(fsys vfs.FS, path string) ([]byte, error) {
+	content, err := vfs.ReadNamed(fsys, filePath(path), maxFileSize)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the keytab: %w", err)
+	}
+	return content, nil
+}
+
+// parseKeytab returns at least one entry. path is for errors.
+func parseKeytab(path string, content []byte) ([]keytab.Entry, error) {
+	var table keytab.Keytab
+	if err := decode(table.Unmarshal, content); err != nil || len(table.Entries) == 0 {
+		return nil, fmt.Errorf("%s is empty, corrupt or not a keytab; check it with 'klist -k'", path)
+	}
+	return table.Entries, nil
+}
+
+func ownerOf(e keytab.Entry) principal { return principal{e.Principal.Components, e.Principal.Realm} }
+
+// keysOf returns the usable keys of a principal, the newest first. There is at least one.
+func keysOf(p principal, path string, entries []keytab.Entry, permitted enctypes) ([]keytab.Entry, error) {
+	keys := slices.DeleteFunc(slices.Clone(entries), func(e keytab.Entry) bool { return !ownerOf(e).equal(p) })
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("the keytab %s has no key for %s, but has keys for %s; correct the principal or the keytab", path, p, ownerOf(entries[0]))
+	}
+	unusable := permitted.check("key", keys[0].Key.KeyType)
+	keys = slices.DeleteFunc(keys, func(e keytab.Entry) bool { return !slices.Contains(permitted, e.Key.KeyType) })
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("the keytab %s has no usable key for %s: %w", path, p, unusable)
+	}
+	slices.SortStableFunc(keys, func(a, b keytab.Entry) int { return cmp.Compare(b.KVNO, a.KVNO) })
+	return keys, nil
+}

@@ -1,0 +1,84 @@
+package krb5conf
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+)
+
+func load(t *testing.T, paths string, files map[string]string) (*Config, error) {
+	t.Chdir(t.TempDir())
+	for name, content := range files {
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return Load(vfs.OS{}, paths)
+}
+
+func TestLoad(t *testing.T) {
+	c, err := load(t, "main:second", map[string]string{
+		"main": `includedir conf.d
+[libdefaults]
+# default_realm = COMMENT
+ dns_canonicalize_hostname = fallback
+ OTHER.COM = {
+  default_realm = NESTED
+ }
+ default_realm = "EXAMPLE.COM"
+ dns_lookup_kdc = No
+include realms
+[domain_realm]
+ .example.com = EXAMPLE.COM
+ ad.example.com = AD.COM
+`,
+		"realms":                 "[realms]\r\nEXAMPLE.COM =\r\n{\r\nkdc = k1\r\nauth_to_local_names = {\r\nkdc = x\r\n}\r\nkdc = k2:750\r\nkdc = [::1]\r\n}\r\n",
+		"conf.d/a.conf.bak":      "[libdefaults]\ndefault_realm = BACKUP",
+		"conf.d/crypto-policies": "[libdefaults]\npermitted_enctypes = aes256-cts",
+		"second":                 "[libdefaults]\ndefault_realm = LATER\nclockskew = 60",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for host, want := range map[string]string{"a.b.example.com": "EXAMPLE.COM", "ad.example.com": "AD.COM", "b.ad.example.com": "AD.COM", "example.com": ""} {
+		if got := c.RealmOf(host); got != want {
+			t.Errorf("the realm of %s is %q, want %q", host, got, want)
+		}
+	}
+	c.domainRealms = nil
+	want := &Config{
+		DefaultRealm: "EXAMPLE.COM", ClockSkew: time.Minute, PermittedEnctypes: "aes256-cts",
+		KDCs: map[string][]string{"EXAMPLE.COM": {"k1:88", "k2:750", "[::1]:88"}},
+	}
+	if !reflect.DeepEqual(c, want) {
+		t.Errorf("got %+v, want %+v", c, want)
+	}
+}
+
+func TestDefaults(t *testing.T) {
+	c, err := Load(vfstest.NewMem(), "")
+	if err != nil || c.ClockSkew != 5*time.Minute || !c.DNSLookupKDC || c.DefaultRealm != "" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
+
+func TestErrors(t *testing.T) {
+	for content, want := range map[string]string{
+		"include main":                    "includes itself",
+		"include absent":                  "absent",
+		"[libdefaults]\nclockskew = soon": "use a number of seconds",
+	} {
+		if _, err := load(t, "main", map[string]string{"main": content}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", content, err, want)
+		}
+	}
+}

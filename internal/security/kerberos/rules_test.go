@@ -1,0 +1,58 @@
+package kerberos
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// testdata/ShortNames.java has recorded the results of Kafka's KerberosShortNamer.
+func TestRulesAgreeWithKafka(t *testing.T) {
+	recorded, err := os.ReadFile("testdata/shortnames.txt")
+	check(t, err)
+	outcomes := map[string]int{}
+	for line := range strings.Lines(string(recorded)) {
+		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		text, name, want := fields[0], fields[1], fields[2]
+		if want == "user:" { // unlike Kafka, Chronik rejects an empty name
+			want = "rejected"
+		}
+		if got := mapName(text, name); got != want {
+			t.Errorf("%s maps %s to %s, want %s", text, name, got, want)
+		}
+		outcome, _, _ := strings.Cut(want, ":")
+		outcomes[outcome]++
+	}
+	if outcomes["user"] < 250 || outcomes["rejected"] < 250 || outcomes["invalid"] < 10 {
+		t.Errorf("the cases are unbalanced: %v", outcomes)
+	}
+}
+
+func mapName(text, name string) string {
+	rules, err := ParseRules(strings.Split(text, ","))
+	if err != nil {
+		return "invalid"
+	}
+	p, _ := parsePrincipal(name, "")
+	user, err := rules.user(p, realm)
+	if err != nil {
+		return "rejected"
+	}
+	return "user:" + user
+}
+
+func TestInvalidRules(t *testing.T) {
+	for rule, want := range map[string]string{
+		"default":                  "use DEFAULT or RULE:",
+		"RULE:[1:$1](a{1":          "without commas",
+		"RULE:[1:$2]":              "the format has $2; use $0 to $1",
+		"RULE:[1:$x]":              "the format has $;",
+		"RULE:[1:$1]s/(a)/$2/":     "refers to group 2",
+		"RULE:[1:$1]s/(?=a)/b/":    "unsupported pattern",
+		"RULE:[1:$1]([a-z&&[^b]])": "nested character class",
+		"RULE:[1:$1](" + strings.Repeat("x{1000}", 30) + ")": "too large",
+	} {
+		_, err := ParseRules([]string{"DEFAULT", rule})
+		wantError(t, err, want)
+	}
+}
