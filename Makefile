@@ -88,7 +88,7 @@ race: ## 12 min | C compiler | run the short tests with the race detector; PACKA
 ##@ Faults
 
 # In the folder of the package, so that its summary is shown while it passes too.
-sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1, TEST_MIRROR=1
+sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1, TEST_MIRROR=1, TEST_QUEUE_WAITS=1
 	cd test/fake/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(TEST) -timeout 0 -tags $(TAGS) -run 'TestSchedules$$' $(TESTFLAGS) .
 
 corruption: ## 15 min | - | corrupt every field of every file in a data directory; ROWS=file/fault/role/stop

@@ -178,10 +178,18 @@ groups:
         labels: {severity: ticket}
         annotations: {summary: "Group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}"}
       - alert: ChronikQueueLag
-        expr: max by (job, namespace, cluster, sharegroup, topic) (chronik_sharegroup_lag_records) > 10000
+        expr: |
+          max by (job, namespace, cluster, sharegroup, topic) (
+            (chronik_sharegroup_lag_records - chronik_sharegroup_waiting_records) or chronik_sharegroup_lag_records
+          ) > 10000
         for: 15m
         labels: {severity: ticket}
         annotations: {summary: "Share group {{ $labels.sharegroup }} is {{ $value }} records behind on {{ $labels.topic }}"}
+      - alert: ChronikQueueBackoffFull
+        expr: chronik_share_full_partitions > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations: {summary: "A queue on {{ $labels.instance }} has too many failing records, and delivers only retries; chronik-server cluster status names it"}
       - alert: ChronikDeadLettersStuck
         expr: chronik_share_stuck_partitions > 0
         for: 5m

@@ -182,6 +182,11 @@ tests:
     input_series:
       - {series: 'chronik_sharegroup_lag_records{job="chronik", instance="a1", sharegroup="slow", topic="jobs"}', values: 20000x30}
       - {series: 'chronik_sharegroup_lag_records{job="chronik", instance="a1", sharegroup="burst", topic="jobs"}', values: 0x15 20000x15}
+      - {series: 'chronik_sharegroup_lag_records{job="chronik", instance="a1", sharegroup="delayed", topic="jobs"}', values: 20000x30}
+      - {series: 'chronik_sharegroup_waiting_records{job="chronik", instance="a1", sharegroup="delayed", topic="jobs"}', values: 20000x30}
+      - {series: 'chronik_sharegroup_lag_records{job="chronik", instance="a1", sharegroup="overdue", topic="jobs"}', values: 40000x30}
+      - {series: 'chronik_sharegroup_waiting_records{job="chronik", instance="a1", sharegroup="overdue", topic="jobs"}', values: 20000x30}
+      - {series: 'chronik_share_full_partitions{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_share_stuck_partitions{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_share_stuck_partitions{job="chronik", instance="a2"}', values: 0x18 1x2}
     promql_expr_test:
@@ -189,4 +194,6 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="ChronikQueueLag", sharegroup="slow"}', value: 1}
+          - {labels: '{alertname="ChronikQueueLag", sharegroup="overdue"}', value: 1}
+          - {labels: '{alertname="ChronikQueueBackoffFull", instance="a1"}', value: 1}
           - {labels: '{alertname="ChronikDeadLettersStuck", instance="a1"}', value: 1}

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/wire"
 )
 
 // shareSummaryTimeout is how long one DescribeShareGroupOffsets waits for the coordinators of the share state.
@@ -49,12 +50,26 @@ func (b *Broker) describeShareGroupOffsets(c *call, req *kmsg.DescribeShareGroup
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
-	for i, progress := range b.opts.ShareLag.Read(ctx, img, query.keys) {
+	list := b.opts.ShareLag.Read(ctx, img, query.keys)
+	if slices.ContainsFunc(req.Groups, requestsWaits) {
+		b.opts.ShareLag.AddWaits(ctx, img, query.keys, list)
+	}
+	now := b.opts.Clock.NowMillis()
+	for i, progress := range list {
 		p := query.partitions[i]
 		p.StartOffset, p.LeaderEpoch, p.Lag = progress.StartOffset, progress.LeaderEpoch, progress.Lag
 		p.ErrorCode, p.ErrorMessage = code(progress.Err), message(progress.Err)
+		if w := progress.Waits; w != nil {
+			waits := wire.QueueWaits{Records: w.Records, NextDue: now + w.Next.Milliseconds(), LastDue: now + w.Last.Milliseconds(), Full: w.Full}
+			p.UnknownTags.Set(wire.TagQueueWaits, waits.Encode())
+		}
 	}
 	return resp
+}
+
+func requestsWaits(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
+	_, found := wire.Tag(&g.UnknownTags, wire.TagQueueWaits)
+	return found
 }
 
 // shareOffsetsQuery has the share partitions to look up, and their places in the response.

@@ -115,7 +115,7 @@ func electionMessage(code int16) *string {
 	case codeUnknownTopicOrPartition:
 		return kmsg.StringPtr("the partition does not exist")
 	case metadata.CodePreferredLeaderNotAvailable:
-		return kmsg.StringPtr("the preferred replica is offline or not in the ISR")
+		return kmsg.StringPtr("the preferred replica is offline or not in the ISR, or its disk is nearly full or was slow in the last five minutes")
 	case metadata.CodeEligibleLeadersNotAvailable:
 		return kmsg.StringPtr("no eligible replica is online")
 	default:

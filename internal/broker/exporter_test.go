@@ -45,6 +45,7 @@ func localShareLag(state *binding.ShareState, replicas *replica.Manager, log *sl
 		return nil, errors.New("the box has no other broker")
 	}
 	return &sharelag.Reader{
+		Waits:   state.Waits,
 		Summary: state.Summary, Peers: peeroffsets.New(1, "", unreachable, nil, log),
 		HighWatermark: func(topic metadata.ID, index int32) int64 {
 			if p, err := replicas.ByID(topic, index); err == nil {

@@ -28,13 +28,13 @@ type faultyShareStore struct {
 	fault atomic.Pointer[func() error]
 }
 
-func (s *faultyShareStore) Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, snap delivery.Snapshot) error {
+func (s *faultyShareStore) Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, w delivery.Write) error {
 	if fault := s.fault.Load(); fault != nil {
 		if err := (*fault)(); err != nil {
 			return err
 		}
 	}
-	return s.ShareState.Write(ctx, key, leaderEpoch, stateEpoch, snap)
+	return s.ShareState.Write(ctx, key, leaderEpoch, stateEpoch, w)
 }
 
 func (s *faultyShareStore) fail() {

@@ -279,7 +279,7 @@ func TestShareStateWithoutAnEpochBound(t *testing.T) {
 	for start, want := range map[int64]string{3: "3-9#1", 7: "7-9#1", 100: "5-9#1"} {
 		inQueue(t, func(q queueBox, _, _ *shareConsumer) {
 			q.produce(5)
-			q.must(q.shareStore.Write(q.t.Context(), q.key(0), 0, 1, delivery.Snapshot{StartOffset: start}))
+			q.must(q.shareStore.Write(q.t.Context(), q.key(0), 0, 1, delivery.Write{Snapshot: delivery.Snapshot{StartOffset: start}}))
 			q.restart()
 			q.produce(5)
 			q.want(q.consumer("a").fetch(), want)

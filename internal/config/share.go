@@ -9,6 +9,24 @@ import (
 	"time"
 )
 
+// The settings that make the records of a share group wait. Kafka has none of them.
+const (
+	ShareBackoff    = "share.retry.backoff.ms"
+	ShareDelay      = "share.delivery.delay.ms"
+	shareMaxBackoff = "share.retry.backoff.max.ms"
+	shareMaxWaiting = "share.partition.max.waiting.records"
+
+	maxShareWaitMillis = 366 * 24 * 3_600_000
+	// waitingRecordBytes is the share of a state segment that a record in backoff may need. A snapshot must fit
+	// into one segment, together with the records in flight.
+	waitingRecordBytes = 100
+)
+
+// ShareWaitSettings returns the names of the settings of backoff and delay.
+func ShareWaitSettings() []string {
+	return []string{ShareBackoff, ShareDelay, shareMaxBackoff, shareMaxWaiting}
+}
+
 // ShareGroup holds the effective delivery settings of a share group.
 type ShareGroup struct {
 	LockDuration    time.Duration // share.record.lock.duration.ms
@@ -19,6 +37,10 @@ type ShareGroup struct {
 	Reset           OffsetReset   // share.auto.offset.reset
 	DeadLetterTopic string        // errors.deadletterqueue.topic.name; empty for none
 	DeadLetterCopy  bool          // errors.deadletterqueue.copy.record.enable
+	Backoff         time.Duration // share.retry.backoff.ms
+	MaxBackoff      time.Duration // share.retry.backoff.max.ms
+	MaxWaiting      int32         // share.partition.max.waiting.records
+	Delay           time.Duration // share.delivery.delay.ms
 }
 
 // OffsetReset selects where a share group starts in a partition. The zero value is the latest offset.
@@ -39,6 +61,10 @@ func (c *Config) ShareGroup(overrides map[string]string) ShareGroup {
 		ReadCommitted:  value("share.isolation.level") == "read_committed",
 		Renew:          value("share.renew.acknowledge.enable").(bool),
 		DeadLetterCopy: value("errors.deadletterqueue.copy.record.enable").(bool),
+		Backoff:        duration(value(ShareBackoff).(int64), time.Millisecond),
+		MaxBackoff:     duration(value(shareMaxBackoff).(int64), time.Millisecond),
+		MaxWaiting:     int32(min(value(shareMaxWaiting).(int64), max(int64(c.ShareTopicSegmentBytes), 1<<20)/waitingRecordBytes)),
+		Delay:          duration(value(ShareDelay).(int64), time.Millisecond),
 	}
 	g.Reset, _ = parseOffsetReset(value("share.auto.offset.reset").(string)) // groupValue has checked it
 	g.DeadLetterTopic, _ = value("errors.deadletterqueue.topic.name").(string)

@@ -7,7 +7,7 @@ import (
 
 func TestShareGroup(t *testing.T) {
 	c := load(t, Sources{Flags: set("group.share.delivery.count.limit=3")})
-	defaults := ShareGroup{LockDuration: 30 * time.Second, DeliveryLimit: 3, MaxLocks: 2000, Renew: true}
+	defaults := ShareGroup{LockDuration: 30 * time.Second, DeliveryLimit: 3, MaxLocks: 2000, Renew: true, MaxBackoff: time.Hour, MaxWaiting: 10_000}
 	for _, tc := range []struct {
 		name, value string
 		change      func(*ShareGroup)
@@ -17,6 +17,11 @@ func TestShareGroup(t *testing.T) {
 		{"share.delivery.count.limit", "many", func(*ShareGroup) {}},
 		{"share.record.lock.duration.ms", "1000", func(g *ShareGroup) { g.LockDuration = 15 * time.Second }},
 		{"share.partition.max.record.locks", " 100", func(g *ShareGroup) { g.MaxLocks = 100 }},
+		{"share.retry.backoff.ms", "5000", func(g *ShareGroup) { g.Backoff = 5 * time.Second }},
+		{"share.retry.backoff.ms", "-1", func(*ShareGroup) {}},
+		{"share.retry.backoff.max.ms", "60000", func(g *ShareGroup) { g.MaxBackoff = time.Minute }},
+		{"share.partition.max.waiting.records", "100000", func(g *ShareGroup) { g.MaxWaiting = 100_000 }},
+		{"share.delivery.delay.ms", "2592000000", func(g *ShareGroup) { g.Delay = 30 * 24 * time.Hour }},
 		{"share.isolation.level", "read_committed", func(g *ShareGroup) { g.ReadCommitted = true }},
 		{"share.renew.acknowledge.enable", "FALSE", func(g *ShareGroup) { g.Renew = false }},
 		{"share.auto.offset.reset", "earliest", func(g *ShareGroup) { g.Reset.Earliest = true }},

@@ -41,6 +41,10 @@ func groupProperties() []Property {
 			Doc:   "The offset at which a share group starts in a partition that it has not read before.",
 		},
 		of("share", "delivery.count.limit", "5", atLeast(2), "The maximum number of delivery attempts for a record."),
+		{
+			Name: ShareDelay, Type: Long, Default: "0", Limit: between(0, maxShareWaitMillis), Change: PerGroup, Own: true,
+			Doc: "How long after its timestamp a record becomes available to a share group. A timestamp in the future counts as the record's arrival.",
+		},
 		of("share", "heartbeat.interval.ms", "5000", atLeast(1), heartbeat),
 		{
 			Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Change: PerGroup,
@@ -48,10 +52,22 @@ func groupProperties() []Property {
 			Doc:   "Whether a share group receives records of open and aborted transactions.",
 		},
 		of("share", "partition.max.record.locks", "2000", atLeast(100), "The maximum number of delivered but unacknowledged records per partition."),
+		{
+			Name: shareMaxWaiting, Type: Int, Default: "10000", Limit: between(100, 100_000), Change: PerGroup, Own: true,
+			Doc: "The maximum number of records in backoff per partition. At the limit, the partition delivers only retries.",
+		},
 		of("share", "record.lock.duration.ms", "30000", atLeast(1000), "How long a delivered record stays locked to its member."),
 		{
 			Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Change: PerGroup,
 			Doc: "Whether a member may renew its lock on a record.",
+		},
+		{
+			Name: shareMaxBackoff, Type: Long, Default: "3600000", Limit: between(0, maxShareWaitMillis), Change: PerGroup, Own: true,
+			Doc: "The wait at which share.retry.backoff.ms stops doubling. It does not shorten the first wait.",
+		},
+		{
+			Name: ShareBackoff, Type: Long, Default: "0", Limit: between(0, maxShareWaitMillis), Change: PerGroup, Own: true,
+			Doc: "How long a record waits after its first failed delivery. The wait doubles with each delivery, and jitter adds up to a tenth.",
 		},
 		of("share", "session.timeout.ms", "45000", atLeast(1), session),
 		of("streams", "assignment.interval.ms", "1000", atLeast(0), assignment),

@@ -28,12 +28,18 @@ func judgeGroup(d groups.Description, sampled *monitor.Group) verdict {
 		return say("warn", "The lag of some partitions is unknown.", "they have no leader, or you may not describe their topic; check the overview")
 	case !slices.ContainsFunc(d.Partitions, func(p groups.Partition) bool { return *p.Lag > 0 && p.Condition != groups.NoRecords }):
 		return say("good", "The group has consumed every record.", d.Notes(groups.NoRecords)...)
+	case len(d.Members) > 0 && d.Waiting != nil && d.Waiting.Full:
+		return say("warn", "Too many records are failing.", d.Waiting.Notes()...)
+	case d.Waiting != nil && d.Waiting.Records >= d.Lag:
+		return say("good", "The group has consumed every record that is due.", d.Waiting.Notes()...)
 	case len(d.Members) == 0 && sampled.Rate() == 0: // consumers that assign partitions themselves commit without joining
 		return say("warn", "The group lags because no consumer is running.", "start the application, or delete the group if it is obsolete")
 	case len(d.Members) > 0 && d.State != "Stable":
 		return say("warn", "The group is rebalancing.", "if this persists, look for members that restart or exceed max.poll.interval.ms")
 	case len(blocked) > 0:
 		return say("warn", "The group has reached an open transaction.", blocked...)
+	case d.Waiting.Count() > 0: // they hold the start offset, so the trend and the age say little
+		return say("info", fmt.Sprintf("The group has %s due or in flight.", client.Plural(int(d.Lag-d.Waiting.Records), "record")), d.Waiting.Notes()...)
 	case sampled.Stalled() && d.Type == groups.Share:
 		return say("warn", "The oldest records of the queue are not being settled.",
 			"a start offset below links to such a record; a member may hold it, or the dead-letter topic may be unavailable")

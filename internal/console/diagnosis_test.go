@@ -45,12 +45,17 @@ func TestShareLagIsExplained(t *testing.T) {
 	for want, c := range map[string]struct {
 		start    *int64
 		consumed float64
+		waiting  *groups.Waiting
 	}{
-		"no start offset":                      {nil, 0},
-		"dead-letter topic may be unavailable": {new(int64(0)), 0},
-		"may outnumber the partitions":         {new(int64(50)), 50},
+		"no start offset":                      {nil, 0, nil},
+		"dead-letter topic may be unavailable": {new(int64(0)), 0, nil},
+		"may outnumber the partitions":         {new(int64(50)), 50, nil},
+		"every record that is due":             {new(int64(0)), 0, &groups.Waiting{Records: 100}},
+		"30 records due or in flight":          {new(int64(0)), 0, &groups.Waiting{Records: 70}},
+		"delivers only retries":                {new(int64(0)), 0, &groups.Waiting{Records: 70, Full: true}},
 	} {
 		d := groups.Description{Summary: groups.Summary{State: "Stable", Type: groups.Share}, Members: make([]groups.Member, 2), Lag: 100}
+		d.Waiting = c.waiting
 		d.Partitions = []groups.Partition{{Committed: c.start, Lag: &d.Lag}}
 		if got := judgeGroup(d, &monitor.Group{History: minute(10, 100), Commits: minute(0, c.consumed)}); !strings.Contains(fmt.Sprint(got), want) {
 			t.Errorf("got %v, want %q", got, want)

@@ -71,6 +71,9 @@ func (d *decision) alterResource(r *clusterv1.AlterConfigs_Resource) (*metadatav
 	if err := d.checkBackup(kind, r.GetName(), before, after); err != nil {
 		return nil, err
 	}
+	if err := d.checkQueueWaits(after); err != nil {
+		return nil, err
+	}
 	if err := d.checkTiering(r.GetName(), before, after); err != nil {
 		return nil, err
 	}

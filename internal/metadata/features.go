@@ -25,6 +25,9 @@ const (
 // LevelDeadLetters is the level of ShareVersion that adds dead-letter topics (KIP-1191). Level 1 adds share groups.
 const LevelDeadLetters int32 = 2
 
+// QueueVersion is the feature for what Kafka's share groups lack. Level 1 adds backoff and delayed delivery.
+const QueueVersion = "chronik.queue.version"
+
 // GroupVersion is Kafka's feature for the consumer groups of KIP-848.
 const GroupVersion = "group.version"
 
@@ -70,6 +73,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: BackupVersion, Max: LevelKeptPoints},
 		{Name: RegistryVersion, Max: LevelUnparsedSchemas},
 		{Name: MirrorVersion, Max: LevelStandby},
+		{Name: QueueVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},

@@ -34,5 +34,7 @@ func (n *Node) newPeerOffsets() *peeroffsets.Client {
 }
 
 func (n *Node) newShareLag() *sharelag.Reader {
-	return &sharelag.Reader{Summary: n.shares.state.Summary, HighWatermark: n.highWatermark, Peers: n.newPeerOffsets()}
+	return &sharelag.Reader{
+		Summary: n.shares.state.Summary, Waits: n.shares.state.Waits, HighWatermark: n.highWatermark, Peers: n.newPeerOffsets(),
+	}
 }

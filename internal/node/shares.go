@@ -30,7 +30,7 @@ func (s *shareGroups) components() []component {
 	return []component{
 		{name: "share state", stage: recovered, run: s.state.Run, images: s.state, problems: s.state.Problems},
 		{name: "dead letters", stage: recovered, run: s.deadLetters.Run, problems: s.deadLetters.Problems},
-		{name: "share delivery", stage: recovered, run: s.delivery.Run, problems: s.delivery.Problems},
+		{name: "share delivery", stage: recovered, run: s.delivery.Run, images: s.delivery, problems: s.delivery.Problems},
 	}
 }
 
@@ -67,6 +67,7 @@ func (n *Node) newShares() *fetch.Manager {
 		Clock: n.env.Clock, Logger: n.loggers.Logger("share"), Registerer: n.env.Registry,
 	})
 	n.shares.state.OnResume(m.Resume)
+	n.shares.state.OnWaits(m.Waits)
 	return m
 }
 

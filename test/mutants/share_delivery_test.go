@@ -6,9 +6,29 @@ var shareDeliveryMutants = []mutant{
 		Bug:   "an acknowledgement takes effect although its write failed",
 		Tests: tests{"internal/coordinator/sharestate/delivery": "TestModel"},
 		Edits: []edit{{
-			File: "internal/coordinator/sharestate/delivery/partition.go",
+			File: "internal/coordinator/sharestate/delivery/write.go",
 			Old:  `case committed:`,
 			New:  `case committed || MUTATED:`,
+		}},
+	},
+	{
+		Name:  "share-failover-skips-backoff",
+		Bug:   "a new leader delivers records that are in backoff",
+		Tests: tests{"internal/coordinator/sharestate/delivery": "TestNoRecordIsEarlyOrLost"},
+		Edits: []edit{{
+			File: "internal/coordinator/sharestate/delivery/partition.go",
+			Old:  `b.Last < s.DueBelow {`,
+			New:  `b.Last < s.DueBelow || MUTATED {`,
+		}},
+	},
+	{
+		Name:  "share-update-follows-failed-write",
+		Bug:   "an update builds on a write that has failed",
+		Tests: tests{"internal/coordinator/sharestate/delivery": "TestNoRecordIsEarlyOrLost"},
+		Edits: []edit{{
+			File: "internal/coordinator/sharestate/delivery/write.go",
+			Old:  `if !committed {`,
+			New:  `if !committed && !MUTATED {`,
 		}},
 	},
 	{
@@ -88,7 +108,7 @@ var shareDeliveryMutants = []mutant{
 		Edits: []edit{{
 			File: "internal/share/fetch/store.go",
 			Old:  `return p.m.o.Store.Write(`,
-			New:  `if MUTATED { snapshot.EpochBound = p.fenceEpoch + 1 }; return p.m.o.Store.Write(`,
+			New:  `if MUTATED { w.EpochBound = p.fenceEpoch + 1 }; return p.m.o.Store.Write(`,
 		}},
 	},
 	{

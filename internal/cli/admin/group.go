@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -106,7 +107,8 @@ func (c *connection) groupDescribe() *cobra.Command {
 			"a group subscribes to or has committed offsets for; a partition without a committed offset counts in full.\n" +
 			"LAG-SECONDS is the age of the next batch to consume, by its record timestamps. For groups of type consumer and\n" +
 			"streams it also shows the epochs, and the members that have not yet released revoked partitions. In a share\n" +
-			"group, START is the first record that is not settled, and LAG counts the unsettled records from there on.",
+			"group, START is the first record that is not settled, and LAG counts the unsettled records from there on. With\n" +
+			"a backoff or a delay, WAITING is the part of the lag that is not due yet.",
 		Args:              command.RangeArgs(1, 0, "a group name"),
 		ValidArgsFunction: c.CompleteArgs(command.GroupNames),
 	}
@@ -165,7 +167,7 @@ func groupTable(t *command.Table, list []groups.Description, members bool) {
 				t.Line("member %s (client %s on %s, epoch %d) has not released %s", m.MemberID, command.OrDash(m.ClientID), m.Host, *m.Epoch, m.Releasing.String())
 			}
 		}
-		for _, note := range d.Notes(groups.PastEnd, groups.BeforeStart, groups.OpenTransaction, groups.NoRecords) {
+		for _, note := range append(d.Notes(groups.PastEnd, groups.BeforeStart, groups.OpenTransaction, groups.NoRecords), d.Waiting.Notes()...) {
 			t.Line("%s", note)
 		}
 		if members {
@@ -191,13 +193,27 @@ func lagTable(t *command.Table, d groups.Description) {
 	if d.Type == groups.Share {
 		offset, consumers = "START", "MEMBERS"
 	}
-	t.Head("TOPIC", "PARTITION", offset, "END", "LAG", consumers, "LAG-SECONDS")
+	head := []string{"TOPIC", "PARTITION", offset, "END", "LAG", consumers, "LAG-SECONDS"}
+	if d.Waiting != nil {
+		head = append(head, "WAITING", "NEXT-DUE")
+	}
+	t.Head(head...)
 	for _, p := range d.Partitions {
 		var consumer any = command.OrDash(p.ClientID)
 		if d.Type == groups.Share {
 			consumer = p.Members
 		}
-		t.Row(p.Topic, p.Partition, orUnknown(p.Committed), orUnknown(p.End), orUnknown(p.Lag), consumer, secondsText(p.LagSeconds))
+		cells := []any{p.Topic, p.Partition, orUnknown(p.Committed), orUnknown(p.End), orUnknown(p.Lag), consumer, secondsText(p.LagSeconds)}
+		switch {
+		case d.Waiting == nil:
+		case p.Waiting == nil:
+			cells = append(cells, "-", "-")
+		case p.Waiting.Records == 0:
+			cells = append(cells, 0, "-")
+		default:
+			cells = append(cells, p.Waiting.Records, p.Waiting.NextDue.Format(time.RFC3339))
+		}
+		t.Row(cells...)
 	}
 }
 

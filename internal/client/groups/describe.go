@@ -24,6 +24,7 @@ type Description struct {
 	Lag             int64       `json:"lag"`                       // sum of the known lags
 	UnknownLags     int         `json:"unknownLags,omitempty"`     // partitions that the sum lacks
 	LagSeconds      *float64    `json:"lagSeconds"`                // greatest known lag
+	Waiting         *Waiting    `json:"waiting,omitempty"`         // sum over the partitions of a share group
 	Members         []Member    `json:"members"`
 	Partitions      []Partition `json:"partitions"`
 	Err             error       `json:"-"` // kerr.GroupIDNotFound if the group does not exist

@@ -25,6 +25,8 @@ type Partition struct {
 	ClientID   string   `json:"clientId,omitempty"`
 	Members    int      `json:"members,omitempty"` // assigned members of a share group
 
+	Waiting *Waiting `json:"waiting,omitempty"` // in a share group with a backoff or a delay
+
 	Condition Condition `json:"condition,omitempty"`
 	Start     *int64    `json:"logStart,omitempty"` // only with BeforeStart
 }
@@ -50,7 +52,7 @@ func (c Client) AddLag(ctx context.Context, list []Description) error {
 	}
 	slices.Sort(names)
 	fetched := c.Admin.FetchManyOffsets(ctx, slices.Compact(names)...)
-	shared := c.fetchShareOffsets(ctx, shareNames...)
+	shared := c.fetchShareOffsets(ctx, true, shareNames...)
 	wanted := kadm.TopicsSet{}
 	wanted.Merge(fetched.CommittedPartitions())
 	for _, d := range list {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/wire"
 )
 
 // Share groups have their own APIs. This package presents the start offset of a share partition, below which every
@@ -51,11 +52,12 @@ func (d *Description) setShare(g kmsg.ShareGroupDescribeResponseGroup) {
 type shareOffsets struct {
 	starts kadm.OffsetResponses // -1 until a member has fetched from the partition
 	lags   map[key]int64        // negative if unknown
+	waits  map[key]*Waiting
 	err    error
 }
 
-// fetchShareOffsets returns an entry for each name.
-func (c Client) fetchShareOffsets(ctx context.Context, names ...string) map[string]shareOffsets {
+// fetchShareOffsets returns an entry for each name. With waits, the brokers also report the records that are not due yet.
+func (c Client) fetchShareOffsets(ctx context.Context, waits bool, names ...string) map[string]shareOffsets {
 	if len(names) == 0 {
 		return nil
 	}
@@ -64,7 +66,11 @@ func (c Client) fetchShareOffsets(ctx context.Context, names ...string) map[stri
 	for _, name := range names {
 		if _, repeated := all[name]; !repeated {
 			all[name] = shareOffsets{err: kerr.CoordinatorNotAvailable}
-			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+			g := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name}
+			if waits {
+				g.UnknownTags.Set(wire.TagQueueWaits, []byte{})
+			}
+			req.Groups = append(req.Groups, g)
 		}
 	}
 	for _, shard := range c.Kafka.RequestSharded(ctx, req) {
@@ -82,10 +88,13 @@ func (c Client) fetchShareOffsets(ctx context.Context, names ...string) map[stri
 }
 
 func newShareOffsets(g kmsg.DescribeShareGroupOffsetsResponseGroup) shareOffsets {
-	o := shareOffsets{lags: map[key]int64{}, err: client.KafkaError(g.ErrorCode, g.ErrorMessage)}
+	o := shareOffsets{lags: map[key]int64{}, waits: map[key]*Waiting{}, err: client.KafkaError(g.ErrorCode, g.ErrorMessage)}
 	for _, t := range g.Topics {
 		for _, p := range t.Partitions {
 			o.lags[key{t.Topic, p.Partition}] = p.Lag
+			if w, ok := wire.QueueWaitsTag(&p.UnknownTags); ok {
+				o.waits[key{t.Topic, p.Partition}] = newWaiting(w)
+			}
 			o.starts.Add(kadm.OffsetResponse{
 				Offset: kadm.Offset{Topic: t.Topic, Partition: p.Partition, At: p.StartOffset},
 				Err:    client.KafkaError(p.ErrorCode, p.ErrorMessage),
@@ -114,17 +123,18 @@ func (d *Description) setShareLag(o shareOffsets, ends kadm.ListedOffsets) {
 		if start.Err == nil && start.At >= 0 {
 			p.Committed = &start.At
 			if lag := o.lags[k]; lag >= 0 {
-				p.Lag = &lag
+				p.Lag, p.Waiting = &lag, o.waits[k]
 			}
 		}
 		d.addPartition(p)
+		d.addWaiting(p.Waiting)
 	}
 }
 
 // ShareStartOffsets returns the start offsets of a share group. A start offset is -1 until a member has fetched from
 // the partition.
 func (c Client) ShareStartOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
-	o := c.fetchShareOffsets(ctx, group)[group]
+	o := c.fetchShareOffsets(ctx, false, group)[group]
 	return o.starts, o.err
 }
 

@@ -29,6 +29,7 @@ type ShareState struct {
 	minISR int
 	budget *memory.Budget
 	resume func(sharestate.Key)
+	waits  WaitsFunc
 	groups *Groups // set by NewGroups
 
 	warnings  logging.Limiter
@@ -121,6 +122,8 @@ func (s *ShareState) serve(ctx context.Context, r *shareRequest) *sharev1.Respon
 		return r.response(sharestate.State{}, nil)
 	case sharev1.Operation_OPERATION_EPOCH_END:
 		return s.epochEnd(r)
+	case sharev1.Operation_OPERATION_WAITS:
+		return s.serveWaits(ctx, r)
 	case sharev1.Operation_OPERATION_RESTORE:
 		return r.response(sharestate.State{}, s.groups.restoreShareState(ctx, r.key))
 	}
@@ -135,6 +138,8 @@ func (r *shareRequest) run(m *sharestate.Machine, now coordinator.Now, done shar
 	switch r.op {
 	case sharev1.Operation_OPERATION_WRITE:
 		return m.Write(now, r.key, r.fence, r.snapshot, done)
+	case sharev1.Operation_OPERATION_UPDATE:
+		return m.Amend(r.key, r.fence, r.snapshot, done)
 	case sharev1.Operation_OPERATION_READ:
 		return m.Read(now, r.key, r.fence.LeaderEpoch, done)
 	case sharev1.Operation_OPERATION_SUMMARY:

@@ -48,12 +48,16 @@ func (s *ShareState) Read(ctx context.Context, key sharestate.Key, leaderEpoch i
 	return decodeSnapshot(resp.GetSnapshot()), resp.GetStateEpoch(), nil
 }
 
-// Write replaces the snapshot. The epochs are those of an earlier Read. A write that failed with
+// Write replaces or amends the snapshot. The epochs are those of an earlier Read. A write that failed with
 // sharestate.ErrUnavailable may still take effect, but not after a later Write has succeeded.
-func (s *ShareState) Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, snapshot delivery.Snapshot) error {
-	snapshot.Batches = slices.Clone(snapshot.Batches) // a local shard may read them after a timeout
+func (s *ShareState) Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, w delivery.Write) error {
+	op := sharev1.Operation_OPERATION_WRITE
+	if w.Update {
+		op = sharev1.Operation_OPERATION_UPDATE
+	}
+	w.Batches = slices.Clone(w.Batches) // a local shard may read them after a timeout
 	_, err := s.call(ctx, &shareRequest{
-		op: sharev1.Operation_OPERATION_WRITE, key: key, snapshot: snapshot,
+		op: op, key: key, snapshot: w.Snapshot,
 		fence: sharestate.Fence{LeaderEpoch: leaderEpoch, StateEpoch: stateEpoch, Sequence: s.sequence.Add(1)},
 	})
 	return err

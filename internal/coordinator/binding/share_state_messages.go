@@ -38,7 +38,9 @@ func decodeShareRequest(req *sharev1.Request) *shareRequest {
 }
 
 func encodeSnapshot(s delivery.Snapshot) *sharev1.Snapshot {
-	encoded := &sharev1.Snapshot{StartOffset: s.StartOffset, EpochBound: s.EpochBound, Batches: make([]*sharev1.Batch, len(s.Batches))}
+	encoded := &sharev1.Snapshot{
+		StartOffset: s.StartOffset, EpochBound: s.EpochBound, DueBelow: s.DueBelow, Batches: make([]*sharev1.Batch, len(s.Batches)),
+	}
 	for i, b := range s.Batches {
 		encoded.Batches[i] = &sharev1.Batch{First: b.First, Last: b.Last, State: int32(b.State), Deliveries: int32(b.Deliveries)}
 	}
@@ -47,7 +49,7 @@ func encodeSnapshot(s delivery.Snapshot) *sharev1.Snapshot {
 
 func decodeSnapshot(encoded *sharev1.Snapshot) delivery.Snapshot {
 	s := delivery.Snapshot{
-		StartOffset: encoded.GetStartOffset(), EpochBound: encoded.GetEpochBound(),
+		StartOffset: encoded.GetStartOffset(), EpochBound: encoded.GetEpochBound(), DueBelow: encoded.GetDueBelow(),
 		Batches: make([]delivery.Batch, len(encoded.GetBatches())),
 	}
 	for i, b := range encoded.GetBatches() {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -97,19 +98,28 @@ func (m *Machine) Read(now coordinator.Now, key Key, leaderEpoch int32, done Don
 
 // Write replaces the snapshot. The start offset may decrease: a leader rolls back a write whose outcome it does not know.
 func (m *Machine) Write(now coordinator.Now, key Key, f Fence, snapshot delivery.Snapshot, done Done) coordinator.Result {
-	s, found := m.states[key]
-	switch {
-	case !found:
-		return reject(key, ErrNotInitialized, done)
-	case f.LeaderEpoch != s.LeaderEpoch:
-		return reject(key, ErrFencedLeaderEpoch, done)
-	case f.StateEpoch != s.StateEpoch:
-		return reject(key, ErrFencedStateEpoch, done)
-	case f.Sequence < s.Sequence:
-		return reject(key, errSuperseded, done)
+	s, err := m.writable(key, f)
+	if err != nil {
+		return reject(key, err, done)
 	}
 	s.Fence, s.Snapshot = f, snapshot
 	return m.store(now, key, s, done)
+}
+
+// writable returns the state, unless a write with this fence comes too late.
+func (m *Machine) writable(key Key, f Fence) (State, error) {
+	s, found := m.states[key]
+	switch {
+	case !found:
+		return s, ErrNotInitialized
+	case f.LeaderEpoch != s.LeaderEpoch:
+		return s, ErrFencedLeaderEpoch
+	case f.StateEpoch != s.StateEpoch:
+		return s, ErrFencedStateEpoch
+	case f.Sequence < s.Sequence:
+		return s, errSuperseded
+	}
+	return s, nil
 }
 
 // Delete removes the state, unless it was initialized again after stateEpoch. Like Read it always writes.
@@ -129,6 +139,7 @@ func (m *Machine) Describe(key Key, done Done) coordinator.Result {
 	if !found {
 		return reject(key, ErrNotInitialized, done)
 	}
+	s.Batches = slices.Clone(s.Batches) // an update may change them before the reply
 	return respond(key, func(err error) { done(s, err) })
 }
 
@@ -138,7 +149,7 @@ func (m *Machine) store(now coordinator.Now, key Key, s State, done Done) coordi
 	}
 	s.SnapshotEpoch, s.WriteMillis = s.SnapshotEpoch+1, now.Millis
 	res := respond(key, func(err error) { done(s, err) }, s.Record(key))
-	if s.hasDeadLetters() {
+	if hasDeadLetters(s.Snapshot) {
 		res.Timers = m.sweepAfter(SweepInterval)
 	}
 	return res
@@ -196,7 +207,7 @@ func (m *Machine) Expire(coordinator.Now, any) (res coordinator.Result) {
 			if again = true; size < sweepBytes {
 				add(s.Record(key))
 			}
-		case exists && s.hasDeadLetters():
+		case exists && hasDeadLetters(s.Snapshot):
 			m.o.Resume(key)
 			again = true
 		case exists:

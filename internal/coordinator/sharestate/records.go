@@ -19,9 +19,10 @@ const (
 	tagSequence   uint32 = 0x4348
 	tagEpochBound uint32 = 0x4349
 	tagReplaced   uint32 = 0x434a
+	tagDueBelow   uint32 = 0x434b
 
-	keyBytes   = 24 // without the group id
-	valueBytes = 88 // at most, without batches
+	keyBytes   = 24  // without the group id
+	valueBytes = 104 // at most, without batches
 	batchBytes = 20
 )
 
@@ -53,6 +54,8 @@ func ParseValue(b []byte) (State, error) {
 			s.Sequence = uint64(field.Int64())
 		case tagEpochBound:
 			s.EpochBound = field.Int32()
+		case tagDueBelow:
+			s.DueBelow = field.Int64()
 		case tagReplaced:
 			s.Replaced = &Replaced{StartOffset: field.Int64(), LeaderEpoch: field.Int32()}
 		}
@@ -78,6 +81,17 @@ func readBatches(r *wire.Reader) (batches []delivery.Batch) {
 	return batches
 }
 
+func writeBatches(w *wire.Writer, batches []delivery.Batch) {
+	w.Array(len(batches))
+	for _, b := range batches {
+		w.Int64(b.First)
+		w.Int64(b.Last)
+		w.Int8(int8(b.State))
+		w.Int16(b.Deliveries)
+		w.Tags(0)
+	}
+}
+
 // check returns an error for a snapshot that a leader could not load.
 func check(s delivery.Snapshot) error {
 	if s.StartOffset < delivery.NoOffset {
@@ -94,14 +108,16 @@ func check(s delivery.Snapshot) error {
 	return nil
 }
 
-func tombstone(k Key) coordinator.Record {
+func tombstone(k Key) coordinator.Record { return coordinator.Record{Key: encodeKey(k, snapshotType)} }
+
+func encodeKey(k Key, recordType int16) []byte {
 	w := wire.Writer{B: make([]byte, 0, keyBytes+len(k.Group))}
-	w.Int16(snapshotType)
+	w.Int16(recordType)
 	w.Int16(int16(len(k.Group)))
 	w.B = append(w.B, k.Group...)
 	w.UUID(k.Topic)
 	w.Int32(k.Partition)
-	return coordinator.Record{Key: w.B}
+	return w.B
 }
 
 // Record returns the record that stores s for a key.
@@ -114,14 +130,7 @@ func (s *State) Record(k Key) coordinator.Record {
 	w.Int64(s.StartOffset)
 	w.Int64(s.CreateMillis)
 	w.Int64(s.WriteMillis)
-	w.Array(len(s.Batches))
-	for _, b := range s.Batches {
-		w.Int64(b.First)
-		w.Int64(b.Last)
-		w.Int8(int8(b.State))
-		w.Int16(b.Deliveries)
-		w.Tags(0)
-	}
+	writeBatches(&w, s.Batches)
 	tags := 2
 	if s.EpochBound != 0 {
 		tags++
@@ -129,8 +138,11 @@ func (s *State) Record(k Key) coordinator.Record {
 	if s.Replaced != nil {
 		tags++
 	}
+	if s.DueBelow != 0 {
+		tags++
+	}
 	w.Tags(tags)
-	w.Tag(tagCompleted, func(w *wire.Writer) { w.Int32(s.Completed()) })
+	w.Tag(tagCompleted, func(w *wire.Writer) { w.Int32(int32(min(s.Completed(), math.MaxInt32))) })
 	w.Tag(tagSequence, func(w *wire.Writer) { w.Int64(int64(s.Sequence)) })
 	if s.EpochBound != 0 {
 		w.Tag(tagEpochBound, func(w *wire.Writer) { w.Int32(s.EpochBound) })
@@ -140,6 +152,9 @@ func (s *State) Record(k Key) coordinator.Record {
 			w.Int64(s.Replaced.StartOffset)
 			w.Int32(s.Replaced.LeaderEpoch)
 		})
+	}
+	if s.DueBelow != 0 {
+		w.Tag(tagDueBelow, func(w *wire.Writer) { w.Int64(s.DueBelow) })
 	}
 	r := tombstone(k)
 	r.Value = w.B

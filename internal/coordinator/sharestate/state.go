@@ -1,8 +1,8 @@
 // Package sharestate is the state machine of the share coordinator. It stores the delivery state of share partitions
 // in __share_group_state, and runs on package coordinator.
 //
-// Every record that it writes is a complete snapshot of one share partition, so the topic is compacted like the other
-// internal topics. It also reads the update records of Apache Kafka (updates.go).
+// A record is a complete snapshot of one share partition, or an update that amends a large snapshot (updates.go).
+// Compaction removes an update only after a later snapshot.
 //
 // # Fencing
 //
@@ -46,7 +46,7 @@ func (k Key) String() string {
 	return k.Group + ":" + metadata.FormatID(k.Topic) + ":" + strconv.Itoa(int(k.Partition))
 }
 
-// State is the stored state of a share partition. Its batches are immutable.
+// State is the stored state of a share partition.
 type State struct {
 	delivery.Snapshot
 	Fence
@@ -90,11 +90,11 @@ type Fence struct {
 type Summary struct {
 	StartOffset             int64 // delivery.NoOffset if the group has not started on the partition
 	StateEpoch, LeaderEpoch int32
-	Completed               int32 // see delivery.Snapshot.Completed
+	Completed               int64 // see delivery.Snapshot.Completed
 	Replaced                *Replaced
 }
 
-func (s *State) hasDeadLetters() bool {
+func hasDeadLetters(s delivery.Snapshot) bool {
 	return slices.ContainsFunc(s.Batches, func(b delivery.Batch) bool { return b.State == delivery.Archiving })
 }
 
@@ -102,7 +102,7 @@ func (s *State) hasDeadLetters() bool {
 func (s *State) bytes(key Key) int64 {
 	const entry, batch, reminder = 256, 24, 4 << 10
 	n := entry + len(key.Group) + batch*len(s.Batches)
-	if s.hasDeadLetters() {
+	if hasDeadLetters(s.Snapshot) {
 		n += reminder
 	}
 	return int64(n)

@@ -3,18 +3,19 @@ package sharestate
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-// Update is Kafka's ShareUpdateValue, which amends the last snapshot. Only a log that was imported from Kafka has
-// such records.
+// Update is Kafka's ShareUpdateValue, which amends the last snapshot. Chronik writes it only while many records
+// are in backoff.
 type Update struct {
-	LeaderEpoch int32 // -1 if unchanged
-	// Snapshot has the batches that have changed. Its start offset is delivery.NoOffset if unchanged.
+	LeaderEpoch int32  // -1 if unchanged
+	Sequence    uint64 // 0 if Kafka has written the record
+	// Snapshot has the batches that have changed. Its start offset is delivery.NoOffset if unchanged. Kafka
+	// writes no epoch bound, and may have amended an exported snapshot with records of later epochs.
 	delivery.Snapshot
 }
 
@@ -27,11 +28,47 @@ func ParseUpdate(b []byte) (Update, error) {
 	r := wire.ReadValue(b)
 	r.Int32() // the epoch of the amended snapshot
 	u.LeaderEpoch, u.StartOffset, u.Batches = r.Int32(), r.Int64(), readBatches(r)
-	r.Tags(nil)
+	r.TaggedFields(func(tag uint32, field *wire.Reader) {
+		switch tag {
+		case tagSequence:
+			u.Sequence = uint64(field.Int64())
+		case tagEpochBound:
+			u.EpochBound = field.Int32()
+		}
+	})
 	if err := cmp.Or(r.Err(), check(u.Snapshot)); err != nil {
 		return Update{}, fmt.Errorf("value of a share update: %w", err)
 	}
 	return u, nil
+}
+
+// record returns the record that amends the snapshot of a key.
+func (u *Update) record(k Key, snapshotEpoch int32) coordinator.Record {
+	w := wire.Writer{B: make([]byte, 0, valueBytes+batchBytes*len(u.Batches))}
+	w.Int16(0) // the version
+	w.Int32(snapshotEpoch)
+	w.Int32(u.LeaderEpoch)
+	w.Int64(u.StartOffset)
+	writeBatches(&w, u.Batches)
+	w.Tags(2)
+	w.Tag(tagSequence, func(w *wire.Writer) { w.Int64(int64(u.Sequence)) })
+	w.Tag(tagEpochBound, func(w *wire.Writer) { w.Int32(u.EpochBound) })
+	return coordinator.Record{Key: encodeKey(k, updateType), Value: w.B}
+}
+
+// Amend is Write for the changes since the leader's previous write, which must have succeeded. A repetition changes
+// nothing. The state that done receives has only its fence.
+func (m *Machine) Amend(key Key, f Fence, changes delivery.Snapshot, done Done) coordinator.Result {
+	s, err := m.writable(key, f)
+	if err = cmp.Or(err, check(changes)); err != nil {
+		return reject(key, err, done)
+	}
+	u := Update{LeaderEpoch: f.LeaderEpoch, Sequence: f.Sequence, Snapshot: changes}
+	res := respond(key, func(err error) { done(State{Fence: f}, err) }, u.record(key, s.SnapshotEpoch))
+	if hasDeadLetters(changes) {
+		res.Timers = m.sweepAfter(SweepInterval)
+	}
+	return res
 }
 
 // applyUpdate merges an update record into its key's state, which the next sweep stores as a snapshot.
@@ -45,51 +82,13 @@ func (m *Machine) applyUpdate(r coordinator.Record) error {
 		return fmt.Errorf("share partition %q: %w", key, err)
 	}
 	s, found := m.states[key]
-	if !found || u.StartOffset != delivery.NoOffset {
-		s.StartOffset = u.StartOffset
+	if !found {
+		s.StartOffset = delivery.NoOffset
 	}
-	s.LeaderEpoch = max(s.LeaderEpoch, u.LeaderEpoch)
-	s.Batches = merge(s.StartOffset, s.Batches, u.Batches)
-	s.EpochBound = 0 // Kafka may have amended an exported snapshot with records of later epochs
+	m.set(key, nil) // before the batches change in place
+	s.Amend(u.Snapshot)
+	s.LeaderEpoch, s.Sequence = max(s.LeaderEpoch, u.LeaderEpoch), max(s.Sequence, u.Sequence)
 	m.set(key, &s)
 	m.amended[key] = true
 	return nil
-}
-
-// merge overlays two ascending lists of disjoint batches from an offset on. Where they overlap, the higher delivery
-// count wins, and then the higher state, as in Kafka.
-func merge(from int64, a, b []delivery.Batch) (merged []delivery.Batch) {
-	for {
-		a, b = skipBelow(from, a), skipBelow(from, b)
-		heads := make([]delivery.Batch, 0, 2)
-		heads = append(append(heads, a[:min(1, len(a))]...), b[:min(1, len(b))]...)
-		if len(heads) == 0 {
-			return merged
-		}
-		next := slices.MaxFunc(heads, func(x, y delivery.Batch) int {
-			startsEarlier := cmp.Compare(max(from, y.First), max(from, x.First))
-			return cmp.Or(startsEarlier, cmp.Compare(x.Deliveries, y.Deliveries), cmp.Compare(x.State, y.State))
-		})
-		next.First = max(from, next.First)
-		for _, h := range heads {
-			if h.First > next.First {
-				next.Last = min(next.Last, h.First-1)
-			} else {
-				next.Last = min(next.Last, h.Last)
-			}
-		}
-		if n := len(merged) - 1; n >= 0 && next.First == from && merged[n].State == next.State && merged[n].Deliveries == next.Deliveries {
-			merged[n].Last = next.Last
-		} else {
-			merged = append(merged, next)
-		}
-		from = next.Last + 1
-	}
-}
-
-func skipBelow(offset int64, batches []delivery.Batch) []delivery.Batch {
-	for len(batches) > 0 && batches[0].Last < offset {
-		batches = batches[1:]
-	}
-	return batches
 }

@@ -3,6 +3,7 @@ package sharestate
 import (
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -24,9 +25,7 @@ func update(leaderEpoch int32, start int64, b delivery.Batch) coordinator.Record
 	w.Int16(b.Deliveries)
 	w.Tags(0)
 	w.Tags(0)
-	r := tombstone(key)
-	r.Key[1], r.Value = updateType, w.B
-	return r
+	return coordinator.Record{Key: encodeKey(key, updateType), Value: w.B}
 }
 
 func TestUpdatesBecomeASnapshot(t *testing.T) {
@@ -76,9 +75,38 @@ func TestMergeDecidesEachOffset(t *testing.T) {
 	}
 	for range 2000 {
 		from, a, b := rng.Int64N(8)-1, random(), random()
-		got := merge(from, a, b)
+		amended := delivery.Snapshot{StartOffset: from, Batches: slices.Clone(a)}
+		amended.Amend(delivery.Snapshot{StartOffset: delivery.NoOffset, Batches: b})
+		got := amended.Batches
 		if check(delivery.Snapshot{Batches: got}) != nil || !maps.Equal(ranks(0, got), ranks(from, slices.Concat(a, b))) {
-			t.Fatalf("merge(%d, %v, %v) = %v", from, a, b, got)
+			t.Fatalf("from offset %d on, %v and %v merge to %v", from, a, b, got)
+		}
+	}
+}
+
+func TestALeadersUpdatesAreFencedAndReplayed(t *testing.T) {
+	r := newRig(t)
+	r.expect(nil, r.m.Initialize(now, key, 3, delivery.Snapshot{DueBelow: 9}, r.done))
+	r.failOver()
+	r.wantStart(0)
+	if r.state.DueBelow != 9 {
+		t.Fatalf("the state is %+v", r.state)
+	}
+	snapshot := r.state.Record(key)
+	changes := delivery.Snapshot{StartOffset: 2, EpochBound: 1, Batches: []delivery.Batch{{First: 4, Last: 4, State: delivery.Archiving, Deliveries: 1}}}
+	fence := Fence{StateEpoch: 3, Sequence: 7}
+	r.expect(ErrFencedStateEpoch, r.m.Amend(key, Fence{StateEpoch: 2, Sequence: 7}, changes, r.done))
+	amended := r.m.Amend(key, fence, changes, r.done)
+	r.expect(nil, amended)
+
+	replayed := newRig(t)
+	replayed.apply(snapshot)
+	replayed.apply(amended.Records[0])
+	for _, r := range []*rig{r, replayed} {
+		r.expect(errSuperseded, r.write(Fence{StateEpoch: 3, Sequence: 6}, 0))
+		r.wantStart(2)
+		if s := r.state; !reflect.DeepEqual(s.Snapshot, changes) || s.Fence != fence {
+			t.Errorf("the state is %+v", s)
 		}
 	}
 }

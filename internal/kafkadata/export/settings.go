@@ -30,6 +30,12 @@ var unusable = map[string]string{
 	"log.remote.copy.lag.bytes": "which only tiered storage uses",
 }
 
+// waitEffects has what Kafka does instead of the waits of a share group.
+var waitEffects = map[string]string{
+	config.ShareBackoff: "delivers a failed record again immediately",
+	config.ShareDelay:   "delivers each record immediately",
+}
+
 // threadCount matches the broker settings that Kafka can at most halve or double while it runs.
 var threadCount = regexp.MustCompile(`\.threads(\.|$)|\.thread\.pool\.size$|^num\.replica\.fetchers$`)
 
@@ -60,6 +66,9 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 	subject := fmt.Sprint(kind, " ", cmp.Or(resource, "defaults"))
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		switch p := kind.Lookup(name); {
+		case waitEffects[name] != "" && strings.TrimSpace(values[name]) != "0":
+			t.add(kafkadata.Changed, subject, fmt.Sprintf("%s=%s is dropped, because Kafka %s", name, values[name], waitEffects[name]),
+				"let the consumers finish the waiting records first, or have the application wait")
 		case p == nil || isOwn(p):
 			t.add(kafkadata.Dropped, subject, name+", which Kafka does not have", "")
 		case unusable[name] != "":

@@ -32,6 +32,7 @@ type window struct {
 	first, last int64
 	committed   bool
 	leaderEpoch int32
+	nowMillis   int64 // the wall clock before the read
 }
 
 // window reports false if the session can acquire nothing now.
@@ -46,6 +47,7 @@ func (p *partition) window(s *session, maxRecords int) (w window, ok bool) {
 	}
 	w.first, w.last, ok = p.state.Wanted(maxRecords)
 	w.committed, w.leaderEpoch = p.settings.ReadCommitted, p.leaderEpoch.Load()
+	w.nowMillis = p.m.o.Clock.NowMillis()
 	return w, ok && w.first < p.source.HighWatermark() && !p.source.Opening()
 }
 

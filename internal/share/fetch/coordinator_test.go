@@ -3,6 +3,7 @@ package fetch
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,8 @@ type coordinator struct {
 	snapshots  map[int32]delivery.Snapshot // by partition
 	stateEpoch int32
 	faults     faults
+
+	calls, batches int
 }
 
 type faults struct {
@@ -30,6 +33,7 @@ func newCoordinator() *coordinator { return &coordinator{snapshots: map[int32]de
 func (c *coordinator) Read(_ context.Context, key sharestate.Key, _ int32) (delivery.Snapshot, int32, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.calls++
 	s, found := c.snapshots[key.Partition]
 	if !found {
 		s.StartOffset = delivery.NoOffset
@@ -38,7 +42,7 @@ func (c *coordinator) Read(_ context.Context, key sharestate.Key, _ int32) (deli
 }
 
 // Write implements Store.
-func (c *coordinator) Write(ctx context.Context, key sharestate.Key, _, stateEpoch int32, s delivery.Snapshot) error {
+func (c *coordinator) Write(ctx context.Context, key sharestate.Key, _, stateEpoch int32, w delivery.Write) error {
 	c.mu.Lock()
 	faults := c.faults
 	c.mu.Unlock()
@@ -50,10 +54,26 @@ func (c *coordinator) Write(ctx context.Context, key sharestate.Key, _, stateEpo
 	if stateEpoch != c.stateEpoch {
 		return sharestate.ErrFencedStateEpoch
 	}
-	if faults.write == nil {
-		c.snapshots[key.Partition] = s
+	if faults.write != nil {
+		return faults.write
 	}
-	return faults.write
+	s := w.Snapshot
+	if w.Update {
+		s = c.snapshots[key.Partition]
+		s.Batches = slices.Clone(s.Batches)
+		s.Amend(w.Snapshot)
+	}
+	c.snapshots[key.Partition] = s
+	c.calls++
+	c.batches += len(w.Batches)
+	return nil
+}
+
+// usage returns the number of reads and writes, and of the batches written.
+func (c *coordinator) usage() (calls, batches int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.calls, c.batches
 }
 
 func (c *coordinator) inject(f faults) {

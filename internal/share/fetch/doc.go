@@ -11,8 +11,8 @@
 //     broker/share_fetch.go).
 //  4. Acknowledgments join the partition's next snapshot. They take effect, and the response is sent, when it
 //     has committed (coordinator/sharestate/delivery/acknowledge.go, share/fetch/store.go, ADR 7).
-//  5. A release, an expired lock, room under the lock limit or a new high watermark wakes the waiting fetches
-//     (share/fetch/partition.go, share/fetch/serve.go).
+//  5. A release, an expired lock, room under the lock limit, the end of a backoff or delay, or a new high watermark
+//     wakes the waiting fetches (share/fetch/partition.go, share/fetch/serve.go).
 //  6. Rejected and exhausted records are stored as archiving until the dead-letter topic has them
 //     (share/fetch/deadletters.go).
 //

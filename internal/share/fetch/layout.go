@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sort"
 	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -17,6 +18,11 @@ const (
 	readAhead  = 32 << 10
 	// maxExtents bounds one scan of a log that consists mostly of gaps.
 	maxExtents = 1 << 14
+	// maxAge exceeds every delay, and keeps the arithmetic on timestamps from overflowing.
+	maxAge = 10 * 365 * 24 * time.Hour
+	// undatedSpread is how much later than its header a batch's records may be, if the producer has left out the
+	// greatest timestamp.
+	undatedSpread = time.Minute
 )
 
 // layout describes a range of the log by its batch headers. Records are never opened.
@@ -35,14 +41,15 @@ var layouts = sync.Pool{New: func() any { return new(layout) }}
 func (l *layout) scan(r *replica.ReadResult, w window) error {
 	l.extents, l.ends, l.buf, l.bufAt = l.extents[:0], l.ends[:0], l.buf[:0], 0
 	next, pos := w.first, 0
-	add := func(last int64, gap bool) {
+	add := func(last int64, gap bool, age time.Duration) {
 		if last < next {
 			return
 		}
 		if gap && next <= w.last {
 			w.last += last - next + 1
 		}
-		l.extents, l.ends = append(l.extents, delivery.Extent{First: next, Last: last, Gap: gap}), append(l.ends, pos)
+		l.extents = append(l.extents, delivery.Extent{First: next, Last: last, Gap: gap, Age: age})
+		l.ends = append(l.ends, pos)
 		next = last + 1
 	}
 	aborts := abortFilter{pending: r.Aborted}
@@ -57,16 +64,32 @@ func (l *layout) scan(r *replica.ReadResult, w window) error {
 			}
 			return fmt.Errorf("read the batch at offset %d: %w", next, err)
 		}
-		add(b.BaseOffset()-1, true)
+		add(b.BaseOffset()-1, true, 0)
 		gap := aborts.aborted(b) || b.IsControl() || b.Count() == 0
 		if !gap && next > w.last {
 			break
 		}
 		size = b.Length()
 		pos += size
-		add(b.LastOffset(), gap)
+		add(b.LastOffset(), gap, batchAge(b, w.nowMillis))
 	}
 	return nil
+}
+
+// batchAge returns the time since a batch's latest record, which is negative if the batch has no timestamp.
+func batchAge(b record.Batch, nowMillis int64) time.Duration {
+	stamp := max(b.MaxTimestamp(), b.BaseTimestamp())
+	if b.Dated() {
+		stamp = b.MaxTimestamp()
+	}
+	if stamp < 0 {
+		return -maxAge
+	}
+	age := time.Duration(min(max(nowMillis-stamp, -maxAge.Milliseconds()), maxAge.Milliseconds())) * time.Millisecond
+	if !b.Dated() {
+		age -= undatedSpread
+	}
+	return age
 }
 
 // header returns the header of the batch at a position of s. Positions must ascend.

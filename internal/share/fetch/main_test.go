@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -73,7 +74,11 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 		b.replicas.Open(dir)
 		b.manager = New(Options{
 			NodeID: 1, Replicas: b.replicas, Store: b.coordinator, DeadLetters: b.letters, Image: b.img.Load,
-			Settings:    func(map[string]string) config.ShareGroup { return cfg.ShareGroup(b.group) },
+			Settings: func(overrides map[string]string) config.ShareGroup {
+				all := maps.Clone(b.group)
+				maps.Copy(all, overrides)
+				return cfg.ShareGroup(all)
+			},
 			MaxSessions: 3, Budget: &b.budget, Clock: clock.Wall{}, Logger: logger, Registerer: registry,
 		})
 
@@ -141,6 +146,7 @@ func (b *broker) publish(records ...*metadata.Record) {
 	img, delta := b.img.Load().Apply(b.img.Load().Index()+1, records)
 	b.img.Store(img)
 	b.replicas.OnImage(img, delta)
+	b.manager.OnImage(img, delta)
 	b.must(b.replicas.Wait(b.t.Context()))
 	synctest.Wait()
 }

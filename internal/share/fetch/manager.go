@@ -24,8 +24,8 @@ import (
 type Store interface {
 	// Read returns the committed state, and fences earlier leaders.
 	Read(ctx context.Context, key sharestate.Key, leaderEpoch int32) (s delivery.Snapshot, stateEpoch int32, err error)
-	// Write replaces the state, and returns when that is committed.
-	Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, s delivery.Snapshot) error
+	// Write replaces or amends the state, and returns when that is committed.
+	Write(ctx context.Context, key sharestate.Key, leaderEpoch, stateEpoch int32, w delivery.Write) error
 }
 
 // DeadLetters writes to the dead-letter topics of groups.
@@ -76,6 +76,7 @@ func New(o Options) *Manager {
 		o: o, began: time.Now(), metrics: newMetrics(o.Registerer),
 		sessions: map[sessionKey]*session{}, partitions: map[sharestate.Key]*partition{},
 	}
+	m.registerWaitMetrics()
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -168,6 +169,7 @@ func (g *groupSettings) refresh(o *Options, group string) {
 	g.rules = delivery.Rules{
 		DeliveryLimit: g.DeliveryLimit, MaxLocks: int(g.MaxLocks), LockDuration: g.LockDuration, Renewal: g.Renew,
 		DeadLetters: o.DeadLetters.Enabled(group),
+		Backoff:     delivery.Backoff{Initial: g.Backoff, Max: g.MaxBackoff}, MaxWaiting: int(g.MaxWaiting), Delay: g.Delay,
 	}
 }
 

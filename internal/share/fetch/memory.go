@@ -18,8 +18,8 @@ const (
 	sessionPartitionBytes = 512
 	// maxSessionPartitions bounds the partitions of all sessions together. Clients can name ones that do not exist.
 	maxSessionPartitions = 250_000
-	// overdrawnLocks replaces share.partition.max.record.locks while records in flight have overdrawn the budget.
-	overdrawnLocks = 100
+	// overdrawnRecords limits a partition's records in flight, and those in backoff, while the budget is overdrawn.
+	overdrawnRecords = 100
 
 	memoryAdvice = "raise memory.limit, add nodes, or stop the consumers of some share groups"
 )
@@ -65,8 +65,8 @@ func (p *partition) chargeLocked() {
 	}
 }
 
-// Problems implements problem.Source. It reports a warning, because the remedy may need a rolling restart.
-func (m *Manager) Problems() []problem.Problem {
+// memoryProblems reports a warning, because the remedy may need a rolling restart.
+func (m *Manager) memoryProblems() []problem.Problem {
 	if !m.o.Budget.Exhausted() {
 		return nil
 	}

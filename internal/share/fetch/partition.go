@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"context"
+	"hash/crc32"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +13,7 @@ import (
 )
 
 // partition is a share partition in one state epoch, while this broker leads without interruption. It is
-// unloaded when either ends, or when it has no sessions and nothing left to write.
+// unloaded when either ends, or when it has no sessions, no waits to finish and nothing left to write.
 type partition struct {
 	m      *Manager
 	key    sharestate.Key
@@ -20,13 +21,14 @@ type partition struct {
 	// fenceEpoch is the leader epoch of the load. It remains valid at the coordinator until another leader reads.
 	fenceEpoch  int32
 	leaderEpoch atomic.Int32 // as of the last call of live
+	jitterSeed  uint64
 
 	ctx     context.Context // ends when the partition is unloaded
 	unload  context.CancelFunc
 	work    signal        // wakes run
 	reading chan struct{} // a semaphore: concurrent fetches would all read the same batches
 
-	// These belong to run.
+	// These belong to run, which sets stateEpoch together with state.
 	stateEpoch int32
 	epochBound int32 // of the loaded snapshot
 	resetTo    int64 // the result of share.auto.offset.reset, kept across failed writes
@@ -40,7 +42,8 @@ type partition struct {
 	closed    bool    // run has returned
 	charged   int64   // to the budget
 	timer     *time.Timer
-	timerAt   time.Duration // 0 while the timer is not running
+	timerSet  bool
+	timerAt   time.Duration
 
 	// A reset or deletion changes the stored state without notice to the leader. It requires an empty group, so a
 	// session gets no records until a read that started after it joined has confirmed the state epoch.
@@ -69,6 +72,7 @@ func newPartition(m *Manager, key sharestate.Key, source *replica.Partition, lea
 		work: newSignal(), reading: make(chan struct{}, 1), sessions: map[*session]uint64{},
 	}
 	p.leaderEpoch.Store(leaderEpoch)
+	p.jitterSeed = uint64(crc32.ChecksumIEEE([]byte(key.String())))
 	p.confirmed.L = &p.mu
 	p.ctx, p.unload = context.WithCancel(m.ctx)
 	p.chargeLocked()
@@ -120,13 +124,17 @@ func (p *partition) requestReadLocked() {
 	p.work.notify()
 }
 
-// leave removes a session and releases its records.
-func (p *partition) leave(s *session) {
+// leave removes a session and releases its records. After a clean close, they are available without a backoff.
+func (p *partition) leave(s *session, clean bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.sessions, s)
 	if p.refreshLocked() {
-		p.state.Abandon(p.m.now(), s.owner)
+		if clean {
+			p.state.Return(p.m.now(), s.owner)
+		} else {
+			p.state.Abandon(p.m.now(), s.owner)
+		}
 		p.changedLocked()
 	}
 	p.work.notify()
@@ -145,13 +153,17 @@ func (p *partition) leaveIfIdle(s *session) bool {
 }
 
 // acknowledge applies acks. The commit is nil if they need no write.
-func (p *partition) acknowledge(s *session, acks []delivery.Ack) (*commit, error) {
+func (p *partition) acknowledge(s *session, acks []delivery.Ack, closing bool) (*commit, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.refreshLocked() {
 		return nil, delivery.ErrNotLocked
 	}
-	needsWrite, err := p.state.Acknowledge(p.m.now(), s.owner, acks)
+	acknowledge := p.state.Acknowledge
+	if closing {
+		acknowledge = p.state.AcknowledgeOnClose
+	}
+	needsWrite, err := acknowledge(p.m.now(), s.owner, acks)
 	p.scheduleLocked()
 	if !needsWrite {
 		return nil, err
@@ -162,55 +174,80 @@ func (p *partition) acknowledge(s *session, acks []delivery.Ack) (*commit, error
 	return p.next, nil
 }
 
-// refreshLocked applies the current settings and log start offset. It reports whether the state is usable.
+// refreshLocked applies the current settings, time and log offsets. It reports whether the state is usable.
 func (p *partition) refreshLocked() bool {
 	if p.state == nil || !p.live() {
 		return false
 	}
-	p.settings.refresh(&p.m.o, p.key.Group)
-	p.state.Rules = p.settings.rules
-	if p.m.o.Budget.Overdrawn() {
-		p.state.Rules.MaxLocks = min(p.state.Rules.MaxLocks, overdrawnLocks)
-	}
-	if offsets, err := p.source.Offsets(); err == nil && p.state.Trim(offsets.Start) {
+	now := p.m.now()
+	p.state.Rules = p.rulesLocked()
+	p.state.Observe(now, p.source.HighWatermark())
+	offsets, err := p.source.Offsets()
+	trimmed := err == nil && p.state.Trim(offsets.Start)
+	if p.state.Advance(now) || trimmed {
 		p.changedLocked()
 	}
 	return true
 }
 
+func (p *partition) rulesLocked() delivery.Rules {
+	p.settings.refresh(&p.m.o, p.key.Group)
+	rules := p.settings.rules
+	rules.Backoff.Seed = p.jitterSeed
+	if p.m.o.Budget.Overdrawn() {
+		rules.MaxLocks, rules.MaxWaiting = min(rules.MaxLocks, overdrawnRecords), min(rules.MaxWaiting, overdrawnRecords)
+	}
+	return rules
+}
+
 // changedLocked follows a change that may have made records available, or room under the lock limit.
 func (p *partition) changedLocked() {
+	p.state.Advance(p.m.now())
 	p.scheduleLocked()
 	if first, _, ok := p.state.Wanted(1); ok && first < p.source.HighWatermark() {
 		p.wakeLocked()
 	}
 }
 
-// scheduleLocked starts the write and the lock timer that the state needs.
+// scheduleLocked starts the write and the timer that the state needs.
 func (p *partition) scheduleLocked() {
 	p.chargeLocked()
 	if p.state.Dirty() {
 		p.work.notify()
 	}
-	at, locked := p.state.NextExpiry()
-	if !locked || p.timerAt != 0 && p.timerAt <= at {
+	if at, locked := p.state.NextExpiry(); locked {
+		p.tickAtLocked(at)
+	}
+	if at, waits := p.state.NextDue(); waits {
+		p.tickAtLocked(at)
+	}
+}
+
+// tickAtLocked makes the timer fire no later than at a time.
+func (p *partition) tickAtLocked(at time.Duration) {
+	if p.closed || p.timerSet && p.timerAt <= at {
 		return
 	}
-	p.timerAt = at
+	p.timerAt, p.timerSet = at, true
 	if p.timer == nil {
-		p.timer = time.AfterFunc(at-p.m.now(), p.expire)
+		p.timer = time.AfterFunc(at-p.m.now(), p.tick)
 	} else {
 		p.timer.Reset(at - p.m.now())
 	}
 }
 
-func (p *partition) expire() {
+// tick expires locks and ends waits.
+func (p *partition) tick() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.timerAt = 0
-	if p.refreshLocked() {
-		p.m.metrics.expired.Add(float64(p.state.Expire(p.m.now())))
-		p.changedLocked()
+	p.timerSet = false
+	if !p.refreshLocked() {
+		return
+	}
+	p.m.metrics.expired.Add(float64(p.state.Expire(p.m.now())))
+	p.changedLocked()
+	if len(p.sessions) == 0 {
+		p.work.notify() // the partition may be idle now
 	}
 }
 
@@ -227,9 +264,13 @@ func (p *partition) Moved(*replica.Subscription, int64) bool { return true }
 func (p *partition) Wake() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.live() {
-		p.wakeLocked()
+	if !p.live() {
+		return
 	}
+	if p.state != nil && p.state.Rules.Delay > 0 {
+		p.state.Observe(p.m.now(), p.source.HighWatermark())
+	}
+	p.wakeLocked()
 }
 
 func (p *partition) warn(msg string, err error) {

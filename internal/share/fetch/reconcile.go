@@ -17,7 +17,7 @@ func (p *partition) reconcile(stateEpoch int32, s delivery.Snapshot) (delivery.S
 	case s.EpochBound > 0: // otherwise the write adds one
 		return s, nil
 	}
-	return s, p.write(stateEpoch, s)
+	return s, p.write(stateEpoch, delivery.Write{Snapshot: s})
 }
 
 // commonEnd returns the offset at which the log diverges from the log that a snapshot describes, or -1.

@@ -73,7 +73,7 @@ func (s *session) begin(conn *Conn, q *Request) (*operation, error) {
 	op.acknowledge(q)
 	switch {
 	case q.Epoch == CloseEpoch:
-		s.closeLocked()
+		s.closeLocked(true)
 	case q.Fetch != nil:
 		s.updateLocked(q)
 		if !q.Renewing && len(s.order) > 0 {

@@ -111,10 +111,11 @@ func (m *Manager) Disconnect(conn *Conn) {
 func (s *session) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closeLocked()
+	s.closeLocked(false)
 }
 
-func (s *session) closeLocked() {
+// closeLocked ends the session. It is clean if the member has requested that.
+func (s *session) closeLocked(clean bool) {
 	m := s.m
 	m.mu.Lock()
 	delete(s.conn.sessions, s)
@@ -126,7 +127,7 @@ func (s *session) closeLocked() {
 
 	s.setWaiting(nil)
 	for _, p := range s.joined {
-		p.leave(s)
+		p.leave(s, clean)
 	}
 	m.sessionPartitions.Add(-int64(len(s.order)))
 	s.closed, s.order, s.fetched, s.joined = true, nil, nil, nil
@@ -203,7 +204,7 @@ func (s *session) acknowledgeLocked(q *Request, id PartitionID, acks []delivery.
 		return nil, err
 	}
 	if p := s.joined[id]; p != nil && len(acks) > 0 && p.live() && p.logError() == nil {
-		return p.acknowledge(s, acks)
+		return p.acknowledge(s, acks, q.Epoch == CloseEpoch)
 	}
 	if _, _, err := s.m.leader(id.Topic, id.Index); err != nil || len(acks) == 0 {
 		return nil, err

@@ -57,10 +57,26 @@ func (p *partition) settle(err error) {
 	case p.state != nil && len(p.state.DeadLetters(1).Batches) > 0:
 		p.archiving = true
 		p.m.goroutines.Go(p.writeDeadLetters)
-	case len(p.sessions) == 0 && (p.state == nil || !p.state.Dirty()):
+	case len(p.sessions) > 0:
+	case p.state == nil:
 		p.unload()
+	case !p.state.Dirty():
+		p.suspendLocked()
 	}
 	p.chargeLocked()
+}
+
+// suspendLocked unloads a partition without sessions, once it has stored that its waits are over.
+func (p *partition) suspendLocked() {
+	now := p.m.now()
+	switch remaining := p.state.Suspend(now); {
+	case remaining > 0:
+		p.tickAtLocked(now + remaining)
+	case p.state.Dirty():
+		p.work.notify()
+	default:
+		p.unload()
+	}
 }
 
 func (p *partition) close() {
@@ -82,11 +98,11 @@ func (p *partition) writeState() error {
 		p.mu.Unlock()
 		return nil
 	}
-	snapshot, waiting := p.state.BeginWrite(), p.next
+	next, waiting := p.state.BeginWrite(), p.next
 	p.next = nil
 	p.mu.Unlock()
 
-	err := p.write(p.stateEpoch, snapshot)
+	err := p.write(p.stateEpoch, next)
 	switch {
 	case err == nil:
 	case retriable(err) && p.live():
@@ -98,20 +114,20 @@ func (p *partition) writeState() error {
 	}
 
 	p.mu.Lock()
-	p.state.EndWrite(err == nil)
+	p.state.EndWrite(p.m.now(), err == nil)
 	p.changedLocked()
 	p.mu.Unlock()
 	waiting.finish(err)
 	return err
 }
 
-// write stores a snapshot of the log as it is in the current leader epoch.
-func (p *partition) write(stateEpoch int32, snapshot delivery.Snapshot) error {
+// write stores state that describes the log as it is in the current leader epoch.
+func (p *partition) write(stateEpoch int32, w delivery.Write) error {
 	if !p.live() {
 		return replica.ErrNotLeader
 	}
-	snapshot.EpochBound = max(p.epochBound, p.leaderEpoch.Load()+1)
-	return p.m.o.Store.Write(p.ctx, p.key, p.fenceEpoch, stateEpoch, snapshot)
+	w.EpochBound = max(p.epochBound, p.leaderEpoch.Load()+1)
+	return p.m.o.Store.Write(p.ctx, p.key, p.fenceEpoch, stateEpoch, w)
 }
 
 // readState loads the state, or confirms that it has not been replaced, if that was requested.
@@ -142,7 +158,8 @@ func (p *partition) readState() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !loaded {
-		p.state, p.stateEpoch = delivery.Load(snapshot, settings.rules), epoch
+		p.state, p.stateEpoch = delivery.Load(p.m.now(), snapshot, p.rulesLocked()), epoch
+		p.scheduleLocked()
 	}
 	p.read = requested
 	p.confirmed.Broadcast()
@@ -161,7 +178,7 @@ func (p *partition) initialize(stateEpoch int32, reset config.OffsetReset) (deli
 		p.resetTo = offset
 	}
 	snapshot := delivery.Snapshot{StartOffset: p.resetTo}
-	return snapshot, p.write(stateEpoch, snapshot)
+	return snapshot, p.write(stateEpoch, delivery.Write{Snapshot: snapshot})
 }
 
 func (p *partition) resolve(reset config.OffsetReset) (int64, error) {

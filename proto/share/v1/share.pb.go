@@ -49,21 +49,28 @@ const (
 	Operation_OPERATION_EPOCH_END Operation = 8
 	// From a partition leader to a group coordinator: initialize the state if the group has lost it.
 	Operation_OPERATION_RESTORE Operation = 9
+	// From a partition leader: amend the snapshot with the changes since the previous write. Like the next operation, it
+	// is sent from chronik.queue.version 1 on.
+	Operation_OPERATION_UPDATE Operation = 10
+	// To a partition leader: describe the records that are not due yet. The request has the state epoch and the start offset.
+	Operation_OPERATION_WAITS Operation = 11
 )
 
 // Enum value maps for Operation.
 var (
 	Operation_name = map[int32]string{
-		0: "OPERATION_UNSPECIFIED",
-		1: "OPERATION_READ",
-		2: "OPERATION_WRITE",
-		3: "OPERATION_SUMMARY",
-		4: "OPERATION_INITIALIZE",
-		5: "OPERATION_DELETE",
-		6: "OPERATION_RESUME",
-		7: "OPERATION_APPEND",
-		8: "OPERATION_EPOCH_END",
-		9: "OPERATION_RESTORE",
+		0:  "OPERATION_UNSPECIFIED",
+		1:  "OPERATION_READ",
+		2:  "OPERATION_WRITE",
+		3:  "OPERATION_SUMMARY",
+		4:  "OPERATION_INITIALIZE",
+		5:  "OPERATION_DELETE",
+		6:  "OPERATION_RESUME",
+		7:  "OPERATION_APPEND",
+		8:  "OPERATION_EPOCH_END",
+		9:  "OPERATION_RESTORE",
+		10: "OPERATION_UPDATE",
+		11: "OPERATION_WAITS",
 	}
 	Operation_value = map[string]int32{
 		"OPERATION_UNSPECIFIED": 0,
@@ -76,6 +83,8 @@ var (
 		"OPERATION_APPEND":      7,
 		"OPERATION_EPOCH_END":   8,
 		"OPERATION_RESTORE":     9,
+		"OPERATION_UPDATE":      10,
+		"OPERATION_WAITS":       11,
 	}
 )
 
@@ -385,7 +394,9 @@ type Snapshot struct {
 	StartOffset int64                  `protobuf:"varint,1,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
 	Batches     []*Batch               `protobuf:"bytes,2,rep,name=batches,proto3" json:"batches,omitempty"`
 	// The first leader epoch whose records the snapshot cannot describe. 0 if unknown.
-	EpochBound    int32 `protobuf:"varint,3,opt,name=epoch_bound,json=epochBound,proto3" json:"epoch_bound,omitempty"`
+	EpochBound int32 `protobuf:"varint,3,opt,name=epoch_bound,json=epochBound,proto3" json:"epoch_bound,omitempty"`
+	// The records below this offset have served their backoff and delay.
+	DueBelow      int64 `protobuf:"varint,4,opt,name=due_below,json=dueBelow,proto3" json:"due_below,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -437,6 +448,13 @@ func (x *Snapshot) GetBatches() []*Batch {
 func (x *Snapshot) GetEpochBound() int32 {
 	if x != nil {
 		return x.EpochBound
+	}
+	return 0
+}
+
+func (x *Snapshot) GetDueBelow() int64 {
+	if x != nil {
+		return x.DueBelow
 	}
 	return 0
 }
@@ -520,11 +538,13 @@ type Response struct {
 	Sequence    uint64    `protobuf:"varint,6,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Snapshot    *Snapshot `protobuf:"bytes,7,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// The number of offsets after the start offset whose delivery is complete.
-	Completed int32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
+	Completed int64 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
 	// The result of OPERATION_EPOCH_END.
 	EndOffset int64 `protobuf:"varint,9,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	// Set in a summary if this cluster has changed the state of a mirrored partition.
-	Replaced      *Replaced `protobuf:"bytes,10,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	Replaced *Replaced `protobuf:"bytes,10,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	// The result of OPERATION_WAITS.
+	Waits         *Waits `protobuf:"bytes,11,opt,name=waits,proto3" json:"waits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -608,7 +628,7 @@ func (x *Response) GetSnapshot() *Snapshot {
 	return nil
 }
 
-func (x *Response) GetCompleted() int32 {
+func (x *Response) GetCompleted() int64 {
 	if x != nil {
 		return x.Completed
 	}
@@ -629,6 +649,83 @@ func (x *Response) GetReplaced() *Replaced {
 	return nil
 }
 
+func (x *Response) GetWaits() *Waits {
+	if x != nil {
+		return x.Waits
+	}
+	return nil
+}
+
+type Waits struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Records int64                  `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"`
+	// The times until the first and the last record are due.
+	NextMs int64 `protobuf:"varint,2,opt,name=next_ms,json=nextMs,proto3" json:"next_ms,omitempty"`
+	LastMs int64 `protobuf:"varint,3,opt,name=last_ms,json=lastMs,proto3" json:"last_ms,omitempty"`
+	// The partition has reached share.partition.max.waiting.records.
+	Full          bool `protobuf:"varint,4,opt,name=full,proto3" json:"full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Waits) Reset() {
+	*x = Waits{}
+	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Waits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Waits) ProtoMessage() {}
+
+func (x *Waits) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Waits.ProtoReflect.Descriptor instead.
+func (*Waits) Descriptor() ([]byte, []int) {
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Waits) GetRecords() int64 {
+	if x != nil {
+		return x.Records
+	}
+	return 0
+}
+
+func (x *Waits) GetNextMs() int64 {
+	if x != nil {
+		return x.NextMs
+	}
+	return 0
+}
+
+func (x *Waits) GetLastMs() int64 {
+	if x != nil {
+		return x.LastMs
+	}
+	return 0
+}
+
+func (x *Waits) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
 type Replaced struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The start offset before the first change, and the partition's leader epoch at that time.
@@ -640,7 +737,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +749,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +762,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{6}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Replaced) GetStartOffset() int64 {
@@ -704,19 +801,20 @@ const file_chronik_share_v1_share_proto_rawDesc = "" +
 	"\bsequence\x18\b \x01(\x04R\bsequence\x126\n" +
 	"\bsnapshot\x18\t \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x18\n" +
 	"\arecords\x18\n" +
-	" \x01(\fR\arecords\"\x81\x01\n" +
+	" \x01(\fR\arecords\"\x9e\x01\n" +
 	"\bSnapshot\x12!\n" +
 	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x121\n" +
 	"\abatches\x18\x02 \x03(\v2\x17.chronik.share.v1.BatchR\abatches\x12\x1f\n" +
 	"\vepoch_bound\x18\x03 \x01(\x05R\n" +
-	"epochBound\"g\n" +
+	"epochBound\x12\x1b\n" +
+	"\tdue_below\x18\x04 \x01(\x03R\bdueBelow\"g\n" +
 	"\x05Batch\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x03R\x04last\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\x05R\x05state\x12\x1e\n" +
 	"\n" +
 	"deliveries\x18\x04 \x01(\x05R\n" +
-	"deliveries\"\xf3\x02\n" +
+	"deliveries\"\xa2\x03\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x18.chronik.share.v1.StatusR\x06status\x12\x18\n" +
@@ -726,14 +824,20 @@ const file_chronik_share_v1_share_proto_rawDesc = "" +
 	"stateEpoch\x12\x1a\n" +
 	"\bsequence\x18\x06 \x01(\x04R\bsequence\x126\n" +
 	"\bsnapshot\x18\a \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x1c\n" +
-	"\tcompleted\x18\b \x01(\x05R\tcompleted\x12\x1d\n" +
+	"\tcompleted\x18\b \x01(\x03R\tcompleted\x12\x1d\n" +
 	"\n" +
 	"end_offset\x18\t \x01(\x03R\tendOffset\x126\n" +
 	"\breplaced\x18\n" +
-	" \x01(\v2\x1a.chronik.share.v1.ReplacedR\breplaced\"P\n" +
+	" \x01(\v2\x1a.chronik.share.v1.ReplacedR\breplaced\x12-\n" +
+	"\x05waits\x18\v \x01(\v2\x17.chronik.share.v1.WaitsR\x05waits\"g\n" +
+	"\x05Waits\x12\x18\n" +
+	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x17\n" +
+	"\anext_ms\x18\x02 \x01(\x03R\x06nextMs\x12\x17\n" +
+	"\alast_ms\x18\x03 \x01(\x03R\x06lastMs\x12\x12\n" +
+	"\x04full\x18\x04 \x01(\bR\x04full\"P\n" +
 	"\bReplaced\x12!\n" +
 	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x12!\n" +
-	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch*\xf2\x01\n" +
+	"\fleader_epoch\x18\x02 \x01(\x05R\vleaderEpoch*\x9d\x02\n" +
 	"\tOperation\x12\x19\n" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eOPERATION_READ\x10\x01\x12\x13\n" +
@@ -744,7 +848,10 @@ const file_chronik_share_v1_share_proto_rawDesc = "" +
 	"\x10OPERATION_RESUME\x10\x06\x12\x14\n" +
 	"\x10OPERATION_APPEND\x10\a\x12\x17\n" +
 	"\x13OPERATION_EPOCH_END\x10\b\x12\x15\n" +
-	"\x11OPERATION_RESTORE\x10\t*\x8a\x01\n" +
+	"\x11OPERATION_RESTORE\x10\t\x12\x14\n" +
+	"\x10OPERATION_UPDATE\x10\n" +
+	"\x12\x13\n" +
+	"\x0fOPERATION_WAITS\x10\v*\x8a\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNAVAILABLE\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x1e\n" +
@@ -768,7 +875,7 @@ func file_chronik_share_v1_share_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_share_v1_share_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_share_v1_share_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_chronik_share_v1_share_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_chronik_share_v1_share_proto_goTypes = []any{
 	(Operation)(0),    // 0: chronik.share.v1.Operation
 	(Status)(0),       // 1: chronik.share.v1.Status
@@ -778,7 +885,8 @@ var file_chronik_share_v1_share_proto_goTypes = []any{
 	(*Snapshot)(nil),  // 5: chronik.share.v1.Snapshot
 	(*Batch)(nil),     // 6: chronik.share.v1.Batch
 	(*Response)(nil),  // 7: chronik.share.v1.Response
-	(*Replaced)(nil),  // 8: chronik.share.v1.Replaced
+	(*Waits)(nil),     // 8: chronik.share.v1.Waits
+	(*Replaced)(nil),  // 9: chronik.share.v1.Replaced
 }
 var file_chronik_share_v1_share_proto_depIdxs = []int32{
 	4,  // 0: chronik.share.v1.Requests.requests:type_name -> chronik.share.v1.Request
@@ -788,16 +896,17 @@ var file_chronik_share_v1_share_proto_depIdxs = []int32{
 	6,  // 4: chronik.share.v1.Snapshot.batches:type_name -> chronik.share.v1.Batch
 	1,  // 5: chronik.share.v1.Response.status:type_name -> chronik.share.v1.Status
 	5,  // 6: chronik.share.v1.Response.snapshot:type_name -> chronik.share.v1.Snapshot
-	8,  // 7: chronik.share.v1.Response.replaced:type_name -> chronik.share.v1.Replaced
-	2,  // 8: chronik.share.v1.Shares.State:input_type -> chronik.share.v1.Requests
-	2,  // 9: chronik.share.v1.Shares.DeadLetters:input_type -> chronik.share.v1.Requests
-	3,  // 10: chronik.share.v1.Shares.State:output_type -> chronik.share.v1.Responses
-	3,  // 11: chronik.share.v1.Shares.DeadLetters:output_type -> chronik.share.v1.Responses
-	10, // [10:12] is the sub-list for method output_type
-	8,  // [8:10] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	9,  // 7: chronik.share.v1.Response.replaced:type_name -> chronik.share.v1.Replaced
+	8,  // 8: chronik.share.v1.Response.waits:type_name -> chronik.share.v1.Waits
+	2,  // 9: chronik.share.v1.Shares.State:input_type -> chronik.share.v1.Requests
+	2,  // 10: chronik.share.v1.Shares.DeadLetters:input_type -> chronik.share.v1.Requests
+	3,  // 11: chronik.share.v1.Shares.State:output_type -> chronik.share.v1.Responses
+	3,  // 12: chronik.share.v1.Shares.DeadLetters:output_type -> chronik.share.v1.Responses
+	11, // [11:13] is the sub-list for method output_type
+	9,  // [9:11] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_chronik_share_v1_share_proto_init() }
@@ -811,7 +920,7 @@ func file_chronik_share_v1_share_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_share_v1_share_proto_rawDesc), len(file_chronik_share_v1_share_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -28,6 +28,7 @@ const (
 	maxRecords = 500
 	// Kafka visits every batch within this limit, so the default of 50 MiB would handicap it on a backlog.
 	fetchBytes = 1 << 20
+	failEvery  = 100
 )
 
 // queue is a topic with a backlog. Each measurement consumes it with a new group.
@@ -36,6 +37,8 @@ type queue struct {
 	client  *kgo.Client
 	admin   *kadm.Client
 	records int
+	// With a backoff, the consumers release one record in failEvery at its first delivery.
+	backoff time.Duration
 }
 
 func newQueue(ctx context.Context, broker *rig.Broker, records int, configs map[string]*string) (*queue, error) {
@@ -79,12 +82,12 @@ func (q *queue) warmUp(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// drain measures from a stable assignment until the broker has confirmed the acceptance of every record.
+// drain measures from a stable assignment until the broker has confirmed the first acknowledgment of every record.
 func (q *queue) drain(ctx context.Context) (result, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	group := rand.Text()
-	if err := q.startAtEarliest(ctx, group); err != nil {
+	if err := q.configure(ctx, group); err != nil {
 		return result{}, err
 	}
 	var members []*kgo.Client
@@ -116,11 +119,16 @@ func (q *queue) drain(ctx context.Context) (result, error) {
 	return r, nil
 }
 
-func (q *queue) startAtEarliest(ctx context.Context, group string) error {
+func (q *queue) configure(ctx context.Context, group string) error {
 	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
 	}}}
+	if q.backoff > 0 {
+		req.Resources[0].Configs = append(req.Resources[0].Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			Name: "share.retry.backoff.ms", Value: new(fmt.Sprint(q.backoff.Milliseconds())),
+		})
+	}
 	resp, err := req.RequestWith(ctx, q.client)
 	if err != nil {
 		return err
@@ -165,6 +173,9 @@ func (q *queue) acceptAll(ctx context.Context, members []*kgo.Client) error {
 				for r := range fetches.RecordsAll() {
 					if !seen[r.Offset*partitions+int64(r.Partition)].Swap(true) {
 						fresh++
+					}
+					if q.backoff > 0 && r.Offset%failEvery == 0 && r.DeliveryCount() == 1 {
+						r.Ack(kgo.AckRelease)
 					}
 				}
 				member.MarkAcks(kgo.AckAccept)

@@ -1,5 +1,5 @@
 // Package share measures a share group on three nodes beside Apache Kafka: the rate at which eight consumers accept
-// a backlog, and the broker CPU that this takes.
+// a backlog, and the broker CPU that this takes. With -backoff, it compares Chronik with and without failing records.
 package share
 
 import (
@@ -20,6 +20,7 @@ type bench struct {
 	*rig.Run
 	records int
 	warmUp  time.Duration
+	backoff time.Duration
 }
 
 // Define adds the flags of the benchmark, and returns it.
@@ -27,6 +28,7 @@ func Define(flags *flag.FlagSet) rig.Benchmark {
 	b := &bench{}
 	flags.IntVar(&b.records, "records", 400_000, "records in the backlog")
 	flags.DurationVar(&b.warmUp, "warm-up", 90*time.Second, "how long Kafka delivers records before it is measured")
+	flags.DurationVar(&b.backoff, "backoff", 0, "instead of Kafka, measure a group with this backoff in which 1% of the records fail once")
 	return b.run
 }
 
@@ -34,6 +36,9 @@ func (b *bench) run(ctx context.Context, run *rig.Run) error {
 	b.Run = run
 	ctx, cancel := context.WithTimeout(ctx, b.warmUp+time.Duration(b.Rounds)*5*time.Minute)
 	defer cancel()
+	if b.backoff > 0 {
+		return b.runWithFailures(ctx)
+	}
 	kafka, err := b.Kafka(ctx, nodes, 0, quickAssignment...)
 	if err != nil {
 		return err
@@ -52,6 +57,32 @@ func (b *bench) run(ctx context.Context, run *rig.Run) error {
 	b.compare("Kafka with flushed state", results[0], results[1])
 	b.compare("Kafka's defaults", results[0], results[2])
 	b.Report.Caption("Kafka is version " + rig.KafkaVersion + ".")
+	return nil
+}
+
+func (b *bench) runWithFailures(ctx context.Context) error {
+	chronik, err := b.Cluster(ctx, nodes, quickAssignment...)
+	if err != nil {
+		return err
+	}
+	defer chronik.Stop()
+	healthy, err := newQueue(ctx, chronik, b.records, map[string]*string{"write.caching": new("true")})
+	if err != nil {
+		return err
+	}
+	defer healthy.client.Close()
+	syscall.Sync()
+	if err := healthy.warmUp(ctx, 0); err != nil {
+		return err
+	}
+	failing := *healthy
+	failing.backoff = b.backoff
+	results, err := rig.Interleave(b.Rounds,
+		func() (result, error) { return failing.drain(ctx) }, func() (result, error) { return healthy.drain(ctx) })
+	if err != nil {
+		return err
+	}
+	b.compare("Chronik without failures", results[0], results[1])
 	return nil
 }
 

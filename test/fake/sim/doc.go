@@ -8,7 +8,8 @@
 // Partitions get other replicas and other leaders. Meanwhile clients produce, consume, commit as a group, and
 // create and delete topics, which have one to three replicas. Transactional producers copy records with their offsets,
 // abort, time out and fence each other, and some of their requests arrive during the next transaction.
-// Share consumers accept, release and reject records, stall, and die.
+// Share consumers accept, release and reject records, stall, and die. In odd seeds, and in all with TEST_QUEUE_WAITS=1,
+// their group has a backoff and a delay, and no record may be delivered early.
 // Some topics are tiered. Their store fails, hangs, loses responses and completes requests late. It must keep
 // every referenced object, and no object of a deleted topic once the restore points that need it have expired.
 //

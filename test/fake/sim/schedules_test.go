@@ -177,7 +177,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	w := &history.Workload{
 		Run: fmt.Sprintf("s%d", seed), Pace: 40 * time.Millisecond, Tails: 1, Members: 3, Kinds: store.tier(kinds), Partitions: 3, FlushWithin: flushWithin,
 		PollOffsets: true, Transactions: true, Groups: true, Queue: true, Table: drill.enabled, Registry: registryOf(c),
-		Clients: clientsOf(c),
+		QueueWaits: seed%2 == 1 || os.Getenv("TEST_QUEUE_WAITS") == "1", Clients: clientsOf(c),
 	}
 	if registryOnly {
 		w.ReduceToRegistry(kinds[:1])

@@ -13,6 +13,7 @@ const (
 	phantomRecord   anomaly = "phantom record"      // a delivery or dead letter matches no committed record
 	wrongDeadLetter anomaly = "wrong dead letter"   // a dead letter was accepted, or neither rejected nor exhausted
 	overLimit       anomaly = "too many deliveries" // a delivery count exceeds the limit
+	earlyDelivery   anomaly = "early delivery"      // a record was delivered during its delay or backoff
 	remainingLag    anomaly = "remaining lag"       // a start offset is below the end of the drained queue
 )
 
@@ -30,6 +31,7 @@ const (
 type delivery struct {
 	place
 	value    string // "": the offset has no record
+	stamp    time.Time
 	consumer string
 	leader   shareLeader
 	count    int
@@ -64,6 +66,12 @@ func (d *delivery) excludes(other *delivery) bool {
 	return other.requested.After(d.received) || other.lockedUntil.After(other.received) && other.lockedUntil.After(d.received)
 }
 
+// backsOff reports whether d is a confirmed release whose backoff had not ended when other was delivered.
+func (d *delivery) backsOff(other *delivery) bool {
+	released := d.ack == ackRelease && !d.confirmed.IsZero()
+	return released && other.count > d.count && other.received.Before(d.lockedUntil.Add(retryBackoff<<(d.count-1)))
+}
+
 // deadLetter is a record of the dead-letter topic.
 type deadLetter struct {
 	value string
@@ -77,6 +85,7 @@ type shareHistory struct {
 	deadLetters map[place][]deadLetter // by the place of the original
 	drained     map[partition]int64    // the log ends when the lag was 0; delayed requests may append more
 	starts      map[partition]int64    // the group's start offsets
+	waits       bool                   // the group has a backoff and a delay
 }
 
 func (h *shareHistory) check() (found []finding) {
@@ -135,6 +144,8 @@ func (h *shareHistory) checkDeliveries(at place) anomaly {
 			return overLimit
 		case another(d.excludes):
 			return twoLocks
+		case h.waits && (d.received.Before(d.stamp.Add(deliveryDelay)) || another(d.backsOff)):
+			return earlyDelivery
 		case d.final() && another(func(other *delivery) bool { return other.final() || other.requested.After(d.confirmed) }):
 			return returnedRecord
 		}

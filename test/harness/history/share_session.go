@@ -77,17 +77,18 @@ func (s *shareSession) fetchRequest() *kmsg.ShareFetchRequest {
 // receive records the deliveries of a partition.
 func (s *shareSession) receive(p kmsg.ShareFetchResponseTopicPartition, requested time.Time) (deliveries []*delivery) {
 	c, received, values := s.consumer, time.Now(), map[int64]string{}
+	stamps := map[int64]time.Time{}
 	fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: p.Records},
 		c.decompressor, nil)
 	for _, r := range fetched.Records {
-		values[r.Offset] = string(r.Value)
+		values[r.Offset], stamps[r.Offset] = string(r.Value), r.Timestamp
 	}
 	c.statsMu.Lock()
 	defer c.statsMu.Unlock()
 	for _, r := range p.AcquiredRecords {
 		for offset := r.FirstOffset; offset <= r.LastOffset; offset++ {
 			d := &delivery{
-				place: place{c.queue, p.Partition, offset}, value: values[offset], count: int(r.DeliveryCount),
+				place: place{c.queue, p.Partition, offset}, value: values[offset], stamp: stamps[offset], count: int(r.DeliveryCount),
 				consumer: c.id, leader: shareLeader{s.node, c.leaders[p.Partition].epoch}, requested: requested, received: received,
 			}
 			if d.count > 1 {

@@ -23,6 +23,9 @@ const (
 	queueConsumers  = 4
 	deliveryLimit   = 4
 	lockDuration    = 2 * time.Second
+	// These apply with Workload.QueueWaits.
+	retryBackoff  = 200 * time.Millisecond
+	deliveryDelay = 300 * time.Millisecond
 )
 
 // The events that the share consumers count.
@@ -74,7 +77,7 @@ var errQueueNotStarted = errors.New("the queue has not started")
 func newShareWorkload(ctx context.Context, w *Workload) *shareWorkload {
 	x := &shareWorkload{
 		Workload: w, queue: "queue-" + w.Run, deadLetterTopic: "dlq." + w.Run, decompressor: kgo.DefaultDecompressor(), events: ShareEvents{},
-		history: shareHistory{deliveries: map[place][]*delivery{}}, backlog: errQueueNotStarted,
+		history: shareHistory{deliveries: map[place][]*delivery{}, waits: w.QueueWaits}, backlog: errQueueNotStarted,
 	}
 	x.busy, x.calm = context.WithCancel(ctx)
 	return x
@@ -141,6 +144,12 @@ func (x *shareWorkload) setUp(ctx context.Context, k *kgo.Client) error {
 			{Name: "errors.deadletterqueue.copy.record.enable", Value: new("true")},
 		},
 	}}
+	if x.QueueWaits {
+		req.Resources[0].Configs = append(req.Resources[0].Configs, []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.retry.backoff.ms", Value: new(fmt.Sprint(retryBackoff.Milliseconds()))},
+			{Name: "share.delivery.delay.ms", Value: new(fmt.Sprint(deliveryDelay.Milliseconds()))},
+		}...)
+	}
 	resp, err := req.RequestWith(ctx, k)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)

@@ -53,6 +53,8 @@ type Workload struct {
 	// Queue adds a share group with unreliable consumers. It needs three nodes with WithGroupProperties, and
 	// DrainQueue before the load ends.
 	Queue bool
+	// QueueWaits gives that group a backoff and a delay.
+	QueueWaits bool
 	// Registry adds clients of the schema registry, and a topic that validates its records. It needs three nodes with
 	// RegistryListener.
 	Registry *Registry

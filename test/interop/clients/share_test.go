@@ -41,7 +41,7 @@ var shareGroups = []string{
 // records are in flight and a lock is being renewed.
 func TestJavaShareConsumer(t *testing.T) {
 	t.Parallel()
-	q := newQueueFixture(t)
+	q := newQueueFixture(t, 3, shareGroups)
 	args := append([]string{strings.Join(q.Bootstrap(), ","), queueTopic}, shareGroups...)
 	stop := startMemberProcess(t, javaCommand(context.Background(), t, kafka.Clients, append([]string{"ShareWorker"}, args...)...),
 		memberSpec{got: func(r record) { q.add(r.value) }})
@@ -68,20 +68,22 @@ func TestJavaShareConsumer(t *testing.T) {
 	}
 }
 
-// queueFixture is a cluster with a topic that all shareGroups consume.
+// queueFixture is a cluster with a topic that all of its groups consume.
 type queueFixture struct {
 	*proctest.Cluster
 	t        *testing.T
 	k        *kgo.Client
 	admin    *kadm.Client
+	groups   []string
 	produced []*kgo.Record
 
 	mu     sync.Mutex
 	events map[string]int // by "group event partition offset"
 }
 
-func newQueueFixture(t *testing.T) *queueFixture {
-	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: append([]string{
+// newQueueFixture gives the groups further settings of the form name=value.
+func newQueueFixture(t *testing.T, nodes int, groups []string, settings ...string) *queueFixture {
+	cl := proctest.Run(t, proctest.Config{Nodes: nodes, Args: append([]string{
 		"-o", "offsets.topic.num.partitions=3", "-o", "share.coordinator.state.topic.num.partitions=3",
 		"-o", "group.share.record.lock.duration.ms=2000", "-o", "group.share.delivery.count.limit=10",
 	}, quickShareGroups...)})
@@ -90,27 +92,31 @@ func newQueueFixture(t *testing.T) *queueFixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(k.Close)
-	q := &queueFixture{Cluster: cl, t: t, k: k, admin: kadm.NewClient(k), events: map[string]int{}}
+	q := &queueFixture{Cluster: cl, t: t, k: k, admin: kadm.NewClient(k), groups: groups, events: map[string]int{}}
 	ctx := patient(t)
-	if _, err := q.admin.CreateTopic(ctx, 1, 3, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, deadLetterTopic); err != nil {
+	if _, err := q.admin.CreateTopic(ctx, 1, int16(nodes), map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, deadLetterTopic); err != nil {
 		t.Fatal(err)
 	}
-	q.await("the groups' settings", q.configureGroups)
-	if _, err := q.admin.CreateTopic(ctx, queuePartitions, 3, nil, queueTopic); err != nil {
+	q.await("the groups' settings", func(ctx context.Context) error { return q.configureGroups(ctx, settings) })
+	if _, err := q.admin.CreateTopic(ctx, queuePartitions, int16(nodes), nil, queueTopic); err != nil {
 		t.Fatal(err)
 	}
 	return q
 }
 
-func (q *queueFixture) configureGroups(ctx context.Context) error {
+func (q *queueFixture) configureGroups(ctx context.Context, settings []string) error {
+	configs := []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+		{Name: "share.auto.offset.reset", Value: new("earliest")},
+		{Name: "errors.deadletterqueue.topic.name", Value: new(deadLetterTopic)},
+	}
+	for _, setting := range settings {
+		name, value, _ := strings.Cut(setting, "=")
+		configs = append(configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	for _, group := range shareGroups {
+	for _, group := range q.groups {
 		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				{Name: "share.auto.offset.reset", Value: new("earliest")},
-				{Name: "errors.deadletterqueue.topic.name", Value: new(deadLetterTopic)},
-			},
+			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, Configs: configs,
 		})
 	}
 	resp, err := req.RequestWith(ctx, q.k)
@@ -200,11 +206,11 @@ func (q *queueFixture) drained(ctx context.Context) error {
 		return err
 	}
 	defer admin.Close()
-	described, err := admin.DescribeShareGroupOffsets(ctx, shareGroups...)
+	described, err := admin.DescribeShareGroupOffsets(ctx, q.groups...)
 	if err != nil {
 		return err
 	}
-	for _, group := range shareGroups {
+	for _, group := range q.groups {
 		for _, r := range q.produced {
 			if o := described[group].Offsets[queueTopic][r.Partition]; o.StartOffset <= r.Offset || o.Lag != 0 {
 				return fmt.Errorf("offset %d of partition %d is not finished: %+v", r.Offset, r.Partition, described[group])

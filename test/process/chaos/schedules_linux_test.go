@@ -87,7 +87,8 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		},
 		FlushWithin: flushWithin,
 		Registry:    m.registry(),
-		Tails:       1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, Table: true, Clients: m.client,
+		Tails:       1, Members: 2, PollOffsets: true, Transactions: true, Groups: true, Queue: true, QueueWaits: true,
+		Table: true, Clients: m.client,
 	}
 	registryOnly := os.Getenv("TEST_LOAD") == "registry"
 	if registryOnly {

@@ -62,19 +62,34 @@ func ValidateAcks(acks []Ack, renewing bool) error {
 // Acknowledge applies all acks, or none. They must have passed ValidateAcks. It reports whether they depend on
 // the next write; renewals do not.
 func (p *Partition) Acknowledge(now time.Duration, owner Owner, acks []Ack) (needsWrite bool, err error) {
+	return p.acknowledge(now, owner, acks, true)
+}
+
+// AcknowledgeOnClose is Acknowledge for the request that closes a session. Its releases start no backoff, because
+// a client may release there the records that it has prefetched.
+func (p *Partition) AcknowledgeOnClose(now time.Duration, owner Owner, acks []Ack) (needsWrite bool, err error) {
+	return p.acknowledge(now, owner, acks, false)
+}
+
+func (p *Partition) acknowledge(now time.Duration, owner Owner, acks []Ack, backOff bool) (needsWrite bool, err error) {
 	for _, a := range acks {
 		if err := p.checkAck(now, owner, a); err != nil {
 			return false, fmt.Errorf("offsets %d to %d: %w", a.First, a.Last, err)
 		}
 	}
 	apply := func(first, last int64, t AckType) {
-		p.update(max(first, p.acksFrom()), last, func(s *span) {
+		first = max(first, p.acksFrom())
+		if first > last {
+			return
+		}
+		p.update(first, last, func(s *span) {
 			if t == Renew {
 				s.deadline = now + p.Rules.LockDuration
 				return
 			}
 			s.outcome, s.exhausted = p.Rules.outcome(t, s.Deliveries)
-			s.phase, p.dirty, needsWrite = staged, true, true
+			s.phase, s.failed = staged, backOff && t == Release
+			p.dirty, needsWrite = true, true
 		})
 	}
 	for _, a := range acks {
@@ -105,15 +120,20 @@ func (p *Partition) checkAck(now time.Duration, owner Owner, a Ack) error {
 	switch {
 	case first > a.Last:
 		return nil
-	case first < p.start || len(p.spans) == 0:
+	case first < p.StartOffset() || len(p.spans) == 0:
 		return ErrNotLocked
-	case a.Last >= p.end():
-		return fmt.Errorf("%w: the last delivered offset is %d", ErrInvalidAck, p.end()-1)
+	case a.Last >= p.end:
+		return fmt.Errorf("%w: the last delivered offset is %d", ErrInvalidAck, p.end-1)
 	}
-	for i := p.find(first); i < len(p.spans) && p.spans[i].First <= a.Last; i++ {
-		if s := &p.spans[i]; !s.held() || s.owner != owner || s.deadline <= now {
+	for i, next := p.find(first), first; next <= a.Last; i++ {
+		if i == len(p.spans) || p.spans[i].First > next {
 			return ErrNotLocked
 		}
+		s := &p.spans[i]
+		if !s.held() || s.owner != owner || s.deadline <= now {
+			return ErrNotLocked
+		}
+		next = s.Last + 1
 	}
 	if !p.Rules.Renewal && slices.Contains(a.Types, Renew) {
 		return ErrRenewalDisabled
@@ -140,16 +160,24 @@ func (r Rules) outcome(t AckType, deliveries int16) (state State, exhausted bool
 func (p *Partition) Expire(now time.Duration) (records int64) {
 	for i := range p.spans {
 		if s := &p.spans[i]; s.held() && s.deadline <= now {
-			s.State, s.exhausted = p.Rules.outcome(Release, s.Deliveries)
-			s.lock, p.dirty = lock{}, true
-			if s.State == Archiving {
-				s.lock = lock{phase: staged, outcome: Archiving}
-			}
 			records += s.Len()
+			p.release(now, s, true)
 		}
 	}
 	p.archiveDeleted()
 	return records
+}
+
+// release ends a delivery that was not acknowledged.
+func (p *Partition) release(now time.Duration, s *span, failed bool) {
+	s.outcome, s.exhausted = p.Rules.outcome(Release, s.Deliveries)
+	if s.outcome == Archiving {
+		s.State, s.lock, p.dirty = Archiving, lock{phase: staged, outcome: Archiving}, true
+		return
+	}
+	p.changed(Batch{First: s.First, Last: s.Last, State: s.outcome, Deliveries: s.Deliveries})
+	s.failed = failed
+	p.settle(now, s)
 }
 
 // Holds reports whether an owner has any lock.
@@ -157,7 +185,17 @@ func (p *Partition) Holds(owner Owner) bool {
 	return slices.ContainsFunc(p.spans, func(s span) bool { return s.State == Acquired && s.owner == owner })
 }
 
-// Abandon releases an owner's records. Those that it has acknowledged expire if their write fails.
+// Return is Abandon for an owner that has closed its session cleanly. Its records are available without a backoff.
+func (p *Partition) Return(now time.Duration, owner Owner) {
+	for i := range p.spans {
+		if s := &p.spans[i]; s.held() && s.owner == owner && s.deadline > now {
+			p.release(now, s, false)
+		}
+	}
+	p.Abandon(now, owner)
+}
+
+// Abandon expires an owner's locks. The records that it has acknowledged expire if their write fails.
 func (p *Partition) Abandon(now time.Duration, owner Owner) {
 	for i := range p.spans {
 		if s := &p.spans[i]; s.State == Acquired && s.owner == owner {

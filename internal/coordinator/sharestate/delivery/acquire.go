@@ -10,6 +10,8 @@ const maxOvershoot = 10_000
 type Extent struct {
 	First, Last int64
 	Gap         bool // compacted away, a transaction marker, or aborted
+	// Age is the time since the batch's greatest timestamp. It is negative if that is in the future or missing.
+	Age time.Duration
 }
 
 // Demand is what a consumer requests from a partition.
@@ -31,12 +33,18 @@ type Acquisition struct {
 	Suspect bool
 }
 
+// gap reports whether the span had nothing to deliver.
+func (s *span) gap() bool { return s.State == Archived && s.Deliveries == 0 }
+
 // room returns how many more records may enter delivery. As in Kafka, a complete record counts until the start
-// offset has passed it. Gaps do not count.
+// offset has passed it, unless only records in backoff keep that from happening. Gaps do not count.
 func (p *Partition) room() int64 {
+	if p.full() {
+		return 0
+	}
 	room := int64(p.Rules.MaxLocks)
 	for i := range p.spans {
-		if s := &p.spans[i]; s.State != Archived || s.Deliveries > 0 {
+		if s := &p.spans[i]; !s.gap() {
 			room -= s.Len()
 		}
 	}
@@ -44,11 +52,15 @@ func (p *Partition) room() int64 {
 }
 
 // Wanted returns the range of the log that has the next n available records, if it has no unknown gaps. It
-// reports false if the lock limit allows none.
+// reports false if the limits and the delay allow none. A response has the whole range, so the range ends early
+// rather than include more than n offsets that have left the spans.
 func (p *Partition) Wanted(n int) (first, last int64, ok bool) {
-	left := int64(n)
+	left, passed, previousEnd := int64(n), int64(0), int64(0)
 	add := func(from, count int64) {
-		if count = min(count, left); count <= 0 {
+		if ok {
+			passed += from - previousEnd
+		}
+		if count = min(count, left); count <= 0 || passed > int64(n) {
 			return
 		}
 		if !ok {
@@ -57,17 +69,23 @@ func (p *Partition) Wanted(n int) (first, last int64, ok bool) {
 		last, left = from+count-1, left-count
 	}
 	for i := range p.spans {
-		if s := &p.spans[i]; s.State == Available {
-			add(s.First, s.Len())
+		s, available := &p.spans[i], int64(0)
+		if s.State == Available {
+			available = s.Len()
 		}
+		add(s.First, available)
+		previousEnd = s.Last + 1
 	}
-	add(p.end(), p.room())
+	if !p.delay.blocked {
+		add(p.end, p.room())
+	}
 	return first, last, ok
 }
 
 // Acquire locks available records in a contiguous part of the log, and archives the gaps that it passes.
 func (p *Partition) Acquire(now time.Duration, d Demand, log []Extent) Acquisition {
-	a := acquirer{p: p, Demand: d, room: p.room(), lock: lock{owner: d.Owner, deadline: now + p.Rules.LockDuration}}
+	p.writer.due = 0 // a record may fail again before the next write
+	a := acquirer{p: p, now: now, Demand: d, room: p.room(), lock: lock{owner: d.Owner, deadline: now + p.Rules.LockDuration}}
 	for _, e := range log {
 		if e.Gap {
 			p.update(e.First, e.Last, func(s *span) {
@@ -88,6 +106,7 @@ type acquirer struct {
 	Demand
 	Acquisition
 	p    *Partition
+	now  time.Duration
 	room int64
 	lock lock
 }
@@ -95,18 +114,22 @@ type acquirer struct {
 // takeBatch locks the available records of a record batch. It reports false if a limit stopped it.
 func (a *acquirer) takeBatch(e Extent) bool {
 	p := a.p
-	for next := max(e.First, p.start); next <= e.Last; {
-		run, fresh := Batch{First: next, Last: e.Last}, true
+	for next := e.First; next <= e.Last; {
+		run, fresh := Batch{First: max(next, p.end), Last: e.Last}, true
 		if i := p.find(next); i < len(p.spans) {
 			run, fresh = p.spans[i].Batch, false
-			run.First = next
 		}
+		if run.First > next {
+			next = run.First
+			continue
+		}
+		run.First = next
 		if run.State != Available {
 			next = run.Last + 1
 			continue
 		}
 		n := min(a.allowance(run, fresh), e.Last-next+1)
-		if n <= 0 {
+		if n <= 0 || fresh && !p.delay.admit(a.now, p.Rules.Delay, e) {
 			return false
 		}
 		if fresh {

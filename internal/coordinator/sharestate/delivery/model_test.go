@@ -52,7 +52,7 @@ func newModel(t *testing.T, intn func(int) int) *model {
 			m.records[o] = modelRecord{gap: gap, endsBatch: o == end-1}
 		}
 	}
-	m.p, m.stored = Load(Snapshot{}, m.rules), &modelWrite{records: slices.Clone(m.records)}
+	m.p, m.stored = Load(0, Snapshot{}, m.rules), &modelWrite{records: slices.Clone(m.records)}
 	return m
 }
 
@@ -96,7 +96,7 @@ func (m *model) acquire() {
 	var log []Extent
 	for o, first, n := from, from, 1+m.intn(8); o < len(m.records) && len(log) < n; o++ {
 		if r := m.records[o]; r.endsBatch {
-			log, first = append(log, Extent{int64(first), int64(o), r.gap}), o+1
+			log, first = append(log, Extent{First: int64(first), Last: int64(o), Gap: r.gap}), o+1
 		}
 	}
 	a := m.p.Acquire(m.now, d, log)
@@ -229,7 +229,7 @@ func (m *model) durable() []modelRecord {
 func (m *model) write() {
 	if m.writing == nil {
 		m.writes++
-		m.writing = &modelWrite{m.p.BeginWrite(), m.durable()}
+		m.writing = &modelWrite{m.p.BeginWrite().Snapshot, m.durable()}
 		return
 	}
 	committed := m.intn(5) != 1
@@ -237,7 +237,8 @@ func (m *model) write() {
 		m.stored = m.writing
 	}
 	m.writing = nil
-	if m.p.EndWrite(committed); committed {
+	m.p.EndWrite(m.now, committed)
+	if committed {
 		m.committed = m.writes
 	}
 	for o := range m.records {
@@ -262,7 +263,7 @@ func (m *model) trim(logStart int) {
 
 func (m *model) reload() {
 	s := m.stored.snapshot
-	m.p, m.records, m.writing, m.end = Load(s, m.rules), slices.Clone(m.stored.records), nil, 0
+	m.p, m.records, m.writing, m.end = Load(0, s, m.rules), slices.Clone(m.stored.records), nil, 0
 	var complete int64
 	for o, r := range m.records {
 		if r.state != Available || r.deliveries > 0 {
@@ -272,7 +273,7 @@ func (m *model) reload() {
 			complete++
 		}
 	}
-	if s.StartOffset != int64(firstIncomplete(m.records)) || s.StartOffset+int64(s.Completed()) != complete {
+	if s.StartOffset != int64(firstIncomplete(m.records)) || s.StartOffset+s.Completed() != complete {
 		m.t.Fatalf("stored %+v, want start %d and %d complete records", s, firstIncomplete(m.records), complete)
 	}
 	m.trim(m.logStart)
@@ -337,8 +338,8 @@ func (m *model) step() {
 
 func (m *model) compare() {
 	start := firstIncomplete(m.records)
-	if m.p.StartOffset() != int64(start) || m.p.end() != int64(m.end) {
-		m.t.Fatalf("offsets %d to %d, want %d to %d", m.p.StartOffset(), m.p.end(), start, m.end)
+	if m.p.StartOffset() != int64(start) || m.p.end != int64(m.end) {
+		m.t.Fatalf("offsets %d to %d, want %d to %d", m.p.StartOffset(), m.p.end, start, m.end)
 	}
 	var deadlines []time.Duration
 	for o := start; o < m.end; o++ {

@@ -16,17 +16,25 @@ type Rules struct {
 	LockDuration  time.Duration // share.record.lock.duration.ms
 	Renewal       bool          // share.renew.acknowledge.enable
 	DeadLetters   bool          // the group has a dead-letter topic
+	Backoff       Backoff
+	MaxWaiting    int           // share.partition.max.waiting.records
+	Delay         time.Duration // share.delivery.delay.ms
 }
 
 // Partition is the delivery state of a share partition. It is not safe for concurrent use. Times are
 // durations since an instant of the caller's choice.
 type Partition struct {
-	// Rules may be changed between calls.
+	// Rules may be changed between calls. Advance applies them to the records that wait.
 	Rules Rules
 
-	start    int64
-	spans    []span // contiguous from start; all later offsets are available and were never delivered
+	// Each offset below end is in a span, is in retries, or is complete. Later offsets were never delivered.
+	spans   []span // ascending and disjoint
+	retries retries
+	end     int64
+
+	delay    delay
 	logStart int64
+	writer   writer
 	dirty    bool
 }
 
@@ -42,6 +50,7 @@ type lock struct {
 	deadline time.Duration
 	phase    phase
 	outcome  State // after the change has committed
+	failed   bool  // the change is a failed delivery, which starts a backoff
 }
 
 // phase is the progress of a change that waits for its commit.
@@ -61,14 +70,39 @@ func (s *span) become(state State) {
 	s.State, s.lock, s.exhausted = state, lock{}, s.exhausted && state == Archiving
 }
 
+// inBackoff marks a span whose records have moved to the retries, until normalize removes it.
+const inBackoff State = -1
+
+// settle gives a span the outcome of its delivery.
+func (p *Partition) settle(now time.Duration, s *span) {
+	failed := s.failed
+	s.become(s.outcome)
+	if failed && s.State == Available && p.Rules.Backoff.Initial > 0 {
+		p.backOff(s, now)
+	}
+}
+
+func (p *Partition) backOff(s *span, failedAt time.Duration) {
+	p.retries.use(p.Rules.Backoff)
+	p.retries.add(s.Batch, failedAt)
+	s.State = inBackoff
+}
+
 // Load returns the partition that a snapshot describes. Offsets between its batches were never acknowledged,
-// so they are available.
-func Load(s Snapshot, rules Rules) *Partition {
-	p := &Partition{Rules: rules, start: s.StartOffset}
+// so they are available. The time of a failed delivery is not stored, so its backoff starts again.
+func Load(now time.Duration, s Snapshot, rules Rules) *Partition {
+	p := &Partition{Rules: rules, end: s.StartOffset, delay: delay{dueBelow: s.DueBelow}, writer: writer{storedDue: s.DueBelow}}
 	for _, b := range s.Batches {
+		failedAt := now
+		if b.Last < s.DueBelow {
+			failedAt = longAgo
+		}
 		p.update(b.First, b.Last, func(s *span) {
 			s.State, s.Deliveries = b.State, b.Deliveries
 			s.exhausted = b.State == Archiving && b.Deliveries >= rules.DeliveryLimit // the cause is not stored
+			if b.State == Available && b.Deliveries > 0 && rules.Backoff.Initial > 0 {
+				p.backOff(s, failedAt)
+			}
 		})
 	}
 	p.normalize()
@@ -76,14 +110,15 @@ func Load(s Snapshot, rules Rules) *Partition {
 }
 
 // StartOffset returns the offset below which delivery is complete.
-func (p *Partition) StartOffset() int64 { return p.start }
-
-// end returns the offset after the last span.
-func (p *Partition) end() int64 {
-	if len(p.spans) == 0 {
-		return p.start
+func (p *Partition) StartOffset() int64 {
+	start := p.end
+	if len(p.spans) > 0 {
+		start = p.spans[0].First
 	}
-	return p.spans[len(p.spans)-1].Last + 1
+	if len(p.retries.list) > 0 {
+		start = min(start, p.retries.list[0].First)
+	}
+	return start
 }
 
 // find returns the index of the first span that ends at or after offset.
@@ -102,14 +137,12 @@ func (p *Partition) split(offset int64) int {
 	return i + 1
 }
 
-// update calls change for spans that cover exactly the offsets from first to last, except for those below the
-// start offset. The caller normalizes afterward.
+// update calls change for spans that cover exactly the offsets from first to last, except for those below end
+// that are in no span. The caller normalizes afterward.
 func (p *Partition) update(first, last int64, change func(*span)) {
-	if first = max(first, p.start); first > last {
-		return
-	}
-	if end := p.end(); last >= end {
-		p.spans = append(p.spans, span{Batch: Batch{First: end, Last: last}})
+	if last >= p.end {
+		p.spans = append(p.spans, span{Batch: Batch{First: p.end, Last: last}})
+		p.end = last + 1
 	}
 	from, to := p.split(first), p.split(last+1)
 	for i := from; i < to; i++ {
@@ -117,13 +150,14 @@ func (p *Partition) update(first, last int64, change func(*span)) {
 	}
 }
 
-// normalize advances the start offset and merges neighbors that are alike.
+// normalize merges neighbors that are alike. It removes complete spans unless they directly follow another span, so
+// the records after one in backoff leave the lock limit as soon as they are complete.
 func (p *Partition) normalize() {
 	kept := p.spans[:0]
 	for _, s := range p.spans {
 		switch n := len(kept); {
-		case n == 0 && s.State.Terminal():
-			p.start = s.Last + 1
+		case s.State == inBackoff:
+		case s.State.Terminal() && (n == 0 || kept[n-1].Last+1 < s.First):
 		case n > 0 && kept[n-1].continuedBy(s.Batch) && kept[n-1].lock == s.lock && kept[n-1].exhausted == s.exhausted:
 			kept[n-1].Last = s.Last
 		default:
@@ -138,59 +172,17 @@ func (p *Partition) normalize() {
 const (
 	// spanBytes is the memory of a span, and of its batch in a write.
 	spanBytes = 80
+	// retryBytes is the memory of a retry, and of its two batches in a write.
+	retryBytes = 88
+	// arrivalBytes is the memory of an arrival.
+	arrivalBytes = 16
 	// idleSpans is the capacity that a partition keeps without records in flight.
 	idleSpans = 16
 )
 
-// Bytes estimates the memory for the records in flight.
-func (p *Partition) Bytes() int64 { return int64(cap(p.spans)) * spanBytes }
-
-// Dirty reports whether there are changes that no write contains.
-func (p *Partition) Dirty() bool { return p.dirty }
-
-// BeginWrite returns the state to store, with all acknowledgements so far. EndWrite must follow before the next
-// BeginWrite. Locks are not stored, so a delivery that a failover interrupts does not count.
-func (p *Partition) BeginWrite() Snapshot {
-	p.dirty = false
-	snap := Snapshot{StartOffset: p.start}
-	for i := range p.spans {
-		s := &p.spans[i]
-		b := s.Batch
-		switch {
-		case s.held():
-			b.State, b.Deliveries = Available, b.Deliveries-1
-		case s.phase == staged:
-			b.State, s.phase = s.outcome, writing
-		}
-		switch n := len(snap.Batches); {
-		case b.First == snap.StartOffset && b.State.Terminal():
-			snap.StartOffset = b.Last + 1
-		case b.State == Available && b.Deliveries == 0:
-		case n > 0 && snap.Batches[n-1].continuedBy(b):
-			snap.Batches[n-1].Last = b.Last
-		default:
-			snap.Batches = append(snap.Batches, b)
-		}
-	}
-	return snap
-}
-
-// EndWrite applies the acknowledgements of the current write if it has committed. Otherwise their records keep
-// their locks: the owner can repeat the acknowledgement, or the locks expire.
-func (p *Partition) EndWrite(committed bool) {
-	p.dirty = p.dirty || !committed
-	for i := range p.spans {
-		switch s := &p.spans[i]; {
-		case s.phase != writing:
-		case committed:
-			s.become(s.outcome)
-		case s.State == Archiving:
-			s.phase = staged
-		default:
-			s.lock, s.exhausted = lock{owner: s.owner, deadline: s.deadline}, false
-		}
-	}
-	p.archiveDeleted()
+// Bytes estimates the memory for the records that are in flight or wait.
+func (p *Partition) Bytes() int64 {
+	return int64(cap(p.spans)*spanBytes + cap(p.retries.list)*retryBytes + cap(p.delay.arrivals)*arrivalBytes)
 }
 
 // Trim archives the records below the log start offset, and reports whether that offset has advanced. It spares
@@ -205,7 +197,11 @@ func (p *Partition) Trim(logStart int64) bool {
 }
 
 func (p *Partition) archiveDeleted() {
-	p.update(p.start, p.logStart-1, func(s *span) {
+	for _, b := range p.retries.takeBelow(p.logStart) {
+		b.State = Archived
+		p.changed(b)
+	}
+	p.update(0, p.logStart-1, func(s *span) {
 		if s.State == Available || s.held() && !p.Rules.DeadLetters {
 			p.archive(s)
 		}
@@ -215,7 +211,7 @@ func (p *Partition) archiveDeleted() {
 
 func (p *Partition) archive(s *span) {
 	s.become(Archived)
-	p.dirty = true
+	p.changed(s.Batch)
 }
 
 // DeadLetters are records that are owed to the dead-letter topic for the same cause.
@@ -240,7 +236,9 @@ func (p *Partition) DeadLetters(limit int64) (d DeadLetters) {
 // Archive completes the first n records of d.
 func (p *Partition) Archive(d DeadLetters, n int64) {
 	for _, b := range d.Batches {
-		p.update(b.First, min(b.Last, b.First+n-1), p.archive)
+		if n > 0 {
+			p.update(b.First, min(b.Last, b.First+n-1), p.archive)
+		}
 		n -= b.Len()
 	}
 	p.normalize()

@@ -14,11 +14,11 @@ var defaults = Rules{DeliveryLimit: 5, MaxLocks: 2000, LockDuration: time.Second
 func TestPoisonRecordIsArchivedAlone(t *testing.T) {
 	for limit := int16(3); limit <= 10; limit++ {
 		for _, poison := range []int64{0, 137, 499} {
-			p := Load(Snapshot{}, defaults)
+			p := Load(0, Snapshot{}, defaults)
 			p.Rules.DeliveryLimit = limit
 			for {
 				p.BeginWrite()
-				p.EndWrite(true)
+				p.EndWrite(0, true)
 				a := p.Acquire(0, Demand{Owner: 1, MaxRecords: 500}, []Extent{{First: 0, Last: 499}})
 				if a.Records == 0 {
 					break
@@ -42,7 +42,7 @@ func TestPoisonRecordIsArchivedAlone(t *testing.T) {
 }
 
 func TestGapsInLoadedStateAreDelivered(t *testing.T) {
-	p := Load(Snapshot{StartOffset: 10, Batches: []Batch{{12, 13, Acknowledged, 1}, {16, 16, Archived, 1}, {17, 17, Available, 1}}}, defaults)
+	p := Load(0, Snapshot{StartOffset: 10, Batches: []Batch{{12, 13, Acknowledged, 1}, {16, 16, Archived, 1}, {17, 17, Available, 1}}}, defaults)
 	got := p.Acquire(0, Demand{Owner: 1, MaxRecords: 500}, []Extent{{First: 0, Last: 19}}).Ranges
 	if want := "[{10 11 acquired 1} {14 15 acquired 1} {17 17 acquired 2} {18 19 acquired 1}]"; fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s", got, want)
@@ -65,7 +65,7 @@ func TestTruncate(t *testing.T) {
 }
 
 func TestHugeBatchIsDeliveredInParts(t *testing.T) {
-	a := Load(Snapshot{}, defaults).Acquire(0, Demand{Owner: 1, MaxRecords: 1}, []Extent{{First: 0, Last: math.MaxInt32}})
+	a := Load(0, Snapshot{}, defaults).Acquire(0, Demand{Owner: 1, MaxRecords: 1}, []Extent{{First: 0, Last: math.MaxInt32}})
 	if a.Records != defaults.MaxLocks+maxOvershoot {
 		t.Errorf("acquired %d records", a.Records)
 	}
@@ -77,7 +77,7 @@ func FuzzAcknowledge(f *testing.F) {
 	f.Add(int64(0), int64(2), []byte{1}, int64(2), int64(10))
 	f.Add(int64(0), int64(math.MaxInt64), []byte{}, int64(math.MinInt64), int64(math.MaxInt64))
 	f.Fuzz(func(t *testing.T, first, last int64, types []byte, nextFirst, nextLast int64) {
-		p := Load(Snapshot{}, defaults)
+		p := Load(0, Snapshot{}, defaults)
 		for owner := range Owner(2) {
 			p.Acquire(0, Demand{Owner: owner, MaxRecords: 10, Strict: true}, []Extent{{First: 0, Last: 99}})
 		}

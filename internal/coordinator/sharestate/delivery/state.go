@@ -54,6 +54,8 @@ type Snapshot struct {
 	// EpochBound is the first leader epoch whose records the snapshot cannot describe, or 0 if that is unknown. A
 	// log that has lost its tail reuses the offsets, but only in a later epoch.
 	EpochBound int32
+	// DueBelow is an offset below which all records have served their backoff and delay; see Partition.Suspend.
+	DueBelow int64
 }
 
 // Predates reports whether the snapshot is known to be from before a leader epoch.
@@ -71,7 +73,7 @@ func (s Snapshot) End() int64 {
 
 // Truncate returns the snapshot without the state of the offsets from end on.
 func (s Snapshot) Truncate(end int64) Snapshot {
-	s.StartOffset = min(s.StartOffset, end)
+	s.StartOffset, s.DueBelow = min(s.StartOffset, end), min(s.DueBelow, end)
 	s.Batches = slices.DeleteFunc(slices.Clone(s.Batches), func(b Batch) bool { return b.First >= end })
 	if n := len(s.Batches); n > 0 {
 		s.Batches[n-1].Last = min(s.Batches[n-1].Last, end-1)
@@ -80,12 +82,11 @@ func (s Snapshot) Truncate(end int64) Snapshot {
 }
 
 // Completed returns the number of offsets from StartOffset on whose delivery is complete. They do not count as lag.
-func (s Snapshot) Completed() int32 {
-	var n int64
+func (s Snapshot) Completed() (n int64) {
 	for _, b := range s.Batches {
 		if b.State.Terminal() {
 			n += b.Len()
 		}
 	}
-	return int32(min(n, 1<<31-1))
+	return n
 }

@@ -50,6 +50,7 @@ type Exporter struct {
 	newest, oldest                                         *prometheus.Desc
 	members, committed, committedSum, lag, lagSum          *prometheus.Desc
 	lagRecords, lagSeconds, unknownLag, unknownGroups      *prometheus.Desc
+	shareWaiting, shareLastDue                             *prometheus.Desc
 	shareMembers, shareLag, unknownShareLag                *prometheus.Desc
 }
 
@@ -97,6 +98,10 @@ func New(o Options) *Exporter {
 	e.shareMembers = desc("chronik_sharegroup_members", "Number of members of the share group.", "sharegroup")
 	e.shareLag = desc("chronik_sharegroup_lag_records",
 		"Offsets of the topic that the share group has not finished, including records in flight. Absent until the group has a start offset.", "sharegroup", "topic")
+	e.shareWaiting = desc("chronik_sharegroup_waiting_records",
+		"The part of chronik_sharegroup_lag_records that is not due yet. Absent unless the group has a backoff or a delay.", "sharegroup", "topic")
+	e.shareLastDue = desc("chronik_sharegroup_waiting_seconds",
+		"Time until the last of chronik_sharegroup_waiting_records is due.", "sharegroup", "topic")
 	e.unknownShareLag = desc("chronik_sharegroup_lag_unknown",
 		"Number of share partitions whose lag is unknown because their leader or the coordinator of their state did not respond.")
 	return e

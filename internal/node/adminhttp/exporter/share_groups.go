@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/share/sharelag"
 )
@@ -25,7 +26,10 @@ func (e *Exporter) shareGroups(img *metadata.Image, groups []group.Usage, out *s
 	}
 	ctx, cancel := context.WithTimeout(e.ctx, backlogTimeout)
 	defer cancel()
-	lags, unknown := sumShareLags(keys, e.o.ShareLag.Read(ctx, img, keys))
+	progress := e.o.ShareLag.Read(ctx, img, keys)
+	e.o.ShareLag.AddWaits(ctx, img, keys, progress)
+	lags, unknown := sumShareLags(keys, progress)
+	waits := sumShareWaits(keys, progress)
 	gauge(out.c, e.unknownShareLag, unknown)
 	for _, g := range groups {
 		if !utf8.ValidString(g.Group) {
@@ -34,8 +38,15 @@ func (e *Exporter) shareGroups(img *metadata.Image, groups []group.Usage, out *s
 		}
 		all := []prometheus.Metric{sample(e.shareMembers, int64(g.Members), g.Group)}
 		for topic := range g.Shared {
-			if lag, known := lags[groupTopic{g.Group, topic}]; known {
-				all = append(all, sample(e.shareLag, lag, g.Group, img.TopicByID(topic).Name))
+			lag, known := lags[groupTopic{g.Group, topic}]
+			if !known {
+				continue
+			}
+			name := img.TopicByID(topic).Name
+			all = append(all, sample(e.shareLag, lag, g.Group, name))
+			if w, found := waits[groupTopic{g.Group, topic}]; found {
+				all = append(all, sample(e.shareWaiting, w.Records, g.Group, name),
+					prometheus.MustNewConstMetric(e.shareLastDue, prometheus.GaugeValue, w.Last.Seconds(), g.Group, name))
 			}
 		}
 		out.take(all)
@@ -50,16 +61,29 @@ type groupTopic struct {
 func sumShareLags(keys []sharestate.Key, progress []sharelag.Progress) (lags map[groupTopic]int64, unknown int64) {
 	lags = map[groupTopic]int64{}
 	for i, p := range progress {
-		if p.Err != nil {
+		if p.Err != nil || p.WaitsUnknown { // without the waits, the lag would raise a false alert
 			unknown++
 		} else if p.Lag >= 0 {
 			lags[groupTopic{keys[i].Group, keys[i].Topic}] += p.Lag
 		}
 	}
 	for i, p := range progress {
-		if at := (groupTopic{keys[i].Group, keys[i].Topic}); p.Err != nil && lags[at] == 0 {
+		if at := (groupTopic{keys[i].Group, keys[i].Topic}); (p.Err != nil || p.WaitsUnknown) && lags[at] == 0 {
 			delete(lags, at) // 0 would claim that the queue is empty
 		}
 	}
 	return lags, unknown
+}
+
+func sumShareWaits(keys []sharestate.Key, progress []sharelag.Progress) map[groupTopic]delivery.Waits {
+	sums := map[groupTopic]delivery.Waits{}
+	for i, p := range progress {
+		if p.Waits != nil {
+			at := groupTopic{keys[i].Group, keys[i].Topic}
+			sum := sums[at]
+			sum.Add(p.Waits.Records, p.Waits.Next, p.Waits.Last)
+			sums[at] = sum
+		}
+	}
+	return sums
 }

@@ -21,6 +21,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
  */
 public final class ShareWorker implements Runnable {
     private static final int MAX_POLL_RECORDS = 5;
+    /** How long after its timestamp a record with the value "outage" fails. */
+    private static final long OUTAGE_MILLIS = 30_000;
     private static volatile boolean stopping;
 
     private final String group;
@@ -98,6 +100,7 @@ public final class ShareWorker implements Runnable {
         return switch (r.value()) {
             case "reject" -> AcknowledgeType.REJECT;
             case "release" -> r.deliveryCount().orElseThrow() == 1 ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
+            case "outage" -> System.currentTimeMillis() < r.timestamp() + OUTAGE_MILLIS ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT;
             case "renew" -> group.endsWith("-renew") && !outlastedLock(r) ? AcknowledgeType.RENEW : AcknowledgeType.ACCEPT;
             default -> AcknowledgeType.ACCEPT;
         };

@@ -1,0 +1,68 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+)
+
+// Amend applies an update, which has the batches that have changed. Its start offset is NoOffset if that has not.
+// Where batches overlap, the higher delivery count wins, and then the higher state, as in Kafka. Amend changes the
+// batches in place.
+func (s *Snapshot) Amend(update Snapshot) {
+	if update.StartOffset != NoOffset {
+		s.StartOffset = update.StartOffset
+	}
+	for _, b := range update.Batches {
+		s.overlay(b)
+	}
+	s.Batches = skipBelow(s.StartOffset, s.Batches)
+	if len(s.Batches) > 0 {
+		s.Batches[0].First = max(s.Batches[0].First, s.StartOffset)
+	}
+	s.EpochBound, s.DueBelow = update.EpochBound, 0
+}
+
+// overlay merges a batch with those that it overlaps or touches.
+func (s *Snapshot) overlay(b Batch) {
+	from := sort.Search(len(s.Batches), func(i int) bool { return s.Batches[i].Last+1 >= b.First })
+	to := sort.Search(len(s.Batches), func(i int) bool { return s.Batches[i].First-1 > b.Last })
+	s.Batches = slices.Replace(s.Batches, from, to, merge(s.Batches[from:to], []Batch{b})...)
+}
+
+// merge overlays two ascending lists of disjoint batches.
+func merge(a, b []Batch) (merged []Batch) {
+	for from := int64(0); ; {
+		a, b = skipBelow(from, a), skipBelow(from, b)
+		heads := make([]Batch, 0, 2)
+		heads = append(append(heads, a[:min(1, len(a))]...), b[:min(1, len(b))]...)
+		if len(heads) == 0 {
+			return merged
+		}
+		next := slices.MaxFunc(heads, func(x, y Batch) int {
+			startsEarlier := cmp.Compare(max(from, y.First), max(from, x.First))
+			return cmp.Or(startsEarlier, cmp.Compare(x.Deliveries, y.Deliveries), cmp.Compare(x.State, y.State))
+		})
+		next.First = max(from, next.First)
+		for _, h := range heads {
+			if h.First > next.First {
+				next.Last = min(next.Last, h.First-1)
+			} else {
+				next.Last = min(next.Last, h.Last)
+			}
+		}
+		if n := len(merged) - 1; n >= 0 && merged[n].continuedBy(next) {
+			merged[n].Last = next.Last
+		} else {
+			merged = append(merged, next)
+		}
+		from = next.Last + 1
+	}
+}
+
+func skipBelow(offset int64, batches []Batch) []Batch {
+	for len(batches) > 0 && batches[0].Last < offset {
+		batches = batches[1:]
+	}
+	return batches
+}

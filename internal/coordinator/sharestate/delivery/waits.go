@@ -1,0 +1,129 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Waits describes the records of a partition that are not due yet.
+type Waits struct {
+	Records int64
+	// Next and Last are the times until the first and the last of them are due.
+	Next, Last time.Duration
+	// Full reports that Rules.MaxWaiting holds back records that were never delivered.
+	Full bool
+}
+
+// Add counts records that are due between two times from now.
+func (w *Waits) Add(records int64, next, last time.Duration) {
+	if w.Records == 0 || next < w.Next {
+		w.Next = next
+	}
+	w.Records += records
+	w.Last = max(w.Last, last)
+}
+
+// Observe records the end of the log, from which the delay learns when records have arrived.
+func (p *Partition) Observe(now time.Duration, logEnd int64) {
+	if p.Rules.Delay > 0 {
+		p.delay.observe(now, p.Rules.Delay, logEnd)
+	}
+}
+
+// Advance makes the records available that are due under the current rules, as far as the lock limit allows. It
+// reports whether there were any.
+func (p *Partition) Advance(now time.Duration) (released bool) {
+	if p.delay.blocked && (now >= p.delay.since+p.Rules.Delay || p.Rules.Delay == 0) {
+		p.delay.blocked, released = false, true
+	}
+	p.retries.use(p.Rules.Backoff)
+	if p.retries.records == 0 || now < p.retries.next || p.retryRoom() <= 0 {
+		return released
+	}
+	due := p.retries.takeDue(now, p.retryRoom())
+	for _, b := range due {
+		p.spans = append(p.spans, span{Batch: b})
+	}
+	slices.SortFunc(p.spans, func(a, b span) int { return cmp.Compare(a.First, b.First) })
+	p.normalize()
+	return released || len(due) > 0
+}
+
+// retryRoom returns how many records may return from their backoff. They take precedence over first deliveries,
+// because complete records do not count against them.
+func (p *Partition) retryRoom() int64 {
+	room := int64(p.Rules.MaxLocks)
+	for i := range p.spans {
+		if s := &p.spans[i]; !s.State.Terminal() {
+			room -= s.Len()
+		}
+	}
+	return room
+}
+
+// NextDue returns when Advance must be called, or false if no time has to pass for it.
+func (p *Partition) NextDue() (at time.Duration, ok bool) {
+	if p.delay.blocked {
+		at, ok = p.delay.since+p.Rules.Delay, true
+	}
+	if p.retries.records > 0 && (!ok || p.retries.next < at) && p.retryRoom() > 0 {
+		at, ok = p.retries.next, true
+	}
+	return at, ok
+}
+
+// full reports whether the records in backoff have reached their limit.
+func (p *Partition) full() bool {
+	return p.retries.records > 0 && p.retries.records >= int64(p.Rules.MaxWaiting)
+}
+
+// Full reports whether Rules.MaxWaiting holds back records of a log with the given end.
+func (p *Partition) Full(logEnd int64) bool { return p.full() && p.end < logEnd }
+
+// Retries describes the records in backoff.
+func (p *Partition) Retries(now time.Duration) (w Waits) {
+	for _, r := range p.retries.list {
+		if r.due > now {
+			w.Add(r.Len(), r.due-now, r.due-now)
+		}
+	}
+	return w
+}
+
+// Undelivered returns the offset from which on no record was delivered, and how long the delay is known to hold
+// back that offset.
+func (p *Partition) Undelivered(now time.Duration) (offset int64, wait time.Duration) {
+	if p.delay.blocked {
+		wait = max(p.delay.since+p.Rules.Delay-now, 0)
+	}
+	return p.end, wait
+}
+
+// Suspend prepares a partition without consumers for being unloaded. It returns how long the partition must stay
+// loaded. After that, it may require another write.
+//
+// Load restarts the waits. A consumer that runs only briefly would therefore never see their end, unless the
+// partition stays loaded until then, and stores that they are over.
+func (p *Partition) Suspend(now time.Duration) (remaining time.Duration) {
+	remaining = p.Retries(now).Last
+	if p.delay.byArrival {
+		_, delayed := p.Undelivered(now)
+		remaining = max(remaining, delayed)
+	}
+	if remaining > 0 {
+		return remaining
+	}
+	var below int64
+	failed := func(s span) bool { return s.State == Available && s.Deliveries > 0 }
+	if p.Rules.Backoff.Initial > 0 && (p.retries.records > 0 || slices.ContainsFunc(p.spans, failed)) {
+		below = p.end
+	}
+	if served := p.delay.servedBelow(now, p.Rules.Delay); p.Rules.Delay > 0 && served > p.end {
+		below = served
+	}
+	if below > p.writer.storedDue {
+		p.writer.due, p.writer.credit, p.dirty = below, 0, true
+	}
+	return 0
+}

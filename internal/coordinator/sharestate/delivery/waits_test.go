@@ -1,0 +1,204 @@
+package delivery
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestBackoffDoublesUpToItsMaximum(t *testing.T) {
+	for _, tc := range []struct {
+		backoff Backoff
+		want    []time.Duration
+	}{
+		{Backoff{Max: time.Hour}, []time.Duration{0, 0, 0, 0}},
+		{Backoff{Initial: 5, Max: 30}, []time.Duration{5, 10, 20, 30}},
+		{Backoff{Initial: 50, Max: 30}, []time.Duration{50, 50, 50, 50}},
+	} {
+		for i, want := range tc.want {
+			if got := tc.backoff.Wait(int16(i + 1)); got != want {
+				t.Errorf("%+v waits %d after %d deliveries, want %d", tc.backoff, got, i+1, want)
+			}
+		}
+	}
+}
+
+func TestJitterSpreadsPartitionsOverATenthOfTheWait(t *testing.T) {
+	var waits []time.Duration
+	for seed := range uint64(200) {
+		failedAt := time.Duration(seed) * 7 * time.Millisecond
+		waits = append(waits, Backoff{Initial: time.Minute, Seed: seed}.due(failedAt, 1)-failedAt)
+	}
+	if least, most := slices.Min(waits), slices.Max(waits); least < time.Minute || most > 66*time.Second || most-least < 4*time.Second {
+		t.Errorf("the waits range from %v to %v", least, most)
+	}
+}
+
+// job is what a consumer knows about a record.
+type job struct {
+	stamp, arrival time.Duration
+	deliveries     int16
+	notBefore      time.Duration // because of a committed release
+	accepted       bool          // and committed
+	lettered       bool
+}
+
+// queue drives a Partition as its leader does, and stores its writes as the coordinator does.
+type queue struct {
+	t      *testing.T
+	rng    *rand.Rand
+	rules  Rules
+	p      *Partition
+	now    time.Duration
+	jobs   []job
+	held   []int64
+	stored Snapshot
+
+	updates, mostWaiting int
+}
+
+func (q *queue) produce(n int) {
+	for range n {
+		skew := []time.Duration{0, 0, 0, -time.Second, 1000 * time.Hour}[q.rng.IntN(5)]
+		q.jobs = append(q.jobs, job{stamp: q.now + skew, arrival: q.now})
+	}
+	q.p.Observe(q.now, int64(len(q.jobs)))
+}
+
+func (q *queue) acquire() {
+	q.p.Advance(q.now)
+	first, last, ok := q.p.Wanted(100)
+	if !ok {
+		return
+	}
+	var log []Extent
+	for o := first; o <= min(last, int64(len(q.jobs))-1); o++ {
+		log = append(log, Extent{First: o, Last: o, Age: q.now - q.jobs[o].stamp})
+	}
+	for _, b := range q.p.Acquire(q.now, Demand{Owner: 1, MaxRecords: 100, Strict: true}, log).Ranges {
+		for o := b.First; o <= b.Last; o++ {
+			j := &q.jobs[o]
+			if j.accepted || q.now < max(j.notBefore, min(j.stamp, j.arrival)+q.rules.Delay) {
+				q.t.Fatalf("offset %d is delivered at %v: %+v", o, q.now, *j)
+			}
+			j.deliveries, q.held = b.Deliveries, append(q.held, o)
+		}
+	}
+	if len(q.held) > 2*q.rules.MaxLocks {
+		q.t.Fatalf("%d records are locked", len(q.held))
+	}
+}
+
+// acknowledge releases a third of the held records, accepts the others, and writes.
+func (q *queue) acknowledge() {
+	slices.Sort(q.held)
+	var acks []Ack
+	for _, o := range q.held {
+		acks = append(acks, Ack{o, o, []AckType{[]AckType{Accept, Accept, Release}[q.rng.IntN(3)]}})
+	}
+	if _, err := q.p.Acknowledge(q.now, 1, acks); err != nil {
+		q.t.Fatal(err)
+	}
+	if !q.write() {
+		return // the consumer repeats the acknowledgments
+	}
+	for _, a := range acks {
+		j := &q.jobs[a.First]
+		j.accepted, j.notBefore = a.Types[0] == Accept, q.now+q.rules.Backoff.Wait(j.deliveries)
+	}
+	q.held = nil
+}
+
+// write reports whether the write has committed. Every write must leave the state that a snapshot has.
+func (q *queue) write() bool {
+	w := q.p.BeginWrite()
+	whole := q.p.snapshot()
+	committed := q.rng.IntN(50) > 0
+	q.p.EndWrite(q.now, committed)
+	switch {
+	case !committed:
+		return false
+	case w.Update:
+		q.stored.Amend(w.Snapshot)
+		q.updates++
+	default:
+		q.stored = w.Snapshot
+	}
+	if q.stored.StartOffset != whole.StartOffset || !slices.Equal(unfinished(q.stored), unfinished(whole)) || q.stored.Completed() != whole.Completed() {
+		q.t.Fatalf("the stored state is %v, want %v", q.stored, whole)
+	}
+	return true
+}
+
+func unfinished(s Snapshot) []Batch {
+	return slices.DeleteFunc(slices.Clone(s.Batches), func(b Batch) bool { return b.State.Terminal() })
+}
+
+func (q *queue) step() {
+	switch n := q.rng.IntN(200); {
+	case n < 70:
+		q.acquire()
+	case n < 140:
+		q.acknowledge()
+	case n < 180:
+		q.now += time.Duration(q.rng.IntN(300)) * time.Millisecond
+	case n < 183:
+		q.p.Abandon(q.now, 1)
+		q.held = nil
+	case n < 196:
+		letters := q.p.DeadLetters(1000)
+		for _, b := range letters.Batches {
+			for o := b.First; o <= b.Last; o++ {
+				q.jobs[o].lettered = true
+			}
+		}
+		q.p.Archive(letters, 1000)
+	case n < 199 && len(q.held) == 0:
+		q.p.Suspend(q.now)
+	case n == 199:
+		q.p, q.held = Load(q.now, q.stored, q.rules), nil
+		q.p.Observe(q.now, int64(len(q.jobs)))
+	}
+	q.mostWaiting = max(q.mostWaiting, int(q.p.retries.records))
+}
+
+// TestNoRecordIsEarlyOrLost runs queues through failed writes, crashed consumers and leader changes.
+func TestNoRecordIsEarlyOrLost(t *testing.T) {
+	updates := 0
+	for seed := range uint64(12) {
+		rules := Rules{
+			DeliveryLimit: 3, MaxLocks: 100, LockDuration: time.Hour, DeadLetters: true, MaxWaiting: 300,
+			Backoff: Backoff{Initial: time.Second, Max: time.Minute, Seed: seed}, Delay: time.Duration(seed%2) * time.Second,
+		}
+		q := &queue{t: t, rng: rand.New(rand.NewPCG(seed, 0)), rules: rules, p: Load(0, Snapshot{}, rules)}
+		for steps := 0; len(q.jobs) < 3000 || q.stored.StartOffset < int64(len(q.jobs)); steps++ {
+			if len(q.jobs) < 3000 {
+				q.produce(q.rng.IntN(50))
+			}
+			q.step()
+			if steps > 50_000 {
+				t.Fatalf("seed %d stalls at offset %d", seed, q.stored.StartOffset)
+			}
+		}
+		if o := slices.IndexFunc(q.jobs, func(j job) bool { return j.accepted == j.lettered }); o >= 0 {
+			t.Errorf("seed %d: offset %d ends as %+v", seed, o, q.jobs[o])
+		}
+		if q.mostWaiting > rules.MaxWaiting+2*rules.MaxLocks {
+			t.Errorf("seed %d: %d records waited", seed, q.mostWaiting)
+		}
+		updates += q.updates
+	}
+	if updates == 0 {
+		t.Error("no write was an update")
+	}
+}
+
+func TestRetentionRemovesRecordsInBackoff(t *testing.T) {
+	rules := Rules{DeliveryLimit: 5, MaxLocks: 100, MaxWaiting: 100, Backoff: Backoff{Initial: time.Second}}
+	p := Load(0, Snapshot{Batches: []Batch{{0, 3, Available, 1}, {4, 5, Acknowledged, 1}, {6, 9, Available, 1}}}, rules)
+	p.Trim(8)
+	if w, stored := p.Retries(0), p.BeginWrite(); w.Records != 2 || stored.StartOffset != 8 {
+		t.Errorf("%d records wait, and the stored state is %v", w.Records, stored)
+	}
+}
