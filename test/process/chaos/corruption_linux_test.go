@@ -76,6 +76,9 @@ func (m *machines) replicatedPart(name string) []byte {
 	return nil
 }
 
+// slowDiskProbation is how long the controller keeps leadership from a node whose disk was slow.
+const slowDiskProbation = 5 * time.Minute
+
 var repairedRanges = regexp.MustCompile(`(?m)^chronik_log_repaired_ranges_total [1-9].*`)
 
 // corruptAndRepair corrupts a topic of a healthy cluster, and requires a repair. The victim becomes the leader and
@@ -90,12 +93,14 @@ func (m *machines) corruptAndRepair(t *testing.T, rng *rand.Rand, events *timeli
 	}
 	ready(t, m.Cluster)
 	m.inSync(t, events)
-	ctx, cancel := context.WithTimeout(t.Context(), settleTime)
+	ctx, cancel := context.WithTimeout(t.Context(), slowDiskProbation+settleTime)
 	defer cancel()
+	var previous error
 	for err := m.readFromVictim(ctx, topic); err != nil; err = m.readFromVictim(ctx, topic) {
 		if ctx.Err() != nil {
-			t.Fatalf("read the corrupted topic: %v\n%s", err, m.state())
+			t.Fatalf("read the corrupted topic: %v; before that: %v\n%s", err, previous, m.state())
 		}
+		previous = err
 		time.Sleep(100 * time.Millisecond)
 	}
 	metrics, err := m.victim().Metrics(ctx)
@@ -110,8 +115,9 @@ func (m *machines) readFromVictim(ctx context.Context, topic string) error {
 	k := m.client(nil, kgo.KeepControlRecords())
 	defer k.Close()
 	admin := kadm.NewClient(k)
-	if _, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
-		return err
+	elections, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
+	if err != nil {
+		return fmt.Errorf("elect the preferred leaders: %w", err)
 	}
 	topics, err := admin.ListTopics(ctx, topic)
 	if err != nil {
@@ -119,7 +125,7 @@ func (m *machines) readFromVictim(ctx context.Context, topic string) error {
 	}
 	partitions := topics[topic].Partitions.Sorted()
 	if slices.ContainsFunc(partitions, func(p kadm.PartitionDetail) bool { return int(p.Leader) != m.victim().ID }) {
-		return fmt.Errorf("another node leads: %+v", partitions)
+		return fmt.Errorf("another node leads: %+v; elections: %+v", partitions, elections[topic])
 	}
 	ends, err := admin.ListEndOffsets(ctx, topic)
 	if err = errors.Join(err, ends.Error()); err != nil {

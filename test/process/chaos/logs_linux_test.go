@@ -14,7 +14,7 @@ import (
 func (m *machines) sameLogs(t *testing.T, topics []string) {
 	t.Helper()
 	for _, topic := range topics {
-		dirs, err := filepath.Glob(filepath.Join(m.Nodes[0].DataDir, topic+"-*"))
+		dirs, err := filepath.Glob(filepath.Join(m.Nodes[0].DataDir, topic+"-*[0-9]")) // not the logs that were set aside
 		if err != nil || len(dirs) == 0 {
 			t.Fatalf("no logs of %s (%v)", topic, err)
 		}

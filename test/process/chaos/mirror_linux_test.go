@@ -21,6 +21,9 @@ import (
 // twoClusters selects mirrorSchedule for all seeds.
 var twoClusters = os.Getenv("TEST_MIRROR") != ""
 
+// delayedRequestTime exceeds the timeout of the admin client's requests.
+const delayedRequestTime = 20 * time.Second
+
 // mirrorSchedule runs one seed of a drill. Each round of faults hits one of the clusters, and often their link too.
 func mirrorSchedule(t *testing.T, seed int, duration time.Duration) {
 	rng := rand.New(rand.NewPCG(uint64(seed), 1))
@@ -45,6 +48,14 @@ func mirrorSchedule(t *testing.T, seed int, duration time.Duration) {
 	steps := drill.Steps()
 	for i, step := range steps {
 		if i == len(steps)-1 {
+			// A reassignment that a fault has delayed may still arrive, so the final one is repeated after its timeout.
+			time.Sleep(delayedRequestTime)
+			ctx, cancel := context.WithTimeout(t.Context(), settleTime)
+			err := steps[i-1].Run(ctx)
+			cancel()
+			if err != nil {
+				t.Fatalf("%s again: %v", steps[i-1].Name, err)
+			}
 			east.corruptAndRepair(t, rng, events, cutover.Topics()[0])
 			west.corruptAndRepair(t, rng, events, cutover.Topics()[0])
 		}
