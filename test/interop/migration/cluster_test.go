@@ -78,6 +78,9 @@ type cluster struct {
 	ctx     context.Context
 	release release
 	nodes   []*kafka.Node // their spare addresses have the listener SASL
+
+	// explains reports whether the history of the cluster accounts for a changed fact. It may be nil.
+	explains func(name, got, want string) bool
 }
 
 func newCluster(t *testing.T, r release, size int) *cluster {

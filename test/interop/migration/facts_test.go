@@ -67,6 +67,7 @@ func (c *cluster) expect(want facts, report string) {
 	for _, name := range want.differences(got) {
 		switch path := strings.Split(name, "/"); {
 		case path[0] == "default" && (got[name] == "" || want[name] == ""): // only one of the brokers has the property
+		case c.explains != nil && c.explains(name, got[name], want[name]):
 		case path[0] == "default" && reports(report, "changed", path[1]), path[0] == "config" && reports(report, path[2], path[3]):
 			c.t.Logf("as reported, %s is %s, was %s", name, got[name], want[name])
 		default:

@@ -47,8 +47,23 @@ func newVeteran(t *testing.T, h history) *veteran {
 	}
 	check(t, v.broker.Configure("process.roles=broker", fmt.Sprintf("listeners=PLAINTEXT://%s,SASL://%s", v.broker.Addr, v.broker.SpareAddr)))
 	check(t, v.controller.Configure("process.roles=controller", "listeners=CONTROLLER://"+v.controller.ControllerAddr))
-	c.nodes = c.nodes[:1]
+	c.nodes, c.explains = c.nodes[:1], leftByKafka2
 	return v
+}
+
+// leftByKafka2 recognizes two effects of Kafka 2.8's records. It wrote no tombstone for a deleted group that never had
+// members, so Kafka 4 lists the group again, without offsets. Its cleaner also set no delete horizon, so the next cleaner
+// adds that flag (64) to the LZ4 batch (3) with the tombstone.
+func leftByKafka2(name, got, want string) bool {
+	isDeletedGroup := strings.HasPrefix(name+"/", "group/deleted/") && !strings.Contains(name, "/offset/")
+	return isDeletedGroup || strings.HasPrefix(name, "record/"+compacted+"/") && got == strings.Replace(want, `"{3}"`, `"{67}"`, 1)
+}
+
+// finishFirstWorkload omits the kinds of groups that the first release does not have.
+func (v *veteran) finishFirstWorkload() {
+	c := *v.cluster
+	c.release = v.first
+	c.workload("").finish()
 }
 
 // both returns the cluster with its controller, for the commands that do not connect to each node as a client.
@@ -284,7 +299,7 @@ func TestMigratedFromZooKeeper(t *testing.T) {
 				t.Errorf("the quotas without a name are %v", want.differences(inKafka))
 			}
 			v.expect(want, report)
-			v.workload("").finish()
+			v.finishFirstWorkload()
 
 			v.shutDown()
 			v.offline(v.broker, "undo", "--accept")
@@ -304,7 +319,7 @@ func TestMigratedFromZooKeeper(t *testing.T) {
 			v.controller.SetRelease(kafka.Latest)
 			v.runKafka()
 			v.expect(want, report)
-			v.workload("").finish()
+			v.finishFirstWorkload()
 			if h.last != h.migrator {
 				v.workload("kraft-").finish()
 			}
