@@ -127,6 +127,7 @@ func TestDeployedConfigurationsAreValid(t *testing.T) {
 
 var (
 	link       = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	code       = regexp.MustCompile("(?s)```.*?```|`[^`\n]+`")
 	path       = regexp.MustCompile("(?:^|[\\s`(\"'])((?:\\./)?(?:cmd|internal|proto|test|tools|docs|deploy|\\.ci)/[A-Za-z0-9_./-]+)")
 	makeTarget = regexp.MustCompile("(?m)(?:`make ([a-z -]+)`|^make ([a-z -]+)$)")
 	notWord    = regexp.MustCompile(`[^\pL\pN _-]`)
@@ -141,7 +142,8 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 	documents := documents(t)
 	links, paths := 0, 0
 	for file, text := range documents {
-		for _, m := range link.FindAllStringSubmatch(text, -1) {
+		prose := code.ReplaceAllString(text, "") // a Kerberos rule in code looks like a link
+		for _, m := range link.FindAllStringSubmatch(prose, -1) {
 			target, anchor, _ := strings.Cut(m[1], "#")
 			if strings.Contains(target, "://") {
 				continue // nothing of the network is looked at
