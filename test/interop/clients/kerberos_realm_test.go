@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	krbclient "github.com/jcmturner/gokrb5/v8/client"
 	krbconfig "github.com/jcmturner/gokrb5/v8/config"
@@ -38,7 +39,9 @@ type kerberized struct {
 // startKerberized sets the environment of the test process, from which kcat and Java learn about the realm.
 func startKerberized(t *testing.T, enctype string) *kerberized {
 	ca := certstest.New(t, "ca")
-	k := &kerberized{ctx: patient(t), kdc: kdc.Start(t, kdc.Config{Enctype: enctype}), trust: newKeys(t, ca, "")}
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute) // for all subtests, which run in sequence
+	t.Cleanup(cancel)
+	k := &kerberized{ctx: ctx, kdc: kdc.Start(t, kdc.Config{Enctype: enctype}), trust: newKeys(t, ca, "")}
 	k.kdc.Add(servicePrincipal, "Alice")
 	for _, variable := range append(k.kdc.Kinit("Alice"), "JAVA_TOOL_OPTIONS=-Djava.security.krb5.conf="+k.kdc.ConfigFile()) {
 		name, value, _ := strings.Cut(variable, "=")

@@ -66,17 +66,17 @@ func (k *kerberized) testClients(t *testing.T, families ...string) {
 
 // Debian's kcat is left out, because its librdkafka predates reauthentication.
 func (k *kerberized) testReauthentication(t *testing.T) {
-	accepted := func() int {
-		return sum(k.ctx, t, k.cluster, "chronik_logins_total", `listener="RENEWING",mechanism="GSSAPI",result="accepted"`)
+	// A client that is late on a busy machine reconnects instead, and each reconnection follows an expiry.
+	renewals := func(t *testing.T) int {
+		accepted := sum(k.ctx, t, k.cluster, "chronik_logins_total", `listener="RENEWING",mechanism="GSSAPI",result="accepted"`)
+		return accepted - sum(k.ctx, t, k.cluster, "chronik_expired_logins_closed_total", "")
 	}
-	expired := func() int { return sum(k.ctx, t, k.cluster, "chronik_expired_logins_closed_total", "") }
 	for _, family := range []string{"franz-go", "java"} {
 		t.Run(family, func(t *testing.T) {
 			r := k.startReader(t, family, renewingListener)
-			// A client that is late on a busy machine reconnects instead, and each reconnection follows an expiry.
-			before := accepted() - expired()
+			before := renewals(t)
 			wait.For(t, "reauthentications", func() error {
-				if n := accepted() - expired() - before; n < 4 {
+				if n := renewals(t) - before; n < 4 {
 					return fmt.Errorf("there were %d", n)
 				}
 				return nil
