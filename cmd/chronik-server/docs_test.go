@@ -55,7 +55,7 @@ func isProperty(name string) bool {
 	ofClients := []string{
 		"batch.size", "check.crcs", "fetch.min.bytes", "group.instance.id", "group.protocol", "group.remote.assignor", "heartbeat.interval.ms", "max.poll.interval.ms",
 		"linger.ms", "metadata.recovery.strategy", "partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
-		"auto.offset.reset", "auto.register.schemas", "normalize.schemas", "kafkastore.topic",
+		"auto.offset.reset", "auto.register.schemas", "normalize.schemas", "use.latest.version", "use.schema.id", "kafkastore.topic",
 	}
 	isFeature := slices.ContainsFunc(metadata.SupportedFeatures(), func(f metadata.FeatureRange) bool { return f.Name == name })
 	const onlyInKafka3 = "message.format.version"
