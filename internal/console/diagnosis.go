@@ -38,6 +38,9 @@ func judgeGroup(d groups.Description, sampled *monitor.Group) verdict {
 		return say("warn", "The group is rebalancing.", "if this persists, look for members that restart or exceed max.poll.interval.ms")
 	case len(blocked) > 0:
 		return say("warn", "The group has reached an open transaction.", blocked...)
+	case d.Waiting != nil && sampled.DueGrows():
+		return say("warn", "Records become due faster than the group settles them.",
+			"if the overview reports dead letters that cannot be written, fix their topic", "otherwise "+bottleneck(d))
 	case d.Waiting.Count() > 0: // they hold the start offset, so the trend and the age say little
 		return say("info", fmt.Sprintf("The group has %s due or in flight.", client.Plural(int(d.Lag-d.Waiting.Records), "record")), d.Waiting.Notes()...)
 	case sampled.Stalled() && d.Type == groups.Share:

@@ -63,6 +63,19 @@ func TestShareLagIsExplained(t *testing.T) {
 	}
 }
 
+func TestWaitingRecordsHideNoBacklog(t *testing.T) {
+	d := groups.Description{Summary: groups.Summary{State: "Stable", Type: groups.Share}, Members: make([]groups.Member, 2), Lag: 100}
+	d.Waiting, d.Partitions = &groups.Waiting{Records: 70}, []groups.Partition{{Committed: new(int64(0)), Lag: &d.Lag}}
+	for tone, due := range map[string]series.Series{
+		"warn": minute(5, 30),
+		"info": {{Value: 5}, {At: 20_000, Value: 40}, {At: 40_000, Value: 10}, {At: 60_000, Value: 30}},
+	} {
+		if got := judgeGroup(d, &monitor.Group{History: minute(10, 100), Commits: minute(0, 0), Due: due}); got.Tone != tone {
+			t.Errorf("got %v for %v, want the tone %q", got, due, tone)
+		}
+	}
+}
+
 func TestAGroupWithoutCommitsIsNotAlwaysStuck(t *testing.T) {
 	one := new(int64(1))
 	for _, c := range []struct {

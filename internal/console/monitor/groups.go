@@ -69,6 +69,7 @@ type Group struct {
 	Lag     Sum
 	History series.Series
 	Commits series.Series // of the sum of the committed offsets
+	Due     series.Series // of the lag without the records that wait; only for a queue with a backoff or a delay
 
 	lags []Sum // of Topics
 }
@@ -83,6 +84,21 @@ func (g *Group) Rate() float64 { return max(0, g.Commits.Slope(rateWindow)) }
 func (g *Group) Stalled() bool {
 	return g.History.Span() >= rateWindow && g.Commits.Slope(rateWindow) == 0 &&
 		g.History.At(g.History[len(g.History)-1].At-rateWindow.Milliseconds()) > 0
+}
+
+// DueGrows reports whether the records that are due have grown steadily. The records in flight alone rise and fall.
+func (g *Group) DueGrows() bool {
+	const steps = 6
+	if g.Due.Span() < 2*rateWindow {
+		return false
+	}
+	step := 2 * rateWindow.Milliseconds() / steps
+	for i := range int64(steps) {
+		if at := g.Due[len(g.Due)-1].At - i*step; g.Due.At(at) <= g.Due.At(at-step) {
+			return false
+		}
+	}
+	return true
 }
 
 func (s sampler) groups(ctx context.Context, previous *Groups) (*Groups, error) {
@@ -109,7 +125,7 @@ func (s sampler) groups(ctx context.Context, previous *Groups) (*Groups, error) 
 	rows, now, total := make(map[string]*Group, len(listed)), time.Now(), 0.0
 	for i, summary := range listed {
 		before := previous.Find(summary.Name)
-		g := &Group{Summary: summary, Members: -1, Lag: Sum{Partial: true}, History: before.History, Commits: before.Commits}
+		g := &Group{Summary: summary, Members: -1, Lag: Sum{Partial: true}, History: before.History, Commits: before.Commits, Due: before.Due}
 		if err == nil && described[i].Err == nil {
 			g.update(described[i], now)
 		} else {
@@ -145,5 +161,8 @@ func (g *Group) update(d groups.Description, now time.Time) {
 	}
 	if !g.Lag.Partial { // a lower bound would look like progress
 		g.History, g.Commits = g.History.Add(now, float64(d.Lag)), g.Commits.Add(now, float64(committed))
+		if d.Waiting != nil {
+			g.Due = g.Due.Add(now, float64(d.Lag-d.Waiting.Records))
+		}
 	}
 }
