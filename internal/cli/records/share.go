@@ -66,7 +66,7 @@ func (c *connection) groupOps() groups.Client {
 }
 
 // consumeShared reads as a member of a share group. Without --follow, it returns when the group has settled every
-// record below ends.
+// record below ends that is due.
 func (c *connection) consumeShared(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) error {
 	lookup, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -94,10 +94,19 @@ func (c *connection) consumeShared(ctx context.Context, s *consuming, topics kad
 		case s.follow || time.Since(checked) < silence:
 			continue
 		}
-		if checked = time.Now(); c.settled(ctx, s, topics, ends) {
+		checked = time.Now()
+		settled, waiting := c.settled(ctx, s, topics, ends)
+		idle := time.Since(progress)
+		stalled := idle > c.Timeout+10*time.Second
+		if settled || stalled {
+			for _, note := range waiting.Notes() {
+				c.Notef("chronik-server: %s", note)
+			}
+		}
+		if settled {
 			break
 		}
-		if idle := time.Since(progress); idle > c.Timeout+10*time.Second {
+		if stalled {
 			return fmt.Errorf("received no records for %v, but the queue is not empty; other members may hold the rest; "+
 				"check 'chronik-server group describe %s' and 'chronik-server cluster status'", idle.Round(time.Second), s.group)
 		}
@@ -170,17 +179,20 @@ func (c *connection) acknowledge(ctx context.Context, s *sharing) error {
 	return err
 }
 
-// settled reports whether the start offsets of a share group are known to have reached ends.
-func (c *connection) settled(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	starts, err := c.groupOps().ShareStartOffsets(ctx, s.group)
-	reached := err == nil
+// settled reports whether a share group is known to have reached ends, and describes the records below them that are not
+// due yet.
+func (c *connection) settled(ctx context.Context, s *consuming, topics kadm.TopicDetails, ends kadm.ListedOffsets) (bool, *groups.Waiting) {
+	wanted := map[string]map[int32]int64{}
 	for _, topic := range s.topics {
+		wanted[topic] = map[int32]int64{}
 		for p := range topics[topic].Partitions {
-			start, ok := starts.Lookup(topic, p)
-			reached = reached && ok && start.Err == nil && found(ends.Lookup(topic, p)) && start.At >= ends[topic][p].Offset
+			if !found(ends.Lookup(topic, p)) {
+				return false, nil
+			}
+			wanted[topic][p] = ends[topic][p].Offset
 		}
 	}
-	return reached
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return c.groupOps().ShareCaughtUp(ctx, s.group, wanted)
 }

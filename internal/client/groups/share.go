@@ -127,8 +127,32 @@ func (d *Description) setShareLag(o shareOffsets, ends kadm.ListedOffsets) {
 			}
 		}
 		d.addPartition(p)
-		d.addWaiting(p.Waiting)
+		d.Waiting = d.Waiting.plus(p.Waiting)
 	}
+}
+
+// ShareCaughtUp reports whether a share group is known to have settled all records below ends, except for those that are
+// not due yet. It also describes these. ends has the end offset of each partition by topic.
+func (c Client) ShareCaughtUp(ctx context.Context, group string, ends map[string]map[int32]int64) (bool, *Waiting) {
+	return c.fetchShareOffsets(ctx, true, group)[group].caughtUp(ends)
+}
+
+func (o shareOffsets) caughtUp(ends map[string]map[int32]int64) (reached bool, waiting *Waiting) {
+	reached = o.err == nil
+	for topic, partitions := range ends {
+		for partition, end := range partitions {
+			start, found := o.starts.Lookup(topic, partition)
+			switch k := (key{topic, partition}); {
+			case !found || start.Err != nil:
+				reached = false
+			case start.At < end:
+				w := o.waits[k]
+				reached = reached && w.Count() > 0 && w.Records >= o.lags[k]
+				waiting = waiting.plus(w)
+			}
+		}
+	}
+	return reached, waiting
 }
 
 // ShareStartOffsets returns the start offsets of a share group. A start offset is -1 until a member has fetched from

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -32,22 +33,21 @@ func (w *Waiting) Count() int64 {
 	return w.Records
 }
 
-func (d *Description) addWaiting(w *Waiting) {
-	if w == nil {
-		return
+// plus returns the sum of two values, either of which may be nil.
+func (w *Waiting) plus(other *Waiting) *Waiting {
+	if w == nil || other == nil {
+		return cmp.Or(w, other)
 	}
-	if d.Waiting == nil {
-		d.Waiting = &Waiting{}
+	sum := *w
+	if other.Records > 0 && (sum.Records == 0 || other.NextDue.Before(sum.NextDue)) {
+		sum.NextDue = other.NextDue
 	}
-	sum := d.Waiting
-	if w.Records > 0 && (sum.Records == 0 || w.NextDue.Before(sum.NextDue)) {
-		sum.NextDue = w.NextDue
+	if other.LastDue.After(sum.LastDue) {
+		sum.LastDue = other.LastDue
 	}
-	if w.LastDue.After(sum.LastDue) {
-		sum.LastDue = w.LastDue
-	}
-	sum.Records += w.Records
-	sum.Full = sum.Full || w.Full
+	sum.Records += other.Records
+	sum.Full = sum.Full || other.Full
+	return &sum
 }
 
 // Notes describes the records in sentences. w may be nil.
@@ -58,7 +58,7 @@ func (w *Waiting) Notes() (notes []string) {
 	}
 	if w != nil && w.Full {
 		notes = append(notes, "a partition has too many records in backoff, and delivers only retries; "+
-			"fix the cause of the failures, or raise share.partition.max.waiting.records")
+			"fix the cause of the failures, or raise the limit that 'chronik-server cluster status' names")
 	}
 	return notes
 }
