@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/share/deadletter"
 	"github.com/chronik-stream/chronik/internal/share/fetch"
+	"github.com/chronik-stream/chronik/internal/share/waitcheck"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -19,11 +20,15 @@ type shareGroups struct {
 	state       *binding.ShareState
 	deadLetters *deadletter.Writer
 	delivery    *fetch.Manager
+	waitCheck   *waitcheck.Checker
 }
 
 func (n *Node) buildShares() {
 	n.shares.state, n.shares.deadLetters = n.newShareStores()
 	n.shares.delivery = n.newShares()
+	n.shares.waitCheck = waitcheck.New(waitcheck.Options{
+		Image: n.cluster.Image, Group: n.cfg.ShareGroup, Topic: n.live.Topic, Keys: n.shares.state.Keys,
+	})
 }
 
 func (s *shareGroups) components() []component {
@@ -31,6 +36,7 @@ func (s *shareGroups) components() []component {
 		{name: "share state", stage: recovered, run: s.state.Run, images: s.state, problems: s.state.Problems},
 		{name: "dead letters", stage: recovered, run: s.deadLetters.Run, problems: s.deadLetters.Problems},
 		{name: "share delivery", stage: recovered, run: s.delivery.Run, images: s.delivery, problems: s.delivery.Problems},
+		{name: "share wait check", stage: recovered, run: s.waitCheck.Run, problems: s.waitCheck.Problems},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
@@ -46,4 +47,25 @@ func (s *ShareState) serveWaits(ctx context.Context, r *shareRequest) *sharev1.R
 		Status: sharev1.Status_STATUS_OK,
 		Waits:  &sharev1.Waits{Records: w.Records, NextMs: w.Next.Milliseconds(), LastMs: w.Last.Milliseconds(), Full: w.Full},
 	}
+}
+
+// Keys returns the share partitions of some groups that this broker coordinates. It omits shards that are not available.
+func (s *ShareState) Keys(ctx context.Context, groups map[string]bool) (keys []sharestate.Key) {
+	for _, p := range s.shards.Partitions() {
+		found := make(chan []sharestate.Key, 1)
+		s.shards.Submit(p, coordinator.Event[*sharestate.Machine]{
+			Run: func(m *sharestate.Machine, _ coordinator.Now) coordinator.Result {
+				found <- m.Keys(groups)
+				return coordinator.Result{}
+			},
+			Fail: func(error) { found <- nil },
+		})
+		select {
+		case more := <-found:
+			keys = append(keys, more...)
+		case <-ctx.Done():
+			return keys
+		}
+	}
+	return keys
 }

@@ -45,10 +45,10 @@ type Done = func(State, error)
 type Machine struct {
 	o        Options
 	states   map[Key]State
-	amended  map[Key]bool // states that depend on update records
+	amended  map[Key]bool // states that were loaded from update records, and have no later snapshot
 	sweepDue bool         // the timer is set
 	bytes    int64        // of states
-	charged  bool         // bytes is in the budget; a machine that fails to load is dropped without Unload
+	loaded   bool         // bytes is in the budget; a machine that fails to load is dropped without Unload
 }
 
 // New returns an empty machine.
@@ -143,6 +143,16 @@ func (m *Machine) Describe(key Key, done Done) coordinator.Result {
 	return respond(key, func(err error) { done(s, err) })
 }
 
+// Keys returns the share partitions of some groups, in no particular order.
+func (m *Machine) Keys(groups map[string]bool) (keys []Key) {
+	for key := range m.states {
+		if groups[key.Group] {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
 func (m *Machine) store(now coordinator.Now, key Key, s State, done Done) coordinator.Result {
 	if err := check(s.Snapshot); err != nil {
 		return reject(key, err, done)
@@ -176,7 +186,7 @@ func (m *Machine) TopicsDeleted(coordinator.Now) coordinator.Result {
 
 // Loaded implements coordinator.Machine. The sweep finishes what the previous coordinator left.
 func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
-	m.charged = true
+	m.loaded = true
 	m.o.Budget.Charge(m.bytes)
 	return coordinator.Result{Timers: m.sweepAfter(SweepInterval)}
 }
@@ -261,7 +271,7 @@ func (m *Machine) set(key Key, s *State) {
 		growth += s.bytes(key)
 	}
 	m.bytes += growth
-	if m.charged {
+	if m.loaded {
 		m.o.Budget.Charge(growth)
 	}
 }
@@ -271,8 +281,8 @@ func (*Machine) Committed(coordinator.Position) {}
 
 // Unload implements coordinator.Machine.
 func (m *Machine) Unload() []coordinator.Reply {
-	if m.charged {
-		m.charged = false
+	if m.loaded {
+		m.loaded = false
 		m.o.Budget.Charge(-m.bytes)
 	}
 	return nil

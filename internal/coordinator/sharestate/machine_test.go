@@ -34,7 +34,8 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-func (r *rig) failOver() {
+// failOver loads a new machine from the log, followed by more records.
+func (r *rig) failOver(more ...coordinator.Record) {
 	r.timer = false
 	if r.m != nil {
 		r.m.Unload()
@@ -45,6 +46,9 @@ func (r *rig) failOver() {
 	})
 	for k, v := range r.log {
 		r.apply(coordinator.Record{Key: []byte(k), Value: v})
+	}
+	for _, rec := range more {
+		r.apply(rec)
 	}
 	r.expect(nil, r.m.Loaded(now))
 }
@@ -159,7 +163,7 @@ func TestInvalidStateIsNotStored(t *testing.T) {
 func TestStateOfDeletedTopicsIsRemoved(t *testing.T) {
 	for name, notice := range map[string]func(*rig){
 		"event":    func(r *rig) { r.expect(nil, r.m.TopicsDeleted(now)) },
-		"failover": (*rig).failOver,
+		"failover": func(r *rig) { r.failOver() },
 	} {
 		r := newRig(t)
 		for p := range int32(100) { // more than one sweep removes

@@ -71,7 +71,8 @@ func (m *Machine) Amend(key Key, f Fence, changes delivery.Snapshot, done Done) 
 	return res
 }
 
-// applyUpdate merges an update record into its key's state, which the next sweep stores as a snapshot.
+// applyUpdate merges an update record into its key's state. The sweep after a load stores the result as a snapshot.
+// Later updates come from a leader, which decides when a snapshot is worth its size.
 func (m *Machine) applyUpdate(r coordinator.Record) error {
 	key, known, err := ParseUpdateKey(r.Key)
 	if !known || r.Value == nil {
@@ -89,6 +90,8 @@ func (m *Machine) applyUpdate(r coordinator.Record) error {
 	s.Amend(u.Snapshot)
 	s.LeaderEpoch, s.Sequence = max(s.LeaderEpoch, u.LeaderEpoch), max(s.Sequence, u.Sequence)
 	m.set(key, &s)
-	m.amended[key] = true
+	if !m.loaded {
+		m.amended[key] = true
+	}
 	return nil
 }

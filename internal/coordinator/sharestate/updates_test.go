@@ -31,8 +31,10 @@ func update(leaderEpoch int32, start int64, b delivery.Batch) coordinator.Record
 func TestUpdatesBecomeASnapshot(t *testing.T) {
 	r := newRig(t)
 	r.expect(nil, r.m.Initialize(now, key, 3, delivery.Snapshot{EpochBound: 1}, r.done))
-	r.apply(update(4, 2, delivery.Batch{First: 0, Last: 5, State: delivery.Available, Deliveries: 1}))
-	r.apply(update(-1, -1, delivery.Batch{First: 4, Last: 7, State: delivery.Acknowledged, Deliveries: 1}))
+	r.failOver(
+		update(4, 2, delivery.Batch{First: 0, Last: 5, State: delivery.Available, Deliveries: 1}),
+		update(-1, -1, delivery.Batch{First: 4, Last: 7, State: delivery.Acknowledged, Deliveries: 1}),
+	)
 	r.sweep()
 	r.failOver() // the rig's log does not have the updates
 
@@ -108,5 +110,15 @@ func TestALeadersUpdatesAreFencedAndReplayed(t *testing.T) {
 		if s := r.state; !reflect.DeepEqual(s.Snapshot, changes) || s.Fence != fence {
 			t.Errorf("the state is %+v", s)
 		}
+	}
+}
+
+func TestALeadersUpdatesCauseNoSnapshots(t *testing.T) {
+	r := newRig(t)
+	r.expect(nil, r.m.Initialize(now, key, 0, at(0), r.done))
+	rejected := delivery.Snapshot{Batches: []delivery.Batch{{First: 4, Last: 4, State: delivery.Archiving, Deliveries: 1}}}
+	r.expect(nil, r.m.Amend(key, Fence{Sequence: 1}, rejected, r.done))
+	if res := r.m.Expire(now, nil); len(res.Records) > 0 || r.resumed != 1 {
+		t.Errorf("the sweep has written %d records, and resumed the dead letters %d times", len(res.Records), r.resumed)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// confirmInterval is how often a partition with fetches rereads its state epoch. That reveals a reset to a
+// confirmInterval is how often a partition with fetches confirms its state epoch. That reveals a reset to a
 // member that was removed from its group and has kept its session.
 const confirmInterval = 30 * time.Second
 
@@ -42,9 +42,7 @@ func (p *partition) window(s *session, maxRecords int) (w window, ok bool) {
 	if !p.servesLocked(s) {
 		return w, false
 	}
-	if p.m.now()-p.requestedAt >= confirmInterval {
-		p.requestReadLocked()
-	}
+	p.confirmIfDueLocked()
 	w.first, w.last, ok = p.state.Wanted(maxRecords)
 	w.committed, w.leaderEpoch = p.settings.ReadCommitted, p.leaderEpoch.Load()
 	w.nowMillis = p.m.o.Clock.NowMillis()

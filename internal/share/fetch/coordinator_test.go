@@ -35,6 +35,7 @@ func (c *coordinator) Read(_ context.Context, key sharestate.Key, _ int32) (deli
 	defer c.mu.Unlock()
 	c.calls++
 	s, found := c.snapshots[key.Partition]
+	c.batches += len(s.Batches) // a read stores the state again
 	if !found {
 		s.StartOffset = delivery.NoOffset
 	}

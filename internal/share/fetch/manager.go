@@ -63,6 +63,7 @@ type Manager struct {
 	goroutines sync.WaitGroup
 
 	sessionPartitions atomic.Int64
+	backoffBytes      atomic.Int64 // the part of the budget that records in backoff use
 
 	mu         sync.Mutex
 	sessions   map[sessionKey]*session

@@ -18,8 +18,11 @@ const (
 	sessionPartitionBytes = 512
 	// maxSessionPartitions bounds the partitions of all sessions together. Clients can name ones that do not exist.
 	maxSessionPartitions = 250_000
-	// overdrawnRecords limits a partition's records in flight, and those in backoff, while the budget is overdrawn.
+	// overdrawnRecords limits a partition's records in flight, or those in backoff, while their memory is used up.
 	overdrawnRecords = 100
+	// backoffFraction is the part of the budget for records in backoff. They stay for long, and must leave room for
+	// other queues, also in the coordinators' smaller budget.
+	backoffFraction = 4
 
 	memoryAdvice = "raise memory.limit, add nodes, or stop the consumers of some share groups"
 )
@@ -48,19 +51,37 @@ func (m *Manager) admit(forConsumer bool) error {
 	return ErrMemoryLimit
 }
 
+// backoffExhausted reports whether there is no memory for more records in backoff.
+func (m *Manager) backoffExhausted() bool {
+	budget := m.o.Budget
+	return budget.Overdrawn() || budget.Limit > 0 && m.backoffBytes.Load() > budget.Limit/backoffFraction
+}
+
+// lacksBackoffMemoryLocked reports whether the partition must add no records to its backoff. It can always use a small
+// amount, so that one failing queue does not stop the others at their first failure.
+func (p *partition) lacksBackoffMemoryLocked() bool {
+	return p.charged.backoff > partitionBytes && p.m.backoffExhausted()
+}
+
+// charge is the memory of a partition.
+type charge struct{ total, backoff int64 }
+
 // chargeLocked brings the budget up to date with the partition's size.
 func (p *partition) chargeLocked() {
-	size := int64(partitionBytes)
+	var size charge
 	switch {
 	case p.closed:
-		size = 0
-	case p.archiving:
-		size += partitionBytes + p.state.Bytes()
-	case p.state != nil:
-		size += p.state.Bytes()
+	case p.state == nil:
+		size.total = partitionBytes
+	default:
+		size = charge{total: partitionBytes + p.state.Bytes(), backoff: p.state.BackoffBytes()}
+		if p.archiving {
+			size.total += partitionBytes
+		}
 	}
 	if size != p.charged {
-		p.m.o.Budget.Charge(size - p.charged)
+		p.m.o.Budget.Charge(size.total - p.charged.total)
+		p.m.backoffBytes.Add(size.backoff - p.charged.backoff)
 		p.charged = size
 	}
 }

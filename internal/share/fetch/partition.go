@@ -40,7 +40,7 @@ type partition struct {
 	next      *commit // of the acknowledgements that wait for the next write
 	archiving bool    // writeDeadLetters is running
 	closed    bool    // run has returned
-	charged   int64   // to the budget
+	charged   charge
 	timer     *time.Timer
 	timerSet  bool
 	timerAt   time.Duration
@@ -124,6 +124,20 @@ func (p *partition) requestReadLocked() {
 	p.work.notify()
 }
 
+// confirmIfDueLocked confirms the state epoch once per confirmInterval. A read makes the coordinator store the whole
+// state again, so a partition with records in backoff writes an empty update instead. A reset fences both.
+func (p *partition) confirmIfDueLocked() {
+	switch now := p.m.now(); {
+	case now-p.requestedAt < confirmInterval:
+	case p.state.InBackoff() > 0:
+		p.requestedAt = now
+		p.state.Touch()
+		p.work.notify()
+	default:
+		p.requestReadLocked()
+	}
+}
+
 // leave removes a session and releases its records. After a clean close, they are available without a backoff.
 func (p *partition) leave(s *session, clean bool) {
 	p.mu.Lock()
@@ -183,11 +197,21 @@ func (p *partition) refreshLocked() bool {
 	p.state.Rules = p.rulesLocked()
 	p.state.Observe(now, p.source.HighWatermark())
 	offsets, err := p.source.Offsets()
-	trimmed := err == nil && p.state.Trim(offsets.Start)
+	trimmed := err == nil && p.trimLocked(offsets.Start)
 	if p.state.Advance(now) || trimmed {
 		p.changedLocked()
 	}
 	return true
+}
+
+// trimLocked applies the log start offset, and reports whether it has advanced.
+func (p *partition) trimLocked(logStart int64) bool {
+	if lost := p.state.WaitingBelow(logStart); lost > 0 {
+		const msg = "records were deleted while they waited for delivery"
+		p.m.warnings.Warn(p.m.o.Logger, msg+p.key.Group, msg, "group", p.key.Group, "topic", p.source.Topic, "partition", p.key.Partition,
+			"records", lost, "advice", "raise the topic's retention, or shorten the group's delay and backoff")
+	}
+	return p.state.Trim(logStart)
 }
 
 func (p *partition) rulesLocked() delivery.Rules {
@@ -195,7 +219,10 @@ func (p *partition) rulesLocked() delivery.Rules {
 	rules := p.settings.rules
 	rules.Backoff.Seed = p.jitterSeed
 	if p.m.o.Budget.Overdrawn() {
-		rules.MaxLocks, rules.MaxWaiting = min(rules.MaxLocks, overdrawnRecords), min(rules.MaxWaiting, overdrawnRecords)
+		rules.MaxLocks = min(rules.MaxLocks, overdrawnRecords)
+	}
+	if p.lacksBackoffMemoryLocked() {
+		rules.MaxWaiting = min(rules.MaxWaiting, overdrawnRecords)
 	}
 	return rules
 }

@@ -7,6 +7,9 @@ import "github.com/chronik-stream/chronik/internal/coordinator/sharestate/delive
 func (p *partition) reconcile(stateEpoch int32, s delivery.Snapshot) (delivery.Snapshot, error) {
 	p.epochBound = s.EpochBound
 	end, err := p.commonEnd(s)
+	if end >= 0 {
+		s.DueBelow = min(s.DueBelow, end) // it can exceed the offsets that were delivered
+	}
 	switch {
 	case err != nil:
 		return s, err

@@ -66,12 +66,16 @@ func (p *partition) settle(err error) {
 	p.chargeLocked()
 }
 
-// suspendLocked unloads a partition without sessions, once it has stored that its waits are over.
+// suspendLocked unloads a partition without sessions, once it has stored that its waits are over. If other
+// partitions need its memory, it does not wait for that, so the waits start again with the next fetch.
 func (p *partition) suspendLocked() {
 	now := p.m.now()
 	switch remaining := p.state.Suspend(now); {
-	case remaining > 0:
-		p.tickAtLocked(now + remaining)
+	case remaining > 0 && !p.m.o.Budget.Exhausted():
+		if p.m.backoffExhausted() {
+			p.confirmIfDueLocked() // the records may belong to a group that was reset or deleted
+		}
+		p.tickAtLocked(now + min(remaining, confirmInterval))
 	case p.state.Dirty():
 		p.work.notify()
 	default:

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -83,7 +82,7 @@ type undelivered struct {
 	wait   time.Duration // of the first record, if a fetch has found that it is not due
 }
 
-// addDelayed counts the records that the delay holds back. It bisects the log by the timestamps in batch headers.
+// addDelayed counts the records that the delay holds back. It searches the log by the timestamps in batch headers.
 // An unknown or future timestamp counts as due there, so that it cannot hide a backlog from the lag alert.
 func (u undelivered) addDelayed(ctx context.Context, w *delivery.Waits, delay time.Duration, nowMillis int64) {
 	const future = time.Millisecond // the least age that BacklogAge reports
@@ -92,10 +91,10 @@ func (u undelivered) addDelayed(ctx context.Context, w *delivery.Waits, delay ti
 	}
 	end := u.source.HighWatermark()
 	if u.wait == 0 && u.from < end {
-		u.from += int64(sort.Search(int(end-u.from), func(i int) bool {
-			a := age(u.from + int64(i))
+		u.from = searchForward(u.from, end, func(offset int64) bool {
+			a := age(offset)
 			return a == 0 || future < a && a < delay // 0: only markers follow
-		}))
+		})
 		if first := age(u.from); first > 0 {
 			u.wait = delay - first
 		}
@@ -105,64 +104,53 @@ func (u undelivered) addDelayed(ctx context.Context, w *delivery.Waits, delay ti
 	}
 }
 
+// searchForward is a binary search that first doubles its distance from the start. The result is usually near the start,
+// whereas later offsets may be tiered, or have old timestamps although they wait for earlier ones.
+func searchForward(from, end int64, found func(offset int64) bool) int64 {
+	limit := from
+	for step := int64(1); limit < end && !found(limit); step *= 2 {
+		from, limit = limit+1, min(limit+step, end)
+	}
+	return from + int64(sort.Search(int(limit-from), func(i int) bool { return found(from + int64(i)) }))
+}
+
 // Problems implements problem.Source.
 func (m *Manager) Problems() []problem.Problem {
 	problems := m.memoryProblems()
 	for _, p := range m.loaded() {
-		full, settings := p.status()
-		warn := func(format string, args ...any) {
+		if limit := p.reachedLimit(); limit != "" {
 			problems = append(problems, problem.Problem{
 				Kind: problem.Queues, Warning: true, Topic: p.source.Topic, Partition: p.key.Partition,
-				Message: fmt.Sprintf(format, args...),
+				Message: fmt.Sprintf("with too many records in backoff, so share group %q receives only retries; "+
+					"fix the cause of the failures, or raise %s", p.key.Group, limit),
 			})
-		}
-		if full {
-			warn("with too many records in backoff, so share group %q receives only retries; fix the cause of the failures, "+
-				"or raise share.partition.max.waiting.records", p.key.Group)
-		}
-		if wait, retention := totalWait(settings), retentionOf(p.source.Config()); retention > 0 && wait >= retention {
-			warn("whose retention.ms can delete records during the %s for which share group %q delays and retries them; "+
-				"raise retention.ms, or shorten the waits", wait, p.key.Group)
 		}
 	}
 	return problems
 }
 
-// status reports whether the partition is at its limit of records in backoff, and returns its group's settings.
-// Without consumers it reports nothing, because the group may have been deleted.
-func (p *partition) status() (full bool, settings config.ShareGroup) {
+// reachedLimit names the limit of records in backoff that holds back new records, if there is one. Without consumers it
+// names none, because the group may have been deleted.
+func (p *partition) reachedLimit() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.sessions) == 0 || p.state == nil || !p.live() {
-		return false, settings
+	switch {
+	case len(p.sessions) == 0 || !p.refreshLocked() || !p.state.Full(p.source.HighWatermark()):
+		return ""
+	case p.lacksBackoffMemoryLocked():
+		return fmt.Sprintf("memory.limit on node %d", p.m.o.NodeID)
+	default:
+		return "share.partition.max.waiting.records"
 	}
-	return p.state.Full(p.source.HighWatermark()), p.settings.ShareGroup
-}
-
-// totalWait returns how long a record waits, without jitter, if all of its deliveries fail.
-func totalWait(g config.ShareGroup) time.Duration {
-	total, backoff := g.Delay, delivery.Backoff{Initial: g.Backoff, Max: g.MaxBackoff}
-	for deliveries := int16(1); deliveries < g.DeliveryLimit; deliveries++ {
-		total += backoff.Wait(deliveries)
-	}
-	return total
-}
-
-// retentionOf returns 0 if a topic deletes no records because of their age.
-func retentionOf(t *config.Topic) time.Duration {
-	if t == nil || !t.Deleting() || t.RetentionMillis < 0 {
-		return 0
-	}
-	return time.Duration(min(max(t.RetentionMillis, 1), maxAge.Milliseconds())) * time.Millisecond
 }
 
 func (m *Manager) registerWaitMetrics() {
 	m.o.Registerer.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_share_full_partitions",
-		Help: "Share partitions of this leader that deliver only retries, because they have reached share.partition.max.waiting.records.",
+		Help: "Share partitions of this leader that deliver only retries, because they have too many records in backoff.",
 	}, func() (n float64) {
 		for _, p := range m.loaded() {
-			if full, _ := p.status(); full {
+			if p.reachedLimit() != "" {
 				n++
 			}
 		}

@@ -151,16 +151,77 @@ func TestWaitsEndWithoutConsumers(t *testing.T) {
 	}
 }
 
+// failEveryOther produces the first records of partition 0, and releases those at even offsets.
+func (m *member) failEveryOther(records int64) {
+	m.b.t.Helper()
+	everyOther := slices.Repeat([]delivery.AckType{delivery.Release, delivery.Accept}, 250)
+	for offset := int64(0); offset < records; offset += 500 {
+		m.b.produce(0, 500)
+		m.poll(0).wantRecords(fmt.Sprintf("0:%d-%dx1", offset, offset+499))
+		m.acknowledge(offset, offset+499, everyOther...).wantRecords("")
+	}
+}
+
+func TestRecordsInBackoffLeaveMemoryForOtherQueues(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.budget.Limit = 256 << 10
+		b.group[config.ShareBackoff] = "3600000"
+		m := b.member("a")
+		m.failEveryOther(1500)
+		b.produce(0, 1)
+		m.fetch().wantRecords("")
+		b.wantWarning("raise memory.limit on node 1")
+
+		b.produce(1, 500, 1)
+		other := b.member("b")
+		other.poll(1).wantRecords("1:0-499x1")
+		release := named(1)
+		release[0].Acks = []delivery.Ack{{Last: 499, Types: []delivery.AckType{delivery.Release}}}
+		other.send(Request{Partitions: release}).wantRecords("")
+		other.poll(1).wantRecords("1:500-500x1")
+
+		used := b.budget.Used()
+		m.closeSession(nil)
+		b.coordinator.reset(delivery.Snapshot{})
+		pass(confirmInterval)
+		if freed := used - b.budget.Used(); freed < b.budget.Limit/backoffFraction {
+			t.Errorf("the reset has freed %d bytes", freed)
+		}
+	})
+}
+
+func TestAnIdlePartitionYieldsItsMemory(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.budget.Limit = 2 * partitionBytes
+		b.group[config.ShareBackoff] = "3600000"
+		b.produce(0, 1)
+		b.produce(1, 1)
+		m, other := b.member("a"), b.member("b")
+		m.poll(0).wantRecords("0:0-0x1")
+		m.acknowledge(0, 0, delivery.Release).wantRecords("")
+		m.closeSession(nil)
+		other.send(Request{Partitions: named(1), Fetch: limits()}).wantErrors(nil, ErrMemoryLimit)
+		pass(confirmInterval)
+		other.poll(1).wantRecords("1:0-0x1")
+	})
+}
+
+func TestAnOldSessionSeesAResetDuringABackoff(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.group[config.ShareBackoff] = "3600000"
+		m := b.member("a")
+		m.failEveryOther(500)
+		b.coordinator.reset(delivery.Snapshot{StartOffset: 499})
+		pass(confirmInterval)
+		m.poll(0).wantRecords("0:499-499x1")
+	})
+}
+
 func TestManyWaitingRecordsAreCheapAndBounded(t *testing.T) {
 	onBroker(t, func(t *testing.T, b *broker) {
 		b.group[config.ShareBackoff] = "600000"
 		m := b.member("a")
-		everyOther := slices.Repeat([]delivery.AckType{delivery.Release, delivery.Accept}, 250)
-		for offset := int64(0); offset < 20_000; offset += 500 {
-			b.produce(0, 500)
-			m.poll(0).wantRecords(fmt.Sprintf("0:%d-%dx1", offset, offset+499))
-			m.acknowledge(offset, offset+499, everyOther...).wantRecords("")
-		}
+		m.failEveryOther(20_000)
 		calls, batches := b.coordinator.usage()
 		if batches > 3*20_000 {
 			t.Errorf("20,000 changes have written %d batches", batches)
@@ -176,7 +237,11 @@ func TestManyWaitingRecordsAreCheapAndBounded(t *testing.T) {
 			t.Errorf("the waiting records have caused %d reads and writes", now-calls)
 		}
 
+		_, batches = b.coordinator.usage()
 		c := m.poll(0)
+		if now, written := b.coordinator.usage(); now != calls+1 || written != batches {
+			t.Errorf("the check of the state epoch has taken %d calls, and written %d batches", now-calls, written-batches)
+		}
 		b.configure(config.ShareBackoff, "60000")
 		if got := c.response().Partitions[0].Acquired; len(got) == 0 || got[0].Deliveries != 2 {
 			t.Errorf("after a change of the backoff, the fetch has acquired %v", got)
@@ -224,10 +289,44 @@ func TestDelay(t *testing.T) {
 	})
 }
 
-func TestAWaitBeyondTheRetentionIsReported(t *testing.T) {
+func TestAShorterDelayAppliesToFutureTimestamps(t *testing.T) {
 	onBroker(t, func(_ *testing.T, b *broker) {
-		b.group[config.ShareDelay] = fmt.Sprint((8 * 24 * time.Hour).Milliseconds())
-		b.member("a").poll(0)
-		b.wantWarning("retention.ms can delete records during the 192h0m0s")
+		b.group[config.ShareDelay] = "86400000"
+		pass(time.Second)
+		b.produceAt(time.Hour)
+		c := b.member("a").poll(0)
+		b.configure(config.ShareDelay, "1280")
+		c.wantAfter(1280*time.Millisecond, "0:0-0x1")
 	})
+}
+
+func TestRecordsAtTheOffsetsOfLostOnesAreDelayed(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.group[config.ShareDelay] = "1280"
+		b.coordinator.reset(delivery.Snapshot{EpochBound: 1, DueBelow: 5})
+		b.elect(1, 1)
+		b.produceAt(time.Hour)
+		b.member("a").poll(0).wantAfter(1280*time.Millisecond, "0:0-0x1")
+	})
+}
+
+func TestOldTimestampsWaitBehindANewOne(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.group[config.ShareDelay] = "60000"
+		b.produceAt(-time.Second)
+		for range 5 {
+			b.produceAt(-time.Hour)
+		}
+		if got, want := b.waits(), (delivery.Waits{Records: 6, Next: 59 * time.Second, Last: 59 * time.Second}); got != want {
+			t.Errorf("the waits are %+v, want %+v", got, want)
+		}
+	})
+}
+
+func TestSearchForward(t *testing.T) {
+	for want := int64(3); want <= 40; want++ {
+		if got := searchForward(3, 40, func(offset int64) bool { return offset >= want }); got != want {
+			t.Errorf("got %d, want %d", got, want)
+		}
+	}
 }

@@ -150,7 +150,7 @@ func (a *acquirer) allowance(run Batch, fresh bool) int64 {
 	switch suspect := run.Deliveries >= max(2, (limit+1)/2); {
 	case suspect && a.Records == 0:
 		a.Suspect, a.Strict = true, true
-		a.MaxRecords = int(min(int64(a.MaxRecords), (run.Len()+1)/2))
+		a.MaxRecords = int(min(int64(a.MaxRecords), (a.p.failedWith(run)+1)/2))
 		if run.Deliveries >= limit-1 {
 			a.MaxRecords = 1
 		}
@@ -169,6 +169,20 @@ func (a *acquirer) allowance(run Batch, fresh bool) int64 {
 	default:
 		return min(n, a.room+maxOvershoot)
 	}
+}
+
+// failedWith returns the number of available records that have failed together with a run, including the run. Records
+// that return from a backoff together count even if others lie between them.
+func (p *Partition) failedWith(run Batch) (records int64) {
+	if p.Rules.Backoff.Initial == 0 {
+		return run.Len()
+	}
+	for i := range p.spans {
+		if s := &p.spans[i]; s.State == Available && s.Deliveries == run.Deliveries {
+			records += s.Len()
+		}
+	}
+	return records
 }
 
 func (a *acquirer) take(b Batch, startsBatch bool) {

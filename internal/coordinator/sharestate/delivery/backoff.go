@@ -23,6 +23,12 @@ func (b Backoff) Wait(deliveries int16) time.Duration {
 	return wait
 }
 
+// Longest returns the wait with the greatest jitter.
+func (b Backoff) Longest(deliveries int16) time.Duration {
+	wait := b.Wait(deliveries)
+	return wait + wait/10
+}
+
 // due returns when a record is available again. The jitter adds at most a tenth of the wait. Records that fail
 // within a fiftieth of the wait get the same due time, so that one fetch can carry them.
 func (b Backoff) due(failedAt time.Duration, deliveries int16) time.Duration {

@@ -29,10 +29,24 @@ type delay struct {
 	byArrival bool
 }
 
+// roundUp returns the time that is recorded for an arrival.
+func roundUp(now, length time.Duration) time.Duration {
+	step := max(length/arrivalsPerDelay, time.Millisecond)
+	return (now + step - 1) / step * step
+}
+
+// use applies the precision of the current delay. A longer one may have rounded arrivals far into the future.
+func (d *delay) use(now, length time.Duration) {
+	latest := roundUp(now, length)
+	for i := len(d.arrivals) - 1; i >= 0 && d.arrivals[i].at > latest; i-- {
+		d.arrivals[i].at = latest
+	}
+	d.since = min(d.since, latest)
+}
+
 // observe records the end of the log. It keeps only the latest arrival that is older than the delay.
 func (d *delay) observe(now, length time.Duration, end int64) {
-	step := max(length/arrivalsPerDelay, time.Millisecond)
-	at := (now + step - 1) / step * step
+	at := roundUp(now, length)
 	switch n := len(d.arrivals); {
 	case n > 0 && d.arrivals[n-1].end >= end:
 	case n > 0 && d.arrivals[n-1].at >= at:

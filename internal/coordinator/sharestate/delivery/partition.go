@@ -182,8 +182,11 @@ const (
 
 // Bytes estimates the memory for the records that are in flight or wait.
 func (p *Partition) Bytes() int64 {
-	return int64(cap(p.spans)*spanBytes + cap(p.retries.list)*retryBytes + cap(p.delay.arrivals)*arrivalBytes)
+	return int64(cap(p.spans)*spanBytes+cap(p.delay.arrivals)*arrivalBytes) + p.BackoffBytes()
 }
+
+// BackoffBytes returns the part of Bytes that the records in backoff take.
+func (p *Partition) BackoffBytes() int64 { return int64(cap(p.retries.list) * retryBytes) }
 
 // Trim archives the records below the log start offset, and reports whether that offset has advanced. It spares
 // records that are owed to the dead-letter topic, and locked ones that a consumer can still send there.

@@ -34,6 +34,7 @@ func (p *Partition) Observe(now time.Duration, logEnd int64) {
 // Advance makes the records available that are due under the current rules, as far as the lock limit allows. It
 // reports whether there were any.
 func (p *Partition) Advance(now time.Duration) (released bool) {
+	p.delay.use(now, p.Rules.Delay)
 	if p.delay.blocked && (now >= p.delay.since+p.Rules.Delay || p.Rules.Delay == 0) {
 		p.delay.blocked, released = false, true
 	}
@@ -73,6 +74,9 @@ func (p *Partition) NextDue() (at time.Duration, ok bool) {
 	return at, ok
 }
 
+// InBackoff returns the number of records in backoff, including those that are due but have no room yet.
+func (p *Partition) InBackoff() int64 { return p.retries.records }
+
 // full reports whether the records in backoff have reached their limit.
 func (p *Partition) full() bool {
 	return p.retries.records > 0 && p.retries.records >= int64(p.Rules.MaxWaiting)
@@ -89,6 +93,18 @@ func (p *Partition) Retries(now time.Duration) (w Waits) {
 		}
 	}
 	return w
+}
+
+// WaitingBelow returns how many records Trim would remove from their backoff, or before their delayed delivery.
+func (p *Partition) WaitingBelow(logStart int64) (records int64) {
+	for i := 0; i < len(p.retries.list) && p.retries.list[i].First < logStart; i++ {
+		r := &p.retries.list[i]
+		records += min(r.Last+1, logStart) - r.First
+	}
+	if p.Rules.Delay > 0 {
+		records += max(logStart-p.end, 0)
+	}
+	return records
 }
 
 // Undelivered returns the offset from which on no record was delivered, and how long the delay is known to hold

@@ -197,8 +197,35 @@ func TestNoRecordIsEarlyOrLost(t *testing.T) {
 func TestRetentionRemovesRecordsInBackoff(t *testing.T) {
 	rules := Rules{DeliveryLimit: 5, MaxLocks: 100, MaxWaiting: 100, Backoff: Backoff{Initial: time.Second}}
 	p := Load(0, Snapshot{Batches: []Batch{{0, 3, Available, 1}, {4, 5, Acknowledged, 1}, {6, 9, Available, 1}}}, rules)
+	if n := p.WaitingBelow(8); n != 6 {
+		t.Errorf("%d waiting records would be deleted, want 6", n)
+	}
 	p.Trim(8)
 	if w, stored := p.Retries(0), p.BeginWrite(); w.Records != 2 || stored.StartOffset != 8 {
 		t.Errorf("%d records wait, and the stored state is %v", w.Records, stored)
+	}
+}
+
+func TestDeletedRecordsOfADelayAreCountedOnce(t *testing.T) {
+	p := Load(0, Snapshot{StartOffset: 3}, Rules{Delay: time.Hour})
+	before := p.WaitingBelow(8)
+	p.Trim(8)
+	if after := p.WaitingBelow(8); before != 5 || after != 0 {
+		t.Errorf("counted %d records before the trim and %d after it, want 5 and 0", before, after)
+	}
+}
+
+func TestScatteredRetriesShareAFetchUntilTheirLastDelivery(t *testing.T) {
+	rules := Rules{DeliveryLimit: 5, MaxLocks: 100, MaxWaiting: 100, Backoff: Backoff{Initial: time.Second}}
+	for deliveries, want := range map[int16]int{2: 10, 3: 5, 4: 1} {
+		var stored Snapshot
+		for offset := int64(0); offset < 20; offset += 2 {
+			stored.Batches = append(stored.Batches, Batch{offset, offset, Available, deliveries}, Batch{offset + 1, offset + 1, Acknowledged, 1})
+		}
+		p := Load(0, stored, rules)
+		p.Advance(time.Hour)
+		if a := p.Acquire(time.Hour, Demand{Owner: 1, MaxRecords: 100}, []Extent{{Last: 19}}); a.Records != want {
+			t.Errorf("after %d deliveries, a fetch acquires %v, want %d records", deliveries, a.Ranges, want)
+		}
 	}
 }

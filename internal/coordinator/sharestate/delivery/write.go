@@ -38,6 +38,9 @@ func (p *Partition) changed(b Batch) {
 // Dirty reports whether there are changes that no write contains.
 func (p *Partition) Dirty() bool { return p.dirty }
 
+// Touch makes the partition dirty without a change.
+func (p *Partition) Touch() { p.dirty = true }
+
 // BeginWrite returns the state to store, with all acknowledgements so far. EndWrite must follow before the next
 // BeginWrite. Locks are not stored, so a delivery that a failover interrupts does not count.
 func (p *Partition) BeginWrite() Write {
