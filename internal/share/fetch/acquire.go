@@ -13,6 +13,9 @@ import (
 // member that was removed from its group and has kept its session.
 const confirmInterval = 30 * time.Second
 
+// downloadPause is how long a retry yields to new records if its batch is not yet downloaded.
+const downloadPause = 500 * time.Millisecond
+
 // demand is what remains of a fetch's limits.
 type demand struct {
 	delivery.Demand
@@ -94,6 +97,9 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 		// The log start offset or the leader epoch has just changed.
 		return acquired{retry: true}, nil
 	}
+	if r.Cold && p.postponeTiered() {
+		return acquired{retry: true}, nil
+	}
 	if err != nil || r.Cold || r.Records.Len > d.maxBytes && !d.minOne {
 		r.Records.Release()
 		return acquired{}, err
@@ -113,6 +119,19 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	}
 	p.m.metrics.countDeliveries(a)
 	return acquired{Acquisition: a, batches: l.narrow(r.Records, a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)}, nil
+}
+
+// postponeTiered keeps retries that wait for the object store from holding up new records. It reports whether there
+// were any.
+func (p *partition) postponeTiered() bool {
+	offsets, err := p.source.Offsets()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil || !p.refreshLocked() || !p.state.Postpone(offsets.LocalStart, p.source.HighWatermark(), p.m.now()+downloadPause) {
+		return false
+	}
+	p.changedLocked()
+	return true
 }
 
 func (p *partition) lock(s *session, d delivery.Demand, log []delivery.Extent) delivery.Acquisition {

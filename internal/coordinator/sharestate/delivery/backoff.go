@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -72,6 +73,18 @@ func (r *retries) add(b Batch, failedAt time.Duration) {
 		return
 	}
 	r.list = slices.Insert(r.list, i, added)
+}
+
+// putBack adds records that have served their wait, and are due again at a time.
+func (r *retries) putBack(batches []Batch, due time.Duration) {
+	for _, b := range batches {
+		if len(r.list) == 0 || due < r.next {
+			r.next = due
+		}
+		r.records += b.Len()
+		r.list = append(r.list, retry{Batch: b, failedAt: longAgo, due: due})
+	}
+	slices.SortFunc(r.list, func(a, b retry) int { return cmp.Compare(a.First, b.First) })
 }
 
 // use applies a change of the settings to the records that already wait.

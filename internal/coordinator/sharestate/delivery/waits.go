@@ -63,6 +63,24 @@ func (p *Partition) retryRoom() int64 {
 	return room
 }
 
+// Postpone lets first deliveries overtake the retries below an offset, which cannot be read now. These return to their
+// backoff until a time. It reports false, and changes nothing, unless an offset from there to logEnd waits for
+// its first delivery.
+func (p *Partition) Postpone(below, logEnd int64, until time.Duration) bool {
+	if p.Rules.Backoff.Initial == 0 || p.end < below || p.end >= logEnd || p.delay.blocked || p.full() {
+		return false
+	}
+	var unreadable []Batch
+	for i := 0; i < len(p.spans) && p.spans[i].First < below; i++ {
+		if s := &p.spans[i]; s.State == Available && s.Deliveries > 0 {
+			unreadable, s.State = append(unreadable, s.Batch), inBackoff
+		}
+	}
+	p.retries.putBack(unreadable, until)
+	p.normalize()
+	return len(unreadable) > 0
+}
+
 // NextDue returns when Advance must be called, or false if no time has to pass for it.
 func (p *Partition) NextDue() (at time.Duration, ok bool) {
 	if p.delay.blocked {

@@ -146,6 +146,8 @@ func (q *queue) step() {
 	case n < 183:
 		q.p.Abandon(q.now, 1)
 		q.held = nil
+	case n < 186:
+		q.p.Postpone(q.p.end-q.rng.Int64N(200), int64(len(q.jobs)), q.now+time.Second)
 	case n < 196:
 		letters := q.p.DeadLetters(1000)
 		for _, b := range letters.Batches {
@@ -228,4 +230,22 @@ func TestScatteredRetriesShareAFetchUntilTheirLastDelivery(t *testing.T) {
 			t.Errorf("after %d deliveries, a fetch acquires %v, want %d records", deliveries, a.Ranges, want)
 		}
 	}
+}
+
+func TestNewRecordsOvertakeUnreadableRetries(t *testing.T) {
+	rules := Rules{DeliveryLimit: 5, MaxLocks: 100, MaxWaiting: 100, Backoff: Backoff{Initial: time.Second}}
+	p := Load(0, Snapshot{Batches: []Batch{{0, 1, Available, 1}, {2, 9, Acknowledged, 1}}}, rules)
+	wantFirst := func(now time.Duration, want int64) {
+		t.Helper()
+		p.Advance(now)
+		if first, _, _ := p.Wanted(1); first != want || p.StartOffset() != 0 || p.Dirty() {
+			t.Fatalf("at %v, offset %d is next, want %d; the state is %v", now, first, want, p.snapshot())
+		}
+	}
+	wantFirst(time.Minute, 0)
+	if p.Postpone(5, 10, time.Hour) || p.Postpone(11, 20, time.Hour) || !p.Postpone(5, 11, time.Hour) {
+		t.Fatal("retries must be postponed exactly if a new record is readable")
+	}
+	wantFirst(time.Hour-1, 10)
+	wantFirst(time.Hour, 0)
 }
