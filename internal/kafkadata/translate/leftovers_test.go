@@ -48,3 +48,19 @@ func TestATimestampLimitThatKafka4IgnoresIsDropped(t *testing.T) {
 		t.Errorf("settings %v, findings %v", got, findings)
 	}
 }
+
+func TestAStaticTimestampLimitThatKafka4IgnoresIsReported(t *testing.T) {
+	const name = "log.message.timestamp.difference.max.ms"
+	cfg, err := config.Load(config.Sources{Translator: func(config.Inputs, []config.Foreign) ([]config.Note, config.Errors) {
+		return []config.Note{{Name: name, Outcome: config.Translated}}, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for level, want := range map[int16]kafkadata.Outcome{level40 - 1: kafkadata.Translated, level40: kafkadata.Changed} {
+		image, _ := Metadata(replayed(t, kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: level}), nil)
+		if findings := Settings(cfg, image); !has(findings, want, name) {
+			t.Errorf("level %d: findings %v, want %s", level, findings, want)
+		}
+	}
+}

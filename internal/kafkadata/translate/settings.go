@@ -13,6 +13,10 @@ import (
 func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 	var r report
 	for _, n := range cfg.Notes() {
+		if n.Name == "log.message.timestamp.difference.max.ms" && n.Outcome == config.Translated && !ranKafka3(image) {
+			r.add(kafkadata.Changed, n.Name, "Kafka 4 ignores it, but Chronik rejects records whose timestamps exceed it; remove it to keep Kafka's behavior")
+			continue
+		}
 		switch n.Outcome {
 		case config.Translated:
 			r.add(kafkadata.Translated, n.Name, "%s", cmp.Or(n.Detail, "replaced by Chronik's properties"))
@@ -45,14 +49,22 @@ func (r *report) changedDefaults(cfg *config.Config, image *metadata.Image) {
 	changes["min.insync.replicas"] = "2 for topics with three or more replicas, otherwise 1; Kafka's default is 1"
 	changes["write.caching"] = "false: records are flushed before they are acknowledged; Kafka does not flush"
 	changes["produce.validation"] = "header: only the header and CRC of a batch are validated; Kafka validates each record"
-	for _, f := range image.KafkaOrigin().GetFeatures() {
-		if f.GetName() == metadata.MetadataVersion && f.GetLevel() < level40 {
-			changes["log.message.timestamp.after.max.ms"] = fmt.Sprint(cfg.LogTimestampAfterMax, ", as in Kafka 4; Kafka 3 accepts any future timestamp")
-		}
+	if ranKafka3(image) {
+		changes["log.message.timestamp.after.max.ms"] = fmt.Sprint(cfg.LogTimestampAfterMax, ", as in Kafka 4; Kafka 3 accepts any future timestamp")
 	}
 	for _, name := range sortedKeys(changes) {
 		if !cfg.Given(name) {
 			r.add(kafkadata.Changed, name, "%s", changes[name])
 		}
 	}
+}
+
+// ranKafka3 reports whether the imported cluster's metadata.version is below Kafka 4.0.
+func ranKafka3(image *metadata.Image) bool {
+	for _, f := range image.KafkaOrigin().GetFeatures() {
+		if f.GetName() == metadata.MetadataVersion {
+			return f.GetLevel() < level40
+		}
+	}
+	return false
 }
