@@ -50,6 +50,8 @@ func TestKafkaCheckImportAndUndo(t *testing.T) {
 	want(0, "created topic orders", "kafka", "undo", s.dir, "--dry-run", "--accept")
 	want(1, "orders-0", "kafka", "undo", s.dir)
 	want(0, "as Kafka left it", "kafka", "undo", "--data-dir", s.dir, "--accept")
+	want(0, "nothing to undo", "kafka", "undo", s.dir)
+	want(0, "nothing to undo", "kafka", "undo", s.dir, "--dry-run")
 	if entries, _ := os.ReadDir(s.dir); len(entries) != 3 {
 		t.Errorf("the undo has left files of the node: %v", entries)
 	}

@@ -62,7 +62,7 @@ func undoCommand(g *command.Globals) *cobra.Command {
 }
 
 func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions, format string) error {
-	began := time.Now()
+	began, wasKafka := time.Now(), datadir.IsKafka(vfs.OS{}, dirs.Data)
 	lost, err := kafkadata.Undo(vfs.OS{}, dirs, options)
 	if err != nil && !errors.Is(err, kafkadata.ErrNotAccepted) {
 		return err
@@ -75,6 +75,8 @@ func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w; add --accept to discard it, or keep it by running 'chronik-server kafka export' on all nodes instead", err)
+	case wasKafka && !lost.NeedsAccept():
+		outcome = "already belongs to Kafka, so there is nothing to undo; if it was exported, export all other nodes too"
 	case options.DryRun && lost.Unlisted != nil:
 		outcome = fmt.Sprintf("can be restored with --accept, but the loss cannot be listed: %v", lost.Unlisted)
 	case options.DryRun && lost.NeedsAccept():

@@ -141,8 +141,8 @@ func (s *Seeder) Problems(img, onController *metadata.Image) (problems []problem
 	}
 	for _, id := range onController.AwaitedBrokers() {
 		problems = append(problems, problem.Problem{Kind: problem.Logs, Message: fmt.Sprintf(
-			"Kafka's broker %d has not arrived since the import (replicas: %d); start it with kafka.import=true or, if it no longer exists, "+
-				"run 'chronik-server cluster unregister %[1]d'", id, onController.BrokerPartitionCount(id, metadata.RoleReplica))})
+			"Kafka's broker %d has not arrived since the import (replicas: %d); start it with kafka.import=true (after 'kafka undo' "+
+				"if it has an earlier import) or, if it no longer exists, run 'chronik-server cluster unregister %[1]d'", id, onController.BrokerPartitionCount(id, metadata.RoleReplica))})
 	}
 	return problems
 }
