@@ -16,6 +16,10 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
 	r.givenSettings(c)
 	r.replicationDefaults(c, s.Image)
+	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
+		r.add(kafkadata.Dropped, "tiered storage", "Kafka does not start with "+config.TieringEnable+"=true unless it has a storage plugin",
+			"leave it out of server.properties")
+	}
 	if !c.WriteCaching {
 		r.add(kafkadata.Changed, "durability", "Kafka acknowledges writes before it flushes them",
 			"add log.flush.interval.messages=1 to server.properties, which lowers the throughput")
@@ -32,9 +36,12 @@ func (r *report) givenSettings(c *config.Config) {
 	var own []string
 	for _, v := range c.Values() {
 		switch name := v.Property.Name; {
-		case v.Origin.Kind == config.FromDefault || readByKafka[v.Origin] || name == "data.dir":
+		case v.Origin.Kind == config.FromDefault || readByKafka[v.Origin] || name == "data.dir" || name == config.TieringEnable:
 		case isOwn(v.Property):
 			own = append(own, name)
+		case name == "listeners" || name == "listener.security.protocol.map": // the line would replace the controller listener
+			r.add(kafkadata.Changed, "static settings", "Kafka also needs a controller listener, and inter.broker.listener.name unless a listener is named PLAINTEXT",
+				fmt.Sprintf("include %s in the value of %s", v.Shown(), name))
 		default:
 			r.changedDefault("Kafka uses its defaults for "+name, name, v.Shown())
 		}
