@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/registry/confluent"
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 type exportResult struct {
@@ -145,8 +146,11 @@ func (e *exporter) snapshot(node *export.Node, cfg *config.Config) (*export.Snap
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s exists and is not a readable snapshot, so it was not overwritten; choose another name", e.writeTo)
 	}
+	if existing != nil && !existing.Source.SameLog(node.Position) {
+		return nil, fmt.Errorf("%s is from another cluster or an earlier export, so it was not overwritten; delete it, or choose another name", e.writeTo)
+	}
 	if existing != nil && !node.Position.Covers(existing.Source) {
-		return nil, fmt.Errorf("%s has newer metadata than this node, or another cluster's; pass it with --snapshot, or choose another name", e.writeTo)
+		return nil, fmt.Errorf("%s has newer metadata than this node; pass it with --snapshot, or choose another name", e.writeTo)
 	}
 	node.Metadata.RestorePause = cfg.Backup.RestorePause
 	return export.Translate(node.Metadata, e.listener)
@@ -158,9 +162,13 @@ func readMetadata(fsys vfs.FS, dataDir string) (*export.Metadata, error) {
 	if err := store.Load(filepath.Join(dir, "raft.db")); err != nil {
 		return nil, fmt.Errorf("read the metadata log: %w", err)
 	}
+	meta, err := datadir.LoadMeta(fsys, dataDir)
+	if err != nil {
+		return nil, err
+	}
 	log, err := cluster.OpenSurvivor(cluster.SurvivorOptions{FS: fsys, DataDir: dataDir, Path: dir, OpenStores: store.Open})
 	if err != nil {
 		return nil, err
 	}
-	return &export.Metadata{Image: log.Image, Term: log.LastTerm, Index: log.LastIndex, Voters: log.Voters}, log.Close()
+	return &export.Metadata{Image: log.Image, Term: log.LastTerm, Index: log.LastIndex, Voters: log.Voters, InitialVoters: meta.InitialVoters}, log.Close()
 }

@@ -127,6 +127,9 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 	case s.Source.ClusterID != own.ClusterID:
 		r.block(subject, fmt.Sprintf("it belongs to cluster %s, and the snapshot to cluster %s", own.ClusterID, s.Source.ClusterID),
 			"use the snapshot of its own cluster")
+	case !s.Source.SameLog(own):
+		r.block(subject, "the snapshot is from before this node's import, or from an older release",
+			"delete all copies of the file, and write a new one with --write-snapshot")
 	case own.Generation < s.Source.Generation:
 		r.block(subject, "it was left out of a quorum recovery", "start Kafka on this node with a newly formatted directory")
 	case !s.Source.Covers(own):

@@ -93,3 +93,51 @@ func TestDefaultsThatAffectDurabilityHaveALine(t *testing.T) {
 		}
 	}
 }
+
+func TestUncleanElectionsAreSuspendedForReplicatedTopics(t *testing.T) {
+	const name = "unclean.leader.election.enable"
+	topic, defaults := kraft.Resource{Type: int8(config.KindTopic), Name: "t"}, kraft.Resource{Type: int8(config.KindBroker)}
+	for _, c := range []struct {
+		replicas            []int32
+		ofTopic, ofDefaults string
+		want                string // both values in Kafka
+	}{
+		{[]int32{1, 2}, "TRUE", "", "false/"},
+		{[]int32{1, 2}, "", "true", "/false"},
+		{[]int32{1, 2}, "false", "true", "false/true"},
+		{[]int32{1}, "true", "true", "true/true"},
+	} {
+		id := metadata.ID{1}
+		p := &metadata.Partition{Leader: 1, Replicas: c.replicas, ISR: c.replicas, Directories: make([]metadata.ID, len(c.replicas))}
+		records := []*metadata.Record{metadata.TopicRecord(id, "t"), metadata.PartitionRecord(id, p)}
+		if c.ofTopic != "" {
+			records = append(records, metadata.ConfigRecord("t", map[string]string{name: c.ofTopic}))
+		}
+		if c.ofDefaults != "" {
+			r := metadata.Resource{Type: metadata.ResourceBroker, Configs: map[string]string{name: c.ofDefaults}}
+			records = append(records, r.Record())
+		}
+		s := translate(t, records...)
+		got, reported := s.Image.Configs[topic][name]+"/"+s.Image.Configs[defaults][name], strings.Contains(fmt.Sprint(s.Findings), "stale follower")
+		if got != c.want || reported != (got != c.ofTopic+"/"+c.ofDefaults) {
+			t.Errorf("%+v became %s; findings %v", c, got, s.Findings)
+		}
+	}
+}
+
+func TestNoLineStopsKafka(t *testing.T) {
+	cfg, err := config.Load(config.Sources{Environ: []string{
+		"CHRONIK_LISTENERS=CLIENT://:9092", "CHRONIK_LISTENER_SECURITY_PROTOCOL_MAP=CLIENT:PLAINTEXT",
+		"CHRONIK_REMOTE_LOG_STORAGE_SYSTEM_ENABLE=true", "CHRONIK_REMOTE_STORAGE_URL=file:///store",
+	}})
+	check(t, err)
+	report := fmt.Sprint(export.StaticSettings(cfg, translate(t)))
+	if strings.Contains(report, "add listener") || strings.Contains(report, "add remote.") {
+		t.Errorf("a line would stop Kafka: %s", report)
+	}
+	for _, want := range []string{"include CLIENT://:9092", "include CLIENT:PLAINTEXT", "storage plugin"} {
+		if !strings.Contains(report, want) {
+			t.Errorf("the report lacks %q: %s", want, report)
+		}
+	}
+}

@@ -16,21 +16,32 @@ import (
 
 // Position is the end of a node's metadata log.
 type Position struct {
-	ClusterID               string
+	ClusterID string
+	// Bootstrap identifies the log. Each import starts another one under the same cluster ID, again at term 1.
+	Bootstrap               string `json:",omitempty"`
 	Generation, Term, Index uint64
+	// Imported is the end of Kafka's metadata log, if the cluster was imported.
+	Imported kraft.Position `json:",omitzero"`
 }
 
-// Covers reports whether p is of the same cluster as other, and at least as new by the rule of an election.
+// SameLog reports whether p is in the same metadata log as a node's position. The manifest of release 0.4.0 does not
+// identify its log.
+func (p Position) SameLog(node Position) bool {
+	return p.ClusterID == node.ClusterID && (p.Bootstrap == node.Bootstrap || node.Bootstrap == "")
+}
+
+// Covers reports whether p is in the same log as other, and at least as new by the rule of an election.
 func (p Position) Covers(other Position) bool {
-	return p.ClusterID == other.ClusterID &&
+	return p.SameLog(other) &&
 		cmp.Or(cmp.Compare(p.Generation, other.Generation), cmp.Compare(p.Term, other.Term), cmp.Compare(p.Index, other.Index)) >= 0
 }
 
 func (p Position) String() string { return fmt.Sprintf("term %d, index %d", p.Term, p.Index) }
 
-// kraft continues the log's numbering, so that Kafka's broker epochs rise above Chronik's.
+// kraft continues the log's numbering, so that Kafka's broker epochs rise above Chronik's. It also continues the imported
+// log, whose copy on a controller that missed the import would otherwise win an election.
 func (p Position) kraft() kraft.Position {
-	return kraft.Position{Offset: int64(p.Index) + 1, Epoch: int32(p.Term)}
+	return kraft.Position{Offset: p.Imported.Offset + int64(p.Index) + 1, Epoch: p.Imported.Epoch + int32(p.Term)}
 }
 
 // Snapshot is a cluster's metadata in Kafka's form.

@@ -3,6 +3,7 @@ package export
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"net"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // metadataVersion is the level of Kafka 4.4.0, which network ACLs and dead-letter topics need.
@@ -27,12 +29,23 @@ type Metadata struct {
 	Image       *metadata.Image
 	Term, Index uint64 // of the last entry
 	Voters      []int32
+	// InitialVoters are from the node's identity. Unlike the image, it keeps those that were removed.
+	InitialVoters []datadir.InitialVoter
 	// RestorePause is restore.retention.pause.ms, which is not in the log.
 	RestorePause time.Duration
 }
 
 func (m *Metadata) position() Position {
-	return Position{ClusterID: m.Image.ClusterID(), Generation: m.Image.Generation(), Term: m.Term, Index: m.Index}
+	bootstrap := sha256.New()
+	for _, voter := range m.InitialVoters {
+		bootstrap.Write(voter.DirectoryID[:])
+	}
+	imported := m.Image.KafkaOrigin().GetMetadataEnd()
+	return Position{
+		ClusterID: m.Image.ClusterID(), Bootstrap: hex.EncodeToString(bootstrap.Sum(nil)[:16]),
+		Generation: m.Image.Generation(), Term: m.Term, Index: m.Index,
+		Imported: kraft.Position{Offset: imported.GetOffset(), Epoch: imported.GetEpoch()},
+	}
 }
 
 type translation struct {
@@ -66,6 +79,7 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 	for _, r := range m.Image.Resources() {
 		t.configs(r.Type, r.Name, r.Configs)
 	}
+	t.suspendUncleanElections()
 	t.access()
 	for _, mirror := range m.Image.Mirrors() {
 		t.add(kafkadata.Dropped, "mirror "+mirror.GetName(), "Kafka has no cluster mirroring", "")
@@ -81,7 +95,7 @@ func (t *translation) apply(data any) { t.err = cmp.Or(t.err, t.to.Apply(kraft.R
 
 func (t *translation) brokers() {
 	for _, b := range t.from.DataBrokers() {
-		if b.Awaited() { // its directory still has Kafka's earlier metadata log, which could win an election
+		if b.Awaited() { // its directory is as Kafka left it, so no export has checked its logs
 			t.block(fmt.Sprint("node ", b.ID), "it has not arrived since the import", "import it, or remove it from the cluster")
 		}
 		r := kraft.RegisterBroker{

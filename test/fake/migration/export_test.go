@@ -27,6 +27,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 const ordersSegment = "/data/orders-0/00000000000000000000"
@@ -250,6 +251,22 @@ func TestAStaleSnapshotIsRejectedAndReplaced(t *testing.T) {
 	first.wantRejected(newest, "already belongs to Apache Kafka")
 }
 
+func TestAnExportIsNewerThanTheImportedMetadataLog(t *testing.T) {
+	t.Parallel()
+	s := stopCluster(t, 1)[0]
+	imported := &clusterv1.KafkaPosition{Epoch: 70, Offset: 9000}
+	origin := metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{MetadataEnd: imported})
+	s.metadata.Image, _ = s.metadata.Image.Apply(s.metadata.Index+1, []*metadata.Record{origin})
+	snapshot, err := export.Translate(s.metadata, "")
+	testcluster.Must(t, err)
+	testcluster.Must(t, s.export(s.disk, snapshot))
+	log, err := kafkadata.ReadMetadata(s.disk, s.dirs)
+	testcluster.Must(t, err)
+	if log.End.Epoch <= imported.GetEpoch() || log.End.Offset <= imported.GetOffset() {
+		t.Errorf("the exported log ends at %+v, and the imported log at %v", log.End, imported)
+	}
+}
+
 func TestARejectedNodeIsUnchanged(t *testing.T) {
 	t.Parallel()
 	original := stopCluster(t, 1)[0]
@@ -263,6 +280,13 @@ func TestARejectedNodeIsUnchanged(t *testing.T) {
 		"belongs to another node": func(s *stopped) error {
 			s.dirs.Metadata = "/"
 			return datadir.SaveMeta(s.disk, "/", &datadir.Meta{NodeID: 1})
+		},
+		"from before this node's import": func(s *stopped) (err error) {
+			earlier := *s.metadata
+			earlier.InitialVoters = []datadir.InitialVoter{{NodeID: 1, DirectoryID: [16]byte{1}}}
+			earlier.Term++
+			s.snapshot, err = export.Translate(&earlier, "")
+			return err
 		},
 		"snapshot to cluster other": func(s *stopped) error {
 			s.snapshot = new(*s.snapshot)
