@@ -32,28 +32,31 @@ func Since(imported, current *metadata.Image, node int32) (loss kafkadata.Cluste
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(after)) {
-		if _, found := before[name]; !found {
+		if _, found := before[name]; !found && !automatic(current, name) {
 			loss.Changes = append(loss.Changes, "created "+name)
 		}
 	}
 	return loss
 }
 
+// automatic reports whether the cluster itself creates what a key of describe names. Coordinators create their topics, whose
+// records an undo lists. The controller creates the default minimum ISR from a static setting, which Kafka still has.
+func automatic(img *metadata.Image, name string) bool {
+	topic, isTopic := strings.CutPrefix(name, "topic ")
+	return isTopic && img.IsInternalTopic(topic) || name == "setting min.insync.replicas of broker defaults"
+}
+
 // describe maps the name of everything that users create to a text that changes with it.
 func describe(img *metadata.Image) map[string]string {
 	all := map[string]string{}
 	for t := range img.Topics() {
-		if !img.IsInternalTopic(t.Name) { // coordinators create them, and an undo lists their records
-			all["topic "+t.Name] = fmt.Sprint(t.ID, len(t.Partitions), t.Configs)
-		}
+		all["topic "+t.Name] = fmt.Sprint(t.ID, len(t.Partitions), t.Configs)
 	}
 	for _, r := range img.Resources() {
 		for name, value := range r.Configs {
 			all[fmt.Sprintf("setting %s of %v %s", name, config.Kind(r.Type), cmp.Or(r.Name, "defaults"))] = value
 		}
 	}
-	// The controller creates this default from a static setting, which Kafka still has.
-	delete(all, "setting min.insync.replicas of broker defaults")
 	for b := range img.ACLs().All() {
 		name := fmt.Sprintf("ACL of %s on %s", b.Principal, b.Name)
 		all[name] += fmt.Sprintln(b)

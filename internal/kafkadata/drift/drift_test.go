@@ -48,3 +48,23 @@ func TestSince(t *testing.T) {
 		t.Errorf("got %q without the deleted topic", got)
 	}
 }
+
+func TestChangesToWhatTheClusterCreatesAreListed(t *testing.T) {
+	state := func(value string) []*metadata.Record {
+		settings := map[string]string{"min.insync.replicas": value}
+		defaults := metadata.Resource{Type: metadata.ResourceBroker, Configs: settings}
+		return []*metadata.Record{defaults.Record(), metadata.ConfigRecord(metadata.OffsetsTopic, settings)}
+	}
+	without, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+	})
+	created, _ := without.Apply(2, append([]*metadata.Record{metadata.TopicRecord(metadata.ID{1}, metadata.OffsetsTopic)}, state("1")...))
+	changed, _ := created.Apply(3, state("2"))
+	if got := Since(without, created, 1).Changes; got != nil {
+		t.Errorf("the creation is listed: %q", got)
+	}
+	want := []string{"changed setting min.insync.replicas of broker defaults", "changed topic " + metadata.OffsetsTopic}
+	if got := Since(created, changed, 1).Changes; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
