@@ -25,6 +25,18 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	img, recs := sampleWithoutStandby(tb)
+	mirror := proto.CloneOf(img.TopicByID(metadata.ID{4}).Mirror)
+	mirror.OffsetsAhead = &clusterv1.MirrorOffsetsAhead{Exemption: clusterv1.MirrorOffsetsAhead_EXEMPTION_STOPPED, Purged: true}
+	mirror.WasCompacted = true
+	recs[slices.IndexFunc(recs, func(r *metadatav1.Record) bool { return r.GetMirrorTopic() != nil })] = metadata.MirrorTopicRecord(metadata.ID{4}, mirror)
+	img, _ = metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+// sampleWithoutStandby lacks the fields of metadata.LevelStandby.
+func sampleWithoutStandby(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	_, recs := sampleWithMembership(tb)
 	recs = append(recs,
 		metadata.Seeding{Digest: 5, Remaining: 2}.Record(),
@@ -480,6 +492,8 @@ func TestSizes(t *testing.T) {
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
 	img, recs := sample(t)
+	testGolden(t, "10", img, recs)
+	img, recs = sampleWithoutStandby(t)
 	testGolden(t, "9", img, recs)
 	img, recs = sampleWithMembership(t)
 	testGolden(t, "8", img, recs)
