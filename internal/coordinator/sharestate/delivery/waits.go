@@ -100,8 +100,17 @@ func (p *Partition) full() bool {
 	return p.retries.records > 0 && p.retries.records >= int64(p.Rules.MaxWaiting)
 }
 
-// Full reports whether Rules.MaxWaiting holds back records of a log with the given end.
-func (p *Partition) Full(logEnd int64) bool { return p.full() && p.end < logEnd }
+// Full reports whether Rules.MaxWaiting holds back records of a log with the given end. Retries in flight count, or
+// each round of them would interrupt the report, and reset its alert.
+func (p *Partition) Full(logEnd int64) bool {
+	failing := p.retries.records
+	for i := range p.spans {
+		if s := &p.spans[i]; s.State == Available && s.Deliveries > 0 || s.State == Acquired && s.Deliveries > 1 {
+			failing += s.Len()
+		}
+	}
+	return p.Rules.Backoff.Initial > 0 && failing >= int64(p.Rules.MaxWaiting) && p.end < logEnd
+}
 
 // Retries describes the records in backoff.
 func (p *Partition) Retries(now time.Duration) (w Waits) {

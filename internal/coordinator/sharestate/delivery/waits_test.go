@@ -249,3 +249,21 @@ func TestNewRecordsOvertakeUnreadableRetries(t *testing.T) {
 	wantFirst(time.Hour-1, 10)
 	wantFirst(time.Hour, 0)
 }
+
+func TestAPartitionIsFullUntilItsRetriesSucceed(t *testing.T) {
+	rules := Rules{DeliveryLimit: 5, MaxLocks: 100, LockDuration: time.Hour, MaxWaiting: 200, Backoff: Backoff{Initial: time.Second}}
+	p := Load(0, Snapshot{Batches: []Batch{{0, 199, Available, 1}}}, rules)
+	p.Advance(time.Minute)
+	p.Acquire(time.Minute, Demand{Owner: 1, MaxRecords: 50, Strict: true}, []Extent{{Last: 199}})
+	if !p.Full(201) || p.Full(200) {
+		t.Error("with retries in flight, the partition must be full exactly if it has a new record")
+	}
+	if _, err := p.Acknowledge(time.Minute, 1, []Ack{{0, 49, []AckType{Accept}}}); err != nil {
+		t.Fatal(err)
+	}
+	p.BeginWrite()
+	p.EndWrite(time.Minute, true)
+	if p.Full(201) {
+		t.Error("the partition is full although retries have succeeded")
+	}
+}
