@@ -22,7 +22,11 @@ func KeepOwner(dir string, since time.Time) error {
 		return nil
 	}
 	since = since.Add(-50 * time.Millisecond) // times of files come from a clock that moves in steps
-	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	root, err := filepath.EvalSymlinks(dir)   // WalkDir does not enter a link
+	if err != nil {
+		return err
+	}
+	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() && !d.IsDir() {
 			return err
 		}

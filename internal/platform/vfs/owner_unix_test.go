@@ -15,7 +15,10 @@ func TestKeepOwner(t *testing.T) {
 		t.Skip("only root writes files that become another user's")
 	}
 	const node = 12345
-	dir := t.TempDir()
+	dir := filepath.Join(t.TempDir(), "data") // data directories are often links
+	if err := os.Symlink(t.TempDir(), dir); err != nil {
+		t.Fatal(err)
+	}
 	write := func(name string) string {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
