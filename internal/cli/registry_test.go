@@ -26,7 +26,8 @@ const registryVariable = "CHRONIK_CLIENT_SCHEMA_REGISTRY_URL"
 func startRegistry(ts *testscript.TestScript, _ bool, args []string) {
 	properties := map[string]string{
 		"data.dir": ts.MkAbs(args[0]), "listeners": "PLAINTEXT://127.0.0.1:0", "admin.addr": "127.0.0.1:0",
-		"registry.listeners": "http://127.0.0.1:0",
+		"registry.listeners":          "http://127.0.0.1:0",
+		"registry.request.timeout.ms": "300000", // on real time, a loaded machine can exceed the default
 	}
 	for _, pair := range args[1:] {
 		name, value, _ := strings.Cut(pair, "=")

@@ -25,6 +25,7 @@ func settings(t *testing.T, pairs ...string) *config.Config {
 	t.Helper()
 	set := map[string]string{
 		"node.id": "1", "kafka.port": "0", "admin.addr": "127.0.0.1:0", "data.dir": filepath.Join(t.TempDir(), "data"),
+		"registry.request.timeout.ms": "300000", // on real time, a loaded machine can exceed the default
 	}
 	for i := 0; i < len(pairs); i += 2 {
 		set[pairs[i]] = pairs[i+1]
@@ -46,7 +47,7 @@ func settings(t *testing.T, pairs ...string) *config.Config {
 // runUntilReady runs a node, calls then once it is ready, stops it, and returns how it ended.
 func runUntilReady(t *testing.T, cfg *config.Config, then func(*Node)) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	ready := false
 	err := Run(ctx, cfg, Env{Registry: prometheus.NewRegistry(), Ready: func(n *Node) {

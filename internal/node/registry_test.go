@@ -84,8 +84,12 @@ func TestRegistryAuthentication(t *testing.T) {
 // A schema may be larger than message.max.bytes.
 func TestALargeSchemaSurvivesARestart(t *testing.T) {
 	cfg := settings(t, "registry.listeners", "http://127.0.0.1:0", "message.max.bytes", "100000")
+	size := 1_000_000
+	if testing.Short() { // the race detector makes parsing 20 times slower
+		size = 150_000
+	}
 	for _, want := range []string{`"version":1,"id":1`, `"version":2,"id":2`} {
-		schema := `{\"type\":\"fixed\",\"name\":\"F\",\"size\":1,\"doc\":\"` + want[len(want)-1:] + strings.Repeat("x", 1_000_000) + `\"}`
+		schema := `{\"type\":\"fixed\",\"name\":\"F\",\"size\":1,\"doc\":\"` + want[len(want)-1:] + strings.Repeat("x", size) + `\"}`
 		if err := runUntilReady(t, cfg, func(n *Node) {
 			if status, body := registerAt(t, "http://"+n.RegistryAddrs()[0], nil, "", schema); !strings.Contains(body, want) {
 				t.Errorf("status %d: %.200s, want %s", status, body, want)
