@@ -82,7 +82,7 @@ func parseRule(text string, room int) (r rule, rest string, err error) {
 	}
 	switch {
 	case strings.HasPrefix(rest, "L"):
-		r.lettering, rest = strings.ToLower, rest[1:]
+		r.lettering, rest = javaregexp.ToLower, rest[1:]
 	case strings.HasPrefix(rest, "U"):
 		r.lettering, rest = javaregexp.ToUpper, rest[1:]
 	}

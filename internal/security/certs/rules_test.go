@@ -32,6 +32,16 @@ func TestMistakesInRules(t *testing.T) {
 	}
 }
 
+func TestLowerCaseKeepsUsersApart(t *testing.T) {
+	rules, err := ParseRules("RULE:^CN=(.*)$/$1/L")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if name, err := rules.Name("CN=ADMİN"); name != "admi\u0307n" || err != nil {
+		t.Errorf("got %q, %v", name, err)
+	}
+}
+
 // mostMemory is what rules or a key store may take to be read.
 const mostMemory = 128 << 20
 

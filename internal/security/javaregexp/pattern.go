@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
-	"strings"
 )
 
 // Pattern is a compiled Java regular expression.
@@ -54,6 +53,3 @@ func (p *Pattern) Size() int { return p.size }
 
 // Matches reports whether the pattern matches the whole text.
 func (p *Pattern) Matches(text string) bool { return p.whole.MatchString(text) }
-
-// ToUpper converts text to upper case as Java does for English, where ß becomes SS.
-func ToUpper(text string) string { return strings.ToUpper(strings.ReplaceAll(text, "ß", "SS")) }

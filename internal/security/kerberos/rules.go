@@ -110,7 +110,7 @@ func (rules Rules) user(p principal, defaultRealm string) (string, error) {
 		case isAmbiguous(name):
 			return "", fmt.Errorf("sasl.kerberos.principal.to.local.rules maps the principal to %q, which is empty or contains / or @", name)
 		case r.letterCase == "L":
-			return strings.ToLower(name), nil
+			return javaregexp.ToLower(name), nil
 		case r.letterCase == "U":
 			return javaregexp.ToUpper(name), nil
 		}

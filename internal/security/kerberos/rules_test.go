@@ -41,6 +41,19 @@ func mapName(text, name string) string {
 	return "user:" + user
 }
 
+func TestLetterCaseIsJavas(t *testing.T) {
+	for _, tt := range []struct{ flag, name, want string }{
+		{"L", "ADMİN", "admi\u0307n"},
+		{"L", "ΝΙΚΟΣ", "νικος"},
+		{"U", "weiß", "WEISS"},
+		{"U", "\ufb01ona", "FIONA"},
+	} {
+		if got := mapName("RULE:[1:$1]/"+tt.flag, tt.name+"@"+realm); got != "user:"+tt.want {
+			t.Errorf("/%s maps %s to %s, want %s", tt.flag, tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestInvalidRules(t *testing.T) {
 	for rule, want := range map[string]string{
 		"default":                  "use DEFAULT or RULE:",
