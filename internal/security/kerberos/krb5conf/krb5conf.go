@@ -14,6 +14,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,20 +35,29 @@ type Config struct {
 	DefaultRealm      string
 	ClockSkew         time.Duration
 	PermittedEnctypes string              // as written; empty if unset
+	DefaultCache      string              // default_ccache_name as written; empty if unset
 	DNSLookupKDC      bool                // whether DNS locates the KDCs of a realm that lists none
-	KDCs              map[string][]string // host:port, by realm
+	KDCs              map[string][]string // host:port in the order of preference, by realm
 
 	domainRealms map[string]string
 }
 
-// Load reads a list of files, separated by colons. The first value of a setting wins. Without paths, Load reads
-// /etc/krb5.conf if it exists.
+// Load reads a list of files, separated by colons. The first value of a setting wins, and one of the files must
+// exist. Without paths, Load reads /etc/krb5.conf if it exists.
 func Load(fsys vfs.FS, paths string) (*Config, error) {
-	if _, err := fsys.Stat(defaultPath); paths == "" && !errors.Is(err, fs.ErrNotExist) {
+	exists := func(path string) bool {
+		_, err := fsys.Stat(path)
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	if paths == "" && exists(defaultPath) {
 		paths = defaultPath
 	}
+	files := filepath.SplitList(paths)
+	if slices.ContainsFunc(files, exists) {
+		files = slices.DeleteFunc(files, func(path string) bool { return !exists(path) })
+	}
 	p := &parser{fs: fsys}
-	for _, path := range filepath.SplitList(paths) {
+	for _, path := range files {
 		if err := p.readFile(path, 0); err != nil {
 			return nil, err
 		}
@@ -67,14 +77,24 @@ func interpret(relations []relation) (*Config, error) {
 			domain := strings.ToLower(name)
 			c.domainRealms[domain] = cmp.Or(c.domainRealms[domain], r.value)
 		case section == "realms" && len(r.path) == 3 && r.path[2] == "kdc":
-			c.KDCs[name] = append(c.KDCs[name], withPort(r.value))
+			c.KDCs[name] = append(c.KDCs[name], addresses(r.value)...)
 		}
 	}
 	c.DefaultRealm, c.PermittedEnctypes = defaults["default_realm"], defaults["permitted_enctypes"]
+	c.DefaultCache = defaults["default_ccache_name"]
 	c.DNSLookupKDC = !slices.Contains([]string{"false", "no", "n", "off", "0"}, strings.ToLower(defaults["dns_lookup_kdc"]))
 	var err error
 	c.ClockSkew, err = parseClockSkew(defaults["clockskew"])
 	return c, err
+}
+
+// addresses returns the KDCs on a line. Java accepts several, and MIT Kerberos ignores a comment after the first.
+func addresses(value string) (list []string) {
+	value, _, _ = strings.Cut(value, "#")
+	for address := range strings.FieldsSeq(strings.ReplaceAll(value, ",", " ")) {
+		list = append(list, withPort(address))
+	}
+	return list
 }
 
 func withPort(address string) string {
@@ -84,19 +104,21 @@ func withPort(address string) string {
 	return net.JoinHostPort(strings.Trim(address, "[]"), kdcPort)
 }
 
-// parseClockSkew accepts a number of seconds, or a duration such as 5m.
+// parseClockSkew parses a number of seconds. Java uses the default for any other text, such as 10m, so a node that
+// understood it would accept clients that Kafka rejects.
 func parseClockSkew(text string) (time.Duration, error) {
-	if text == "" {
+	digits, base := text, 10
+	if hex, isHex := strings.CutPrefix(text, "0x"); isHex {
+		digits, base = hex, 16
+	}
+	seconds, err := strconv.ParseInt(digits, base, 32)
+	switch {
+	case err != nil:
 		return defaultClockSkew, nil
+	case seconds < 0:
+		return 0, fmt.Errorf("clockskew is %q; use a number of seconds that is not negative", text)
 	}
-	skew, err := time.ParseDuration(text)
-	if err != nil {
-		skew, err = time.ParseDuration(text + "s")
-	}
-	if err != nil || skew < 0 {
-		return 0, fmt.Errorf("clockskew is %q; use a number of seconds", text)
-	}
-	return skew, nil
+	return time.Duration(seconds) * time.Second, nil
 }
 
 // RealmOf returns the realm that [domain_realm] assigns to a host in lower case, or "".

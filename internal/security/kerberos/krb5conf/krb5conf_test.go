@@ -26,7 +26,7 @@ func load(t *testing.T, paths string, files map[string]string) (*Config, error) 
 }
 
 func TestLoad(t *testing.T) {
-	c, err := load(t, "main:second", map[string]string{
+	c, err := load(t, "main:absent:second", map[string]string{
 		"main": `includedir conf.d
 [libdefaults]
 # default_realm = COMMENT
@@ -64,6 +64,25 @@ include realms
 	}
 }
 
+func TestSpellings(t *testing.T) {
+	for content, want := range map[string]time.Duration{
+		"[LibDefaults]\nclockskew = 60":            time.Minute,
+		"[ libdefaults ]\nclockskew = '60'":        time.Minute,
+		"\ufeff[libdefaults]\r\nclockskew = 0x3c":  time.Minute,
+		"[libdefaults]\nclockskew = 060":           time.Minute,
+		"[libdefaults]\nclockskew = 10m":           defaultClockSkew,
+		"[libdefaults]\nclockskew = 600 # comment": defaultClockSkew,
+	} {
+		if c, err := load(t, "main", map[string]string{"main": content}); err != nil || c.ClockSkew != want {
+			t.Errorf("%q: got %+v, %v, want %s", content, c, err, want)
+		}
+	}
+	c, err := load(t, "main", map[string]string{"main": "[realms]\nR = {\nkdc = a b:1,c # primary\n}"})
+	if err != nil || !reflect.DeepEqual(c.KDCs["R"], []string{"a:88", "b:1", "c:88"}) {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
+
 func TestDefaults(t *testing.T) {
 	c, err := Load(vfstest.NewMem(), "")
 	if err != nil || c.ClockSkew != 5*time.Minute || !c.DNSLookupKDC || c.DefaultRealm != "" {
@@ -73,9 +92,9 @@ func TestDefaults(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	for content, want := range map[string]string{
-		"include main":                    "includes itself",
-		"include absent":                  "absent",
-		"[libdefaults]\nclockskew = soon": "use a number of seconds",
+		"include main":                  "includes itself",
+		"include absent":                "absent",
+		"[libdefaults]\nclockskew = -1": "use a number of seconds",
 	} {
 		if _, err := load(t, "main", map[string]string{"main": content}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", content, err, want)

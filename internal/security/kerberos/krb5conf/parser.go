@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -38,7 +39,7 @@ func (p *parser) readFile(name string, depth int) error {
 		return err
 	}
 	var scope []string // the section and the open blocks
-	for line := range strings.Lines(string(content)) {
+	for line := range strings.Lines(string(text.Decode(content))) {
 		line = strings.TrimSpace(line)
 		words := strings.Fields(line)
 		key, value, isRelation := strings.Cut(line, "=")
@@ -51,7 +52,7 @@ func (p *parser) readFile(name string, depth int) error {
 			err = p.readDir(unquote(line[len("includedir"):]), depth+1)
 		case line[0] == '[':
 			section, _, _ := strings.Cut(line[1:], "]")
-			scope = []string{section}
+			scope = []string{strings.ToLower(strings.TrimSpace(section))} // as in Java
 		case line[0] == '}' && len(scope) > 1:
 			scope = scope[:len(scope)-1]
 		case !isRelation || len(scope) == 0:
@@ -85,4 +86,6 @@ func (p *parser) readDir(dir string, depth int) error {
 	return nil
 }
 
-func unquote(text string) string { return strings.Trim(strings.TrimSpace(text), `"`) }
+func unquote(value string) string {
+	return strings.TrimSpace(strings.Trim(strings.TrimSpace(value), `"'`))
+}
