@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/oiweiwei/gokrb5.fork/v9/iana"
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/flags"
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/keyusage"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
@@ -44,7 +45,7 @@ func NewAcceptor(o AcceptorOptions) (*Acceptor, error) {
 	}
 	permitted := permittedEnctypes(o.Config.PermittedEnctypes)
 	keys := &keyring{fs: o.FS, path: o.Keytab, service: service, permitted: permitted, log: o.Logger}
-	if err := keys.reload(); err != nil {
+	if err := keys.load(); err != nil {
 		return nil, err
 	}
 	return &Acceptor{options: o, service: service, permitted: permitted, keys: keys}, nil
@@ -73,7 +74,11 @@ func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart,
 	if err := a.permitted.check("ticket", sealed.EType); err != nil {
 		return nil, err
 	}
-	keys, version, hasKey := a.keys.current(), uint32(sealed.KVNO), false
+	keys, err := a.keys.current()
+	if err != nil {
+		return nil, retriable{err} // the operator may be replacing the file
+	}
+	version, hasKey := uint32(sealed.KVNO), false
 	for _, entry := range keys {
 		if entry.Key.KeyType != sealed.EType {
 			continue
@@ -100,13 +105,15 @@ func (a *Acceptor) authenticate(ticket *messages.EncTicketPart, sealed types.Enc
 		return nil, err
 	}
 	var proof types.Authenticator
-	if decrypt(sealed, ticket.Key, keyusage.AP_REQ_AUTHENTICATOR, proof.Unmarshal) != nil {
+	if sealed.EType != ticket.Key.KeyType || decrypt(sealed, ticket.Key, keyusage.AP_REQ_AUTHENTICATOR, proof.Unmarshal) != nil {
 		return nil, errors.New("the authenticator cannot be decrypted: it was altered, or belongs to another ticket")
 	}
 	client := principal{ticket.CName.NameString, ticket.CRealm}
 	now, skew := time.UnixMilli(a.options.Clock.NowMillis()), a.options.Config.ClockSkew
 	sent := proof.CTime.Add(time.Duration(proof.Cusec) * time.Microsecond)
 	switch offset := now.Sub(sent).Abs(); {
+	case proof.AVNO != iana.PVNO:
+		return nil, errMalformed
 	case !client.equal(principal{proof.CName.NameString, proof.CRealm}):
 		return nil, errors.New("the authenticator names another client than the ticket")
 	case offset > skew:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/oiweiwei/gokrb5.fork/v9/iana"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 	"github.com/oiweiwei/gokrb5.fork/v9/types"
 )
@@ -58,6 +59,9 @@ func (e *Exchange) acceptTicket(token []byte) ([]byte, error) {
 	var request messages.APReq
 	message, err := unframe(requestToken, token)
 	if err != nil || decode(request.Unmarshal, message) != nil {
+		return nil, errMalformed
+	}
+	if request.PVNO != iana.PVNO || request.Ticket.TktVNO != iana.PVNO {
 		return nil, errMalformed
 	}
 	ticket, err := e.acceptor.openTicket(&request.Ticket)
@@ -119,7 +123,7 @@ func (e *Exchange) acceptLayer(token []byte) ([]byte, error) {
 		return nil, err
 	}
 	switch id := string(choice[len(onlyNoLayer):]); {
-	case e.flags&flagSequence != 0 && sequence != e.clientSequence: // franz-go omits the flag, and always sends 0
+	case e.flags&(flagReplay|flagSequence) != 0 && sequence != e.clientSequence: // franz-go omits the flags, and always sends 0
 		return nil, errors.New("the security layer message has a wrong sequence number")
 	case choice[0] != layerNone:
 		return nil, errors.New("the client requires a SASL security layer; use SASL_SSL to protect the connection")
@@ -129,10 +133,19 @@ func (e *Exchange) acceptLayer(token []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// allowsAuthorizationID reports whether an ID requests no other identity than the authenticated one. Java sends its
-// configured principal, whose case Active Directory may have changed in the ticket. kafka-python and aiokafka send the
-// broker's name, as service@host.
+// allowsAuthorizationID reports whether an ID requests no other identity than the authenticated one. The ID never
+// affects the user name. Kafka ignores it, so clients fill it in different ways.
 func (e *Exchange) allowsAuthorizationID(id string) bool {
-	host, namesBroker := strings.CutPrefix(id, e.acceptor.ServiceName()+"@")
-	return id == "" || id == e.user || strings.EqualFold(id, e.client) || namesBroker && host != e.acceptor.service.realm
+	service := e.acceptor.service
+	host, hasService := strings.CutPrefix(id, e.acceptor.ServiceName()+"@")
+	switch {
+	case id == "" || id == e.user:
+	case strings.EqualFold(id, e.client): // Java; Active Directory may have changed the case in the ticket
+	case hasService && host != service.realm: // kafka-python and aiokafka name the broker
+	case id == service.String() || id+"@"+service.realm == service.String(): // kafka-python with sasl_kerberos_name
+	case strings.HasSuffix(id, "\x00"): // librdkafka on Windows sends the logon name, which can differ from the principal
+	default:
+		return false
+	}
+	return true
 }

@@ -33,9 +33,13 @@ func TestClientsAreAccepted(t *testing.T) {
 			a.proof.SubKey, a.proof.Cusec = newKey(a.ticket.Key.KeyType), 123456
 			a.proof.Cksum = (flagMutual | flagSequence).checksum()
 		},
-		"franz-go":     func(a *attempt) { a.proof.Cksum, a.offset = flagIntegrity.checksum(), 9 },
-		"kafka-python": func(a *attempt) { a.choice += "kafka@b1" },
-		"Windows":      func(a *attempt) { a.encoded, a.proof.SeqNumber = rotate, -5 },
+		"franz-go":                 func(a *attempt) { a.proof.Cksum, a.offset = flagIntegrity.checksum(), 9 },
+		"kafka-python":             func(a *attempt) { a.choice += "kafka@b1" },
+		"kafka-python with a name": func(a *attempt) { a.choice += "kafka/b1@" + realm },
+		"Windows": func(a *attempt) {
+			a.encoded, a.proof.SeqNumber = rotate, -5
+			a.choice += "EXAMPLE\\asmith\x00"
+		},
 		"a slow clock": func(a *attempt) { a.proof.CTime = a.proof.CTime.Add(-299 * time.Second) },
 		"a short name": func(a *attempt) { a.choice += "alice" },
 	} {
@@ -90,6 +94,15 @@ func TestRejections(t *testing.T) {
 		{`authorization ID "kafka@EXAMPLE.COM"`, false, func(a *attempt) { a.choice += "kafka@" + realm }},
 		{"requires a SASL security layer", false, func(a *attempt) { a.choice = "\x04\x00\x10\x00" }},
 		{"wrong sequence number", false, func(a *attempt) { a.offset = 1 }},
+		{"wrong sequence number", false, func(a *attempt) { a.proof.Cksum, a.offset = flagReplay.checksum(), 1 }},
+		{`authorization ID "kafka/b2@EXAMPLE.COM"`, false, func(a *attempt) { a.choice += "kafka/b2@" + realm }},
+		{"must use Kerberos 5", false, tamper(func(r *messages.APReq) { r.PVNO = 4 })},
+		{"must use Kerberos 5", false, tamper(func(r *messages.APReq) { r.Ticket.TktVNO = 4 })},
+		{"must use Kerberos 5", false, func(a *attempt) { a.proof.AVNO = 4 }},
+		{"authenticator cannot be decrypted", false, tamper(func(r *messages.APReq) { r.EncryptedAuthenticator.EType = aes128 })},
+		{"is encrypted", false, func(a *attempt) {
+			a.encoded = func(token []byte) []byte { return slices.Concat(token[:2], []byte{wrapEncrypted}, token[3:]) }
+		}},
 		{"wrong signature", false, func(a *attempt) { a.choice = "\x01" }},
 		{"wrong signature", false, func(a *attempt) { a.encoded = func(token []byte) []byte { return append(token, 0) } }},
 	} {

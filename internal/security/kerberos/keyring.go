@@ -2,6 +2,8 @@ package kerberos
 
 import (
 	"bytes"
+	"errors"
+	"io/fs"
 	"log/slog"
 	"sync/atomic"
 
@@ -24,37 +26,60 @@ type keyring struct {
 }
 
 type loadedKeys struct {
-	file []byte
-	keys []keytab.Entry // as keysOf returns them
+	file    []byte
+	keys    []keytab.Entry // as keysOf returns them
+	missing error          // why there are no keys
 }
 
-// reload applies the keytab if it has changed.
-func (k *keyring) reload() error {
-	previous := k.loaded.Load()
+// read returns the content of the keytab. An operator revokes keys by removing them or the file, so it returns an
+// error only if the file is unreadable or corrupt.
+func (k *keyring) read(previous *loadedKeys) (*loadedKeys, error) {
 	file, err := readKeytab(k.fs, k.path)
-	if err != nil || previous != nil && bytes.Equal(file, previous.file) {
-		return err
+	if err == nil && previous != nil && previous.missing == nil && bytes.Equal(file, previous.file) {
+		return previous, nil
 	}
-	entries, err := parseKeytab(k.path, file)
-	if err != nil {
-		return err
+	var entries []keytab.Entry
+	if err == nil {
+		entries, err = parseKeytab(k.path, file)
 	}
-	keys, err := keysOf(k.service, k.path, entries, k.permitted)
-	if err != nil {
-		return err
+	switch {
+	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, errNoKeys):
+		return &loadedKeys{missing: err}, nil
+	case err != nil:
+		return nil, err
 	}
-	if k.loaded.CompareAndSwap(previous, &loadedKeys{file, keys}) && previous != nil {
-		k.log.Info("reloaded keytab", "path", k.path, "key_version", keys[0].KVNO)
-	}
-	return nil
+	keys, missing := keysOf(k.service, k.path, entries, k.permitted)
+	return &loadedKeys{file, keys, missing}, nil
 }
 
-// current returns the keys in the keytab. While the file is unusable, it returns the previous keys.
-func (k *keyring) current() []keytab.Entry {
-	err := k.reload()
-	wasBroken := k.broken.Swap(err != nil)
-	if err != nil && !wasBroken {
-		k.log.Error("cannot reload keytab; keeping the current keys", "error", err)
+// load reads the keytab for the first time.
+func (k *keyring) load() error {
+	first, err := k.read(nil)
+	if err != nil {
+		return err
 	}
-	return k.loaded.Load().keys
+	k.loaded.Store(first)
+	return first.missing
+}
+
+// current returns the keys in the keytab, or why it has none. While the file is unreadable or corrupt, it returns the
+// previous result.
+func (k *keyring) current() ([]keytab.Entry, error) {
+	previous := k.loaded.Load()
+	next, err := k.read(previous)
+	wasBroken := k.broken.Swap(err != nil)
+	if err != nil {
+		if !wasBroken {
+			k.log.Error("cannot reload keytab; keeping the current keys", "error", err)
+		}
+		return previous.keys, previous.missing
+	}
+	changed := next != previous && k.loaded.CompareAndSwap(previous, next)
+	switch {
+	case changed && next.missing == nil:
+		k.log.Info("reloaded keytab", "path", k.path, "key_version", next.keys[0].KVNO)
+	case changed && previous.missing == nil:
+		k.log.Error("keytab has no key; rejecting all Kerberos clients", "error", next.missing)
+	}
+	return next.keys, next.missing
 }

@@ -20,7 +20,7 @@ func TestKeyRotation(t *testing.T) {
 	f.wantUser(f.attempt(alice), "alice")
 	f.wantUser(before, "alice")
 
-	for _, unusable := range [][]byte{nil, both[:len(both)-9], marshalKeytab(t, newEntry(alice, 1, aes256))} {
+	for _, unusable := range [][]byte{[]byte("text"), both[:len(both)-9]} {
 		write(unusable)
 		f.wantUser(before, "alice")
 	}
@@ -32,6 +32,44 @@ func TestKeyRotation(t *testing.T) {
 	log := f.log.String()
 	if strings.Count(log, "reloaded keytab") != 2 || strings.Count(log, "cannot reload keytab") != 1 || strings.Contains(log, keyPrefix) {
 		t.Errorf("the log is:\n%s", log)
+	}
+}
+
+func TestRevokedKeys(t *testing.T) {
+	key := newEntry(broker, 1, aes256)
+	for name, content := range map[string][]byte{
+		"deleted file":      nil,
+		"empty file":        {},
+		"only the header":   marshalKeytab(t),
+		"removed entry":     []byte("\x05\x02\xff\xff\xff\xfc\x00\x00\x00\x00"), // ktremove leaves a hole
+		"another principal": marshalKeytab(t, newEntry(alice, 1, aes256)),
+		"only RC4":          marshalKeytab(t, newEntry(broker, 2, etypeID.RC4_HMAC)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, key)
+			write := func(content []byte) { check(t, os.WriteFile(f.options.Keytab, content, 0o600)) }
+			wantRejection := func() {
+				t.Helper()
+				user, err := f.run(f.attempt(alice))
+				if user != "" || !IsRetriable(err) || !strings.Contains(err.Error(), f.options.Keytab) {
+					t.Errorf("got the user %q and the error %v", user, err)
+				}
+			}
+			check(t, os.Remove(f.options.Keytab))
+			if content != nil {
+				write(content)
+			}
+			wantRejection()
+			wantRejection()
+			write([]byte("text")) // a corrupt file must not bring the key back
+			wantRejection()
+
+			write(marshalKeytab(t, key))
+			f.wantUser(f.attempt(alice), "alice")
+			if log := f.log.String(); strings.Count(log, "rejecting all Kerberos clients") != 1 {
+				t.Errorf("the log is:\n%s", log)
+			}
+		})
 	}
 }
 

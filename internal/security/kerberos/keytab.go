@@ -2,6 +2,7 @@ package kerberos
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,11 +28,17 @@ func readKeytab(fsys vfs.FS, path string) ([]byte, error) {
 	return content, nil
 }
 
+var errNoKeys = errors.New("has no keys; export them from the KDC")
+
 // parseKeytab returns at least one entry. path is for errors.
 func parseKeytab(path string, content []byte) ([]keytab.Entry, error) {
+	const emptyKeytab = "\x05\x02" // only the format version
 	var table keytab.Keytab
-	if err := decode(table.Unmarshal, content); err != nil || len(table.Entries) == 0 {
-		return nil, fmt.Errorf("%s is empty, corrupt or not a keytab; check it with 'klist -k'", path)
+	if !strings.HasPrefix(emptyKeytab, string(content)) && decode(table.Unmarshal, content) != nil {
+		return nil, fmt.Errorf("%s is corrupt or not a keytab; check it with 'klist -k'", path)
+	}
+	if len(table.Entries) == 0 {
+		return nil, fmt.Errorf("the keytab %s %w", path, errNoKeys)
 	}
 	return table.Entries, nil
 }

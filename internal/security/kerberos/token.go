@@ -50,6 +50,7 @@ type contextFlags uint32
 
 const (
 	flagMutual    contextFlags = 2
+	flagReplay    contextFlags = 4
 	flagSequence  contextFlags = 8
 	flagIntegrity contextFlags = 32
 )

@@ -23,6 +23,9 @@ var (
 	fromBroker = sender{flags: 1, usage: keyusage.GSSAPI_ACCEPTOR_SEAL}
 )
 
+// wrapEncrypted is the flag of a token whose payload is encrypted.
+const wrapEncrypted = 2
+
 // A message about security layers starts with a bit mask of layers and a buffer size of three bytes.
 const (
 	layerNone   = 1
@@ -45,6 +48,9 @@ func (s sender) unwrap(key types.EncryptionKey, data []byte) (payload []byte, se
 	var token gssapi.WrapToken
 	if token.Unmarshal(unrotate(data), s == fromBroker) != nil || len(token.Payload) < len(onlyNoLayer) {
 		return nil, 0, errSignature
+	}
+	if token.Flags&wrapEncrypted != 0 {
+		return nil, 0, errors.New("the security layer message is encrypted; RFC 4752 requires that it is only signed")
 	}
 	if valid, _ := token.Verify(key, s.usage); !valid { // the error would contain the correct signature
 		return nil, 0, errSignature
