@@ -119,7 +119,7 @@ func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	metadata := kmsg.NewPtrMetadataRequest() // of no topic
 	metadata.Version, metadata.Topics = 4, []kmsg.MetadataRequestTopic{}
 	if err := p.ask(metadata, nil); err != nil && c.wantsLogin(ctx, seed) {
-		return refusef("%s requires authentication; set -X sasl.username=NAME, and enter the password at the prompt or set it in CHRONIK_CLIENT_SASL_PASSWORD or the --command-config file", seed)
+		return refusef("%s requires authentication; set -X sasl.username=NAME, and enter the password at the prompt or set it in CHRONIK_CLIENT_SASL_PASSWORD or the --command-config file; for Kerberos, set -X sasl.mechanism=GSSAPI", seed)
 	} else if err != nil {
 		return fmt.Errorf("%s closed the connection: the node is shutting down or at its connection limit: %w", seed, client.Cause(err))
 	}
@@ -212,6 +212,9 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 	for done := false; err == nil && (!done || len(message) > 0); {
 		var answer kmsg.SASLAuthenticateResponse
 		if err = p.ask(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: message}, &answer); err != nil {
+			if m.Name() == properties.ByKerberos { // a node closes the connection if a later attempt may succeed
+				err = fmt.Errorf("the node did not respond to the ticket (%v); its keytab may lack the current key, see its log", client.Cause(err))
+			}
 			break
 		}
 		if err = kerr.ErrorForCode(answer.ErrorCode); err != nil {

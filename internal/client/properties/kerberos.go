@@ -3,9 +3,7 @@ package properties
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net"
-	"os"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -29,12 +27,15 @@ func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
 		Service:     cmp.Or(p.get(kerberosService), a.options["serviceName"], "kafka"),
 		Principal:   a.options["principal"],
 		Keytab:      p.get(kerberosKeytab),
-		TicketCache: cmp.Or(a.options["ticketCache"], p.getenv("KRB5CCNAME"), fmt.Sprint("/tmp/krb5cc_", os.Getuid())),
+		TicketCache: cmp.Or(a.options["ticketCache"], p.getenv("KRB5CCNAME")),
 		ConfigFiles: cmp.Or(p.get(kerberosConfig), p.getenv(krb5conf.Variable)),
 		FS:          vfs.OS{},
 	}
 	if o.Keytab == "" && strings.EqualFold(a.options["useKeyTab"], "true") {
-		o.Keytab = cmp.Or(a.options["keyTab"], "/etc/krb5.keytab")
+		o.Keytab = a.options["keyTab"]
+		if o.Keytab == "" && !strings.EqualFold(a.options["useTicketCache"], "true") {
+			o.Keytab = "/etc/krb5.keytab"
+		}
 	}
 	if o.Keytab != "" { // librdkafka uses its principal only to get a ticket with the keytab
 		o.Principal = cmp.Or(p.get(kerberosPrincipal), o.Principal)

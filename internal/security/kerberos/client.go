@@ -20,7 +20,7 @@ type ClientOptions struct {
 	Service     string // the first component of the brokers' principals
 	Principal   string // of the client; the default is the first one in the keytab or the cache
 	Keytab      string // its path; if empty, TicketCache applies
-	TicketCache string // its path
+	TicketCache string // its path; if empty, the user's default cache
 	ConfigFiles string // as for krb5conf.Load
 	FS          vfs.FS
 }

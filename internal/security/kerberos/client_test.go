@@ -2,6 +2,7 @@ package kerberos
 
 import (
 	"encoding/binary"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
 
 // The tests in test/interop cover the exchanges with a real KDC. These use ticket caches, and a realm without a KDC.
@@ -113,6 +116,30 @@ func TestClientVerifiesTheBroker(t *testing.T) {
 
 	_, _, err = c.Begin(t.Context(), "b2")
 	wantError(t, err, "no unexpired ticket-granting ticket")
+}
+
+func TestDefaultTicketCache(t *testing.T) {
+	f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+	f.writeCache(fmt.Sprint(o.TicketCache, os.Getuid()), f.attempt(alice))
+	check(t, os.WriteFile(o.ConfigFiles, []byte("[libdefaults]\ndefault_ccache_name = FILE:"+o.TicketCache+"%{uid}"), 0o600))
+	o.TicketCache = ""
+	c, err := NewClient(o)
+	check(t, err)
+	check(t, f.connect(c))
+
+	id := &identity{config: &krb5conf.Config{DefaultCache: "KCM:"}}
+	if got := id.defaultCache(vfstest.NewMem()); got != "KCM:" {
+		t.Errorf("without a file, the cache is %s", got)
+	}
+}
+
+func TestServiceInTheDefaultRealm(t *testing.T) {
+	remote := principal{broker.components, "OTHER.COM"}
+	want := &ticket{service: remote, key: newKey(aes256)}
+	id := &identity{principal: alice, config: &krb5conf.Config{DefaultRealm: remote.realm}, permitted: enctypes{aes256}, cached: []*ticket{want}}
+	if got, err := id.serviceTicket("kafka", "b1"); got != want || err != nil {
+		t.Errorf("got %v, %v", got, err)
+	}
 }
 
 func TestUnusableClientFiles(t *testing.T) {

@@ -3,6 +3,8 @@ package kerberos
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -71,10 +73,31 @@ func (id *identity) loadKeytab(o ClientOptions) error {
 	return err
 }
 
+// cacheType returns the type of a ticket cache, such as KEYRING, or "" for a file.
+func cacheType(name string) string {
+	kind, _, found := strings.Cut(filePath(name), ":")
+	if !found || len(kind) == 1 || strings.Contains(kind, "/") { // one letter is a drive
+		return ""
+	}
+	return kind
+}
+
+// defaultCache returns the cache that kinit writes. If that is not a file, users of Java keep one in the usual place.
+func (id *identity) defaultCache(fsys vfs.FS) string {
+	uid := strconv.Itoa(os.Getuid())
+	usual := "/tmp/krb5cc_" + uid
+	expand := strings.NewReplacer("%{uid}", uid, "%{euid}", uid, "%{USERID}", uid, "%{TEMP}", os.TempDir()).Replace
+	configured := expand(id.config.DefaultCache)
+	if _, err := fsys.Stat(usual); err == nil && cacheType(configured) != "" {
+		return usual
+	}
+	return cmp.Or(configured, usual)
+}
+
 func (id *identity) loadCache(o ClientOptions) error {
 	const advice = "run kinit, or configure a keytab"
-	path := filePath(o.TicketCache)
-	if kind, _, found := strings.Cut(path, ":"); found && len(kind) > 1 && !strings.Contains(kind, "/") {
+	path := filePath(cmp.Or(o.TicketCache, id.defaultCache(o.FS)))
+	if kind := cacheType(path); kind != "" {
 		return fmt.Errorf("ticket caches of type %s are not supported; set KRB5CCNAME=FILE:/path and %s", kind, advice)
 	}
 	content, err := vfs.ReadNamed(o.FS, path, maxFileSize)

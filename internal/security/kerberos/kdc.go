@@ -4,52 +4,59 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/client"
-	"github.com/oiweiwei/gokrb5.fork/v9/config"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 )
 
-const kdcDialTimeout = 5 * time.Second
-
 // serviceTicket returns a ticket for a service on a host, from the cache or else from the KDC.
 func (id *identity) serviceTicket(name, host string) (*ticket, error) {
-	service := principal{[]string{name, host}, cmp.Or(id.config.RealmOf(host), id.principal.realm)}
-	t := id.cachedTicket(service)
-	if t == nil {
-		var err error
-		if t, err = id.requestTicket(service); err != nil {
-			return nil, explainKDCError(err)
-		}
+	t, err := id.findTicket([]string{name, host}, id.realmsOf(host))
+	if err != nil {
+		return nil, explainKDCError(err)
 	}
 	return t, id.permitted.check("session key", t.key.KeyType)
 }
 
-// requestTicket gets a ticket from the KDC. It uses a temporary client of the library, whose renewal in the background
-// would neither notice a new keytab nor end with the caller.
-func (id *identity) requestTicket(service principal) (t *ticket, err error) {
-	defer func() {
-		if recover() != nil { // see decode
-			t, err = nil, errors.New("the KDC has sent a malformed response")
-		}
-	}()
-	home := id.principal.realm
-	kdc := client.NewWithKeytab(strings.Join(id.principal.components, "/"), home, nil, id.libraryConfig(),
-		client.Dialer(&net.Dialer{Timeout: kdcDialTimeout}), client.DisablePAFXFAST(true)) // Active Directory lacks FAST
-	defer kdc.Destroy()
-	kdc.Credentials.WithEncryptionKey(id.keys...)
-	t, err = id.grantingTicket(kdc)
-	if err == nil && service.realm != home {
-		t, err = exchangeTicket(kdc, t, grantingService(service.realm, home))
+// realmsOf returns the realms in which Java and MIT Kerberos look for a service on a host.
+func (id *identity) realmsOf(host string) []string {
+	if realm := id.config.RealmOf(host); realm != "" {
+		return []string{realm}
 	}
+	home := id.principal.realm
+	return slices.Compact([]string{home, cmp.Or(id.config.DefaultRealm, home)})
+}
+
+// findTicket returns a ticket from the first realm that knows a service.
+func (id *identity) findTicket(service, realms []string) (t *ticket, err error) {
+	for _, realm := range realms {
+		if t := id.cachedTicket(principal{service, realm}); t != nil {
+			return t, nil
+		}
+	}
+	granting, err := id.grantingTicket()
 	if err != nil {
 		return nil, err
 	}
-	return exchangeTicket(kdc, t, service)
+	for _, realm := range realms {
+		t, err = id.requestTicket(granting, principal{service, realm})
+		if err == nil || !strings.Contains(err.Error(), unknownService) {
+			break
+		}
+	}
+	return t, err
+}
+
+// requestTicket gets a ticket with the ticket-granting ticket of the client's realm.
+func (id *identity) requestTicket(granting *ticket, service principal) (_ *ticket, err error) {
+	if home := id.principal.realm; service.realm != home {
+		if granting, err = id.exchangeTicket(granting, grantingService(service.realm, home)); err != nil {
+			return nil, err
+		}
+	}
+	return id.exchangeTicket(granting, service)
 }
 
 // grantingService returns the principal with which the KDC of issuer grants access to a realm.
@@ -58,7 +65,7 @@ func grantingService(realm, issuer string) principal {
 }
 
 // grantingTicket returns the ticket-granting ticket of the client's realm.
-func (id *identity) grantingTicket(kdc *client.Client) (*ticket, error) {
+func (id *identity) grantingTicket() (*ticket, error) {
 	home := id.principal.realm
 	if len(id.keys) == 0 {
 		if t := id.cachedTicket(grantingService(home, home)); t != nil {
@@ -66,18 +73,22 @@ func (id *identity) grantingTicket(kdc *client.Client) (*ticket, error) {
 		}
 		return nil, errors.New("the ticket cache has no unexpired ticket-granting ticket; run kinit")
 	}
-	request, err := messages.NewASReqForTGT(home, kdc.Config, id.principal.name())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := kdc.ASExchange(home, request, 0)
-	return issuedTicket(&reply.KDCRepFields), err
+	return id.callKDC(home, func(kdc *client.Client) (*ticket, error) {
+		request, err := messages.NewASReqForTGT(home, kdc.Config, id.principal.name())
+		if err != nil {
+			return nil, err
+		}
+		reply, err := kdc.ASExchange(home, request, 0)
+		return issuedTicket(&reply.KDCRepFields), err
+	})
 }
 
 // exchangeTicket presents a ticket-granting ticket to the KDC of a service's realm.
-func exchangeTicket(kdc *client.Client, granting *ticket, service principal) (*ticket, error) {
-	_, reply, err := kdc.TGSREQGenerateAndExchange(service.name(), service.realm, granting.sealed, granting.key, false)
-	return issuedTicket(&reply.KDCRepFields), err
+func (id *identity) exchangeTicket(granting *ticket, service principal) (*ticket, error) {
+	return id.callKDC(service.realm, func(kdc *client.Client) (*ticket, error) {
+		_, reply, err := kdc.TGSREQGenerateAndExchange(service.name(), service.realm, granting.sealed, granting.key, false)
+		return issuedTicket(&reply.KDCRepFields), err
+	})
 }
 
 func issuedTicket(reply *messages.KDCRepFields) *ticket {
@@ -90,41 +101,16 @@ func issuedTicket(reply *messages.KDCRepFields) *ticket {
 	}
 }
 
-func (id *identity) libraryConfig() *config.Config {
-	c := config.New()
-	for realm, addresses := range id.config.KDCs {
-		c.Realms = append(c.Realms, config.Realm{Realm: realm, KDC: slices.Clone(addresses)}) // the library shuffles them
-	}
-	defaults := &c.LibDefaults
-	defaults.DNSLookupKDC, defaults.Clockskew = id.config.DNSLookupKDC, id.config.ClockSkew
-	defaults.UDPPreferenceLimit = 0 // try TCP first, because tickets often exceed a datagram
-	defaults.DefaultTGSEnctypeIDs = id.permitted
-	// The KDC encrypts its reply with the first type that it has a key for, so the keytab's types must come first.
-	defaults.DefaultTktEnctypeIDs = nil
-	for _, key := range id.keys {
-		defaults.DefaultTktEnctypeIDs = appendNew(defaults.DefaultTktEnctypeIDs, key.KeyType)
-	}
-	defaults.DefaultTktEnctypeIDs = appendNew(defaults.DefaultTktEnctypeIDs, id.permitted...)
-	return c
-}
-
-func appendNew(list []int32, values ...int32) []int32 {
-	for _, value := range values {
-		if !slices.Contains(list, value) {
-			list = append(list, value)
-		}
-	}
-	return list
-}
+const unknownService = "KDC_ERR_S_PRINCIPAL_UNKNOWN"
 
 // explainKDCError adds a remedy. The library reports its errors only as text, with the root cause at the end.
 func explainKDCError(err error) error {
 	text := err.Error()
 	for _, known := range []struct{ marker, explanation string }{
-		{"KDC_ERR_S_PRINCIPAL_UNKNOWN", "the KDC does not know this service; check sasl.kerberos.service.name, and connect with the host name in the broker's principal"},
+		{unknownService, "the KDC does not know this service; check sasl.kerberos.service.name and [domain_realm] in krb5.conf, and connect with the host name in the broker's principal"},
 		{"KDC_ERR_C_PRINCIPAL_UNKNOWN", "the KDC does not know the client's principal; check its name and realm"},
-		{"KDC_ERR_PREAUTH_FAILED", "the KDC rejects the client's key; export the keytab again"},
-		{"Decrypting_Error", "the client and the KDC have different keys; export the keytab again"},
+		{"KDC_ERR_PREAUTH_FAILED", "the KDC rejects the client's key; export the keytab again, to a new file"},
+		{"Decrypting_Error", "the client and the KDC have different keys; export the keytab again, to a new file"},
 		{"KRB_AP_ERR_SKEW", "the clocks of the client and the KDC differ; synchronize them"},
 	} {
 		if strings.Contains(text, known.marker) {

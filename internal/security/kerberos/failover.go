@@ -1,0 +1,118 @@
+package kerberos
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oiweiwei/gokrb5.fork/v9/client"
+	"github.com/oiweiwei/gokrb5.fork/v9/config"
+	"github.com/oiweiwei/gokrb5.fork/v9/krberror"
+)
+
+// This file selects the KDC for a request. The library would pick one at random for each message, and wait five
+// seconds for a dead one, so that a few messages exceed a connection's timeout.
+
+const (
+	kdcDialTimeout = 5 * time.Second
+	// failoverDelay is how long a KDC may take before the next one receives the request too, as in MIT Kerberos.
+	failoverDelay = time.Second
+)
+
+// kdcRequest gets a ticket with a client of the library.
+type kdcRequest func(*client.Client) (*ticket, error)
+
+// callKDC sends a request to the KDCs of a realm.
+func (id *identity) callKDC(realm string, request kdcRequest) (*ticket, error) {
+	addresses := id.config.KDCs[realm]
+	if len(addresses) == 0 {
+		count, located, err := id.libraryConfig().GetKDCs(realm, true)
+		if err != nil || count == 0 {
+			return nil, fmt.Errorf("cannot find a KDC of the realm %s; add one to [realms] in krb5.conf", realm)
+		}
+		for rank := range count {
+			addresses = append(addresses, located[rank+1])
+		}
+	}
+	return firstResponse(addresses, func(address string) (*ticket, error) { return id.callAt(realm, address, request) })
+}
+
+// firstResponse tries addresses in order, and returns the first result other than a network error. Slower calls end
+// with their timeouts.
+func firstResponse(addresses []string, call func(address string) (*ticket, error)) (*ticket, error) {
+	type result struct {
+		ticket *ticket
+		err    error
+	}
+	results := make(chan result, len(addresses))
+	var failure error
+	for started, failed := 0, 0; failed < len(addresses); {
+		var overdue <-chan time.Time
+		if started < len(addresses) {
+			go func(address string) {
+				t, err := call(address)
+				results <- result{t, err}
+			}(addresses[started])
+			started++
+			overdue = time.After(failoverDelay)
+		}
+		select {
+		case <-overdue:
+		case r := <-results:
+			if r.err == nil || !strings.Contains(r.err.Error(), krberror.NetworkingError) {
+				return r.ticket, r.err
+			}
+			failure = r.err
+			failed++
+		}
+	}
+	return nil, failure
+}
+
+// callAt sends a request to one KDC. It uses a temporary client of the library, whose renewal in the background would
+// neither notice a new keytab nor end with the caller.
+func (id *identity) callAt(realm, address string, request kdcRequest) (t *ticket, err error) {
+	defer func() {
+		if recover() != nil { // see decode
+			t, err = nil, errors.New("the KDC has sent a malformed response")
+		}
+	}()
+	settings := id.libraryConfig()
+	settings.Realms = slices.DeleteFunc(settings.Realms, func(r config.Realm) bool { return r.Realm == realm })
+	settings.Realms = append(settings.Realms, config.Realm{Realm: realm, KDC: []string{address}})
+	kdc := client.NewWithKeytab(strings.Join(id.principal.components, "/"), id.principal.realm, nil, settings,
+		client.Dialer(&net.Dialer{Timeout: kdcDialTimeout}), client.DisablePAFXFAST(true)) // Active Directory lacks FAST
+	defer kdc.Destroy()
+	kdc.Credentials.WithEncryptionKey(id.keys...)
+	return request(kdc)
+}
+
+func (id *identity) libraryConfig() *config.Config {
+	c := config.New()
+	for realm, addresses := range id.config.KDCs {
+		c.Realms = append(c.Realms, config.Realm{Realm: realm, KDC: slices.Clone(addresses)}) // the library shuffles them
+	}
+	defaults := &c.LibDefaults
+	defaults.DNSLookupKDC, defaults.Clockskew = id.config.DNSLookupKDC, id.config.ClockSkew
+	defaults.UDPPreferenceLimit = 0 // try TCP first, because tickets often exceed a datagram
+	defaults.DefaultTGSEnctypeIDs = id.permitted
+	// The KDC encrypts its reply with the first type that it has a key for, so the keytab's types must come first.
+	defaults.DefaultTktEnctypeIDs = nil
+	for _, key := range id.keys {
+		defaults.DefaultTktEnctypeIDs = appendNew(defaults.DefaultTktEnctypeIDs, key.KeyType)
+	}
+	defaults.DefaultTktEnctypeIDs = appendNew(defaults.DefaultTktEnctypeIDs, id.permitted...)
+	return c
+}
+
+func appendNew(list []int32, values ...int32) []int32 {
+	for _, value := range values {
+		if !slices.Contains(list, value) {
+			list = append(list, value)
+		}
+	}
+	return list
+}

@@ -1,0 +1,42 @@
+package kerberos
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oiweiwei/gokrb5.fork/v9/krberror"
+)
+
+func TestKDCFailover(t *testing.T) {
+	for kdcs, want := range map[string]string{
+		"up rejecting":     "0s <nil>",
+		"rejecting up":     "0s rejected",
+		"down up":          "0s <nil>",
+		"silent silent up": "2s <nil>",
+		"slow down":        "3s <nil>",
+		"silent down":      "10s [Root cause: Networking_Error] Networking_Error: silent",
+		"down silent slow": "4s <nil>",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			_, err := firstResponse(strings.Fields(kdcs), func(kdc string) (*ticket, error) {
+				time.Sleep(map[string]time.Duration{"slow": 3 * time.Second, "silent": 10 * time.Second}[kdc])
+				switch kdc {
+				case "rejecting":
+					return nil, errors.New("rejected")
+				case "down", "silent":
+					return nil, krberror.NewErrorf(krberror.NetworkingError, "%s", kdc)
+				}
+				return &ticket{}, nil
+			})
+			if got := fmt.Sprint(time.Since(start), " ", err); got != want {
+				t.Errorf("%s: got %s, want %s", kdcs, got, want)
+			}
+			time.Sleep(time.Minute) // for the slower calls
+		})
+	}
+}
