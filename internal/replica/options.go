@@ -38,6 +38,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 	topic := img.TopicByName(name)
 	if topic != nil && topic.Restore != nil {
 		o.RetainUntil = img.PausedUntil(topic, m.opts.RestorePause())
+		o.PurgeAfter = o.RetainUntil // the restored groups may not have read the tombstones yet
 	}
 	if w.state.ReadOnly() { // a mirror's log start offset follows its source's, so retention must delete nothing
 		o.RetainUntil = math.MaxInt64

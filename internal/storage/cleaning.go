@@ -33,6 +33,14 @@ type cleaning struct {
 	read, wrote, removed int64
 }
 
+// purgeBelow returns the offset from which the pass keeps all tombstones and markers.
+func (r *cleaning) purgeBelow() int64 {
+	if r.plan.now < r.plan.options.PurgeAfter {
+		return 0
+	}
+	return r.log.purgeLimit()
+}
+
 // prepare reads the dirty part twice: first the headers, to size the offset map and find the aborted
 // transactions, and then the records.
 func (r *cleaning) prepare() error {
@@ -47,7 +55,7 @@ func (r *cleaning) prepare() error {
 	epoch := r.log.EpochAt(r.log.LocalStart())
 	r.pass = compaction.New(compaction.Options{
 		From: r.plan.from, To: r.plan.to, Now: r.plan.now, DeleteRetention: r.plan.options.DeleteRetentionMillis,
-		PurgeBelow: r.log.purgeLimit(), MapBytes: r.opts.DedupeBytes, LoadFactor: r.opts.LoadFactor, Deltas: r.plan.options.Deltas,
+		PurgeBelow: r.purgeBelow(), MapBytes: r.opts.DedupeBytes, LoadFactor: r.opts.LoadFactor, Deltas: r.plan.options.Deltas,
 		Needed: func(b record.Batch) bool {
 			first := b.LeaderEpoch() > epoch
 			epoch = max(epoch, b.LeaderEpoch())

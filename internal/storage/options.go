@@ -56,6 +56,9 @@ type LogOptions struct {
 	// RetentionBytes. It does not delay the local retention of a tiered log; package tier applies it to the
 	// remote records instead.
 	RetainUntil int64
+	// PurgeAfter is the time, in Unix milliseconds, before which compaction keeps tombstones and transaction
+	// markers whose delete horizons have passed.
+	PurgeAfter int64
 
 	// Tiered makes retention request the eviction of uploaded segments instead of deleting records; see
 	// eviction.go. RetentionMillis and RetentionBytes then hold local.retention.ms and local.retention.bytes.

@@ -66,7 +66,8 @@ func TestNothingExpiresRightAfterARestore(t *testing.T) {
 	})
 }
 
-// The backup holds a value that the source has compacted away, and a tombstone that is due for removal.
+// The backup holds a value that the source has compacted away, and a tombstone that is due for removal. The restored
+// groups may be behind that tombstone, so it stays until the pause ends.
 func TestDeletedKeysStayDeleted(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		backups := newStore("backups")
@@ -89,6 +90,13 @@ func TestDeletedKeysStayDeleted(t *testing.T) {
 				c.restoreTopic(&restoreRequest{Topic: "t", Cluster: from})
 			}
 			c.awaitRestored()
+			for range 3 { // the second pass could remove the tombstone
+				c.Produce("t", 0, "new")
+				c.awaitRecords("t", 13)
+			}
+			c.wantKeys("t", 0, append(numbered(10), "deleted", "last", "new")...)
+
+			c.set("restore.retention.pause.ms", "0")
 			c.Produce("t", 0, "new")
 			c.awaitRecords("t", 12)
 			c.wantKeys("t", 0, append(numbered(10), "last", "new")...)
