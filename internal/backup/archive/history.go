@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ type History struct {
 	// Ranges has an element for each object.
 	Ranges []Range
 	// Faults has the errors of the missing or corrupt root or pages, whose lists were rebuilt from the data objects.
-	Faults []error
+	Faults []*ObjectError
 }
 
 // HistoryReader reads the tiered history of one log. A call after an error does not repeat the successful requests for
@@ -149,7 +150,11 @@ func (r *HistoryReader) rebuild(ctx context.Context, h *History, key string, sta
 	skipTo(floor)
 	slices.Reverse(chain)
 	r.add(h, key, chain)
-	h.Faults = append(h.Faults, cause)
+	fault, named := errors.AsType[*ObjectError](cause)
+	if !named {
+		fault = &ObjectError{key, cause}
+	}
+	h.Faults = append(h.Faults, fault)
 	return nil
 }
 

@@ -267,7 +267,7 @@ func requests(chunks []object.Chunk) iter.Seq[[]object.Chunk] {
 
 func (r Range) index(src io.ReaderAt) (*object.Index, error) {
 	if r.Size == 0 {
-		return nil, fmt.Errorf("%w: it is unreadable, and so are the data objects with offsets %d to %d", manifest.ErrCorrupt, r.Start, r.End-1)
+		return nil, unlistedError(fmt.Sprintf("%d to %d", r.Start, r.End-1))
 	}
 	footer := make([]byte, r.FooterSize)
 	if _, err := src.ReadAt(footer, r.Size-r.FooterSize); err != nil {
@@ -278,6 +278,11 @@ func (r Range) index(src io.ReaderAt) (*object.Index, error) {
 		err = fmt.Errorf("%w: it has offsets %d to %d instead of %d to %d", object.ErrCorrupt, x.Base, x.End-1, r.Start, r.End-1)
 	}
 	return x, err
+}
+
+// unlistedError is the fault of a manifest object for some of whose offsets no data object was found.
+func unlistedError(offsets string) error {
+	return fmt.Errorf("%w: it is unreadable, and so are the data objects with offsets %s", manifest.ErrCorrupt, offsets)
 }
 
 // rangeReader sends one request for each read.

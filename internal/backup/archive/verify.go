@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -28,10 +29,12 @@ type Partition struct {
 // Fault is a missing or corrupt object.
 type Fault struct {
 	*ObjectError
-	// Partitions lists those that cannot be restored without the object. It is empty if that applies to all.
+	// Partitions lists those that the object belongs to. It is empty if that applies to all.
 	Partitions []Partition
 	// HasCopy means that a restore reads an intact copy of the object instead.
 	HasCopy bool
+	// Rebuilt means that the object is a part of a tier manifest, and that a restore finds all data objects without it.
+	Rebuilt bool
 }
 
 // Report is the result of a verification.
@@ -79,12 +82,12 @@ func (a *Archive) Verify(ctx context.Context, p metadata.BackupPoint, progress f
 		}
 		ranges := a.Ranges(l, 0)
 		if !l.Tier.Empty() {
-			tiered, err := a.Tiered(ctx, l)
-			if err := v.record(err, name); err != nil {
+			history, err := a.HistoryReader(l).Read(ctx)
+			if err != nil {
 				readers.Go(func() error { return err })
 				break
 			}
-			ranges = append(tiered.Ranges, ranges...)
+			ranges = append(v.recordManifest(history, name), ranges...)
 		}
 		for _, r := range ranges {
 			readers.Go(func() error { return v.read(ctx, a, r, name) })
@@ -116,6 +119,27 @@ func (v *verification) load(ctx context.Context, a *Archive, p metadata.BackupPo
 		v.faults[bad.Key] = &Fault{ObjectError: bad, HasCopy: true}
 	}
 	return x, err
+}
+
+// recordManifest records the faults of a history's root and pages, and returns the ranges that remain to be read. The keys
+// of lost data objects are unknown without their list, so its fault names their offsets.
+func (v *verification) recordManifest(h History, of Partition) []Range {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, bad := range h.Faults {
+		var lost []string
+		h.Ranges = slices.DeleteFunc(h.Ranges, func(r Range) bool {
+			if r.Key == bad.Key {
+				lost = append(lost, fmt.Sprintf("%d to %d", r.Start, r.End-1))
+			}
+			return r.Key == bad.Key
+		})
+		if len(lost) > 0 {
+			bad = &ObjectError{bad.Key, unlistedError(strings.Join(lost, ", "))}
+		}
+		v.faults[bad.Key] = &Fault{ObjectError: bad, Partitions: []Partition{of}, Rebuilt: len(lost) == 0}
+	}
+	return h.Ranges
 }
 
 func (v *verification) read(ctx context.Context, a *Archive, r Range, of Partition) error {
@@ -156,7 +180,8 @@ func (v *verification) finish() Report {
 	for _, key := range slices.Sorted(maps.Keys(v.faults)) {
 		f := v.faults[key]
 		slices.SortFunc(f.Partitions, byName)
-		r.Faults = append(r.Faults, Fault{f.ObjectError, slices.Compact(f.Partitions), f.HasCopy})
+		f.Partitions = slices.Compact(f.Partitions)
+		r.Faults = append(r.Faults, *f)
 	}
 	slices.SortFunc(r.Stale, byName)
 	return r

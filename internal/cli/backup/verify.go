@@ -32,6 +32,7 @@ type fault struct {
 	Error      string   `json:"error"`
 	Partitions []string `json:"partitions"`        // empty if the whole point depends on the object
 	HasCopy    bool     `json:"hasCopy,omitempty"` // which a restore reads instead
+	Rebuilt    bool     `json:"rebuilt,omitempty"` // by a restore, from the data objects
 }
 
 func (c *connection) verify() *cobra.Command {
@@ -89,7 +90,7 @@ func (c *connection) verifyPoint(ctx context.Context, s storedPoints, selector p
 	}
 	result := command.Result{Value: &v, Table: v.table}
 	for _, f := range report.Faults {
-		v.Faults = append(v.Faults, fault{f.Key, f.Error(), partitionNames(f.Partitions), f.HasCopy})
+		v.Faults = append(v.Faults, fault{f.Key, f.Error(), partitionNames(f.Partitions), f.HasCopy, f.Rebuilt})
 		result.Names = append(result.Names, f.Key)
 	}
 	if err := c.Print(result); err != nil || v.Intact {
@@ -116,6 +117,10 @@ func (v *verification) table(t *command.Table) {
 	for _, f := range v.Faults {
 		if f.HasCopy {
 			t.Line("  %s; a restore reads its copy", f.Error)
+			continue
+		}
+		if f.Rebuilt {
+			t.Line("  %s; a restore of %s rebuilds it from the data objects", f.Error, client.Some(f.Partitions))
 			continue
 		}
 		affected := client.Some(f.Partitions)
