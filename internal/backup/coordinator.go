@@ -158,8 +158,8 @@ func (c *coordinator) writePoint(ctx context.Context) error {
 	if c.overdueSince.IsZero() {
 		c.overdueSince = time.Now()
 	}
-	// The first missed interval ended when the point became due.
-	mayBePartial := time.Since(c.overdueSince) >= (missedIntervals-1)*c.o.Settings().Interval
+	// The first missed interval ended when the point became due. A multiple of the interval could overflow.
+	mayBePartial := time.Since(c.overdueSince)/(missedIntervals-1) >= c.o.Settings().Interval
 
 	before := c.catchUp(ctx, img, false)
 	if err := c.saveProgress(ctx); err != nil {

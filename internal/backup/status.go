@@ -145,7 +145,7 @@ func (m *Manager) Problems() []problem.Problem {
 		message = m.keptLoss() // an operator can keep a point without a schedule
 	case err != nil:
 		message = "backup.enable is true, but no restore points are written: " + err.Message
-	case coordinatorOf(img) == m.o.NodeID && age > missedIntervals*m.o.Settings().Interval+overdueGrace:
+	case coordinatorOf(img) == m.o.NodeID && (age-overdueGrace)/missedIntervals > m.o.Settings().Interval:
 		message = fmt.Sprintf("the newest complete restore point is %v old", age.Round(time.Second))
 		if img.Backup().Complete.ID == 0 {
 			message = "there is no complete restore point yet"

@@ -564,3 +564,14 @@ func TestARequestedPointWaitsForALongUpload(t *testing.T) {
 		})
 	}
 }
+
+func TestTheLongestIntervalIsNotOverdue(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.interval.ms=9223372036854775807")
+		w.backUp()
+		time.Sleep(time.Minute)
+		if problems := w.problems(1); strings.Contains(problems, "restore point") {
+			t.Errorf("the problems are %q", problems)
+		}
+	})
+}
