@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -19,28 +20,41 @@ func (s *source) shareOffsets(ctx context.Context, c *contents, topic string, lo
 	var list []*adminv1.RestoreTopicResponse_Offset
 	id := c.image.TopicByName(topic).ID
 	for _, l := range c.coordinatorLogs(sharestate.Topic) {
-		r := newReplay(l, &shareStarts{topic: id, offsets: map[sharestate.Key]int64{}})
+		r := newReplay(l, &shareStarts{topic: id, states: map[sharestate.Key]delivery.Snapshot{}})
 		if err := r.run(ctx, s.archive); err != nil {
 			return nil, fmt.Errorf("cannot read %s: %w", sharestate.Topic, err)
 		}
 		lost.add(sharestate.Topic, l.Index, r.lost)
-		for key, start := range r.state.offsets {
-			// A group can be ahead of a partition with an earlier state.
-			if consumed := c.Log(id, key.Partition); consumed != nil && start != delivery.NoOffset {
-				list = append(list, &adminv1.RestoreTopicResponse_Offset{
-					Group: []byte(key.Group), Partition: key.Partition, Offset: min(start, consumed.End),
-				})
+		for key, state := range r.state.states {
+			consumed := c.Log(id, key.Partition)
+			if consumed == nil || state.StartOffset == delivery.NoOffset {
+				continue
 			}
+			start, err := s.startIn(ctx, consumed, state)
+			if err != nil {
+				return nil, fmt.Errorf("cannot read %s-%d: %w", topic, key.Partition, err)
+			}
+			list = append(list, &adminv1.RestoreTopicResponse_Offset{Group: []byte(key.Group), Partition: key.Partition, Offset: start})
 		}
 	}
 	slices.SortFunc(list, compareOffsets)
 	return list, nil
 }
 
+// startIn returns where a share group continues in a log. Its state can be ahead of a partition with an earlier state. It
+// can also describe records that an unclean election has replaced, because a leader corrects it only when the group fetches.
+func (s *source) startIn(ctx context.Context, l *point.Log, state delivery.Snapshot) (int64, error) {
+	start := min(state.StartOffset, l.End)
+	if !state.Predates(l.LastEpoch) {
+		return start, nil
+	}
+	return s.archive.LowerToEpoch(ctx, l, start, state.EpochBound)
+}
+
 // shareStarts is the coordinatorState of a partition of sharestate.Topic, for one topic.
 type shareStarts struct {
-	topic   metadata.ID
-	offsets map[sharestate.Key]int64
+	topic  metadata.ID
+	states map[sharestate.Key]delivery.Snapshot // without their batches
 }
 
 func (s *shareStarts) apply(_ record.Batch, r record.Record) error {
@@ -53,11 +67,11 @@ func (s *shareStarts) apply(_ record.Batch, r record.Record) error {
 	case key.Topic != s.topic:
 		return nil
 	case r.Value == nil:
-		delete(s.offsets, key)
+		delete(s.states, key)
 		return nil
 	}
 	state, err := sharestate.ParseValue(r.Value)
-	s.offsets[key] = state.StartOffset
+	s.states[key] = delivery.Snapshot{StartOffset: state.StartOffset, EpochBound: state.EpochBound}
 	return err
 }
 
@@ -68,7 +82,7 @@ func (s *shareStarts) applyUpdate(r record.Record) error {
 	}
 	update, err := sharestate.ParseUpdate(r.Value)
 	if err == nil && update.StartOffset != delivery.NoOffset {
-		s.offsets[key] = update.StartOffset
+		s.states[key] = delivery.Snapshot{StartOffset: update.StartOffset, EpochBound: update.EpochBound}
 	}
 	return err
 }
