@@ -92,6 +92,10 @@ func writeBatches(w *wire.Writer, batches []delivery.Batch) {
 	}
 }
 
+func writeCompleted(w *wire.Writer, offsets int64) {
+	w.Tag(tagCompleted, func(w *wire.Writer) { w.Int32(int32(min(offsets, math.MaxInt32))) })
+}
+
 // check returns an error for a snapshot that a leader could not load.
 func check(s delivery.Snapshot) error {
 	if s.StartOffset < delivery.NoOffset {
@@ -142,7 +146,7 @@ func (s *State) Record(k Key) coordinator.Record {
 		tags++
 	}
 	w.Tags(tags)
-	w.Tag(tagCompleted, func(w *wire.Writer) { w.Int32(int32(min(s.Completed(), math.MaxInt32))) })
+	writeCompleted(&w, s.Completed())
 	w.Tag(tagSequence, func(w *wire.Writer) { w.Int64(int64(s.Sequence)) })
 	if s.EpochBound != 0 {
 		w.Tag(tagEpochBound, func(w *wire.Writer) { w.Int32(s.EpochBound) })

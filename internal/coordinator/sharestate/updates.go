@@ -42,15 +42,17 @@ func ParseUpdate(b []byte) (Update, error) {
 	return u, nil
 }
 
-// record returns the record that amends the snapshot of a key.
-func (u *Update) record(k Key, snapshotEpoch int32) coordinator.Record {
+// record returns the record that amends the state of a key. After an export, Kafka computes the lag from the count of
+// completed offsets in the last record.
+func (u *Update) record(k Key, amended *State) coordinator.Record {
 	w := wire.Writer{B: make([]byte, 0, valueBytes+batchBytes*len(u.Batches))}
 	w.Int16(0) // the version
-	w.Int32(snapshotEpoch)
+	w.Int32(amended.SnapshotEpoch)
 	w.Int32(u.LeaderEpoch)
 	w.Int64(u.StartOffset)
 	writeBatches(&w, u.Batches)
-	w.Tags(2)
+	w.Tags(3)
+	writeCompleted(&w, amended.CompletedAfter(u.Snapshot))
 	w.Tag(tagSequence, func(w *wire.Writer) { w.Int64(int64(u.Sequence)) })
 	w.Tag(tagEpochBound, func(w *wire.Writer) { w.Int32(u.EpochBound) })
 	return coordinator.Record{Key: encodeKey(k, updateType), Value: w.B}
@@ -64,7 +66,7 @@ func (m *Machine) Amend(key Key, f Fence, changes delivery.Snapshot, done Done) 
 		return reject(key, err, done)
 	}
 	u := Update{LeaderEpoch: f.LeaderEpoch, Sequence: f.Sequence, Snapshot: changes}
-	res := respond(key, func(err error) { done(State{Fence: f}, err) }, u.record(key, s.SnapshotEpoch))
+	res := respond(key, func(err error) { done(State{Fence: f}, err) }, u.record(key, &s))
 	if hasDeadLetters(changes) {
 		res.Timers = m.sweepAfter(SweepInterval)
 	}

@@ -78,7 +78,12 @@ func TestMergeDecidesEachOffset(t *testing.T) {
 	for range 2000 {
 		from, a, b := rng.Int64N(8)-1, random(), random()
 		amended := delivery.Snapshot{StartOffset: from, Batches: slices.Clone(a)}
-		amended.Amend(delivery.Snapshot{StartOffset: delivery.NoOffset, Batches: b})
+		update := delivery.Snapshot{StartOffset: delivery.NoOffset, Batches: b}
+		predicted := amended.CompletedAfter(update)
+		amended.Amend(update)
+		if predicted != amended.Completed() {
+			t.Fatalf("%d completed offsets were predicted for %v", predicted, amended)
+		}
 		got := amended.Batches
 		if check(delivery.Snapshot{Batches: got}) != nil || !maps.Equal(ranks(0, got), ranks(from, slices.Concat(a, b))) {
 			t.Fatalf("from offset %d on, %v and %v merge to %v", from, a, b, got)
@@ -110,6 +115,35 @@ func TestALeadersUpdatesAreFencedAndReplayed(t *testing.T) {
 		if s := r.state; !reflect.DeepEqual(s.Snapshot, changes) || s.Fence != fence {
 			t.Errorf("the state is %+v", s)
 		}
+	}
+}
+
+func TestAnUpdateCountsAllCompletedOffsetsForKafka(t *testing.T) {
+	r := newRig(t)
+	stored := delivery.Snapshot{Batches: []delivery.Batch{
+		{First: 0, Last: 0, State: delivery.Available, Deliveries: 1},
+		{First: 1, Last: 4, State: delivery.Archived},
+		{First: 5, Last: 6, State: delivery.Available, Deliveries: 1},
+		{First: 7, Last: 9, State: delivery.Archived},
+	}}
+	r.expect(nil, r.m.Initialize(now, key, 0, stored, r.done))
+	changes := delivery.Snapshot{StartOffset: 5, Batches: []delivery.Batch{
+		{First: 0, Last: 0, State: delivery.Acknowledged, Deliveries: 2},
+		{First: 6, Last: 6, State: delivery.Acknowledged, Deliveries: 2},
+	}}
+	value := wire.ReadValue(r.m.Amend(key, Fence{Sequence: 1}, changes, r.done).Records[0].Value)
+	value.Int32() // the snapshot epoch
+	value.Int32() // the leader epoch
+	value.Int64() // the start offset
+	readBatches(value)
+	completed := int32(-1)
+	value.TaggedFields(func(tag uint32, field *wire.Reader) {
+		if tag == 0 {
+			completed = field.Int32()
+		}
+	})
+	if completed != 4 || value.Err() != nil {
+		t.Errorf("the update counts %d completed offsets, want 4; error: %v", completed, value.Err())
 	}
 }
 

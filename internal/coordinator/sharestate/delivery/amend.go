@@ -23,11 +23,32 @@ func (s *Snapshot) Amend(update Snapshot) {
 	s.EpochBound, s.DueBelow = update.EpochBound, 0
 }
 
+// CompletedAfter returns what Completed would return after Amend. It neither changes nor copies the snapshot.
+func (s *Snapshot) CompletedAfter(update Snapshot) int64 {
+	start := update.StartOffset
+	if start == NoOffset {
+		start = s.StartOffset
+	}
+	n := completedFrom(start, s.Batches)
+	for _, b := range update.Batches {
+		from, to := s.touching(b)
+		before := s.Batches[from:to]
+		n += completedFrom(start, merge(before, []Batch{b})) - completedFrom(start, before)
+	}
+	return n
+}
+
 // overlay merges a batch with those that it overlaps or touches.
 func (s *Snapshot) overlay(b Batch) {
-	from := sort.Search(len(s.Batches), func(i int) bool { return s.Batches[i].Last+1 >= b.First })
-	to := sort.Search(len(s.Batches), func(i int) bool { return s.Batches[i].First-1 > b.Last })
+	from, to := s.touching(b)
 	s.Batches = slices.Replace(s.Batches, from, to, merge(s.Batches[from:to], []Batch{b})...)
+}
+
+// touching returns the indexes of the batches that b overlaps or touches.
+func (s *Snapshot) touching(b Batch) (from, to int) {
+	from = sort.Search(len(s.Batches), func(i int) bool { return s.Batches[i].Last+1 >= b.First })
+	to = sort.Search(len(s.Batches), func(i int) bool { return s.Batches[i].First-1 > b.Last })
+	return from, to
 }
 
 // merge overlays two ascending lists of disjoint batches.

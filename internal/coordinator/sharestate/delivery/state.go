@@ -82,10 +82,12 @@ func (s Snapshot) Truncate(end int64) Snapshot {
 }
 
 // Completed returns the number of offsets from StartOffset on whose delivery is complete. They do not count as lag.
-func (s Snapshot) Completed() (n int64) {
-	for _, b := range s.Batches {
+func (s Snapshot) Completed() int64 { return completedFrom(0, s.Batches) }
+
+func completedFrom(offset int64, batches []Batch) (n int64) {
+	for _, b := range skipBelow(offset, batches) {
 		if b.State.Terminal() {
-			n += b.Len()
+			n += b.Last - max(b.First, offset) + 1
 		}
 	}
 	return n
