@@ -13,7 +13,7 @@ import (
 // member that was removed from its group and has kept its session.
 const confirmInterval = 30 * time.Second
 
-// downloadPause is how long a retry yields to new records if its batch is not yet downloaded.
+// downloadPause is how long a retry yields to other records if its batch is not yet downloaded.
 const downloadPause = 500 * time.Millisecond
 
 // demand is what remains of a fetch's limits.
@@ -28,6 +28,8 @@ type acquired struct {
 	delivery.Acquisition
 	batches storage.Slice
 	retry   bool // nothing was acquired, but another attempt would read other offsets
+	// postponed is a retry that must follow immediately, because the other offsets come first only for downloadPause.
+	postponed bool
 }
 
 // window is the part of the log that has the next available records.
@@ -98,7 +100,7 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 		return acquired{retry: true}, nil
 	}
 	if r.Cold && p.postponeTiered() {
-		return acquired{retry: true}, nil
+		return acquired{retry: true, postponed: true}, nil
 	}
 	if err != nil || r.Cold || r.Records.Len > d.maxBytes && !d.minOne {
 		r.Records.Release()
@@ -121,13 +123,13 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	return acquired{Acquisition: a, batches: l.narrow(r.Records, a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)}, nil
 }
 
-// postponeTiered keeps retries that wait for the object store from holding up new records. It reports whether there
-// were any.
+// postponeTiered keeps retries that wait for the object store from holding up other records. It reports whether
+// there were any.
 func (p *partition) postponeTiered() bool {
 	offsets, err := p.source.Offsets()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err != nil || !p.refreshLocked() || !p.state.Postpone(offsets.LocalStart, p.source.HighWatermark(), p.m.now()+downloadPause) {
+	if err != nil || !p.refreshLocked() || !p.state.Postpone(p.m.now(), downloadPause, offsets.LocalStart, p.source.HighWatermark()) {
 		return false
 	}
 	p.changedLocked()

@@ -41,6 +41,7 @@ type broker struct {
 	img         atomic.Pointer[metadata.Image]
 	leaseLost   atomic.Bool
 	shutDown    context.CancelFunc
+	logs        strings.Builder // of the manager
 	// group has the group's settings. A test changes them before the first request.
 	group map[string]string
 }
@@ -79,7 +80,7 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 				maps.Copy(all, overrides)
 				return cfg.ShareGroup(all)
 			},
-			MaxSessions: 3, Budget: &b.budget, Clock: clock.Wall{}, Logger: logger, Registerer: registry,
+			MaxSessions: 3, Budget: &b.budget, Clock: clock.Wall{}, Logger: slog.New(slog.NewTextHandler(&b.logs, nil)), Registerer: registry,
 		})
 
 		var ctx context.Context

@@ -171,6 +171,7 @@ func (g *groupSettings) refresh(o *Options, group string) {
 		DeliveryLimit: g.DeliveryLimit, MaxLocks: int(g.MaxLocks), LockDuration: g.LockDuration, Renewal: g.Renew,
 		DeadLetters: o.DeadLetters.Enabled(group),
 		Backoff:     delivery.Backoff{Initial: g.Backoff, Max: g.MaxBackoff}, MaxWaiting: int(g.MaxWaiting), Delay: g.Delay,
+		BackoffSupported: img.FeatureLevel(metadata.QueueVersion) > 0,
 	}
 }
 

@@ -38,6 +38,7 @@ type partition struct {
 	loadErr   error               // why it cannot be loaded
 	settings  groupSettings
 	next      *commit // of the acknowledgements that wait for the next write
+	deleted   int64   // records that were deleted while they waited, and are not yet reported
 	archiving bool    // writeDeadLetters is running
 	closed    bool    // run has returned
 	charged   charge
@@ -206,12 +207,20 @@ func (p *partition) refreshLocked() bool {
 
 // trimLocked applies the log start offset, and reports whether it has advanced.
 func (p *partition) trimLocked(logStart int64) bool {
-	if lost := p.state.WaitingBelow(logStart); lost > 0 {
-		const msg = "records were deleted while they waited for delivery"
-		p.m.warnings.Warn(p.m.o.Logger, msg+p.key.Group, msg, "group", p.key.Group, "topic", p.source.Topic, "partition", p.key.Partition,
-			"records", lost, "advice", "raise the topic's retention, or shorten the group's delay and backoff")
-	}
+	p.deleted += p.state.WaitingBelow(logStart)
 	return p.state.Trim(logStart)
+}
+
+// reportDeletedLocked logs the loss of waiting records that a committed write has archived. Without that commit, they may
+// belong to a group that was reset or deleted.
+func (p *partition) reportDeletedLocked(records int64) {
+	if records == 0 {
+		return
+	}
+	p.deleted -= records
+	const msg = "records were deleted while they waited for delivery"
+	p.m.warnings.Warn(p.m.o.Logger, msg+p.key.Group, msg, "group", p.key.Group, "topic", p.source.Topic, "partition", p.key.Partition,
+		"records", records, "advice", "raise the topic's retention, or shorten the group's delay and backoff")
 }
 
 func (p *partition) rulesLocked() delivery.Rules {

@@ -205,6 +205,9 @@ func (op *operation) acquire() (found bool) {
 			continue
 		}
 		got, err := p.acquire(op.s, d)
+		if got.postponed {
+			got, err = p.acquire(op.s, d)
+		}
 		switch {
 		case err != nil:
 			op.fail(id, err)

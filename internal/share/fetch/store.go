@@ -102,7 +102,7 @@ func (p *partition) writeState() error {
 		p.mu.Unlock()
 		return nil
 	}
-	next, waiting := p.state.BeginWrite(), p.next
+	next, waiting, deleted := p.state.BeginWrite(), p.next, p.deleted
 	p.next = nil
 	p.mu.Unlock()
 
@@ -119,6 +119,9 @@ func (p *partition) writeState() error {
 
 	p.mu.Lock()
 	p.state.EndWrite(p.m.now(), err == nil)
+	if err == nil {
+		p.reportDeletedLocked(deleted)
+	}
 	p.changedLocked()
 	p.mu.Unlock()
 	waiting.finish(err)

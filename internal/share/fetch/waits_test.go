@@ -249,6 +249,66 @@ func TestManyWaitingRecordsAreCheapAndBounded(t *testing.T) {
 	})
 }
 
+func TestTheLockLimitHoldsForTheRecordsOfARemovedBackoff(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.publish(metadata.FeatureRecord(metadata.QueueVersion, 1))
+		b.group["share.partition.max.record.locks"] = "100"
+		b.produce(0, 150, 1)
+		b.coordinator.reset(delivery.Snapshot{Batches: []delivery.Batch{{Last: 149, State: delivery.Available, Deliveries: 1}}})
+		m := b.member("a")
+		m.poll(0).wantRecords("0:0-99x2")
+		m.fetch().wantRecords("")
+		m.acknowledge(0, 99, delivery.Accept).wantRecords("")
+		m.poll(0).wantRecords("0:100-149x2 0:150-150x1")
+	})
+}
+
+// A fetch with MinBytes acquires only at its deadline, so it has no time for a second round either.
+func TestAFetchThatCannotWaitSkipsUnreadableRetries(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.group[config.ShareBackoff] = "5000"
+		topic := metadata.Resource{Configs: map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1", "segment.ms": "1000"}}
+		topic.Type, topic.Name = metadata.ResourceTopic, "jobs"
+		b.publish(topic.Record())
+		m := b.member("a")
+		b.produce(0, 1)
+		m.poll(0).wantRecords("0:0-0x1")
+		m.acknowledge(0, 0, delivery.Release).wantRecords("")
+		pass(time.Minute)
+		b.produce(0, 1)
+
+		log, _, err := b.partition(0).LeaderLog(0)
+		b.must(err)
+		log.SetTiered(0, 1) // the broker has no object store, so it cannot read what it evicts
+		pass(10 * time.Minute)
+		b.must(log.Evict(1))
+		if start := log.LocalStart(); start != 1 {
+			t.Fatalf("the local log starts at offset %d", start)
+		}
+		m.fetch().wantRecords("0:1-1x1")
+	})
+}
+
+func TestDeletedRecordsAreReportedUnlessTheGroupWasReset(t *testing.T) {
+	for reset, want := range map[bool]int{false: 1, true: 0} {
+		onBroker(t, func(t *testing.T, b *broker) {
+			b.group[config.ShareBackoff] = "3600000"
+			m := b.member("a")
+			m.failEveryOther(500)
+			m.closeSession(nil)
+			if reset {
+				b.coordinator.reset(delivery.Snapshot{StartOffset: 500})
+			}
+			b.deleteRecords(500)
+			pass(3 * confirmInterval)
+			logs := b.logs.String()
+			if strings.Count(logs, "deleted while they waited") != want || strings.Count(logs, "records=250 ") != want {
+				t.Errorf("with reset=%t, the broker logs %q", reset, logs)
+			}
+		})
+	}
+}
+
 func (b *broker) wantWarning(want string) {
 	b.t.Helper()
 	if _, warnings := problem.Summarize(b.manager.Problems()); len(warnings) != 1 || !strings.Contains(warnings[0], want) {

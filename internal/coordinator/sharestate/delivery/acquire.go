@@ -60,7 +60,8 @@ func (p *Partition) Wanted(n int) (first, last int64, ok bool) {
 		if ok {
 			passed += from - previousEnd
 		}
-		if count = min(count, left); count <= 0 || passed > int64(n) {
+		count = min(count, left)
+		if count <= 0 || passed > int64(n) {
 			return
 		}
 		if !ok {

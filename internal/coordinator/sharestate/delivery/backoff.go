@@ -87,6 +87,15 @@ func (r *retries) putBack(batches []Batch, due time.Duration) {
 	slices.SortFunc(r.list, func(a, b retry) int { return cmp.Compare(a.First, b.First) })
 }
 
+// pauseBelow makes the due records below an offset due again at a later time.
+func (r *retries) pauseBelow(offset int64, now, until time.Duration) {
+	for i := 0; i < len(r.list) && r.list[i].First < offset; i++ {
+		if w := &r.list[i]; w.due <= now {
+			w.failedAt, w.due = longAgo, until
+		}
+	}
+}
+
 // use applies a change of the settings to the records that already wait.
 func (r *retries) use(b Backoff) {
 	if b == r.backoff {

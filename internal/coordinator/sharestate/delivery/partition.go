@@ -19,6 +19,8 @@ type Rules struct {
 	Backoff       Backoff
 	MaxWaiting    int           // share.partition.max.waiting.records
 	Delay         time.Duration // share.delivery.delay.ms
+	// BackoffSupported reports that the cluster allows a backoff, so a stored state may come from one that was removed.
+	BackoffSupported bool
 }
 
 // Partition is the delivery state of a share partition. It is not safe for concurrent use. Times are
@@ -90,7 +92,12 @@ func (p *Partition) backOff(s *span, failedAt time.Duration) {
 
 // Load returns the partition that a snapshot describes. Offsets between its batches were never acknowledged,
 // so they are available. The time of a failed delivery is not stored, so its backoff starts again.
+//
+// A backoff that was removed can leave more failed records than the lock limit allows. They become retries that are
+// already due, so they return as the limit allows.
 func Load(now time.Duration, s Snapshot, rules Rules) *Partition {
+	unfinished := s.End() - s.StartOffset - s.Completed()
+	asRetries := rules.Backoff.Initial > 0 || rules.BackoffSupported && unfinished > int64(rules.MaxLocks)
 	p := &Partition{Rules: rules, end: s.StartOffset, delay: delay{dueBelow: s.DueBelow}, writer: writer{storedDue: s.DueBelow}}
 	for _, b := range s.Batches {
 		failedAt := now
@@ -100,7 +107,7 @@ func Load(now time.Duration, s Snapshot, rules Rules) *Partition {
 		p.update(b.First, b.Last, func(s *span) {
 			s.State, s.Deliveries = b.State, b.Deliveries
 			s.exhausted = b.State == Archiving && b.Deliveries >= rules.DeliveryLimit // the cause is not stored
-			if b.State == Available && b.Deliveries > 0 && rules.Backoff.Initial > 0 {
+			if b.State == Available && b.Deliveries > 0 && asRetries {
 				p.backOff(s, failedAt)
 			}
 		})

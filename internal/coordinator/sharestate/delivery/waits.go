@@ -63,22 +63,31 @@ func (p *Partition) retryRoom() int64 {
 	return room
 }
 
-// Postpone lets first deliveries overtake the retries below an offset, which cannot be read now. These return to their
-// backoff until a time. It reports false, and changes nothing, unless an offset from there to logEnd waits for
-// its first delivery.
-func (p *Partition) Postpone(below, logEnd int64, until time.Duration) bool {
-	if p.Rules.Backoff.Initial == 0 || p.end < below || p.end >= logEnd || p.delay.blocked || p.full() {
+// Postpone lets other records overtake the due retries below an offset, which cannot be read now. Those return to their
+// backoff for a pause. It reports false, and changes nothing, unless a record from that offset to logEnd can be
+// delivered instead.
+func (p *Partition) Postpone(now, pause time.Duration, below, logEnd int64) bool {
+	unreadable := func(s span) bool { return s.First < below && s.State == Available && s.Deliveries > 0 }
+	if p.Rules.Backoff.Initial == 0 || !slices.ContainsFunc(p.spans, unreadable) || !p.offersFrom(now, below, logEnd) {
 		return false
 	}
-	var unreadable []Batch
-	for i := 0; i < len(p.spans) && p.spans[i].First < below; i++ {
-		if s := &p.spans[i]; s.State == Available && s.Deliveries > 0 {
-			unreadable, s.State = append(unreadable, s.Batch), inBackoff
+	var postponed []Batch
+	for i := range p.spans {
+		if s := &p.spans[i]; unreadable(*s) {
+			postponed, s.State = append(postponed, s.Batch), inBackoff
 		}
 	}
-	p.retries.putBack(unreadable, until)
+	p.retries.pauseBelow(below, now, now+pause)
+	p.retries.putBack(postponed, now+pause)
 	p.normalize()
-	return len(unreadable) > 0
+	return true
+}
+
+// offersFrom reports whether a record from an offset to logEnd is due, be it new or a retry.
+func (p *Partition) offersFrom(now time.Duration, offset, logEnd int64) bool {
+	return offset <= p.end && p.end < logEnd && !p.delay.blocked && !p.full() ||
+		slices.ContainsFunc(p.spans, func(s span) bool { return s.First >= offset && s.State == Available }) ||
+		slices.ContainsFunc(p.retries.list, func(r retry) bool { return r.First >= offset && r.due <= now })
 }
 
 // NextDue returns when Advance must be called, or false if no time has to pass for it.

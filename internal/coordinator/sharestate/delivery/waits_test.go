@@ -147,7 +147,7 @@ func (q *queue) step() {
 		q.p.Abandon(q.now, 1)
 		q.held = nil
 	case n < 186:
-		q.p.Postpone(q.p.end-q.rng.Int64N(200), int64(len(q.jobs)), q.now+time.Second)
+		q.p.Postpone(q.now, time.Second, q.p.end-q.rng.Int64N(200), int64(len(q.jobs)))
 	case n < 196:
 		letters := q.p.DeadLetters(1000)
 		for _, b := range letters.Batches {
@@ -243,11 +243,33 @@ func TestNewRecordsOvertakeUnreadableRetries(t *testing.T) {
 		}
 	}
 	wantFirst(time.Minute, 0)
-	if p.Postpone(5, 10, time.Hour) || p.Postpone(11, 20, time.Hour) || !p.Postpone(5, 11, time.Hour) {
+	postpone := func(below, logEnd int64) bool { return p.Postpone(time.Minute, 59*time.Minute, below, logEnd) }
+	if postpone(5, 10) || postpone(11, 20) || !postpone(5, 11) {
 		t.Fatal("retries must be postponed exactly if a new record is readable")
 	}
 	wantFirst(time.Hour-1, 10)
 	wantFirst(time.Hour, 0)
+}
+
+func TestReadableRetriesOvertakeUnreadableOnes(t *testing.T) {
+	rules := Rules{DeliveryLimit: 5, MaxLocks: 100, MaxWaiting: 100, Backoff: Backoff{Initial: time.Second, Max: time.Hour}}
+	for _, unreadable := range []int64{1, 500} { // 500 exceed both limits
+		p := Load(0, Snapshot{Batches: []Batch{{0, unreadable - 1, Available, 1}, {unreadable, unreadable, Available, 3}}}, rules)
+		postponeAt := func(now time.Duration) bool {
+			p.Advance(now)
+			return p.Postpone(now, time.Second, unreadable, unreadable+1)
+		}
+		if postponeAt(2*time.Second) || !postponeAt(time.Minute) {
+			t.Fatalf("%d retries must be postponed exactly if the readable one is due", unreadable)
+		}
+		for i, want := range []int64{unreadable, 0} {
+			now := time.Minute + time.Duration(i)*time.Second
+			p.Advance(now)
+			if first, _, ok := p.Wanted(1); !ok || first != want {
+				t.Errorf("at %v, offset %d is next, want %d", now, first, want)
+			}
+		}
+	}
 }
 
 func TestAPartitionIsFullUntilItsRetriesSucceed(t *testing.T) {
