@@ -163,6 +163,28 @@ func TestADrillIsUndone(t *testing.T) {
 	})
 }
 
+func TestAShareGroupOfTheStandbyReceivesTheRecordsThatReplaceADrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		src.Produce("jobs", 0, "shared")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "jobs")
+		dst.setOffsetReset("workers", "earliest")
+		dst.work(0)
+		dst.failOver("jobs")
+		dst.ProduceWith(dst.NewClient(), "jobs", 0, "drill")
+		dst.work(1)
+
+		_, err := dst.undo(true)
+		testcluster.Must(t, err)
+		src.Produce("jobs", 0, "real", "later")
+		awaitCopied(src, dst, "jobs")
+		dst.setOffsetReset("workers", "latest") // the group must keep its position instead of starting again
+		dst.work(1)
+	})
+}
+
 func TestAnUndoCopiesATopicAgainThatTheDrillHasCompacted(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
