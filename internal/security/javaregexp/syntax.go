@@ -22,6 +22,9 @@ func fromJava(pattern string) (string, error) {
 			b.WriteString(quoted)
 			i += len(quoted) - 1
 			continue
+		case !inside && strings.HasPrefix(pattern[i:], "(?U)"): // selects Unicode classes in Java, but lazy matching in Go
+			i += len("(?U)") - 1
+			continue
 		case c == '\\' && i+1 < len(pattern):
 			b.WriteByte(c)
 			i++

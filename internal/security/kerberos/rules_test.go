@@ -54,6 +54,12 @@ func TestLetterCaseIsJavas(t *testing.T) {
 	}
 }
 
+func TestUnicodeFlagKeepsMatchesGreedy(t *testing.T) {
+	if got := mapName("RULE:[1:$1@$0]s/(?U)@.*//", "alice@"+realm); got != "user:alice" {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestInvalidRules(t *testing.T) {
 	for rule, want := range map[string]string{
 		"default":                  "use DEFAULT or RULE:",
