@@ -29,6 +29,7 @@ type ClientOptions struct {
 type Client struct {
 	options  ClientOptions
 	requests singleflight.Group // by host
+	kdcs     failover
 
 	mu      sync.Mutex
 	tickets map[string]*heldTicket // by host
@@ -50,10 +51,11 @@ const (
 
 // NewClient checks the files, but does not contact the KDC.
 func NewClient(o ClientOptions) (*Client, error) {
-	if _, err := loadIdentity(o); err != nil {
+	c := &Client{options: o, tickets: map[string]*heldTicket{}}
+	if _, err := loadIdentity(o, &c.kdcs); err != nil {
 		return nil, err
 	}
-	return &Client{options: o, tickets: map[string]*heldTicket{}}, nil
+	return c, nil
 }
 
 // Begin starts an authentication to the broker on a host, and returns the first token.
@@ -89,7 +91,7 @@ func (c *Client) ticketFor(host string) (*heldTicket, error) {
 		return held, nil
 	}
 	var fresh *ticket
-	identity, err := loadIdentity(c.options)
+	identity, err := loadIdentity(c.options, &c.kdcs)
 	if err == nil {
 		fresh, err = identity.serviceTicket(c.options.Service, host)
 	}

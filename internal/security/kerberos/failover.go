@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/client"
@@ -37,7 +38,28 @@ func (id *identity) callKDC(realm string, request kdcRequest) (*ticket, error) {
 			addresses = append(addresses, located[rank+1])
 		}
 	}
-	return firstResponse(addresses, func(address string) (*ticket, error) { return id.callAt(realm, address, request) })
+	return id.failover.call(realm, addresses, func(address string) (*ticket, error) { return id.callAt(realm, address, request) })
+}
+
+// failover remembers the KDC of each realm that has issued the last ticket, so that a silent KDC delays only the first
+// request. The zero value is empty.
+type failover struct{ last sync.Map }
+
+// call starts with the last KDC. After a failure it returns to the listed order, because a replica may have old keys.
+func (f *failover) call(realm string, addresses []string, call func(address string) (*ticket, error)) (*ticket, error) {
+	last, _ := f.last.Load(realm)
+	first := max(slices.IndexFunc(addresses, func(address string) bool { return address == last }), 0)
+	t, err := firstResponse(slices.Concat(addresses[first:], addresses[:first]), func(address string) (*ticket, error) {
+		t, err := call(address)
+		if err == nil {
+			f.last.Store(realm, address)
+		}
+		return t, err
+	})
+	if err != nil {
+		f.last.Delete(realm)
+	}
+	return t, err
 }
 
 // firstResponse tries addresses in order, and returns the first result other than a network error. Slower calls end
@@ -81,8 +103,7 @@ func (id *identity) callAt(realm, address string, request kdcRequest) (t *ticket
 		}
 	}()
 	settings := id.libraryConfig()
-	settings.Realms = slices.DeleteFunc(settings.Realms, func(r config.Realm) bool { return r.Realm == realm })
-	settings.Realms = append(settings.Realms, config.Realm{Realm: realm, KDC: []string{address}})
+	settings.Realms = []config.Realm{{Realm: realm, KDC: []string{address}}}
 	kdc := client.NewWithKeytab(strings.Join(id.principal.components, "/"), id.principal.realm, nil, settings,
 		client.Dialer(&net.Dialer{Timeout: kdcDialTimeout}), client.DisablePAFXFAST(true)) // Active Directory lacks FAST
 	defer kdc.Destroy()
@@ -92,9 +113,6 @@ func (id *identity) callAt(realm, address string, request kdcRequest) (t *ticket
 
 func (id *identity) libraryConfig() *config.Config {
 	c := config.New()
-	for realm, addresses := range id.config.KDCs {
-		c.Realms = append(c.Realms, config.Realm{Realm: realm, KDC: slices.Clone(addresses)}) // the library shuffles them
-	}
 	defaults := &c.LibDefaults
 	defaults.DNSLookupKDC, defaults.Clockskew = id.config.DNSLookupKDC, id.config.ClockSkew
 	defaults.UDPPreferenceLimit = 0 // try TCP first, because tickets often exceed a datagram

@@ -40,3 +40,28 @@ func TestKDCFailover(t *testing.T) {
 		})
 	}
 }
+
+func TestFailoverRemembersTheKDC(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var kdcs failover
+		delay := func(result error) time.Duration {
+			start := time.Now()
+			_, err := kdcs.call(realm, []string{"silent", "replica"}, func(kdc string) (*ticket, error) {
+				if kdc == "silent" {
+					time.Sleep(10 * time.Second)
+					return nil, krberror.NewErrorf(krberror.NetworkingError, "timeout")
+				}
+				return nil, result
+			})
+			if !errors.Is(err, result) {
+				t.Errorf("got %v, want %v", err, result)
+			}
+			return time.Since(start)
+		}
+		got := fmt.Sprint(delay(nil), delay(nil), delay(errors.New("rejected")), delay(nil))
+		if got != "1s 0s 0s 1s" {
+			t.Errorf("the delays are %s", got)
+		}
+		time.Sleep(time.Minute) // for the slower calls
+	})
+}

@@ -41,22 +41,12 @@ func (id *identity) findTicket(service, realms []string) (t *ticket, err error) 
 		return nil, err
 	}
 	for _, realm := range realms {
-		t, err = id.requestTicket(granting, principal{service, realm})
+		t, err = followTrusts(id.principal.realm, granting, principal{service, realm}, id.exchangeTicket)
 		if err == nil || !strings.Contains(err.Error(), unknownService) {
 			break
 		}
 	}
 	return t, err
-}
-
-// requestTicket gets a ticket with the ticket-granting ticket of the client's realm.
-func (id *identity) requestTicket(granting *ticket, service principal) (_ *ticket, err error) {
-	if home := id.principal.realm; service.realm != home {
-		if granting, err = id.exchangeTicket(granting, grantingService(service.realm, home)); err != nil {
-			return nil, err
-		}
-	}
-	return id.exchangeTicket(granting, service)
 }
 
 // grantingService returns the principal with which the KDC of issuer grants access to a realm.
@@ -79,14 +69,6 @@ func (id *identity) grantingTicket() (*ticket, error) {
 			return nil, err
 		}
 		reply, err := kdc.ASExchange(home, request, 0)
-		return issuedTicket(&reply.KDCRepFields), err
-	})
-}
-
-// exchangeTicket presents a ticket-granting ticket to the KDC of a service's realm.
-func (id *identity) exchangeTicket(granting *ticket, service principal) (*ticket, error) {
-	return id.callKDC(service.realm, func(kdc *client.Client) (*ticket, error) {
-		_, reply, err := kdc.TGSREQGenerateAndExchange(service.name(), service.realm, granting.sealed, granting.key, false)
 		return issuedTicket(&reply.KDCRepFields), err
 	})
 }
