@@ -285,7 +285,8 @@ func (m *Manager) OnFail(l *storage.Log, err error) {
 }
 
 // Needed is the directory's callback that decides whether to keep the files of a log that was set aside. They
-// are needed until the replacement log is in sync, because the other replicas could be lost before then.
+// are needed until the replacement log is in sync, because the other replicas could be lost before then. The
+// files of a tiered log are also needed while the object store lacks records.
 func (m *Manager) Needed(id storage.LogID) bool {
 	img := m.img.Load()
 	part := img.Partition(id.TopicID, id.Partition)
@@ -293,5 +294,5 @@ func (m *Manager) Needed(id storage.LogID) bool {
 		return img.Index() == 0 // no metadata has been loaded yet
 	}
 	_, here := part.Directory(m.opts.NodeID)
-	return here && !slices.Contains(part.ISR, m.opts.NodeID)
+	return here && (!slices.Contains(part.ISR, m.opts.NodeID) || m.tier != nil && m.tier.NeedsStray(id))
 }

@@ -141,17 +141,25 @@ func (r *ReadResult) readRemote(p *Partition, log *storage.Log, q ReadRequest, b
 
 // remoteOffsetForTime returns the first remote record at or after a timestamp, or else the local result.
 func (p *Partition) remoteOffsetForTime(ctx context.Context, l RemoteLog, timestamp int64, local storage.TimestampOffset) (storage.TimestampOffset, error) {
-	if l.Start >= l.LocalStart || l.Pointer.Empty() || l.Pointer.MaxTimestamp < timestamp {
+	if l.Start >= l.LocalStart || l.Pointer.Empty() {
 		return local, nil
 	}
-	if err := p.checkRemote(&l, l.Start); err != nil {
-		return local, err
+	if l.Pointer.MaxTimestamp >= timestamp {
+		if err := p.checkRemote(&l, l.Start); err != nil {
+			return local, err
+		}
+		found, err := p.manager.remote.OffsetForTime(ctx, l, timestamp)
+		if err != nil {
+			return local, remoteError(err)
+		}
+		if found.Offset >= 0 {
+			return found, nil
+		}
 	}
-	found, err := p.manager.remote.OffsetForTime(ctx, l, timestamp)
-	if err != nil || found.Offset < 0 {
-		return local, remoteError(err)
+	if l.Pointer.End < l.LocalStart && local.Offset <= l.LocalStart { // the record may lie between the tiered end and the local start
+		return local, p.checkRemote(&l, l.Pointer.End)
 	}
-	return found, nil
+	return local, nil
 }
 
 // remoteMaxTimestampOffset returns the first remote record with the greatest timestamp. It returns local, the

@@ -96,7 +96,20 @@ func (l *Log) SegmentStart(offset int64) int64 {
 // evictable).
 func (l *Log) evictCorrupt(c *Corruption) {
 	_, end := c.segment.extent()
-	if to := min(end, l.evictable()); to >= c.To {
+	l.evictPast(c.To, end)
+}
+
+// EvictIncomplete requests an eviction through the segment with the last record below an offset, because the object
+// store has records there that the log lacks.
+func (l *Log) EvictIncomplete(below int64) {
+	segments := *l.segments.Load()
+	_, end := segments[findSegment(segments, below-1)].extent()
+	l.evictPast(below, end)
+}
+
+// evictPast requests an eviction up to the end of a segment, if it can reach at least a given offset.
+func (l *Log) evictPast(offset, segmentEnd int64) {
+	if to := min(segmentEnd, l.evictable()); to >= offset {
 		l.requestUrgentEviction(eviction{to, deletedByStart})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"sync/atomic"
 	"time"
 
@@ -119,6 +120,10 @@ func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string
 			"objects", len(s.faults), "first", s.faults[0].key)
 	}
 	if len(s.faults) == 0 {
+		if end := incompleteEnd(log, s.objects); end > 0 {
+			log.EvictIncomplete(end)
+			m.ledger.retry(r.id, nil) // the log may not be evictable yet
+		}
 		return unread
 	}
 	remaining, err := m.reuploadAll(ctx, r, s)
@@ -128,6 +133,24 @@ func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string
 		chans.Signal(m.scheduleNow)
 	}
 	return cmp.Or(err, unread)
+}
+
+// incompleteEnd returns the end of the last of some consecutive objects for which a log has fewer bytes, or 0. repair-log
+// replaces corrupt records with empty batches, which would hide the intact copy in the store from consumers.
+func incompleteEnd(log *storage.Log, objects []manifest.Object) int64 {
+	start, end := log.LocalStart(), min(log.RetentionBound(), log.End())
+	local := slices.DeleteFunc(slices.Clone(objects), func(o manifest.Object) bool { return o.Start < start || o.End > end })
+	if len(local) == 0 {
+		return 0
+	}
+	after := log.BytesFrom(local[len(local)-1].End) // an append from here on only makes the log seem more complete
+	complete := sort.Search(len(local), func(i int) bool {
+		return log.BytesFrom(local[i].Start)-after >= (&manifest.Root{Tail: local[i:]}).Extent().Bytes
+	})
+	if complete == 0 {
+		return 0
+	}
+	return local[complete-1].End
 }
 
 // recordFaults replaces the faults of a partition, and reports whether they are its first.

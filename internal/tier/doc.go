@@ -15,7 +15,7 @@
 //   - Renewals replace the owner token after commits, which exposes a revert of the disks (renew.go).
 //   - Evictions delete local copies after reading them from the store (evict.go).
 //   - Discards do the same for the logs of outdated and removed replicas (discard.go, rescue.go).
-//   - Audits find missing and corrupt objects, and upload them again (audit.go, reupload.go, patch.go, loss.go).
+//   - Audits find missing and corrupt objects, and upload them again (audit.go, reupload.go, patch.go, stray.go, loss.go).
 //   - The sweeper is active on one broker (sweep.go).
 //
 // No manifest stays in memory between steps. Package tier/remote serves reads.

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
@@ -20,6 +21,9 @@ import (
 // After an adoption, a partition has two histories: its log and the newest manifest. If one continues the other, the
 // longer one remains. Otherwise only the operator knows which is right, because a restored cluster looks the same
 // as an original whose copy has taken the store. Until the operator decides, the partition is not swept.
+
+// verifiedAtOnce is the size of the reads that check the log.
+const verifiedAtOnce = 1 << 20
 
 var errConflict = errors.New("the histories conflict")
 
@@ -41,7 +45,7 @@ func (v *view) resume(ctx context.Context) (worked bool, err error) {
 	case err != nil:
 		return false, err
 	case root != nil:
-		v.m.o.Logger.Warn("replacing the log with the newest manifest", "topic", v.topic, "partition", v.id.Index,
+		v.m.o.Logger.Warn("resuming from the newest manifest", "topic", v.topic, "partition", v.id.Index,
 			"log_start", v.log.Start(), "log_end", v.log.End(), "tiered_start", root.Start, "tiered_end", root.Extent().End)
 		if err := v.abandonRejected(ctx, inv, root); err != nil {
 			return false, err
@@ -54,10 +58,13 @@ func (v *view) resume(ctx context.Context) (worked bool, err error) {
 		return true, v.replacePointer(ctx, v.pointer)
 	}
 	root, err = v.salvage(ctx, inv)
-	if errors.Is(err, errNoManifest) && len(inv.data) > 0 {
-		return true, v.resumeWithoutManifest(ctx, inv)
-	}
-	if err == nil {
+	switch start := max(v.pointer.Start, v.log.LocalStart()); {
+	case errors.Is(err, errNoManifest) && len(inv.data) > 0:
+		return true, v.keepPointer(ctx, inv, v.pointer.Start)
+	case err == nil && root == nil && start < v.pointer.End && !v.pointer.Borrows(v.cluster):
+		// This log has all the records, but it may be corrupt, and other replicas may have deleted theirs.
+		return true, v.keepPointer(ctx, inv, start)
+	case err == nil:
 		err = v.abandonRejected(ctx, inv, root)
 	}
 	if err != nil {
@@ -66,15 +73,28 @@ func (v *view) resume(ctx context.Context) (worked bool, err error) {
 	return true, v.commitSalvaged(ctx, root)
 }
 
-// resumeWithoutManifest keeps a pointer whose root is lost. An audit then rebuilds the root from the data objects.
-func (v *view) resumeWithoutManifest(ctx context.Context, inv *inventory) error {
-	rejected := func(name metadata.ObjectName) bool {
-		return v.owner.Prefer != metadata.PreferNeither && name.Version > v.pointer.Version
+// keepPointer completes the adoption with the pointer's objects from an offset on. An audit then uploads the missing ones
+// again, and rebuilds a lost root.
+func (v *view) keepPointer(ctx context.Context, inv *inventory, start int64) error {
+	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+	if err == nil {
+		err = v.abandonRejected(ctx, inv, root)
 	}
-	if err := v.abandon(ctx, inv, rejected); err != nil {
+	if isFault(err) {
+		err = v.abandon(ctx, inv, func(name metadata.ObjectName) bool {
+			return v.owner.Prefer != metadata.PreferNeither && name.Version > v.pointer.Version
+		})
+	}
+	if err != nil {
 		return err
 	}
-	return v.replacePointer(ctx, v.pointer)
+	next := v.pointer
+	next.Start = start
+	if err := v.replacePointer(ctx, next); err != nil {
+		return err
+	}
+	v.m.Suspect(v.id, "")
+	return nil
 }
 
 // commitAdopted commits the manifest of another cluster. That cluster has assigned the same producer ids to other
@@ -90,7 +110,7 @@ func (v *view) commitAdopted(ctx context.Context, root *manifest.Root) error {
 	return v.commit(ctx, root)
 }
 
-// chooseManifest returns the manifest that replaces the log, or nil if the log remains.
+// chooseManifest returns the manifest that replaces or completes the log, or nil if the log needs none.
 func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Root, error) {
 	if v.owner.Prefer == metadata.PreferLocal {
 		return nil, nil
@@ -103,7 +123,13 @@ func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 		return nil, err
 	}
 	end, logEnd := newest.Extent().End, v.log.End()
-	switch err := v.compare(ctx, inv, newest, logEnd); {
+	needed := end > logEnd
+	if !needed && inv.roots[0].Version > v.pointer.Version { // an earlier root has records that this cluster has deleted
+		if needed, err = v.logLacks(max(v.pointer.End, newest.Start), end); err != nil {
+			return nil, err
+		}
+	}
+	switch err := v.compare(ctx, inv, newest, logEnd, needed); {
 	case errors.Is(err, errConflict) && v.owner.Prefer == metadata.PreferStore:
 		// Both histories may have used the same leader epochs. With an epoch for the last offset that no replica has,
 		// every replica finds that its log diverges.
@@ -111,17 +137,38 @@ func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 		newest.Epochs = append(slices.DeleteFunc(newest.Epochs, func(e manifest.Epoch) bool { return e.Start >= unused.Start }), unused)
 	case err != nil:
 		return nil, err
-	case end <= logEnd:
+	case !needed:
 		return nil, nil
-	case v.log.End() != logEnd:
+	case end > logEnd && v.log.End() != logEnd:
 		return nil, interrupted(errors.New("the log has grown during the comparison"))
 	}
 	return newest, nil
 }
 
+// logLacks reports whether any record of a half-open range below the log end is corrupt, or no longer on the disk. The log
+// has deleted its copies of later uploads if it is newer than the metadata.
+func (v *view) logLacks(start, end int64) (bool, error) {
+	for start < end {
+		slice, err := v.log.ReadVerified(start, v.log.End(), verifiedAtOnce, true)
+		if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrOutOfRange) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		slice.Release()
+		if slice.Len == 0 {
+			return true, nil
+		}
+		start = slice.Next
+	}
+	return false, nil
+}
+
 // compare returns errConflict unless the longer of the log and a manifest continues the other. It compares the last
-// batch that both have, because copies of a cluster assign the same leader epochs to different records.
-func (v *view) compare(ctx context.Context, inv *inventory, newest *manifest.Root, logEnd int64) error {
+// batch that both have, because copies of a cluster assign the same leader epochs to different records. needed means that
+// the manifest has records that the log lacks.
+func (v *view) compare(ctx context.Context, inv *inventory, newest *manifest.Root, logEnd int64, needed bool) error {
 	start := v.log.LocalStart() // of the records that this cluster can still read
 	own, err := v.m.loadManifest(ctx, v.id, v.pointer)
 	if err == nil {
@@ -134,10 +181,16 @@ func (v *view) compare(ctx context.Context, inv *inventory, newest *manifest.Roo
 	}
 	end := newest.Extent().End
 	last := min(end, logEnd) - 1
+	if v.pointer.End <= last && last < v.log.LocalStart() { // only the leader epoch remains of that batch
+		if epoch := v.log.EpochAt(last); needed && epoch >= 0 && epoch != newest.EpochAt(last) {
+			return fmt.Errorf("%w: the leader epoch of offset %d differs", errConflict, last)
+		}
+		last = v.pointer.End - 1
+	}
 	switch {
 	case last < start:
 		return nil
-	case end > logEnd && newest.Start > start:
+	case needed && newest.Start > start:
 		return fmt.Errorf("%w: the store continues to offset %d, but has dropped offsets %d to %d, which this cluster has",
 			errConflict, end-1, start, min(newest.Start, logEnd)-1)
 	}

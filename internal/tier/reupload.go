@@ -45,7 +45,7 @@ func (m *Manager) reupload(ctx context.Context, r replicaLog, s *survey, f fault
 		return false, nil
 	}
 	hasSpare := m.ledger.hasSpare(r.id, f.key)
-	if m.rewrite(ctx, r, s.root, f) == nil || !hasSpare && m.patch(ctx, r, f, f.key) == nil {
+	if m.rewrite(ctx, r, s.root, f) == nil || !hasSpare && m.patch(ctx, r, f, f.key) == nil || m.rewriteFromStray(ctx, r, s.root, f) == nil {
 		if s.has(f.key + manifest.CorruptSuffix) {
 			_ = m.delete(ctx, f.key+manifest.CorruptSuffix) // or else each audit reads the object again
 		}
@@ -139,11 +139,16 @@ func (m *Manager) rewrite(ctx context.Context, r replicaLog, root *manifest.Root
 		return errDiffers
 	}
 	return withObject(r.log, f.Start, f.End, func(info object.Info, content io.ReaderAt) error {
-		if info.End != f.End || info.Size != f.Size || info.FooterSize != f.IndexSize || info.MaxTimestamp != f.MaxTimestamp {
+		if !f.matches(info) {
 			return errDiffers
 		}
 		return m.putData(ctx, f.Size, func(ctx context.Context) error { return m.o.Store.Put(ctx, f.key, content, f.Size) })
 	})
+}
+
+// matches reports whether a new object agrees with all that the manifest has about the faulty one.
+func (f fault) matches(info object.Info) bool {
+	return info.End == f.End && info.Size == f.Size && info.FooterSize == f.IndexSize && info.MaxTimestamp == f.MaxTimestamp
 }
 
 // uploadSpares uploads a range of offsets under new names. Like all objects, a spare ends with its segment.

@@ -178,12 +178,15 @@ func (r *Repairer) Problems() (list []problem.Problem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for log, j := range r.jobs {
-		var lost, pending []storage.Corruption
+		var lost, uploaded, pending []storage.Corruption
 		for _, c := range log.Corruptions() {
-			if c.Lost {
-				lost = append(lost, c)
-			} else {
+			switch {
+			case !c.Lost:
 				pending = append(pending, c)
+			case c.To <= log.TieredEnd() && log.Err() == nil:
+				uploaded = append(uploaded, c)
+			default:
+				lost = append(lost, c)
 			}
 		}
 		p := problem.Problem{Kind: problem.Records, Topic: log.ID().Topic, Partition: log.ID().Partition}
@@ -191,6 +194,12 @@ func (r *Repairer) Problems() (list []problem.Problem) {
 			p.Message = "with lost records of which no replica has an intact copy; restore a backup, or stop the leader and " +
 				"accept the loss with 'chronik-server repair-log DATA-DIR TOPIC-PARTITION'"
 			p.Detail = describe(lost)
+			list = append(list, p)
+		}
+		if len(uploaded) > 0 {
+			p.Message = "with corrupt records that were uploaded, and are served from the object store once it has been read " +
+				"up to them; fix the problems of the store before you accept a loss"
+			p.Detail = fmt.Sprintf("%s on node %d", describe(uploaded), r.opts.NodeID)
 			list = append(list, p)
 		}
 		if len(pending) > 0 && j.err != nil {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
@@ -37,6 +39,15 @@ func TestAFollowerUploadsTheRecordsBetweenTheTieredEndAndTheLeadersLog(t *testin
 		c.Await("the first upload", func() bool { return c.partition().Tier().End == 1 })
 		elect(second, first)
 		w.awaitProblem(second, "offsets 1 to 2 are neither uploaded nor on the leader's disk", true)
+		request := kmsg.NewPtrListOffsetsRequest()
+		request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: ledgerTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+			{CurrentLeaderEpoch: -1, Timestamp: c.partition().Tier().MaxTimestamp + 1},
+		}}}
+		response, err := request.RequestWith(c.Ctx, c.Kafka.Broker(int(second)))
+		c.Must(err)
+		if found := response.Topics[0].Partitions[0]; found.ErrorCode != kerr.KafkaStorageError.Code {
+			t.Fatalf("a search by time returned offset %d and error %d, although the leader lacks offset 1", found.Offset, found.ErrorCode)
+		}
 
 		c.configure("remote.copy.lag.ms", "0")
 		c.configure("local.retention.ms", "1")

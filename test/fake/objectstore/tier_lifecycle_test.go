@@ -11,8 +11,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
-	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
@@ -117,11 +115,7 @@ func TestCorruptRecordsAreNotUploaded(t *testing.T) {
 		s.configure("remote.log.copy.disable", "true", "local.retention.ms", "-2")
 		s.produce(3)
 		s.stop()
-		const name = "/data/orders-0/00000000000000000000.log"
-		content, err := vfs.ReadFile(s.Nodes[0].Files(), name)
-		s.Must(err)
-		content[record.HeaderSize+20] ^= 1
-		s.Nodes[0].WriteFile(name, content)
+		s.corruptSegment(0)
 		s.start()
 		s.configure("remote.log.copy.disable", "false", "local.retention.ms", "1")
 		s.awaitStatus("failing uploads", true)
