@@ -204,16 +204,34 @@ func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, err
 // commitSalvaged commits the result of salvage.
 func (v *view) commitSalvaged(ctx context.Context, root *manifest.Root) (err error) {
 	start := v.log.LocalStart()
-	if root == nil {
-		err = v.replacePointer(ctx, v.pointer.Cleared(start))
-	} else {
+	switch {
+	case root != nil:
 		start, err = root.Start, v.commit(ctx, root)
+	case max(start, v.pointer.Start) < v.pointer.End && v.mayWritePlaceholders():
+		err = v.commitPlaceholder(ctx, max(start, v.pointer.Start))
+	default:
+		err = v.replacePointer(ctx, v.pointer.Cleared(start))
 	}
 	if err == nil && start > v.pointer.Start {
 		v.m.o.Logger.Warn("the original cluster has deleted tiered records; raised the log start",
 			"topic", v.topic, "partition", v.id.Index, "old_start", v.pointer.Start, "start", start)
 	}
 	return err
+}
+
+// commitPlaceholder replaces the manifest from an offset on with a placeholder, which an audit fills from the log. Without
+// a manifest, the election of a replica that has evicted those records would delete them.
+func (v *view) commitPlaceholder(ctx context.Context, start int64) error {
+	p := v.pointer
+	root, err := v.rootWith(nil, []manifest.Object{manifest.NewPlaceholder(v.newName(), start, p.End, p.MaxTimestamp, p.RetainFrom)})
+	if err != nil {
+		return err
+	}
+	if err := v.commit(ctx, root); err != nil {
+		return err
+	}
+	v.m.Suspect(v.id, "")
+	return nil
 }
 
 // lost adds the remedies to an error about missing objects.

@@ -197,8 +197,8 @@ func (r *Repairer) Problems() (list []problem.Problem) {
 			list = append(list, p)
 		}
 		if len(uploaded) > 0 {
-			p.Message = "with corrupt records that were uploaded, and are served from the object store once it has been read " +
-				"up to them; fix the problems of the store before you accept a loss"
+			p.Message = "with corrupt records that were uploaded; the node serves them from the object store after it has " +
+				"verified that copy, so fix any problem of the store before you accept a loss"
 			p.Detail = fmt.Sprintf("%s on node %d", describe(uploaded), r.opts.NodeID)
 			list = append(list, p)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	raftcluster "github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -108,6 +109,31 @@ func TestAnAdoptionKeepsTheUploadsThatOnlyTheMetadataLacks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The fork's uploads are paused, so only its manifest keeps the log start for replicas that have evicted the records.
+func TestAForkKeepsTheRecordsOfASweptManifestTiered(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.configure("local.retention.ms", "-2")
+		s.upload(2)
+		s.configure("remote.log.copy.disable", "true")
+		s.stop()
+		revert := s.backup()
+		s.start()
+		s.truncate(2)
+		s.awaitObjects(0, 0)
+		s.stop()
+		revert()
+		s.Nodes[0].Fork(raftcluster.NewClusterID())
+		s.start()
+		s.awaitObjects(2, 1)
+		if p := s.pointer(); p.Start != 0 || p.End != 2 {
+			s.T.Fatalf("the pointer has offsets %d to %d, want 0 to 1", p.Start, p.End-1)
+		}
+		s.configure("remote.log.copy.disable", "false", "local.retention.ms", "1")
+		s.offload(0)
+		s.verify(0)
+	})
 }
 
 func TestAnAcceptedLossHidesNoUploadedRecords(t *testing.T) {
