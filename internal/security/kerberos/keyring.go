@@ -35,6 +35,9 @@ type loadedKeys struct {
 // error only if the file is unreadable or corrupt.
 func (k *keyring) read(previous *loadedKeys) (*loadedKeys, error) {
 	file, err := readKeytab(k.fs, k.path)
+	if errors.Is(err, fs.ErrNotExist) { // Kubernetes may have swapped the link and removed its target during the read
+		file, err = readKeytab(k.fs, k.path)
+	}
 	if err == nil && previous != nil && previous.missing == nil && bytes.Equal(file, previous.file) {
 		return previous, nil
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/etypeID"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 func TestKeyRotation(t *testing.T) {
@@ -71,6 +73,26 @@ func TestRevokedKeys(t *testing.T) {
 			}
 		})
 	}
+}
+
+// swapping fails the first access to a file.
+type swapping struct {
+	vfs.FS
+	swapped bool
+}
+
+func (s *swapping) Stat(name string) (vfs.FileInfo, error) {
+	if !s.swapped {
+		s.swapped = true
+		name += ".removed"
+	}
+	return s.FS.Stat(name)
+}
+
+func TestKeytabSwappedDuringTheRead(t *testing.T) {
+	f := newFixture(t, newEntry(broker, 1, aes256))
+	f.keys.fs = &swapping{FS: f.keys.fs}
+	f.wantUser(f.attempt(alice), "alice")
 }
 
 func TestKeytabWithoutVersions(t *testing.T) {
