@@ -23,7 +23,10 @@ func (d *decision) reportMirror(c *clusterv1.ReportMirror) (*clusterv1.Answer, *
 		}
 		switch phase := p.Mirror().GetPhase(); {
 		case phase == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING && r.GetTruncated():
-			d.confirmTruncation(id, p, c.GetBrokerId())
+			if r.GetEmptied() {
+				d.dropEmptied(t, p, c.GetBrokerId())
+			}
+			d.confirmTruncation(id, d.img.Partition(id, p.Index), c.GetBrokerId())
 		case p.Leader != c.GetBrokerId():
 		case phase == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING:
 			d.reportCopying(t, p, r, c.GetNowMs())
@@ -32,6 +35,21 @@ func (d *decision) reportMirror(c *clusterv1.ReportMirror) (*clusterv1.Answer, *
 		}
 	}
 	return d.ok(), nil
+}
+
+// dropEmptied removes a replica whose log has restarted at offset 0 from the ISR and ELR, unless it is the last
+// member of the ISR. The others may have kept records, and their high watermark must not count on this replica. It
+// rejoins when it has fetched. A repeated report changes nothing, because the replica may have rejoined since.
+func (d *decision) dropEmptied(t *metadata.Topic, p *metadata.Partition, broker int32) {
+	emptied := func(b int32) bool { return b == broker }
+	n := *p
+	n.ISR, n.ELR = without(p.ISR, emptied), without(p.ELR, emptied)
+	if len(n.ISR) == 0 || sameState(p, &n) || !slices.Contains(p.Mirror().GetUnconfirmed(), broker) {
+		return
+	}
+	elected, _ := d.election(t, &n).next(&n)
+	elected.PartitionEpoch = p.PartitionEpoch + 1
+	d.emitAndApply(d.changeRecord(t.ID, p, elected))
 }
 
 // confirmTruncation records that a broker has truncated its log for a reversed mirror, and starts the copying

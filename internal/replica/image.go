@@ -147,7 +147,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		}
 		return
 	}
-	p.lead, p.copyBegun, p.truncated = nil, false, false
+	p.lead, p.copyBegun, p.truncated = nil, false, NotTruncated
 	v.leader, v.epoch, v.access = w.leader, w.epoch, part.Access()
 	switch {
 	case p.failed != nil && v.shared && w.leader != metadata.NoLeader && w.leader != p.manager.opts.NodeID:

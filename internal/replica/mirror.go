@@ -153,11 +153,27 @@ func (c *Copy) MirroredEnd(ownEpoch int32) *clusterv1.MirrorPoint {
 	return point
 }
 
-// Truncated reports whether this replica has durably truncated its log for a failback in the given leader epoch.
-func (p *Partition) Truncated(epoch int32) bool {
+// Truncation is what a failback has done to a replica's log.
+type Truncation int8
+
+const (
+	// NotTruncated means that the log may still have records that the mirror's new source lacks.
+	NotTruncated Truncation = iota
+	// Truncated means that the log ends where the logs of the other in-sync replicas do.
+	Truncated
+	// Emptied means that the log restarts at offset 0, because it had deleted all records before the cut. Each
+	// replica deletes at its own pace, so another one may have kept some.
+	Emptied
+)
+
+// Truncated returns what this replica has durably done to its log for a failback in the given leader epoch.
+func (p *Partition) Truncated(epoch int32) Truncation {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.truncated && p.want.epoch == epoch
+	if p.want.epoch != epoch {
+		return NotTruncated
+	}
+	return p.truncated
 }
 
 // truncateForFailback truncates the open logs of those partitions that are in metadata.AccessTruncating, to
@@ -166,14 +182,18 @@ func (p *Partition) Truncated(epoch int32) bool {
 // because both clusters may have used the same epochs.
 func (m *Manager) truncateForFailback(partitions ...*Partition) {
 	var cuts []storage.Truncation
+	var outcomes []Truncation
 	var of []*Partition
 	for _, p := range partitions {
 		p.mu.Lock()
-		w, log, done := p.want, p.log, p.truncated || p.failed != nil
+		w, log, done := p.want, p.log, p.truncated != NotTruncated || p.failed != nil
 		p.mu.Unlock()
 		if w.state.Access() == metadata.AccessTruncating && !w.deleted && log != nil && !done {
 			log.Follow(w.epoch) // from now on, the log rejects appends of earlier epochs
-			cuts, of = append(cuts, failbackCut(log, &w)), append(of, p)
+			cut, outcome := m.failbackCut(log, &w)
+			cuts = append(cuts, cut)
+			outcomes = append(outcomes, outcome)
+			of = append(of, p)
 		}
 	}
 	if len(cuts) == 0 {
@@ -191,12 +211,14 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 		p.mu.Lock()
 		p.hw.Store(min(p.hw.Load(), cut.Log.End()))
 		cut.Log.SetRetentionBound(p.hw.Load())
-		p.truncated = p.want.epoch == cut.LeaderEpoch
+		if p.want.epoch == cut.LeaderEpoch {
+			p.truncated = outcomes[i]
+		}
 		p.mu.Unlock()
 	}
 }
 
-func failbackCut(log *storage.Log, w *want) storage.Truncation {
+func (m *Manager) failbackCut(log *storage.Log, w *want) (storage.Truncation, Truncation) {
 	point := w.state.Mirror().GetPoint()
 	offset := min(point.GetOffset(), log.End())
 	if _, end := log.EpochEnd(point.GetLeaderEpoch()); end >= 0 { // an unclean election may have replaced mirrored records
@@ -205,10 +227,17 @@ func failbackCut(log *storage.Log, w *want) storage.Truncation {
 	// A compacted log is emptied and copied again. Compaction may have removed a value in favor of a record that
 	// the truncation would discard, and the source may have purged a tombstone that this log lacks.
 	// A log whose uploaded records are cut is emptied too, and continues at the new tiered end.
-	if offset <= log.Start() || w.topic.Compacted() || w.state.Mirror().TierLimit != nil {
-		return storage.Truncation{Log: log, Reset: true, LeaderEpoch: w.epoch}
+	reset := storage.Truncation{Log: log, Reset: true, LeaderEpoch: w.epoch}
+	if point.GetOffset() == 0 || w.topic.Compacted() || w.state.Mirror().TierLimit != nil {
+		return reset, Truncated
 	}
-	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}
+	// The source may still have the records that were deleted here. A replica that has confirmed its truncation in an
+	// earlier leader epoch keeps its end, because it would not report the change.
+	confirmed := offset == log.End() && !slices.Contains(w.state.Mirror().GetUnconfirmed(), m.opts.NodeID)
+	if offset <= log.Start() && !confirmed {
+		return reset, Emptied
+	}
+	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}, Truncated
 }
 
 // outdatesLog reports whether a new replica of a mirrored partition must not use a log that it finds. After the

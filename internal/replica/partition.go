@@ -40,7 +40,7 @@ type Partition struct {
 	applyingFetch    bool         // a fetch response is changing the log
 	alignment        *alignment   // nil unless a new leader had to align its log with the object store; see tier_align.go
 	copyBegun        bool         // BeginCopy has prepared the log for the current leader epoch
-	truncated        bool         // the log was truncated for a failback in the current leader epoch
+	truncated        Truncation   // for a failback in the current leader epoch
 	copyEpoch        int32        // the leader epoch in which the whole log is being copied from a leader of version 0.2.0
 	failed           error        // why the log cannot be used; see failed.go
 	failedIn         int32        // the leader epoch at the failure; the log was not used in a later one

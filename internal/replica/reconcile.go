@@ -231,7 +231,7 @@ func (m *Manager) reconcile(p *Partition) {
 	}
 	if w.state.Access() == metadata.AccessTruncating {
 		m.truncateForFailback(p)
-		if !p.Truncated(w.epoch) {
+		if p.Truncated(w.epoch) == NotTruncated {
 			return // the truncation failed, or a newer image has queued the partition again
 		}
 	}

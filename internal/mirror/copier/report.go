@@ -194,8 +194,16 @@ func (p *partition) truncationReport() *report {
 	p.mu.Lock()
 	due := p.leads || slices.Contains(p.stored.GetUnconfirmed(), p.m.o.NodeID)
 	p.mu.Unlock()
-	if r, err := p.m.o.Replicas.ByID(p.topic, p.index); !due || !p.rewound || err != nil || !r.Truncated(p.epoch) {
+	if !due || !p.rewound {
 		return nil
 	}
-	return &report{Request: &clusterv1.ReportMirror_Partition_Truncated{Truncated: true}}
+	r, err := p.m.o.Replicas.ByID(p.topic, p.index)
+	if err != nil {
+		return nil
+	}
+	outcome := r.Truncated(p.epoch)
+	if outcome == replica.NotTruncated {
+		return nil
+	}
+	return &report{Request: &clusterv1.ReportMirror_Partition_Truncated{Truncated: true}, Emptied: outcome == replica.Emptied}
 }

@@ -1580,7 +1580,10 @@ type ReportMirror_Partition struct {
 	//	*ReportMirror_Partition_Aborting
 	//	*ReportMirror_Partition_Sealed
 	//	*ReportMirror_Partition_Truncated
-	Request       isReportMirror_Partition_Request `protobuf_oneof:"request"`
+	Request isReportMirror_Partition_Request `protobuf_oneof:"request"`
+	// With truncated: the log restarts at offset 0, because it had deleted all records before the point. Other replicas
+	// may have kept some of them.
+	Emptied       bool `protobuf:"varint,10,opt,name=emptied,proto3" json:"emptied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1691,6 +1694,13 @@ func (x *ReportMirror_Partition) GetTruncated() bool {
 		if x, ok := x.Request.(*ReportMirror_Partition_Truncated); ok {
 			return x.Truncated
 		}
+	}
+	return false
+}
+
+func (x *ReportMirror_Partition) GetEmptied() bool {
+	if x != nil {
+		return x.Emptied
 	}
 	return false
 }
@@ -1899,13 +1909,13 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x0fsource_topic_id\x18\x03 \x01(\fR\rsourceTopicId\x127\n" +
 	"\x06points\x18\x04 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12\x15\n" +
 	"\x06now_ms\x18\x05 \x01(\x03R\x05nowMs\x12&\n" +
-	"\x0estable_offsets\x18\x96\x01 \x03(\x03R\rstableOffsets\"\x85\x05\n" +
+	"\x0estable_offsets\x18\x96\x01 \x03(\x03R\rstableOffsets\"\x9f\x05\n" +
 	"\fReportMirror\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12J\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2*.chronik.cluster.v1.ReportMirror.PartitionR\n" +
 	"partitions\x12\x15\n" +
-	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x1a\x87\x03\n" +
+	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x1a\xa1\x03\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -1916,7 +1926,9 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x04stop\x18\x06 \x01(\tH\x00R\x04stop\x12G\n" +
 	"\baborting\x18\a \x01(\v2).chronik.cluster.v1.ReportMirror.AbortingH\x00R\baborting\x129\n" +
 	"\x06sealed\x18\b \x01(\v2\x1f.chronik.cluster.v1.MirrorPointH\x00R\x06sealed\x12\x1e\n" +
-	"\ttruncated\x18\t \x01(\bH\x00R\ttruncatedB\t\n" +
+	"\ttruncated\x18\t \x01(\bH\x00R\ttruncated\x12\x18\n" +
+	"\aemptied\x18\n" +
+	" \x01(\bR\aemptiedB\t\n" +
 	"\arequest\x1ak\n" +
 	"\bAborting\x12I\n" +
 	"\ftransactions\x18\x01 \x03(\v2%.chronik.cluster.v1.MirrorTransactionR\ftransactions\x12\x14\n" +

@@ -251,6 +251,47 @@ func TestFailbackTruncatesEveryReplicaFirst(t *testing.T) {
 	})
 }
 
+// A replica that has deleted all records before the cut restarts at offset 0, so it lacks what another one has kept.
+func TestAFailbackTakesEmptiedReplicasOutOfTheISR(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		b.awaitWritable("t")
+		b.Produce("t", 0, "new")
+		var cut kadm.Offsets
+		cut.AddOffset("t", 0, 1, -1)
+		deleted, err := a.Admin.DeleteRecords(a.Ctx, cut)
+		testcluster.Must(t, errors.Join(err, deleted.Error()))
+
+		late := a.Nodes[2]
+		late.Kill()
+		a.AwaitImage("the fencing", func(img *metadata.Image) bool { return img.Broker(late.ID).Fenced })
+		before := a.Image().TopicByName("t").Partitions[0].PartitionEpoch
+		wait.For(t, "the failback", func() error {
+			_, err := client.Call(a.Ctx, a.Kafka, &adminv1.Request{Operation: &adminv1.Request_ReverseMirror{
+				ReverseMirror: &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true},
+			}})
+			return err
+		})
+		a.AwaitImage("the confirmations of the running replicas", func(img *metadata.Image) bool {
+			return slices.Equal(img.TopicByName("t").Partitions[0].Mirror().GetUnconfirmed(), []int32{late.ID})
+		})
+		// The reversal is one change. A replica that has left the ISR may be back already.
+		if changes := a.Image().TopicByName("t").Partitions[0].PartitionEpoch - before; changes < 2 {
+			t.Error("no replica has left the ISR")
+		}
+
+		a.StartAll()
+		awaitCopied(b, a, "t")
+		a.AwaitImage("the complete ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 3 })
+		a.expectCommitted("t", "shared", "new")
+	})
+}
+
 func TestTheRateLimitApplies(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
