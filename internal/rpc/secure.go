@@ -256,7 +256,8 @@ func (s *Server) secure(raw net.Conn, first []byte) (net.Conn, *proof, error) {
 		respondInTLS(raw)
 		return nil, nil, s.reject(raw, errors.New("the caller does not use TLS"))
 	}
-	conn := tls.Server(&unreadConn{Conn: raw, unread: slices.Clone(first)}, o.config(func(shown *x509.Certificate, chain error) error {
+	records := &recordConn{Conn: &unreadConn{Conn: raw, unread: slices.Clone(first)}}
+	conn := tls.Server(records, o.config(func(shown *x509.Certificate, chain error) error {
 		if chain == nil {
 			who.certificate = shown
 		} else if !o.Optional {
@@ -313,7 +314,7 @@ func (p *Peers) open(ctx context.Context, address string, ended func(net.Addr), 
 	if err != nil {
 		return nil, err
 	}
-	conn := tls.Client(c, o.config(func(shown *x509.Certificate, err error) error {
+	conn := tls.Client(&recordConn{Conn: c}, o.config(func(shown *x509.Certificate, err error) error {
 		if err == nil {
 			err = verify(shown)
 		}

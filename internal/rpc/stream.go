@@ -22,7 +22,7 @@ import (
 )
 
 // A stream is a connection between two nodes that does not use gRPC, so that partition records can go from a
-// file on one node to a file on the other without extra copies.
+// file on one node to a file on the other without extra copies. Only one goroutine at a time may write to it.
 //
 // It connects to the Raft port, and starts with a line that distinguishes it from gRPC, followed by the identity
 // that every call carries. The response has the server's identity and, if it rejects the stream, the reason.
@@ -100,7 +100,7 @@ func (c splitter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 	s.streams.Go(func() {
 		defer conn.Close()
 		defer context.AfterFunc(s.stopping, func() { _ = conn.Close() })()
-		serve(s.stopping, conn, caller)
+		serve(s.stopping, batchRecords(conn), caller)
 	})
 	return nil, nil, credentials.ErrConnDispatched
 }
@@ -156,7 +156,7 @@ func (p *Peers) Stream(ctx context.Context, id int32, directory [16]byte) (net.C
 		return nil, errors.Join(err, context.Cause(ctx))
 	}
 	l.routes.confirm(by)
-	return c, nil
+	return batchRecords(c), nil
 }
 
 // introduce sends this node's identity on a new stream, and verifies the response.
