@@ -36,8 +36,12 @@ type rawTLS struct {
 	established   atomic.Bool   // the handshake is complete; until then, the link blocks
 	handshakeConn handshakeConn // the link's connection during the handshake
 
-	socket uintptr // while the reader is in the poller
-	readFn func(fd uintptr) bool
+	// These belong to the reader.
+	socket  uintptr // while the reader is in the poller
+	readFn  func(fd uintptr) bool
+	backlog bool    // the last read from the socket suggests that more is waiting
+	ahead   *[]byte // a bulk buffer while it has unread bytes
+	unread  []byte  // in ahead
 
 	// These belong to the writer.
 	encrypted int  // bytes at the start of the next Write that are already encrypted
@@ -48,9 +52,12 @@ type rawTLS struct {
 	flushFn   func(fd uintptr) bool
 	flushOnce func(fd uintptr)
 
-	mu   sync.Mutex
-	out  *[]byte // unsent encrypted bytes, from the sealed pool; nil if there are none
-	sent int     // how many of them have been sent
+	mu      sync.Mutex
+	out     *[]byte // unsent encrypted bytes, from the sealed pool; nil if there are none
+	sent    int     // how many of them have been sent
+	isBulk  bool    // out is from the bulk pool instead
+	filling bool    // the writer is encrypting a chunk that needs the bulk buffer
+	closed  bool
 }
 
 // sealedSize is the size of a buffer for encrypted bytes: a held write, a chunk of four TLS records, and the
@@ -148,7 +155,22 @@ func (c *rawTLS) flushControl() { _ = c.raw.Control(func(fd uintptr) { _, _ = c.
 
 // Write implements Conn.
 func (c *rawTLS) Write(p []byte, more, wait bool) (int, error) {
-	sent, hold := 0, more && len(p) <= sealedHeld
+	return c.send(len(p), more && len(p) <= sealedHeld, wait, func(from, n int) error {
+		_, err := c.tls.Write(p[from : from+n])
+		return err
+	})
+}
+
+// SendFile implements Conn. The file is copied, because it must be encrypted.
+func (c *rawTLS) SendFile(f FileRange, wait bool) (int, error) {
+	return c.send(f.N, false, wait, func(from, n int) error {
+		_, err := copyFile(FileRange{File: f.File, Off: f.Off + int64(from), N: n}, c.tls.Write)
+		return err
+	})
+}
+
+// send encrypts size bytes in chunks, and writes each chunk to the socket. With hold, the bytes wait for the next call.
+func (c *rawTLS) send(size int, hold, wait bool, encrypt func(from, n int) error) (sent int, _ error) {
 	for {
 		if !c.held {
 			if whole, err := c.flushAll(wait); !whole || err != nil {
@@ -156,14 +178,21 @@ func (c *rawTLS) Write(p []byte, more, wait bool) (int, error) {
 			}
 		}
 		c.held = false
-		sent += c.encrypted
-		p = p[c.encrypted:]
-		c.encrypted = 0
-		if len(p) == 0 {
+		done := min(c.encrypted, size-sent)
+		sent += done
+		c.encrypted -= done
+		if sent == size {
 			return sent, nil
 		}
-		n := min(len(p), sealedChunk)
-		if _, err := c.tls.Write(p[:n]); err != nil {
+		n := min(size-sent, sealedChunk)
+		if n < size-sent && c.beginBulk() {
+			n = min(size-sent, bulkChunk)
+		}
+		err := encrypt(sent, n)
+		if n > sealedChunk {
+			c.endBulk()
+		}
+		if err != nil {
 			return sent, err
 		}
 		c.held = hold
@@ -174,9 +203,41 @@ func (c *rawTLS) Write(p []byte, more, wait bool) (int, error) {
 	}
 }
 
-// SendFile implements Conn. The file is copied, because it must be encrypted.
-func (c *rawTLS) SendFile(f FileRange, wait bool) (int, error) {
-	return copyFile(f, func(p []byte) (int, error) { return c.Write(p, false, wait) })
+// beginBulk moves the unsent bytes into a bulk buffer, and reports false if none is available. The connection keeps
+// the buffer until endBulk, even if the reader flushes it.
+func (c *rawTLS) beginBulk() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || c.isBulk || c.out != nil && len(*c.out)-c.sent > bulkCarry {
+		return false
+	}
+	b := bulk.get()
+	if b == nil {
+		return false
+	}
+	if c.out != nil {
+		*b = append(*b, (*c.out)[c.sent:]...)
+		c.releaseOutLocked()
+	}
+	c.out, c.isBulk, c.filling = b, true, true
+	return true
+}
+
+func (c *rawTLS) endBulk() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.filling = false
+}
+
+func (c *rawTLS) releaseOutLocked() {
+	switch {
+	case c.isBulk:
+		bulk.put(c.out)
+	case c.out != nil && cap(*c.out) <= 2*sealedSize:
+		*c.out = (*c.out)[:0]
+		sealed.Put(c.out)
+	}
+	c.out, c.sent, c.isBulk = nil, 0, false
 }
 
 // flushAll writes the encrypted bytes: all of them with wait, else as far as that does not block.
@@ -218,11 +279,9 @@ func (c *rawTLS) flush(fd uintptr) (whole bool, err error) {
 		c.taken.Add(int64(n))
 		c.sent += n
 	}
-	if cap(*c.out) <= 2*sealedSize {
-		*c.out = (*c.out)[:0]
-		sealed.Put(c.out)
+	if !c.filling {
+		c.releaseOutLocked()
 	}
-	c.out, c.sent = nil, 0
 	return true, nil
 }
 
@@ -233,6 +292,17 @@ func (c *rawTLS) Abort() {
 		c.flushControl()
 	}
 	c.rawConn.Abort()
+}
+
+// Close implements Conn.
+func (c *rawTLS) Close() error {
+	err := c.rawConn.Close()
+	c.releaseAhead()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	c.releaseOutLocked()
+	return err
 }
 
 // errWouldBlock is the error of a read when no data has arrived. It is temporary, so tls.Conn remains usable.
@@ -251,8 +321,47 @@ func (l link) Read(p []byte) (int, error) {
 	if !l.conn.established.Load() {
 		return l.conn.handshakeConn.Read(p)
 	}
+	return l.conn.readEncrypted(p)
+}
+
+// readEncrypted reads ahead during a backlog, because tls.Conn asks for little more than one record at a time.
+func (c *rawTLS) readEncrypted(p []byte) (int, error) {
+	if c.ahead == nil && c.backlog {
+		c.ahead = bulk.get()
+	}
+	if c.ahead == nil {
+		n, err := c.readSocket(p)
+		c.backlog = n == len(p)
+		return n, err
+	}
+	if len(c.unread) == 0 {
+		buf := (*c.ahead)[:readAhead]
+		n, err := c.readSocket(buf)
+		c.backlog = n >= len(p)
+		if err != nil {
+			c.releaseAhead()
+			return 0, err
+		}
+		c.unread = buf[:n]
+	}
+	n := copy(p, c.unread)
+	c.unread = c.unread[n:]
+	if len(c.unread) == 0 {
+		c.releaseAhead()
+	}
+	return n, nil
+}
+
+func (c *rawTLS) releaseAhead() {
+	if c.ahead != nil {
+		bulk.put(c.ahead)
+	}
+	c.ahead, c.unread = nil, nil
+}
+
+func (c *rawTLS) readSocket(p []byte) (int, error) {
 	for {
-		n, err := socket.Read(l.conn.socket, p)
+		n, err := socket.Read(c.socket, p)
 		switch {
 		case err == unix.EINTR:
 			continue
@@ -276,7 +385,11 @@ func (l link) Write(p []byte) (int, error) {
 	if l.conn.out == nil {
 		l.conn.out = sealed.Get().(*[]byte)
 	}
-	if len(*l.conn.out)+len(p) > maxSealed {
+	limit := maxSealed
+	if l.conn.isBulk {
+		limit = bulkSize
+	}
+	if len(*l.conn.out)+len(p) > limit {
 		l.conn.rawConn.Abort()
 		return 0, errControlUnread
 	}
