@@ -1,6 +1,9 @@
 package replica
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Flusher is a connection with complete responses that are not written yet.
 type Flusher interface {
@@ -88,6 +91,10 @@ type completion struct {
 	err       error
 }
 
+// maxInlineWakes is how many readers Send wakes on its caller's goroutine. That is often the goroutine that flushes,
+// so answering a thousand consumers of one topic there would delay the writes to all topics.
+const maxInlineWakes = 16
+
 // Send delivers the collected notifications, and resets n for reuse.
 func (n *Notifications) Send() {
 	n.appends.submit()
@@ -103,13 +110,21 @@ func (n *Notifications) Send() {
 	for _, f := range n.flushers {
 		f.Flush()
 	}
-	for _, w := range n.readers {
-		w.Wake()
+	inline := min(len(n.readers), maxInlineWakes)
+	if inline < len(n.readers) {
+		go wake(slices.Clone(n.readers[inline:]))
 	}
+	wake(n.readers[:inline])
 	clear(n.completed)
 	clear(n.flushers)
 	clear(n.readers)
 	n.completed, n.flushers, n.readers = n.completed[:0], n.flushers[:0], n.readers[:0]
+}
+
+func wake(readers []Reader) {
+	for _, r := range readers {
+		r.Wake()
+	}
 }
 
 // addFlusher adds a connection unless it is among the last few added. That catches most duplicates, because a
