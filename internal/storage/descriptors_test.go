@@ -112,7 +112,7 @@ func TestAFlushWaitsForADescriptor(t *testing.T) {
 }
 
 func TestFilesKeptOpen(t *testing.T) {
-	for limit, want := range map[int]int{0: 4096, 1 << 20: 4096, 1024: 128, 4: 1} {
+	for limit, want := range map[int]int{0: 16384, 1 << 20: 16384, 1024: 128, 4: 1} {
 		if got := filesKeptOpen(limit); got != want {
 			t.Errorf("%d of %d", got, limit)
 		}

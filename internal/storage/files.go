@@ -42,7 +42,7 @@ type fileCache struct {
 // filesKeptOpen returns the default of fileCache.max for a process's file descriptor limit, where 0 means
 // unlimited. The cache gets at most an eighth of the limit, because connections may use four fifths.
 func filesKeptOpen(limit int) int {
-	const most = 4096
+	const most = 16384
 	if limit == 0 {
 		return most
 	}

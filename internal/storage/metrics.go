@@ -10,6 +10,7 @@ type metrics struct {
 	volumeSync  prometheus.Histogram
 	walSync     prometheus.Histogram
 	walFailures prometheus.Counter
+	walBypasses prometheus.Counter
 	rounds      prometheus.Counter
 	checkpoint  prometheus.Histogram
 
@@ -62,6 +63,7 @@ func newMetrics(r prometheus.Registerer, d *Directory) *metrics {
 		volumeSync:      seconds("volume_sync_seconds", "Duration of file system syncs (syncfs), which replace one fdatasync per log."),
 		walSync:         seconds("wal_sync_seconds", "Duration of write-ahead log commits, which replace one fdatasync per log."),
 		walFailures:     counter("wal_failures_total", "I/O errors of the write-ahead log. Segments are flushed directly until it is recreated."),
+		walBypasses:     counter("wal_bypasses_total", "Small flushes that synced their own segment, because the write-ahead log had no room. It takes one partition for every eight file descriptors that the process may open, and at most 16,384."),
 		rounds:          counter("flush_rounds_total", "Flush rounds run by the committer."),
 		checkpoint:      seconds("checkpoint_seconds", "Duration of recovery point checkpoint writes."),
 		appendedBatches: counter("appended_batches_total", "Record batches appended."),
@@ -112,7 +114,7 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 			return float64(n)
 		}
 	}
-	r.MustRegister(m.fsync, m.volumeSync, m.walSync, m.walFailures, m.rounds, m.checkpoint, m.appendedBatches, m.appendedBytes, m.duplicates, m.rolls, m.failures,
+	r.MustRegister(m.fsync, m.volumeSync, m.walSync, m.walFailures, m.walBypasses, m.rounds, m.checkpoint, m.appendedBatches, m.appendedBytes, m.duplicates, m.rolls, m.failures,
 		m.readErrors, m.corruptions, m.repairs, m.indexRebuilds, m.cleanings, m.cleanerSeconds, m.cleanerRead, m.cleanerWrote, m.cleanerRemoved, m.dirtyRatio, m.deleted, m.recovered, m.recoveryScanned, m.recoveryCut, m.recoverySeconds,
 		gauge("partitions", "Logs in the data directory.", sum(func(*Log) int64 { return 1 })),
 		gauge("partitions_offline", "Logs that reject appends because of a disk failure or corrupt data.", sum(func(l *Log) int64 {

@@ -127,7 +127,11 @@ func (c *committer) addJob(j *flushJob) bool {
 	}
 	l.mu.Lock() // a concurrent truncation or deletion either prevents the entry or sees it in the WAL
 	defer l.mu.Unlock()
-	if l.Err() != nil || l.tail.truncations.Load() != j.truncations || !c.dir.wal.Add(&e) {
+	if l.Err() != nil || l.tail.truncations.Load() != j.truncations {
+		return false
+	}
+	if !c.dir.wal.Add(&e) {
+		c.dir.metrics.walBypasses.Inc()
 		return false
 	}
 	l.mu.flush.inWAL = true

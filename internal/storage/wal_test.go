@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -148,6 +150,25 @@ func TestWALReplacesTheSyncsOfSmallAppends(t *testing.T) {
 			}
 			wantWAL(t, fsys, false)
 		})
+	}
+}
+
+func TestPartitionsBeyondTheWALsLimitAreCounted(t *testing.T) {
+	d := memDirectory(t, vfstest.NewMem(), withWAL, func(o *DirectoryOptions) { o.MaxOpenFiles = 5 })
+	d.EnableWAL()
+	for i := range 8 {
+		createLog(t, d, strings.Repeat("t", 1+i), LogOptions{})
+	}
+	var before float64
+	for range 3 {
+		before = testutil.ToFloat64(d.metrics.walBypasses)
+		for _, l := range d.Logs() {
+			mustAppend(t, l, 0, simpleBatch(1, 100))
+		}
+		d.round()
+	}
+	if got := testutil.ToFloat64(d.metrics.walBypasses) - before; got != 3 {
+		t.Errorf("%v flushes of a round bypass the WAL, want 3", got)
 	}
 }
 
