@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -156,13 +157,14 @@ type link struct {
 	peers  *Peers
 	key    linkKey
 	routes routes
+	// anonymous counts consecutive calls that failed on an established connection without a response identity.
+	anonymous atomic.Int32
 
 	mu            sync.Mutex
 	cc            *grpc.ClientConn
 	abortDial     context.CancelFunc // cancels the last dial of cc, if it is still running
 	dialled       attempt            // the last connection of cc
 	unconfirmed   bool               // the node has not responded on that connection
-	anonymous     int                // consecutive calls that failed on an established connection without a response identity
 	hurried       time.Time          // when a call from the node last cut the backoff short
 	deadlines     int                // consecutive timeouts on an established connection
 	lastDeadline  time.Time
@@ -217,7 +219,8 @@ func (l *link) drop(cc *grpc.ClientConn) {
 		l.mu.Unlock()
 		return
 	}
-	l.cc, l.deadlines, l.anonymous = nil, 0, 0
+	l.cc, l.deadlines = nil, 0
+	l.anonymous.Store(0)
 	l.mu.Unlock()
 	_ = cc.Close()
 }
@@ -307,19 +310,18 @@ func (l *link) responded() {
 
 // noteIdentity records whether a response had an identity. Every response of a node has one, including errors.
 // It returns true if something other than a node is serving HTTP/2 on the connection, such as Envoy without a
-// backend.
-func (l *link) noteIdentity(cc *grpc.ClientConn, shown bool, err error) (foreign bool) {
+// backend. before is l.anonymous at the start of the call: calls that overlap count once, because a connection
+// that breaks fails them all.
+func (l *link) noteIdentity(cc *grpc.ClientConn, before int32, shown bool, err error) (foreign bool) {
 	if code := status.Code(err); !shown && (code == codes.DeadlineExceeded || code == codes.Canceled) {
 		return false
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if shown || cc.GetState() != connectivity.Ready {
-		l.anonymous = 0
+		l.anonymous.Store(0)
 		return false
 	}
-	l.anonymous++ // a single such error may come from a connection that is just breaking
-	return l.anonymous >= anonymousInARow
+	l.anonymous.CompareAndSwap(before, before+1)
+	return before+1 >= anonymousInARow
 }
 
 // holdBack suspends calls to the node for rejectionHold. If a different node responded, it also excludes the
@@ -374,9 +376,9 @@ func (c *conn) Invoke(ctx context.Context, method string, args, reply any, opts 
 		return err
 	}
 	var header metadata.MD
-	began := time.Now()
+	began, anonymous := time.Now(), c.link.anonymous.Load()
 	err = cc.Invoke(ctx, method, args, reply, append(opts, grpc.Header(&header))...)
-	if foreign := c.link.noteIdentity(cc, len(header[keyNode]) > 0, err); foreign || err == nil {
+	if foreign := c.link.noteIdentity(cc, anonymous, len(header[keyNode]) > 0, err); foreign || err == nil {
 		err = c.checkResponse(ctx, self, header)
 	}
 	return c.link.noteResult(cc, began, err)

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -145,6 +146,28 @@ func TestANodeThatOnlyCallsIsNotFlooded(t *testing.T) {
 		})
 		if rate > 20 {
 			t.Errorf("%d connections a second", rate)
+		}
+	})
+}
+
+// A node that is killed fails all calls in flight without an identity, like a server that is no node.
+func TestCallsThatFailTogetherProveNoMismatch(t *testing.T) {
+	two(t, func(t *testing.T, n *vnet.Network, a, _ *end) {
+		occupy(t, n.Host("other"), occupants["another gRPC service"])
+		a.book.SetPeers(map[int32]string{3: "other:5001"})
+		var calls sync.WaitGroup
+		for range 2 * anonymousInARow {
+			calls.Go(func() { _ = vote(t, a, 3) })
+		}
+		calls.Wait()
+		if a.log.count("identity mismatch") > 0 {
+			t.Error("a mismatch is logged after one round of calls")
+		}
+		for range anonymousInARow - 1 {
+			_ = vote(t, a, 3)
+		}
+		if a.log.count("identity mismatch") != 1 {
+			t.Error("no mismatch is logged after consecutive calls")
 		}
 	})
 }
