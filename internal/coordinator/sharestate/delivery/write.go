@@ -6,7 +6,7 @@ import (
 )
 
 // minUpdatedBatches is the size from which a snapshot is amended by updates instead of being written again.
-const minUpdatedBatches = 256
+const minUpdatedBatches = 32
 
 // Write is what a partition has to store.
 type Write struct {
