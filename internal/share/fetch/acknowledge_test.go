@@ -7,7 +7,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // acks acknowledges some offsets of partition 0.
@@ -160,6 +162,18 @@ func TestWhichLeaderChangesReleaseLocks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAMirrorsTruncationReleasesLocksOnce(t *testing.T) {
+	holding(t, func(_ *testing.T, b *broker, m *member) {
+		b.elect(1, 1)
+		b.publish(metadata.MirrorPartitionRecord(topicID, 0, &clusterv1.MirrorPartition{TruncatedEpoch: 1}))
+		m.acknowledge(0, 2, delivery.Accept).wantErrors(delivery.ErrNotLocked, nil)
+		m.poll(0).wantRecords("0:0-2x1")
+
+		b.elect(1, 2)
+		m.acknowledge(0, 2, delivery.Accept).wantErrors(nil, nil)
+	})
 }
 
 func TestALeaderChangeFailsPendingAcknowledgements(t *testing.T) {

@@ -80,17 +80,30 @@ func newPartition(m *Manager, key sharestate.Key, source *replica.Partition, lea
 	return p
 }
 
-// live reports whether the partition is still in use. It unloads one that another broker may have led. The
-// removal of a follower starts a leader epoch too, which the locks survive.
+// live reports whether the partition is still in use. It unloads one that another broker may have led, or whose
+// log was truncated. The removal of a follower starts a leader epoch too, which the locks survive.
 func (p *partition) live() bool {
 	known := p.leaderEpoch.Load()
 	switch leader, epoch := p.source.LeaderEpoch(); {
 	case p.source.Deleted(), leader != p.m.o.NodeID, epoch > known+1:
 		p.unload()
+	case epoch > p.fenceEpoch && p.truncatedBy(epoch):
+		p.unload()
 	case epoch > known:
 		p.leaderEpoch.CompareAndSwap(known, epoch)
 	}
 	return p.ctx.Err() == nil
+}
+
+// truncatedBy reports whether a mirror has truncated the log between the load and a leader epoch. That needs no other
+// leader. Locks and arrival times would then apply to the source's records, which reuse the offsets.
+func (p *partition) truncatedBy(epoch int32) bool {
+	current := p.m.o.Image().Partition(p.key.Topic, p.key.Partition)
+	if current == nil {
+		return false
+	}
+	truncated := current.Mirror().GetTruncatedEpoch()
+	return p.fenceEpoch < truncated && truncated <= epoch
 }
 
 // logError returns why the log of a live partition cannot be used. A new leader epoch is no error: the log opens

@@ -24,9 +24,14 @@ const offsetReset = "share.auto.offset.reset"
 
 func (c *cluster) setOffsetReset(group, value string) {
 	c.T.Helper()
+	c.setGroupConfig(group, offsetReset, value)
+}
+
+func (c *cluster) setGroupConfig(group, name, value string) {
+	c.T.Helper()
 	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: offsetReset, Value: &value}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
 	}}}).RequestWith(c.Ctx, c.Kafka)
 	c.Must(err)
 	c.Must(kerr.ErrorForCode(resp.Resources[0].ErrorCode))

@@ -1,0 +1,106 @@
+package mirror_test
+
+import (
+	"context"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// startQueueDrill fails over a topic with one record, which the standby's share group "workers" has acknowledged.
+func startQueueDrill(t *testing.T, verdict kgo.AckStatus) (src, dst *cluster) {
+	t.Helper()
+	src, dst = startPair(t, testcluster.Options{}, testcluster.Options{})
+	src.CreateTopic("jobs", 1, -1)
+	src.Produce("jobs", 0, "shared")
+	dst.mirrorAll()
+	awaitCopied(src, dst, "jobs")
+	dst.setOffsetReset("workers", "earliest")
+	dst.setGroupConfig("workers", config.ShareBackoff, "3600000")
+	dst.receiveJob("shared", verdict)
+	dst.failOver("jobs")
+	return src, dst
+}
+
+// receiveJob runs a member of "workers" until it has acknowledged the first delivery of a value.
+func (c *cluster) receiveJob(want string, verdict kgo.AckStatus) {
+	c.T.Helper()
+	worker := c.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+	defer worker.Close()
+	ctx, cancel := context.WithTimeout(c.Ctx, time.Minute)
+	defer cancel()
+	records := worker.PollRecords(ctx, 1).Records()
+	if len(records) == 0 {
+		c.T.Fatalf("%q is not delivered", want)
+	}
+	if r := records[0]; string(r.Value) != want || r.DeliveryCount() != 1 {
+		c.T.Fatalf("got delivery %d of %q, want the first of %q", r.DeliveryCount(), r.Value, want)
+	}
+	records[0].Ack(verdict)
+	c.Must(worker.FlushAcks(c.Ctx))
+}
+
+// expectNoJob runs a member of "workers" for a time.
+func (c *cluster) expectNoJob(d time.Duration) {
+	c.T.Helper()
+	worker := c.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+	defer worker.Close()
+	ctx, cancel := context.WithTimeout(c.Ctx, d)
+	defer cancel()
+	for ctx.Err() == nil {
+		if records := worker.PollFetches(ctx).Records(); len(records) > 0 {
+			c.T.Fatalf("%q is delivered early", records[0].Value)
+		}
+	}
+}
+
+// produceFutureJob writes a record whose delay starts with its arrival.
+func (c *cluster) produceFutureJob(value string) {
+	c.T.Helper()
+	r := &kgo.Record{Topic: "jobs", Value: []byte(value), Timestamp: time.Now().Add(30 * time.Minute)}
+	c.Must(c.NewClient().ProduceSync(c.Ctx, r).FirstErr())
+}
+
+func TestTheSourcesRecordsInheritNoFailuresFromADrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startQueueDrill(t, kgo.AckAccept)
+		dst.ProduceWith(dst.NewClient(), "jobs", 0, "drill")
+		dst.receiveJob("drill", kgo.AckRelease) // the start offset stays at the cut
+
+		_, err := dst.undo(true)
+		testcluster.Must(t, err)
+		src.Produce("jobs", 0, "real")
+		awaitCopied(src, dst, "jobs")
+		dst.receiveJob("real", kgo.AckAccept)
+	})
+}
+
+func TestTheSourcesRecordsInheritNoServedDelayFromADrill(t *testing.T) {
+	const delay = 20 * time.Second
+	for name, verdict := range map[string]kgo.AckStatus{
+		"the idle leader has stored it":             kgo.AckAccept,
+		"a backoff keeps it in the leader's memory": kgo.AckRelease,
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startQueueDrill(t, verdict)
+				dst.setGroupConfig("workers", config.ShareDelay, strconv.FormatInt(delay.Milliseconds(), 10))
+				dst.produceFutureJob("drill")
+				dst.expectNoJob(delay / 2)
+				time.Sleep(delay)
+
+				_, err := dst.undo(true)
+				testcluster.Must(t, err)
+				src.produceFutureJob("real")
+				awaitCopied(src, dst, "jobs")
+				dst.expectNoJob(delay / 2)
+				dst.receiveJob("real", kgo.AckAccept)
+			})
+		})
+	}
+}
