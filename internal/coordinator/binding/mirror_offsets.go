@@ -257,9 +257,8 @@ func (g *Groups) submitToShard(partition int32, run func(*group.Machine, coordin
 	g.shards.Submit(partition, coordinator.Event[*group.Machine]{Run: run, Fail: fail})
 }
 
-// RewindOffsets lowers the committed offsets of the partitions that a failback is truncating to their points. It covers
-// the groups in some partitions of __consumer_offsets, which this broker must lead. Share groups need no such step,
-// because their leaders compare their state with the log.
+// RewindOffsets lowers the committed offsets and the share state of the partitions that a failback is truncating to their
+// points. It covers the groups in some partitions of __consumer_offsets, which this broker must lead.
 func (g *Groups) RewindOffsets(ctx context.Context, partitions []int32) error {
 	if err := g.o.Quorum.Sync(ctx); err != nil { // the image must have the caller's failbacks
 		return err
@@ -279,7 +278,10 @@ func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
 			return m.Rewind(func(c *group.Committed) (int64, int32) { return truncationPoint(img, c) }, done)
 		})
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return g.rewindShareGroups(ctx, partition)
 }
 
 // truncationPoint returns where the partition of an offset is being truncated, or the highest offset if it is not.

@@ -120,7 +120,7 @@ func (g *Groups) revertShareGroups(ctx context.Context, shard int32, drill group
 	return nil
 }
 
-// copiedStarts returns the start offsets to which a share group is reset in the topics whose cutover is undone.
+// copiedStarts returns the start offsets that a share group has replaced in the topics whose cutover is undone.
 func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, drill group.Drill) (group.StartOffsets, error) {
 	img, starts := g.Image(), group.StartOffsets{}
 	for id, partitions := range copied.Shared {
@@ -134,12 +134,8 @@ func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, dri
 		}
 		offsets := map[int32]int64{}
 		for _, p := range progress {
-			start, resets, err := g.startAfterUndo(ctx, p)
-			if err != nil {
-				return nil, err
-			}
-			if resets {
-				offsets[p.key.Partition] = start
+			if p.drilled() {
+				offsets[p.key.Partition] = p.Replaced.StartOffset
 			}
 		}
 		if len(offsets) > 0 {
@@ -147,21 +143,4 @@ func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, dri
 		}
 	}
 	return starts, nil
-}
-
-// startAfterUndo returns the offset to which an undo resets a share partition, or false if its state remains.
-//
-// No state may remain for the discarded records. The source's records reuse their offsets in earlier leader epochs, so
-// the leader could not detect the truncation.
-func (g *Groups) startAfterUndo(ctx context.Context, p shareProgress) (start int64, resets bool, err error) {
-	if p.drilled() {
-		return p.Replaced.StartOffset, true, nil
-	}
-	mirror := p.partition.Mirror()
-	if mirror.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN {
-		return 0, false, nil
-	}
-	cut := mirror.GetPoint().GetOffset()
-	end, err := g.settings.ShareState.end(ctx, p.key)
-	return min(p.StartOffset, cut), end > cut, err
 }

@@ -3,7 +3,6 @@ package binding
 import (
 	"context"
 	"errors"
-	"math"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
@@ -40,17 +39,6 @@ func (s *ShareState) Summary(ctx context.Context, key sharestate.Key) (sharestat
 		summary.Replaced = &sharestate.Replaced{StartOffset: r.GetStartOffset(), LeaderEpoch: r.GetLeaderEpoch()}
 	}
 	return summary, nil
-}
-
-// end returns the offset from which on a share partition has no state.
-func (s *ShareState) end(ctx context.Context, key sharestate.Key) (int64, error) {
-	const future = math.MaxInt32 // a summary has the batches only if they predate the leader epoch
-	resp, err := s.call(ctx, &shareRequest{op: sharev1.Operation_OPERATION_SUMMARY, key: key, fence: sharestate.Fence{LeaderEpoch: future}})
-	if errors.Is(err, sharestate.ErrNotInitialized) {
-		return delivery.NoOffset, nil
-	}
-	snapshot := decodeSnapshot(resp.GetSnapshot())
-	return max(snapshot.End(), snapshot.DueBelow), err
 }
 
 // truncateToLog removes the state of lost records from a snapshot. It changes nothing if the leader runs an earlier

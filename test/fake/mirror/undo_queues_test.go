@@ -8,8 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // startQueueDrill fails over a topic with one record, which the standby's share group "workers" has acknowledged.
@@ -103,4 +105,44 @@ func TestTheSourcesRecordsInheritNoServedDelayFromADrill(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnUndoKeepsTheStateBelowTheCut(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startQueueDrill(t, kgo.AckRelease)
+		dst.ProduceWith(dst.NewClient(), "jobs", 0, "drill")
+		dst.receiveJob("drill", kgo.AckAccept)
+
+		_, err := dst.undo(true)
+		testcluster.Must(t, err)
+		src.Produce("jobs", 0, "real")
+		awaitCopied(src, dst, "jobs")
+		dst.receiveJob("real", kgo.AckAccept) // the first record is still in backoff
+		dst.awaitShareStart(0)
+	})
+}
+
+func TestAShareGroupReceivesTheRecordsOfAResync(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		testcluster.Must(t, src.Stop())
+		revert := src.Node(1).Backup()
+		src.StartAll()
+		src.Produce("jobs", 0, "old")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "jobs")
+		dst.setOffsetReset("workers", "earliest")
+		dst.receiveJob("old", kgo.AckAccept)
+		dst.setOffsetReset("workers", "latest") // the group must keep a position instead of starting again
+
+		testcluster.Must(t, src.Stop())
+		revert()
+		src.StartAll()
+		src.Produce("jobs", 0, "new", "newer")
+		dst.awaitState("jobs", clusterv1.MirrorState_MIRROR_STATE_STOPPED)
+		testcluster.Must(t, mirrors.Resync(dst.Ctx, dst.Kafka, mirrorName, "jobs", true))
+		awaitSameOffsets(src, dst, "jobs")
+		dst.receiveJob("new", kgo.AckAccept)
+	})
 }
