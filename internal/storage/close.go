@@ -61,13 +61,22 @@ func (d *Directory) Close(ctx context.Context) error {
 	return nil
 }
 
+// lacksSnapshot reports whether the log has producers but no snapshot, as after a crash. Recovery would replay the log, but
+// Apache Kafka would not after an export.
+func (l *Log) lacksSnapshot() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, found := l.knownProducersLocked(l.offsets.end.Load())
+	return !found && l.mu.producers.Len() > 0
+}
+
 // closeClean writes the indexes and the producer state, and moves the recovery point to the log end. It does
 // nothing for a failed or closed log.
 func (l *Log) closeClean() error {
 	if l.Err() != nil {
 		return nil
 	}
-	if l.mu.checkpoint.grown == 0 && l.mu.checkpoint.recovery.offset == l.offsets.end.Load() && l.mu.checkpoint.recovery.base == l.active().base && !l.mu.checkpoint.epochsCut && l.active().pendingEntries() == 0 && !l.abortedUnsaved() {
+	if l.mu.checkpoint.grown == 0 && l.mu.checkpoint.recovery.offset == l.offsets.end.Load() && l.mu.checkpoint.recovery.base == l.active().base && !l.mu.checkpoint.epochsCut && l.active().pendingEntries() == 0 && !l.abortedUnsaved() && !l.lacksSnapshot() {
 		return l.active().release() // this process has appended nothing, and nothing is left to save
 	}
 	if err := l.checkpoint(); err != nil {

@@ -2,9 +2,7 @@ package storage
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"path/filepath"
@@ -45,29 +43,10 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 		logs = append(logs, ClosedLog{
 			ID: e.id, Start: e.start, End: e.point.offset, HighWatermark: clamp(watermarks[name]), CleanPoint: clamp(cleanPoints[name]),
 			Active: e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
-			Err: e.checkClosed(fsys, filepath.Join(dir, name)),
+			Err: e.checkClosed(closedFiles{fs: fsys, dir: filepath.Join(dir, name)}),
 		})
 	}
 	return logs, nil
-}
-
-// checkClosed compares a log's segment files with its recovery-point entry, without reading records.
-func (e *checkpointEntry) checkClosed(fsys vfs.FS, logDir string) error {
-	files, err := listSegments(fsys, logDir)
-	if err := cmp.Or(err, checkComplete(fsys, logDir)); err != nil {
-		return err
-	}
-	first, last := e.point.offset, segmentFiles{base: e.point.base}
-	if len(files) > 0 {
-		first, last = files[0].base, files[len(files)-1]
-	}
-	switch {
-	case e.failed || e.corrupt:
-		return fmt.Errorf("the log is offline (%s)", e.state())
-	case first > e.start || last.base != e.point.base || last.size != e.point.pos:
-		return fmt.Errorf("its segments do not hold offsets %d to %d, as they did at shutdown", e.start, e.point.offset)
-	}
-	return nil
 }
 
 // Export durably converts the log's files to the state that a clean shutdown of Apache Kafka leaves. It is
@@ -94,10 +73,13 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 	obsolete := []string{txnCheckpointName}
 	for _, s := range files {
 		// Kafka rebuilds both indexes if the offset index is missing, and otherwise trusts both. So remove the
-		// offset index of a segment that has no time entries, and create a missing one where no rebuild is
-		// needed.
-		if s.size > 0 && s.timeIndex <= 0 && s.index > 0 {
-			obsolete = append(obsolete, offsetName(s.base, indexSuffix))
+		// indexes if they are unusable, and create a missing offset index where no rebuild is needed.
+		usable, checkErr := closedFiles{fs: fsys, dir: logDir}.indexesUsable(s)
+		if checkErr != nil {
+			return checkErr
+		}
+		if !usable {
+			obsolete = append(obsolete, offsetName(s.base, timeIndexSuffix), offsetName(s.base, indexSuffix))
 		} else if s.size <= record.HeaderSize || s.timeIndex > 0 {
 			err = errors.Join(err, touch(path(s.base, indexSuffix)))
 		}

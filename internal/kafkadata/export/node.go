@@ -153,7 +153,8 @@ func (n *Node) checkLogs(r *report, image *kraft.Image) {
 	for _, l := range n.Logs {
 		present[l.ID] = true
 		if l.Err != nil {
-			r.block("log "+l.ID.String(), l.Err.Error(), "start Chronik and repair it; see docs/operations/corruption.md")
+			r.block("log "+l.ID.String(), l.Err.Error(),
+				"run Chronik for a minute, so that it rebuilds or copies the file, and shut it down cleanly; if that fails, see docs/operations/corruption.md")
 		}
 	}
 	broker := image.Brokers[n.ID]

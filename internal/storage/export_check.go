@@ -1,0 +1,203 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
+)
+
+// A node notices a lost or corrupt file of a log, and rebuilds or repairs it. Apache Kafka trusts the same files, so
+// an export checks them first.
+
+// closedFiles is the directory of a log that was closed cleanly.
+type closedFiles struct {
+	fs  vfs.FS
+	dir string
+}
+
+func (c closedFiles) path(offset int64, suffix string) string {
+	return filepath.Join(c.dir, offsetName(offset, suffix))
+}
+
+// read returns no content for a missing file.
+func (c closedFiles) read(name string) ([]byte, error) {
+	p, err := vfs.ReadFile(c.fs, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return p, err
+}
+
+// checkClosed compares a log's files with its recovery-point entry. It reads only the last batch headers of each segment.
+func (e *checkpointEntry) checkClosed(c closedFiles) error {
+	files, err := listSegments(c.fs, c.dir)
+	if err := cmp.Or(err, checkComplete(c.fs, c.dir)); err != nil {
+		return err
+	}
+	first, last := e.point.offset, segmentFiles{base: e.point.base}
+	if len(files) > 0 {
+		first, last = files[0].base, files[len(files)-1]
+	}
+	switch {
+	case e.failed || e.corrupt:
+		return fmt.Errorf("the log is offline (%s)", e.state())
+	case first > e.start || last.base != e.point.base || last.size != e.point.pos:
+		return fmt.Errorf("its segments do not hold offsets %d to %d, as they did at shutdown", e.start, e.point.offset)
+	}
+	return cmp.Or(c.checkTopicID(e), c.checkEpochs(e), c.checkContiguous(files, e.start), c.checkAborted(files, e), c.checkProducers(e))
+}
+
+// checkTopicID keeps Kafka from setting the log aside as a stray, and from creating an empty one in its place.
+func (c closedFiles) checkTopicID(e *checkpointEntry) error {
+	p, err := c.read(filepath.Join(c.dir, partitionName))
+	if err != nil {
+		return err
+	}
+	if id, _ := decodePartitionMetadata(p); id != e.id.TopicID {
+		return fmt.Errorf("%s is missing or wrong, so Kafka would discard the log", partitionName)
+	}
+	return nil
+}
+
+// checkEpochs verifies the leader epochs, by which Kafka's followers truncate their logs.
+func (c closedFiles) checkEpochs(e *checkpointEntry) error {
+	p, err := c.read(filepath.Join(c.dir, epochsName))
+	if err != nil {
+		return err
+	}
+	if all, _ := decodeEpochs(p); e.epochs != 0 && e.epochs != sumEpochs(all, e.logStart(), e.point.offset) {
+		return fmt.Errorf("%s is missing or corrupt, so Kafka's replicas could diverge", epochsName)
+	}
+	return nil
+}
+
+// checkContiguous finds lost and truncated segments. Kafka would take the gap for the result of a compaction.
+func (c closedFiles) checkContiguous(files []segmentFiles, start int64) error {
+	for i := 1; i < len(files); i++ {
+		s, next := files[i-1], files[i].base
+		if next <= start {
+			continue
+		}
+		tail, err := c.readTail(s)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.name(), err)
+		}
+		if tail.end != next {
+			return fmt.Errorf("%s ends at offset %d, but the next segment starts at offset %d", s.name(), tail.end, next)
+		}
+	}
+	return nil
+}
+
+// checkAborted compares the transaction indexes with txnindex-checkpoint.
+func (c closedFiles) checkAborted(files []segmentFiles, e *checkpointEntry) error {
+	p, err := c.read(filepath.Join(c.dir, txnCheckpointName))
+	if err != nil {
+		return err
+	}
+	described, _ := txnindex.DecodeCheckpoint(p) // an unusable file describes nothing
+	if e.abortEnd > max(e.start, described.Offset) {
+		return fmt.Errorf("%s is missing, corrupt or outdated, so the aborted transactions are unknown", txnCheckpointName)
+	}
+	for _, s := range files {
+		p, err := c.read(c.path(s.base, txnIndexSuffix))
+		if err != nil {
+			return err
+		}
+		if want := described.Digests[s.base]; len(p) != want.Entries*txnindex.EntrySize || crc32.Checksum(p, castagnoli) != want.CRC {
+			return fmt.Errorf("%s is missing or corrupt, so Kafka would serve aborted records", offsetName(s.base, txnIndexSuffix))
+		}
+	}
+	return nil
+}
+
+// checkProducers requires the snapshot of a log with producers. Kafka replays the log if that file is corrupt, but
+// without any snapshot it assumes that there are no producers.
+func (c closedFiles) checkProducers(e *checkpointEntry) error {
+	if !e.snapshot && e.producers >= e.point.offset {
+		return nil
+	}
+	if found, err := vfs.Exists(c.fs, c.path(e.producers, snapshotSuffix)); found || err != nil {
+		return err
+	}
+	return errors.New("its producer snapshot is missing, so Kafka could forget open transactions")
+}
+
+// indexesUsable reports whether the last entries of a segment's indexes agree with its last batches. Kafka's retention
+// takes the age of the segment from the time index.
+func (c closedFiles) indexesUsable(s segmentFiles) (bool, error) {
+	if s.size == 0 || s.timeIndex <= 0 {
+		return s.size == 0 || s.index <= 0, nil
+	}
+	tail, err := c.readTail(s)
+	if segment.IsCorrupt(err) {
+		return true, nil // Kafka's rebuild would truncate the segment
+	}
+	p, readErr := c.lastEntry(c.path(s.base, timeIndexSuffix), s.timeIndex, segment.TimeEntrySize)
+	times := segment.DecodeTimeEntries(p)
+	return tail.indexed && len(times) > 0 && times[0].Timestamp >= tail.newest, cmp.Or(err, readErr)
+}
+
+// segmentTail describes the batches from the last entry of the offset index on.
+type segmentTail struct {
+	end     int64 // the offset after them
+	newest  int64 // their greatest timestamp
+	indexed bool  // the entry is valid, or there is none
+}
+
+func (c closedFiles) readTail(s segmentFiles) (segmentTail, error) {
+	p, err := c.lastEntry(c.path(s.base, indexSuffix), s.index, segment.OffsetEntrySize)
+	if err != nil {
+		return segmentTail{}, err
+	}
+	if entries := segment.DecodeOffsetEntries(p); len(entries) > 0 && entries[0].Pos >= 0 && int64(entries[0].Pos) < s.size {
+		if tail, err := c.scanTail(s, int64(entries[0].Pos)); err == nil {
+			tail.indexed = s.base+int64(entries[0].Rel) < tail.end
+			return tail, nil
+		}
+	}
+	tail, err := c.scanTail(s, 0)
+	tail.indexed = s.index <= 0
+	return tail, err
+}
+
+func (c closedFiles) scanTail(s segmentFiles, pos int64) (segmentTail, error) {
+	tail := segmentTail{end: s.base, newest: record.NoTimestamp}
+	f, err := c.fs.Open(c.path(s.base, logSuffix))
+	if err != nil {
+		return tail, err
+	}
+	defer f.Close()
+	w := segment.NewScanner(f, pos, s.size, segment.Headers)
+	defer w.Close()
+	for w.Remaining() > 0 {
+		b, err := w.Next()
+		if err != nil {
+			return tail, err
+		}
+		tail.end, tail.newest = b.NextOffset(), max(tail.newest, greatestOf(b.Header))
+	}
+	return tail, nil
+}
+
+// lastEntry returns nothing for an index that is empty, or that ends inside an entry.
+func (c closedFiles) lastEntry(name string, size, entrySize int64) ([]byte, error) {
+	if size <= 0 || size%entrySize != 0 {
+		return nil, nil
+	}
+	f, err := c.fs.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	p := make([]byte, entrySize)
+	return p, segment.ReadFull(f, p, size-entrySize)
+}

@@ -1,0 +1,116 @@
+package storage
+
+import (
+	"cmp"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/record"
+)
+
+// abortedSegments returns a closed log with one batch per segment. The offsets 1 and 3 are abort markers.
+func abortedSegments(t *testing.T) *vfstest.Mem {
+	t.Helper()
+	fsys := vfstest.NewMem()
+	d := memDirectory(t, fsys)
+	l := createLog(t, d, "orders", LogOptions{SegmentBytes: 100})
+	for _, producer := range []int64{4, 5} {
+		b := record.NewBuilder()
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = producer, 0, 0, true
+		b.Add(1_700_000_000_000, nil, []byte("aborted"))
+		batch, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustAppend(t, l, 1, batch)
+		mustAppend(t, l, 1, record.NewMarker(producer, 0, record.Marker{}, 1_700_000_000_000))
+	}
+	if err := d.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return fsys
+}
+
+func closedLog(t *testing.T, fsys vfs.FS) ClosedLog {
+	t.Helper()
+	logs, err := ReadClosedLogs(fsys, dataDir)
+	if err != nil || len(logs) != 1 {
+		t.Fatalf("the closed logs are %v, error %v", logs, err)
+	}
+	return logs[0]
+}
+
+func TestFilesThatKafkaTrustsAreChecked(t *testing.T) {
+	snapshots := []string{at(1, snapshotSuffix), at(2, snapshotSuffix), at(3, snapshotSuffix), at(4, snapshotSuffix)}
+	for name, c := range map[string]struct {
+		remove  []string
+		flip    string
+		want    string
+		rebuilt bool // by a restart
+	}{
+		"lost segment":              {remove: []string{at(1, logSuffix)}, want: "ends at offset 1, but the next segment starts at offset 2"},
+		"corrupt segment":           {flip: at(2, logSuffix), want: offsetName(2, logSuffix)},
+		"lost transaction index":    {remove: []string{at(1, txnIndexSuffix)}, want: "would serve aborted records", rebuilt: true},
+		"corrupt transaction index": {flip: at(3, txnIndexSuffix), want: "would serve aborted records", rebuilt: true},
+		"lost checkpoint":           {remove: []string{filepath.Join(dataDir, "orders-0", txnCheckpointName)}, want: txnCheckpointName, rebuilt: true},
+		"lost topic ID":             {remove: []string{filepath.Join(dataDir, "orders-0", partitionName)}, want: "would discard the log", rebuilt: true},
+		"lost leader epochs":        {remove: []string{filepath.Join(dataDir, "orders-0", epochsName)}, want: "could diverge", rebuilt: true},
+		"lost snapshots":            {remove: snapshots, want: "forget open transactions", rebuilt: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fsys := abortedSegments(t)
+			err := closedLog(t, fsys).Err
+			for _, file := range c.remove {
+				err = cmp.Or(err, fsys.Remove(file))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if c.flip != "" {
+				flip(t, fsys, c.flip, 9)
+			}
+			if err := closedLog(t, fsys).Err; err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Fatalf("got error %v, want %q", err, c.want)
+			}
+			if !c.rebuilt {
+				return
+			}
+			d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.Clean = true })
+			if err := cmp.Or(d.Close(t.Context()), closedLog(t, fsys).Err); err != nil {
+				t.Errorf("after a restart: %v", err)
+			}
+		})
+	}
+}
+
+func TestACleanShutdownAfterACrashLeavesASnapshot(t *testing.T) {
+	fsys := tenBatches(t)
+	d := memDirectory(t, fsys)
+	d.checkpoints.pass(t.Context())
+	if err := cmp.Or(d.Close(t.Context()), closedLog(t, fsys).Err); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := fsys.Stat(at(20, snapshotSuffix)); err != nil {
+		t.Error(err)
+	}
+}
+
+// Kafka's retention would delete a segment early if its time index were too old.
+func TestAnExportRemovesAWrongTimeIndex(t *testing.T) {
+	fsys := abortedSegments(t)
+	p := fileContent(t, fsys, at(2, timeIndexSuffix))
+	p[2] = 0
+	if err := cmp.Or(vfs.ReplaceFile(fsys, at(2, timeIndexSuffix), p), closedLog(t, fsys).Export(fsys, dataDir)); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{
+		at(0, timeIndexSuffix): true, at(0, indexSuffix): true, at(2, timeIndexSuffix): false, at(2, indexSuffix): false,
+	} {
+		if found, err := vfs.Exists(fsys, name); found != want || err != nil {
+			t.Errorf("%s exists: %t, error %v", name, found, err)
+		}
+	}
+}
