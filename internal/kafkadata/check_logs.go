@@ -89,6 +89,7 @@ func (p *Plan) checkLogs(ctx context.Context) error {
 	p.logs = slices.DeleteFunc(logs, func(l *logPlan) bool { return l == nil })
 	p.summarize()
 	p.checkRegistryLog()
+	p.checkFutureTimestamps()
 	p.Findings = append(p.Findings, slices.Concat(findings...)...)
 	if len(retired) > 0 {
 		p.Findings.note(Dropped, "deleted, stray and future logs", "%s", examples(retired))
@@ -104,9 +105,14 @@ func (p *Plan) image() *kraft.Image {
 	return p.Metadata.Image
 }
 
+// topicConfig returns the settings that a topic overrides.
+func (p *Plan) topicConfig(topic string) map[string]string {
+	const topicResource = 2
+	return p.image().Configs[kraft.Resource{Type: topicResource, Name: topic}]
+}
+
 // checkLog returns nil for a log that is not imported.
 func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f *Findings) (*logPlan, error) {
-	const topicResource = 2
 	image := p.image()
 	topic, partition, _ := datadir.ParseLogName(name)
 	current, exists := image.TopicIDs[topic]
@@ -141,7 +147,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint,
 		transactional: p.options.Depth >= Thorough && hasTransactions,
 		replicated:    len(image.Topics[current].Partitions[partition].Replicas) > 1,
-		compacted:     l.CleanPoint >= 0 || strings.Contains(image.Configs[kraft.Resource{Type: topicResource, Name: topic}]["cleanup.policy"], "compact"),
+		compacted:     l.CleanPoint >= 0 || strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
 	}
 	if p.Clean {
 		r.flushed = segment.NoEnd
@@ -151,9 +157,9 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 	case errors.Is(err, errOldFormat):
 		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or copy the topic with MirrorMaker and delete it; "+
 			"in __consumer_offsets, commit or delete the old offsets first")
-	case (segment.IsCorrupt(err) || errors.Is(err, errUnlistedAbort)) && l.replaced(listed):
+	case (segment.IsCorrupt(err) || errors.Is(err, errTransactionIndex)) && l.replaced(listed):
 		return nil, fmt.Errorf("%s: Kafka replaced a segment during the check; repeat the check: %w", name, fs.ErrNotExist)
-	case errors.Is(err, errUnlistedAbort), errors.Is(err, errForgottenTransaction):
+	case errors.Is(err, errTransactionIndex), errors.Is(err, errForgottenTransaction):
 		f.block(name, err.Error(), "stop Kafka, and delete the log's .index files; Kafka and the import then rebuild its transactions from the records")
 	case segment.IsCorrupt(err):
 		f.block(name, err.Error(), "if the partition has other replicas, move the log out of the directory; "+

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
 // migratedMeta is what a broker keeps after a migration from ZooKeeper.
@@ -97,4 +98,64 @@ func TestOpenTransactionThatKafkaForgetsBlocksTheImport(t *testing.T) {
 	f.segment(4, abortMarker(4, 10))
 	f.removeAll(snapshotSuffix)
 	f.wantBlocking(f.check(Quick))
+}
+
+// A transaction index has no checksum. After any flipped bit, the import is blocked or has an equivalent index.
+func TestEveryBitOfATransactionIndex(t *testing.T) {
+	commit := record.NewMarker(10, 0, record.Marker{Commit: true}, firstTime)
+	commit.SetFrame(2, 1)
+	name := ordersFile(0, txnIndexSuffix)
+	for bit := range 2 * 8 * txnindex.EntrySize {
+		f := newFixture(t)
+		f.segment(0, batch(0, inTransaction(10)), commit, batch(3, inTransaction(10)), batch(5, inTransaction(11)),
+			abortMarker(7, 10), abortMarker(8, 11))
+		index := []byte(f.read(name))
+		want := must(txnindex.Decode(index))
+		index[bit/8] ^= 1 << (bit % 8)
+		f.write(name, string(index))
+		if _, err := f.tryImport(); err != nil {
+			f.wantError(err, "delete the log's .index files")
+			continue
+		}
+		got := must(txnindex.Decode([]byte(f.read(name))))
+		equivalent := func(got, want txnindex.Entry) bool {
+			afterLastMarker := map[int64]int64{10: 3, 11: 0}[want.ProducerID]
+			return got.ProducerID == want.ProducerID && got.Last == want.Last && got.Stable <= want.Stable &&
+				afterLastMarker <= got.First && got.First <= want.First
+		}
+		if !slices.EqualFunc(got, want, equivalent) {
+			t.Errorf("bit %d: the index is %v, want %v", bit, got, want)
+		}
+	}
+}
+
+func TestFutureTimestampsThatDelayKafkasRetentionAreReported(t *testing.T) {
+	b := record.NewBuilder()
+	b.LeaderEpoch = 1
+	b.Add(1000*firstTime, nil, []byte("in microseconds"))
+	future := must(b.Build())
+	setting := func(name, value string) func(*fixture) {
+		return func(f *fixture) {
+			f.metadataSegment(2, kraft.Config{ResourceType: 2, ResourceName: "orders", Name: name, Value: &value})
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*fixture)
+		want   bool
+	}{
+		"sampled":            {func(*fixture) {}, true},
+		"scanned":            {func(f *fixture) { f.killed(0) }, true},
+		"past":               {func(f *fixture) { f.segment(0, batch(0)) }, false},
+		"infinite retention": {setting("retention.ms", "-1"), false},
+		"compacted":          {setting("cleanup.policy", "compact"), false},
+	} {
+		f := newFixture(t)
+		f.segment(0, future)
+		c.change(f)
+		findings := f.check(Quick).Findings
+		f.ok(findings.Err())
+		if got := slices.ContainsFunc(findings, func(x Finding) bool { return x.Outcome == Changed && x.Subject == "topic orders" }); got != c.want {
+			t.Errorf("%s: findings %v", name, findings)
+		}
+	}
 }

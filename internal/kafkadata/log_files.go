@@ -47,6 +47,7 @@ type logPlan struct {
 // segmentPlan is one of Kafka's segments.
 type segmentPlan struct {
 	base, end int64
+	newest    int64                   // the greatest timestamp
 	size      int64                   // of the intact batches
 	files     map[string]vfs.FileInfo // by their suffix in a complete segment
 
@@ -54,6 +55,8 @@ type segmentPlan struct {
 	indexed      bool // Kafka's offset and time indexes are usable
 	abortsListed bool // Kafka's transaction index is usable
 	hasMarkers   bool // a scan has found a control batch
+
+	stable map[int64]int64 // the corrected stable offsets of the transaction index, by the offset of the marker
 }
 
 // filler is a new segment that closes a gap between Kafka's segments with one empty batch. Chronik's cleaner keeps such
@@ -120,7 +123,7 @@ func (l *logPlan) lastEpoch() int32 {
 	return l.Epochs[len(l.Epochs)-1].Epoch
 }
 
-// readAborts reads Kafka's transaction index of a segment.
+// readAborts reads Kafka's transaction index of a segment, with the corrections that are known.
 func (l *logPlan) readAborts(s *segmentPlan) ([]txnindex.Entry, error) {
 	if s.files[txnIndexSuffix].Size == 0 {
 		return nil, nil
@@ -132,6 +135,11 @@ func (l *logPlan) readAborts(s *segmentPlan) ([]txnindex.Entry, error) {
 	entries, err := txnindex.Decode(p)
 	if n := len(entries); err == nil && n > 0 && (entries[0].Last < s.base || entries[n-1].Last >= s.end) {
 		return nil, fmt.Errorf("%w: a marker lies outside the segment", txnindex.ErrInvalid)
+	}
+	for i, e := range entries {
+		if stable, corrected := s.stable[e.Last]; corrected {
+			entries[i].Stable = stable
+		}
 	}
 	return entries, err
 }

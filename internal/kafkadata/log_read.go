@@ -56,8 +56,8 @@ func (r *logReader) read(ctx context.Context) error {
 	if err := r.chooseSnapshot(); err != nil {
 		return err
 	}
-	open, err := r.verifySegments(ctx)
-	if err == nil && stateless && len(open) > 0 {
+	hasOpen, err := r.verifySegments(ctx)
+	if err == nil && stateless && hasOpen {
 		return errForgottenTransaction
 	}
 	return err
@@ -151,9 +151,13 @@ func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 		r.transactional = r.transactional || b.Header.IsTransactional()
 	}
 	// The zeros of a preallocated index fail these checks.
+	timeEntries := segment.DecodeTimeEntries(times)
 	if end-1-s.base > math.MaxInt32 || segment.CheckOffsetEntries(entries, end-s.base, s.size) != nil ||
-		segment.CheckTimeEntries(segment.DecodeTimeEntries(times), end-s.base) != nil {
+		segment.CheckTimeEntries(timeEntries, end-s.base) != nil {
 		return false
+	}
+	for _, e := range timeEntries {
+		s.newest = max(s.newest, e.Timestamp)
 	}
 	r.fill(s.base, first)
 	r.noteEpoch(first, start)
@@ -209,6 +213,7 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 		h := b.Header
 		r.compacted = r.compacted || h.BaseOffset() > s.end || h.Count() <= h.LastOffsetDelta()
 		s.hasMarkers = s.hasMarkers || h.IsControl()
+		s.newest = max(s.newest, h.MaxTimestamp())
 		r.transactional = r.transactional || h.IsTransactional()
 		r.fill(s.base, h.LeaderEpoch())
 		r.noteEpoch(h.LeaderEpoch(), h.BaseOffset())

@@ -10,10 +10,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
 var (
-	errUnlistedAbort        = errors.New("the transaction index lacks an aborted transaction, whose records would be visible")
+	errTransactionIndex     = errors.New("the transaction index")
+	errUnlistedAbort        = fmt.Errorf("%w lacks an aborted transaction, whose records would be visible", errTransactionIndex)
+	errWrongAbort           = fmt.Errorf("%w does not match the records, so consumers could get aborted ones or miss committed ones", errTransactionIndex)
 	errForgottenTransaction = errors.New("the log has an open transaction but no producer snapshot, so Kafka would serve its records as committed")
 )
 
@@ -39,43 +42,41 @@ func (r *logReader) filesSuggestTransactions() bool {
 // verifySegments checks the CRCs of the segments that the import replays, or of all with the depth Full. It finds
 // corruption before the import has changed anything.
 //
-// If the log may have transactions, it reads the batch headers of the other segments, because a lost transaction index
-// looks like a segment without aborts. It then returns the producers that have readable records without a marker.
-func (r *logReader) verifySegments(ctx context.Context) (open map[int64]bool, err error) {
-	open = map[int64]bool{}
+// If the log may have transactions, it reads the batch headers of the other segments, because a transaction index has
+// no checksum, and a lost one looks like a segment without aborts. It then reports whether a producer has readable
+// records without a marker.
+func (r *logReader) verifySegments(ctx context.Context) (hasOpen bool, err error) {
+	txns := transactions{open: map[int64]int64{}, ended: map[int64]int64{}}
 	for _, s := range r.segments {
 		switch {
 		case r.verify || s.indexed && s.end > r.replayFrom:
-			err = r.verifySegment(s, segment.Checksums, open)
+			err = r.verifySegment(s, segment.Checksums, txns)
 		case r.transactional:
-			err = r.verifySegment(s, segment.Headers, open)
+			err = r.verifySegment(s, segment.Headers, txns)
 		default:
-			clear(open) // the segment may have their markers
+			clear(txns.open) // the segment may have their markers
 		}
 		if err := cmp.Or(ctx.Err(), err); err != nil {
-			return nil, err
+			return false, err
 		}
 	}
-	return open, nil
+	return len(txns.open) > 0, nil
 }
 
-// verifySegment reads a segment, and checks that its transaction index has every abort that hides a record. It updates
-// the set of open producers.
-func (r *logReader) verifySegment(s *segmentPlan, mode segment.Mode, open map[int64]bool) error {
-	listed := map[int64]bool{}
+// verifySegment reads a segment, and checks that its transaction index hides exactly the aborted records.
+func (r *logReader) verifySegment(s *segmentPlan, mode segment.Mode, txns transactions) (err error) {
+	var aborts []txnindex.Entry // those whose markers are still to come
 	if s.abortsListed {
-		aborts, err := r.readAborts(s)
-		if err != nil {
+		if aborts, err = r.readAborts(s); err != nil {
 			return err
 		}
-		for _, txn := range aborts {
-			listed[txn.Last] = true
-		}
 	}
-	return r.walk(s, mode, func(h record.Batch, _ int64) error {
+	err = r.walk(s, mode, func(h record.Batch, _ int64) error {
+		producer, offset := h.ProducerID(), h.BaseOffset()
+		_, isOpen := txns.open[producer]
 		if !h.IsControl() {
-			if h.IsTransactional() && h.Count() > 0 && h.LastOffset() >= r.Start {
-				open[h.ProducerID()] = true
+			if !isOpen && h.IsTransactional() && h.Count() > 0 && h.LastOffset() >= r.Start {
+				txns.open[producer] = offset
 			}
 			return nil
 		}
@@ -83,10 +84,56 @@ func (r *logReader) verifySegment(s *segmentPlan, mode segment.Mode, open map[in
 		if !decided {
 			return err
 		}
-		if !marker.Commit && open[h.ProducerID()] && s.abortsListed && !listed[h.BaseOffset()] {
-			return fmt.Errorf("offset %d: %w", h.BaseOffset(), errUnlistedAbort)
+		switch listed := len(aborts) > 0 && aborts[0].Last == offset; {
+		case listed && (marker.Commit || !txns.matches(aborts[0], producer)), len(aborts) > 0 && aborts[0].Last < offset:
+			return fmt.Errorf("offset %d: %w", aborts[0].Last, errWrongAbort)
+		case listed:
+			delete(txns.open, producer)
+			s.limitStable(aborts[0], txns.firstOpen(offset+1))
+			aborts = aborts[1:]
+		case !marker.Commit && isOpen && s.abortsListed:
+			return fmt.Errorf("offset %d: %w", offset, errUnlistedAbort)
 		}
-		delete(open, h.ProducerID())
+		delete(txns.open, producer)
+		txns.ended[producer] = offset
 		return nil
 	})
+	if err == nil && len(aborts) > 0 {
+		return fmt.Errorf("%s: offset %d: %w", s.files[logSuffix].Name, aborts[0].Last, errWrongAbort)
+	}
+	return err
+}
+
+// transactions is what the batches that were read so far show, by producer ID.
+type transactions struct {
+	open  map[int64]int64 // the first readable offset of the open transaction
+	ended map[int64]int64 // the offset of the last marker
+}
+
+// matches reports whether an entry covers all records of a producer's current transaction, and none of an earlier one.
+// It may start before the first record, because compaction removes aborted records.
+func (t transactions) matches(e txnindex.Entry, producer int64) bool {
+	first, isOpen := t.open[producer]
+	previous, hasEnded := t.ended[producer]
+	return e.ProducerID == producer && (!isOpen || e.First <= first) && (!hasEnded || e.First > previous)
+}
+
+// firstOpen returns the first offset of the oldest open transaction, or end if there is none.
+func (t transactions) firstOpen(end int64) int64 {
+	for _, first := range t.open {
+		end = min(end, first)
+	}
+	return end
+}
+
+// limitStable records a lower stable offset for an entry, if it needs one. One that is too high ends a lookup before a
+// later abort. That does not block the import, because a lower value is always safe.
+func (s *segmentPlan) limitStable(e txnindex.Entry, limit int64) {
+	if e.Stable <= limit {
+		return
+	}
+	if s.stable == nil {
+		s.stable = map[int64]int64{}
+	}
+	s.stable[e.Last] = limit
 }
