@@ -25,6 +25,7 @@ type Options struct {
 	Dirs
 	NodeID    int32
 	ClusterID string // empty accepts any
+	Defaults  Defaults
 	Depth     Depth
 	Logger    *slog.Logger // may be nil
 }
@@ -64,7 +65,7 @@ type Plan struct {
 // running. Whatever prevents an import is a blocking finding, except for I/O errors.
 func Check(ctx context.Context, fsys vfs.FS, o Options) (*Plan, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	p := &Plan{fs: fsys, options: o, Origin: Origin{BrokerEpoch: -1}, paths: map[string]string{}}
+	p := &Plan{fs: fsys, options: o, Origin: Origin{BrokerEpoch: -1, Defaults: o.Defaults}, paths: map[string]string{}}
 	checkLogs := func() error { return p.checkLogs(ctx) }
 	for _, step := range []func() error{p.checkState, p.checkIdentity, p.list, p.checkMetadata, checkLogs, p.checkSpace} {
 		if err := p.blockIfDenied(step()); err != nil {

@@ -61,7 +61,7 @@ func (p *Plan) begin() (j *journal, err error) {
 		fs: p.fs, dir: p.options.Data, phase: cmp.Or(p.phase, datadir.Moving),
 	}
 	for _, l := range p.logs {
-		j.Logs[l.ID.String()] = logEnd{TopicID: kraft.UUID(l.ID.TopicID).String(), Offset: l.End, Epoch: l.lastEpoch()}
+		j.Logs[l.ID.String()] = logEnd{TopicID: kraft.UUID(l.ID.TopicID).String(), Start: &l.Start, Offset: l.End, Epoch: l.lastEpoch()}
 	}
 	if len(p.options.all()) > 1 {
 		j.MetadataDir, err = filepath.Abs(p.options.Metadata)

@@ -26,6 +26,14 @@ type Origin struct {
 	DirectoryID [16]byte `json:"directoryId"` // zero before Kafka 3.7
 	Clean       bool     `json:"clean"`       // the broker shut down cleanly
 	BrokerEpoch int64    `json:"brokerEpoch"` // of that shutdown, or -1
+
+	Defaults Defaults `json:"defaults,omitzero"`
+}
+
+// Defaults are the static settings of a node that an import turns into cluster-wide defaults.
+type Defaults struct {
+	MinISR          int32 `json:"minIsr"` // 0 if it is not set
+	UncleanElection bool  `json:"uncleanElection"`
 }
 
 // journal is the record of an import. The name of its file is the phase.
@@ -44,6 +52,7 @@ type journal struct {
 // logEnd is where a log ended at the import.
 type logEnd struct {
 	TopicID string `json:"topicId"`
+	Start   *int64 `json:"start,omitempty"` // release 0.4.0 omits it
 	Offset  int64  `json:"offset"`
 	Epoch   int32  `json:"epoch"`
 }

@@ -24,6 +24,9 @@ type Written struct {
 	Last  int64  `json:"lastOffset"`
 }
 
+// Deleted is a range of Kafka's offsets that DeleteRecords or retention has removed since the import.
+type Deleted Written
+
 // ClusterLoss is the part of a Loss that a node's metadata shows.
 type ClusterLoss struct {
 	// Changes describes the changes to topics, configurations, ACLs, quotas and users.
@@ -36,6 +39,7 @@ type ClusterLoss struct {
 // Loss is what an undo discards.
 type Loss struct {
 	Written []Written
+	Deleted []Deleted // these records return
 	ClusterLoss
 	// Unlisted is why the other fields are incomplete, or nil.
 	Unlisted error
@@ -43,7 +47,7 @@ type Loss struct {
 
 // NeedsAccept reports whether the undo may lose anything.
 func (l Loss) NeedsAccept() bool {
-	return len(l.Written)+len(l.Changes)+len(l.OtherBrokers) > 0 || l.Unlisted != nil
+	return len(l.Written)+len(l.Deleted)+len(l.Changes)+len(l.OtherBrokers) > 0 || l.Unlisted != nil
 }
 
 // UndoOptions configure Undo.
@@ -166,21 +170,22 @@ func (j *journal) checkOriginals() error {
 }
 
 func (j *journal) loss(o UndoOptions) (lost Loss) {
-	lost.Written, lost.Unlisted = j.written()
+	logsErr := j.compareLogs(&lost)
 	hasRun, err := vfs.Exists(j.fs, filepath.Join(j.dir, raftLogName))
 	if hasRun {
 		lost.ClusterLoss, err = o.ReadClusterLoss(j.dirs())
 	}
-	lost.Unlisted = cmp.Or(lost.Unlisted, err)
+	lost.Unlisted = cmp.Or(logsErr, err)
 	return lost
 }
 
-func (j *journal) written() (all []Written, err error) {
+// compareLogs adds the written and the deleted records to a Loss.
+func (j *journal) compareLogs(lost *Loss) error {
 	if j.rebuilt {
-		return nil, errCorruptJournal
+		return errCorruptJournal
 	}
 	if err := storage.ReplayWAL(j.fs, j.dir); err != nil {
-		return nil, err
+		return err
 	}
 	extents, err := storage.ReadExtents(j.fs, j.dir)
 	for _, e := range extents {
@@ -190,12 +195,15 @@ func (j *journal) written() (all []Written, err error) {
 			if i := slices.IndexFunc(e.Epochs, func(x storage.Epoch) bool { return x.Epoch > imported.Epoch }); i >= 0 {
 				first = min(first, e.Epochs[i].Start) // lower after a truncation
 			}
+			if start := min(e.Start, imported.Offset); imported.Start != nil && *imported.Start < start {
+				lost.Deleted = append(lost.Deleted, Deleted{Log: e.ID.String(), First: *imported.Start, Last: start - 1})
+			}
 		}
 		if first < e.End {
-			all = append(all, Written{Log: e.ID.String(), First: first, Last: e.End - 1})
+			lost.Written = append(lost.Written, Written{Log: e.ID.String(), First: first, Last: e.End - 1})
 		}
 	}
-	return all, err
+	return err
 }
 
 // restore moves the originals back, and only then admits Kafka.

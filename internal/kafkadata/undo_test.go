@@ -333,3 +333,19 @@ func TestCorruptJournal(t *testing.T) {
 		}
 	}
 }
+
+func TestUndoListsDeletedRecordsThatReturn(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.checkpoint(logStartsName, 2)
+	f.mustImport()
+	if lost, err := Undo(f.fs, f.dirs, UndoOptions{DryRun: true}); err != nil || lost.NeedsAccept() {
+		t.Fatalf("Kafka's own deletion gives %+v, error %v", lost, err)
+	}
+	_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+	f.ok(l.TrimBefore(8))
+	stop()
+	if lost, err := Undo(f.fs, f.dirs, UndoOptions{}); !errors.Is(err, ErrNotAccepted) || !slices.Equal(lost.Deleted, []Deleted{{"orders-0", 2, 7}}) {
+		t.Fatal(lost, err)
+	}
+}

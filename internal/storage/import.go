@@ -105,9 +105,10 @@ func (x *IndexBuilder) Files() map[string][]byte {
 	}
 }
 
-// Extent is the end and the leader epochs of a stopped node's log.
+// Extent is the offsets and the leader epochs of a stopped node's log.
 type Extent struct {
 	ID     LogID
+	Start  int64 // as of the last checkpoint; it includes tiered records
 	End    int64
 	Epochs []Epoch
 }
@@ -131,10 +132,11 @@ func ReadExtents(fsys vfs.FS, dir string) ([]Extent, error) {
 	var extents []Extent
 	for _, name := range slices.Sorted(maps.Keys(logs)) {
 		path, id := filepath.Join(dir, name), points.identify(fsys, dir, logs[name].id)
-		from := points.line(id).point
+		line := points.line(id)
+		from := line.point
 		p, _ := vfs.ReadFile(fsys, filepath.Join(path, epochsName)) // a new log has no such file
 		saved, _ := decodeEpochs(p)
-		e := Extent{ID: id, End: from.offset, Epochs: cutEpochs(saved, from.offset)}
+		e := Extent{ID: id, Start: line.logStart(), End: from.offset, Epochs: cutEpochs(saved, from.offset)}
 		files, err := listSegments(fsys, path)
 		for _, s := range files {
 			if s.base >= from.base && err == nil {

@@ -22,6 +22,7 @@ type undoResult struct {
 	Restored     bool                `json:"restored"`
 	NeedsAccept  bool                `json:"needsAccept"`
 	Written      []kafkadata.Written `json:"written"`
+	Deleted      []kafkadata.Deleted `json:"deleted"`
 	Changes      []string            `json:"changes"`
 	OtherBrokers []int32             `json:"otherBrokers"`
 }
@@ -35,7 +36,7 @@ func undoCommand(g *command.Globals) *cobra.Command {
 		Long: "Restores the files that Kafka had before the import, and removes Chronik's. Stop all nodes, and run it on each before\n" +
 			"you start Kafka. Without an argument, it uses the directories of the node's configuration.\n\n" +
 			"Everything since the import is lost: records, committed offsets, and changes to topics, configurations, users and ACLs.\n" +
-			"The command lists this node's new records and the changes, and then requires --accept. It also requires --accept if\n" +
+			"The command lists this node's new and deleted records and the changes, and then requires --accept. It also does so if\n" +
 			"another broker has run, which may have new records. To keep everything, use 'kafka export' instead. That needs all\n" +
 			"nodes, so check each with --dry-run before you undo the first.",
 		Example: "  chronik-server kafka undo /var/lib/kafka/data --dry-run\n  chronik-server kafka undo --config /etc/kafka/server.properties --accept",
@@ -91,7 +92,8 @@ func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions
 func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 	r := command.Result{Value: undoResult{
 		Restored: restored, NeedsAccept: lost.NeedsAccept(), Written: append([]kafkadata.Written{}, lost.Written...),
-		Changes: append([]string{}, lost.Changes...), OtherBrokers: append([]int32{}, lost.OtherBrokers...),
+		Deleted: append([]kafkadata.Deleted{}, lost.Deleted...), Changes: append([]string{}, lost.Changes...),
+		OtherBrokers: append([]int32{}, lost.OtherBrokers...),
 	}}
 	for _, w := range lost.Written {
 		r.Names = append(r.Names, w.Log)
@@ -102,6 +104,9 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 		}
 		for _, w := range lost.Written {
 			t.Row(w.Log, strconv.FormatInt(w.First, 10), strconv.FormatInt(w.Last, 10))
+		}
+		for _, d := range lost.Deleted {
+			t.Line("since the import: deleted offsets %d to %d of %s, which an undo brings back", d.First, d.Last, d.Log)
 		}
 		for _, change := range lost.Changes {
 			t.Line("since the import: %s", change)
@@ -126,6 +131,7 @@ func readClusterLoss(dirs kafkadata.Dirs) (loss kafkadata.ClusterLoss, _ error) 
 	if err != nil {
 		return loss, err
 	}
+	origin, _ := kafkadata.LoadOrigin(vfs.OS{}, dirs.Data)      // the undo reports a corrupt journal
 	imported, _ := translate.Metadata(original, current.Voters) // the import has reported the findings
-	return drift.Since(imported, current.Image, meta.NodeID), nil
+	return drift.Since(imported, current.Image, meta.NodeID, origin.Defaults), nil
 }

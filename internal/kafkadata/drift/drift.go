@@ -14,7 +14,7 @@ import (
 )
 
 // Since compares the current image of a node with the image that the import has created.
-func Since(imported, current *metadata.Image, node int32) (loss kafkadata.ClusterLoss) {
+func Since(imported, current *metadata.Image, node int32, static kafkadata.Defaults) (loss kafkadata.ClusterLoss) {
 	if current.KafkaOrigin() == nil || current.Seeding().Remaining > 0 {
 		return loss // the node has not served clients
 	}
@@ -32,18 +32,24 @@ func Since(imported, current *metadata.Image, node int32) (loss kafkadata.Cluste
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(after)) {
-		if _, found := before[name]; !found && !automatic(current, name) {
+		if _, found := before[name]; !found && !automatic(current, static, name, after[name]) {
 			loss.Changes = append(loss.Changes, "created "+name)
 		}
 	}
 	return loss
 }
 
-// automatic reports whether the cluster itself creates what a key of describe names. Coordinators create their topics, whose
-// records an undo lists. The controller creates the default minimum ISR from a static setting, which Kafka still has.
-func automatic(img *metadata.Image, name string) bool {
+// automatic reports whether the cluster itself creates an entry of describe. Coordinators create their topics, whose
+// records an undo lists. The controller creates two defaults from static settings, which Kafka still has.
+func automatic(img *metadata.Image, static kafkadata.Defaults, name, state string) bool {
+	switch name {
+	case "setting min.insync.replicas of broker defaults":
+		return state == fmt.Sprint(static.MinISR)
+	case "setting unclean.leader.election.enable of broker defaults":
+		return state == fmt.Sprint(static.UncleanElection)
+	}
 	topic, isTopic := strings.CutPrefix(name, "topic ")
-	return isTopic && img.IsInternalTopic(topic) || name == "setting min.insync.replicas of broker defaults"
+	return isTopic && img.IsInternalTopic(topic)
 }
 
 // describe maps the name of everything that users create to a text that changes with it.
@@ -56,6 +62,9 @@ func describe(img *metadata.Image) map[string]string {
 		for name, value := range r.Configs {
 			all[fmt.Sprintf("setting %s of %v %s", name, config.Kind(r.Type), cmp.Or(r.Name, "defaults"))] = value
 		}
+	}
+	for _, m := range img.Mirrors() {
+		all["mirror "+m.GetName()] = "" // Kafka has none, so it can only be new
 	}
 	for b := range img.ACLs().All() {
 		name := fmt.Sprintf("ACL of %s on %s", b.Principal, b.Name)

@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
+
+var static = kafkadata.Defaults{MinISR: 1, UncleanElection: true}
 
 func TestSince(t *testing.T) {
 	topic := func(id byte, name string) *metadata.Record { return metadata.TopicRecord(metadata.ID{id}, name) }
@@ -23,10 +26,10 @@ func TestSince(t *testing.T) {
 		topic(1, "same"), topic(2, "altered"), metadata.BrokerRecord(&metadata.Broker{ID: 3, Fenced: true, Listeners: listeners}),
 	})
 	started, _ := imported.Apply(2, []*metadata.Record{arrived(1), topic(3, metadata.OffsetsTopic)})
-	if loss := Since(imported, started, 1); loss.Changes != nil || loss.OtherBrokers != nil {
+	if loss := Since(imported, started, 1, static); loss.Changes != nil || loss.OtherBrokers != nil {
 		t.Errorf("the only broker that has run loses %+v", loss)
 	}
-	if loss := Since(imported, started, 9); !slices.Equal(loss.OtherBrokers, []int32{1}) {
+	if loss := Since(imported, started, 9, static); !slices.Equal(loss.OtherBrokers, []int32{1}) {
 		t.Errorf("a controller loses %+v", loss)
 	}
 
@@ -41,17 +44,17 @@ func TestSince(t *testing.T) {
 	want := []string{
 		"changed topic altered", "created ACL of User:ann on fresh", "created quota of user=<default>", "created setting a of group g", "created topic fresh",
 	}
-	if got := Since(imported, current, 1).Changes; !slices.Equal(got, want) {
+	if got := Since(imported, current, 1, static).Changes; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := Since(current, started, 1).Changes; !slices.Contains(got, "deleted topic fresh") {
+	if got := Since(current, started, 1, static).Changes; !slices.Contains(got, "deleted topic fresh") {
 		t.Errorf("got %q without the deleted topic", got)
 	}
 }
 
 func TestChangesToWhatTheClusterCreatesAreListed(t *testing.T) {
 	state := func(value string) []*metadata.Record {
-		settings := map[string]string{"min.insync.replicas": value}
+		settings := map[string]string{"min.insync.replicas": value, "unclean.leader.election.enable": "true"}
 		defaults := metadata.Resource{Type: metadata.ResourceBroker, Configs: settings}
 		return []*metadata.Record{defaults.Record(), metadata.ConfigRecord(metadata.OffsetsTopic, settings)}
 	}
@@ -60,11 +63,15 @@ func TestChangesToWhatTheClusterCreatesAreListed(t *testing.T) {
 	})
 	created, _ := without.Apply(2, append([]*metadata.Record{metadata.TopicRecord(metadata.ID{1}, metadata.OffsetsTopic)}, state("1")...))
 	changed, _ := created.Apply(3, state("2"))
-	if got := Since(without, created, 1).Changes; got != nil {
+	if got := Since(without, created, 1, static).Changes; got != nil {
 		t.Errorf("the creation is listed: %q", got)
 	}
 	want := []string{"changed setting min.insync.replicas of broker defaults", "changed topic " + metadata.OffsetsTopic}
-	if got := Since(created, changed, 1).Changes; !slices.Equal(got, want) {
+	if got := Since(created, changed, 1, static).Changes; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+	want = []string{"created setting min.insync.replicas of broker defaults"}
+	if got := Since(without, changed, 1, static).Changes; !slices.Equal(got, want) {
+		t.Errorf("a value that differs from the static one gives %q, want %q", got, want)
 	}
 }

@@ -48,6 +48,7 @@ func Propose(fsys vfs.FS, cfg *config.Config, log *kraft.Log) (*Proposal, error)
 func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata.Depth, log *slog.Logger) (*kafkadata.Plan, *metadata.Image, error) {
 	plan, err := kafkadata.Check(ctx, fsys, kafkadata.Options{
 		Dirs: Dirs(cfg), NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Depth: depth, Logger: log,
+		Defaults: kafkadata.Defaults{MinISR: cfg.MinInsyncReplicas, UncleanElection: cfg.UncleanLeaderElection},
 	})
 	if err != nil || plan.Metadata == nil {
 		return plan, nil, err
