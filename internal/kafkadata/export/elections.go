@@ -30,6 +30,21 @@ func (t *translation) suspendUncleanElections() {
 	}
 }
 
+// staticUncleanElections blocks the export if Kafka would get the setting from a node's configuration. Chronik reads it there
+// only when it bootstraps a cluster.
+func (r *report) staticUncleanElections(c *config.Config, image *kraft.Image) {
+	if !c.UncleanLeaderElection || image.Configs[kraft.Resource{Type: int8(config.KindBroker)}][uncleanElection] != "" {
+		return
+	}
+	for _, topic := range image.Topics {
+		if replicated(topic) && image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: topic.Name}][uncleanElection] == "" {
+			r.block("static settings", uncleanElection+"=true has no effect in this cluster, but Kafka would elect a stale follower that starts first",
+				"remove it from the configuration of all nodes")
+			return
+		}
+	}
+}
+
 func replicated(topic kraft.TopicImage) bool {
 	for _, p := range topic.Partitions {
 		if len(p.Replicas) > 1 {

@@ -2,15 +2,19 @@ package export_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 func translate(t *testing.T, records ...*metadata.Record) *export.Snapshot {
@@ -139,5 +143,53 @@ func TestNoLineStopsKafka(t *testing.T) {
 		if !strings.Contains(report, want) {
 			t.Errorf("the report lacks %q: %s", want, report)
 		}
+	}
+}
+
+func TestAStaticUncleanElectionBlocksUnlessItIsOverridden(t *testing.T) {
+	cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_UNCLEAN_LEADER_ELECTION_ENABLE=true"}})
+	check(t, err)
+	id, settings := metadata.ID{1}, map[string]string{"unclean.leader.election.enable": "true"}
+	p := &metadata.Partition{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Directories: make([]metadata.ID, 2)}
+	topic := []*metadata.Record{metadata.TopicRecord(id, "t"), metadata.PartitionRecord(id, p)}
+	defaults := metadata.Resource{Type: metadata.ResourceBroker, Configs: settings}
+	for name, records := range map[string][]*metadata.Record{
+		"blocked":         topic,
+		"no replicas":     nil,
+		"topic setting":   append(slices.Clip(topic), metadata.ConfigRecord("t", settings)),
+		"cluster default": append(slices.Clip(topic), defaults.Record()),
+	} {
+		if err := export.Blocked(export.StaticSettings(cfg, translate(t, records...))); (err != nil) != (name == "blocked") {
+			t.Errorf("%s: got error %v", name, err)
+		}
+	}
+}
+
+func TestSettingsOfAPropertiesFileAreNamed(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "chronik.properties")
+	check(t, os.WriteFile(file, []byte("log.retention.ms=-1\n"), 0o600))
+	cfg, err := config.Load(config.Sources{File: file, Translator: kafkaconf.Translator(kafkaconf.Host{})})
+	check(t, err)
+	if report := fmt.Sprint(export.StaticSettings(cfg, translate(t))); !strings.Contains(report, "otherwise copy log.retention.ms") {
+		t.Errorf("the report lacks the retention: %s", report)
+	}
+}
+
+func TestHostsOfACLsHaveJavasForm(t *testing.T) {
+	var records []*metadata.Record
+	for _, host := range []string{"2001:DB8::5", "2001:db8:0:0:0:0:0:5", "::ffff:10.0.0.1", "2001:db8::/32", "*"} {
+		records = append(records, metadata.ACLRecord(acl.Binding{
+			Resource: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:ann", Host: host, Operation: acl.Read, Permission: acl.Deny,
+		}))
+	}
+	s := translate(t, records...)
+	var got []string
+	for _, entry := range s.Image.ACLs {
+		got = append(got, entry.Host)
+	}
+	slices.Sort(got)
+	want := []string{"*", "10.0.0.1", "2001:db8:0:0:0:0:0:5", "2001:db8::/32"}
+	if !slices.Equal(got, want) || !strings.Contains(fmt.Sprint(s.Findings), "the host becomes 10.0.0.1") {
+		t.Errorf("the hosts are %q, want %q; findings %v", got, want, s.Findings)
 	}
 }

@@ -16,6 +16,7 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
 	r.givenSettings(c)
 	r.replicationDefaults(c, s.Image)
+	r.staticUncleanElections(c, s.Image)
 	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
 		r.add(kafkadata.Dropped, "tiered storage", "Kafka does not start with "+config.TieringEnable+"=true unless it has a storage plugin",
 			"leave it out of server.properties")
@@ -27,16 +28,21 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	return r.findings()
 }
 
-// givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form.
+// givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form. It also names those
+// in Kafka's form, because the operator may write a new server.properties.
 func (r *report) givenSettings(c *config.Config) {
 	readByKafka := map[config.Origin]bool{}
 	for _, note := range c.Notes() {
 		readByKafka[note.Origin] = true
 	}
-	var own []string
+	var own, reusable []string
 	for _, v := range c.Values() {
 		switch name := v.Property.Name; {
-		case v.Origin.Kind == config.FromDefault || readByKafka[v.Origin] || name == "data.dir" || name == config.TieringEnable:
+		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
+		case readByKafka[v.Origin]:
+			if !isOwn(v.Property) {
+				reusable = append(reusable, name)
+			}
 		case isOwn(v.Property):
 			own = append(own, name)
 		case name == "listeners" || name == "listener.security.protocol.map": // the line would replace the controller listener
@@ -45,6 +51,10 @@ func (r *report) givenSettings(c *config.Config) {
 		default:
 			r.changedDefault("Kafka uses its defaults for "+name, name, v.Shown())
 		}
+	}
+	if len(reusable) > 0 {
+		r.add(kafkadata.Kept, "static settings", "they apply only if Kafka gets this node's properties file or KAFKA_* variables",
+			"otherwise copy "+strings.Join(reusable, ", "))
 	}
 	if len(own) > 0 {
 		r.add(kafkadata.Dropped, "static settings", "Kafka does not have "+strings.Join(own, ", "), "")

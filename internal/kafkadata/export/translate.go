@@ -183,11 +183,16 @@ func (t *translation) access() {
 	for b := range t.from.ACLs().All() {
 		e := kraft.AccessControlEntry{
 			ResourceType: int8(b.Resource), ResourceName: b.Name, PatternType: int8(b.Pattern),
-			Principal: b.Principal, Host: b.Host, Operation: int8(b.Operation), PermissionType: int8(b.Permission),
+			Principal: b.Principal, Host: kraft.MatchingHost(b.Host), Operation: int8(b.Operation), PermissionType: int8(b.Permission),
+		}
+		if e.Host != b.Host {
+			t.add(kafkadata.Translated, "ACLs from "+b.Host, "the host becomes "+e.Host+", because Kafka compares it as text", "")
 		}
 		sum := sha256.Sum256(fmt.Appendf(nil, "%#v", e))
 		copy(e.ID[:], sum[:])
-		t.apply(e)
+		if _, exists := t.to.ACLs[e.ID]; !exists { // another ACL may differ only in the spelling of its host
+			t.apply(e)
+		}
 	}
 	for _, q := range t.from.ClientQuotas() {
 		var entity []kraft.QuotaEntity

@@ -28,6 +28,10 @@ func (t *translator) acls() {
 			t.block(subject, err.Error(), "delete it in Kafka with kafka-acls --remove")
 			continue
 		}
+		if kraft.MatchingHost(from.Host) != from.Host {
+			t.add(kafkadata.Changed, subject, "it takes effect, whereas Kafka matches no client with this spelling of the address; "+
+				"delete it to keep Kafka's behavior")
+		}
 		t.emit(subject, metadata.ACLRecord(binding))
 	}
 	t.keep("ACLs", len(t.from.ACLs))

@@ -1,0 +1,30 @@
+package kraft
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+)
+
+// MatchingHost returns the spelling in which Kafka matches the host of an ACL. Kafka compares it as text with Java's form
+// of the client's address, which has all eight groups of an IPv6 address and no IPv4-mapped prefix. A wildcard or a
+// network stays unchanged.
+func MatchingHost(host string) string {
+	address, err := netip.ParseAddr(host)
+	if err != nil {
+		return host
+	}
+	if address = address.Unmap(); address.Is4() {
+		return address.String()
+	}
+	p := address.As16()
+	var groups []string
+	for i := 0; i < len(p); i += 2 {
+		groups = append(groups, fmt.Sprintf("%x", int(p[i])<<8|int(p[i+1])))
+	}
+	text := strings.Join(groups, ":")
+	if address.Zone() != "" {
+		text += "%" + address.Zone()
+	}
+	return text
+}
