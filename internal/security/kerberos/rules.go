@@ -27,8 +27,8 @@ type rule struct {
 	isDefault   bool
 	components  int
 	format      string
-	filter      *javaregexp.Pattern // nil: every principal
-	pattern     *javaregexp.Pattern // nil: no substitution
+	filter      *javaregexp.Exact // nil: every principal
+	pattern     *javaregexp.Exact // nil: no substitution
 	replacement javaregexp.Replacement
 	global      bool
 	letterCase  string // "L", "U" or ""
@@ -48,8 +48,8 @@ var (
 func ParseRules(items []string) (Rules, error) {
 	var rules Rules
 	room := maxRulesSize
-	compile := func(pattern string) (*javaregexp.Pattern, error) {
-		compiled, err := javaregexp.Compile(pattern, room)
+	compile := func(pattern string) (*javaregexp.Exact, error) {
+		compiled, err := javaregexp.CompileExact(pattern, room)
 		if err == nil {
 			room -= compiled.Size()
 		}
@@ -65,7 +65,7 @@ func ParseRules(items []string) (Rules, error) {
 	return rules, nil
 }
 
-func parseRule(text string, compile func(string) (*javaregexp.Pattern, error)) (r rule, err error) {
+func parseRule(text string, compile func(string) (*javaregexp.Exact, error)) (r rule, err error) {
 	if text == "DEFAULT" {
 		return rule{isDefault: true}, nil
 	}
@@ -103,18 +103,16 @@ func (rules Rules) user(p principal, defaultRealm string) (string, error) {
 		return "", errors.New("the principal is not of the form name@REALM or name/host@REALM")
 	}
 	for _, r := range rules {
-		name, applies := r.apply(parameters, defaultRealm)
+		name, applies, err := r.apply(parameters, defaultRealm)
 		switch {
+		case err != nil:
+			return "", err
 		case !applies:
 			continue
 		case isAmbiguous(name):
 			return "", fmt.Errorf("sasl.kerberos.principal.to.local.rules maps the principal to %q, which is empty or contains / or @", name)
-		case r.letterCase == "L":
-			return javaregexp.ToLower(name), nil
-		case r.letterCase == "U":
-			return javaregexp.ToUpper(name), nil
 		}
-		return name, nil
+		return r.changeCase(name)
 	}
 	return "", fmt.Errorf("no rule in sasl.kerberos.principal.to.local.rules matches the principal (the default realm is %q)", defaultRealm)
 }
@@ -124,27 +122,50 @@ func isAmbiguous(part string) bool {
 	return part == "" || !utf8.ValidString(part) || strings.ContainsAny(part, "/@") || strings.ContainsFunc(part, unicode.IsControl)
 }
 
+// errInexact rejects a principal that Kafka might map to another user. Skipping the rule could do so too.
+var errInexact = errors.New("a rule in sasl.kerberos.principal.to.local.rules might treat the principal's non-ASCII " +
+	"characters differently than in Kafka; map the principal with an earlier rule that only spells out its name")
+
 // apply returns the name for the realm and the components of a principal, before a change of case.
-func (r *rule) apply(parameters []string, defaultRealm string) (name string, applies bool) {
+func (r *rule) apply(parameters []string, defaultRealm string) (name string, applies bool, _ error) {
 	if r.isDefault {
-		return parameters[1], parameters[0] == defaultRealm
+		return parameters[1], parameters[0] == defaultRealm, nil
 	}
 	if len(parameters)-1 != r.components {
-		return "", false
+		return "", false, nil
 	}
 	name = parameter().ReplaceAllStringFunc(r.format, func(reference string) string {
 		n, _ := strconv.Atoi(reference[1:]) // parseRule has checked it
 		return parameters[n]
 	})
 	switch {
+	case r.filter != nil && !r.filter.IsExactFor(name):
+		return "", false, errInexact
 	case r.filter != nil && !r.filter.Matches(name):
-		return "", false
+		return "", false, nil
 	case r.pattern == nil:
-		return name, true
+		return name, true, nil
+	case !r.pattern.IsExactFor(name):
+		return "", false, errInexact
 	case r.global:
-		return r.pattern.ReplaceAll(name, r.replacement), true
+		return r.pattern.ReplaceAll(name, r.replacement), true, nil
 	}
-	return r.pattern.ReplaceFirst(name, r.replacement), true
+	return r.pattern.ReplaceFirst(name, r.replacement), true, nil
+}
+
+func (r *rule) changeCase(name string) (string, error) {
+	convert := javaregexp.ToLower
+	switch r.letterCase {
+	case "":
+		return name, nil
+	case "U":
+		convert = javaregexp.ToUpper
+	}
+	converted := convert(name)
+	if !javaregexp.IsCaseExact(name, converted) {
+		return "", errInexact
+	}
+	return converted, nil
 }
 
 // NeedDefaultRealm reports whether the rules can map no principal without a default realm.

@@ -60,6 +60,30 @@ func TestUnicodeFlagKeepsMatchesGreedy(t *testing.T) {
 	}
 }
 
+// Each rejected name is one that Kafka maps to another user than Go's packages would.
+func TestUncertainNamesAreRejected(t *testing.T) {
+	for _, tt := range []struct{ rule, name, want string }{
+		{"s/(?i)kafka/root/", "\u212aafka", "rejected"},
+		{"s/(?i)sam/root/", "\u017fam", "rejected"},
+		{"s/(?i)R/x/", "jürgen", "user:jüxgen"},
+		{`s/\brgen//`, "jürgen", "rejected"},
+		{`(j\B.*),DEFAULT`, "jürgen", "rejected"},
+		{`s/(?U)\W//g`, "jürgen", "rejected"},
+		{`s/\b/_/g`, "a.b", "user:_a_._b_"},
+		{"s/$/x/", "a\u2028", "rejected"},
+		{"s//-/g", "\U0001f600", "rejected"},
+		{`(\p{L}+)`, "jürgen", "user:jürgen"},
+		{`(\p{L}+)`, "\u2c2f", "rejected"},
+		{"/L", "ΑΣ1Α", "rejected"},
+		{"/L", "\u2c2f", "rejected"},
+		{"/L", "Aさく.ก", "user:aさく.ก"},
+	} {
+		if got := mapName("RULE:[1:$1]"+tt.rule, tt.name+"@"+realm); got != tt.want {
+			t.Errorf("%s maps %s to %s, want %s", tt.rule, tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestInvalidRules(t *testing.T) {
 	for rule, want := range map[string]string{
 		"default":                  "use DEFAULT or RULE:",
@@ -67,6 +91,14 @@ func TestInvalidRules(t *testing.T) {
 		"RULE:[1:$2]":              "the format has $2; use $0 to $1",
 		"RULE:[1:$x]":              "the format has $;",
 		"RULE:[1:$1]s/(a)/$2/":     "refers to group 2",
+		`RULE:[1:$1]s/\p{Punct}//`: "another meaning in Java",
+		"RULE:[1:$1]s/(?i)ü/ue/":   "only to ASCII",
+		"RULE:[1:$1]s/(?iU)@.*//":  "write the flag U separately",
+		`RULE:[1:$1](\0141)`:       "octal escapes",
+		"RULE:[1:$1]([].])":        "escape ]",
+		"RULE:[1:$1](a{01})":       "escape {",
+		"RULE:[1:$1]s/a(?i){2}//":  "nothing to repeat",
+		"RULE:[1:$1]s/(a*)*/$1/":   "can match an empty text",
 		"RULE:[1:$1]s/(?=a)/b/":    "unsupported pattern",
 		"RULE:[1:$1]([a-z&&[^b]])": "nested character class",
 		"RULE:[1:$1](" + strings.Repeat("x{1000}", 30) + ")": "too large",
