@@ -29,7 +29,8 @@ func kerberosProperties() []Property {
 		{
 			Name: "kerberos.config.file", Type: String, Own: true, Unset: true,
 			Doc: "The krb5.conf from which GSSAPI listeners take default_realm, clockskew and permitted_enctypes. If unset, the " +
-				"node reads the files in KRB5_CONFIG, or else /etc/krb5.conf if it exists. It replaces Java's java.security.krb5.conf.",
+				"node reads the files in KRB5_CONFIG, or else /etc/krb5.conf if it exists. With Kafka's settings, /etc/krb5.conf comes " +
+				"first. It replaces Java's java.security.krb5.conf.",
 			field: func(s *Settings) any { return &s.KerberosConfigFile },
 		},
 		{

@@ -58,6 +58,7 @@ func (s *Set) ReadJVMOptions() {
 // ReadJAAS applies a JAAS file to each mechanism of a SASL listener that has no sasl.jaas.config.
 func (s *Set) ReadJAAS(path string, origin config.Origin) {
 	note := config.Note{Name: JAASOption, Origin: origin, Outcome: config.Ignored, Detail: "No listener needs the JAAS file"}
+	s.preferJAASFile()
 	for _, listener := range s.SASLListeners() {
 		for _, mechanism := range s.mechanisms(listener) {
 			property := mechanism + ".sasl.jaas.config"

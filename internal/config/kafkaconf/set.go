@@ -36,8 +36,13 @@ func (s *Set) Add(settings ...config.Foreign) {
 	}
 	s.declareMounts(settings)
 	for _, f := range settings {
+		written := f.Name
 		if p := config.Lookup(f.Name); p != nil {
 			f.Name = p.Name
+		}
+		if isMisspelledKerberos(written, f.Name) {
+			s.Note(config.Note{Name: written, Origin: f.Origin, Outcome: config.Ignored, Detail: "As in Kafka, the listener must be in lower case"})
+			continue
 		}
 		s.Note(config.Note{Name: f.Name, Origin: f.Origin})
 		s.Put(f.Name, s.resolve(f.Input))

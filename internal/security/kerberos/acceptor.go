@@ -1,9 +1,11 @@
 package kerberos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/iana"
@@ -34,6 +36,7 @@ type Acceptor struct {
 	options   AcceptorOptions
 	service   principal
 	permitted enctypes
+	sessions  enctypes // the permitted types that session keys may have
 	keys      *keyring
 }
 
@@ -43,16 +46,42 @@ func NewAcceptor(o AcceptorOptions) (*Acceptor, error) {
 	if err != nil {
 		return nil, err
 	}
-	permitted := permittedEnctypes(o.Config.PermittedEnctypes)
+	if err := checkService(service, o.Config); err != nil {
+		return nil, err
+	}
+	permitted, sessions := permittedEnctypes(o.Config.PermittedEnctypes), sessionEnctypes(o.Config.PermittedEnctypes)
+	if len(sessions) == 0 {
+		return nil, fmt.Errorf("permitted_enctypes in krb5.conf names no supported encryption type; %s", enctypesAdvice)
+	}
 	keys := &keyring{fs: o.FS, path: o.Keytab, service: service, permitted: permitted, log: o.Logger}
 	if err := keys.load(); err != nil {
 		return nil, err
 	}
-	return &Acceptor{options: o, service: service, permitted: permitted, keys: keys}, nil
+	return &Acceptor{options: o, service: service, permitted: permitted, sessions: sessions, keys: keys}, nil
+}
+
+// checkService rejects a principal with which Kafka authenticates no client. Java looks for the keys under the host
+// in lower case, and in the realm that krb5.conf gives that host.
+func checkService(service principal, config *krb5conf.Config) error {
+	if len(service.components) == 1 {
+		return nil
+	}
+	host := service.components[1]
+	if len(service.components) > 2 || host != strings.ToLower(host) {
+		return fmt.Errorf("clients cannot request a ticket for %s; use service/host@REALM with the host in lower case", service)
+	}
+	if realm := cmp.Or(config.RealmOf(host), config.DefaultRealm, service.realm); realm != service.realm {
+		return fmt.Errorf("the principal is %s, but the Kerberos configuration puts its host in the realm %s; "+
+			"correct the default realm, or add \"%s = %s\" to [domain_realm] in krb5.conf", service, realm, host, service.realm)
+	}
+	return nil
 }
 
 // ServiceName returns what clients must set as sasl.kerberos.service.name.
 func (a *Acceptor) ServiceName() string { return a.service.components[0] }
+
+// maxMicroseconds bounds the fraction of a second in an authenticator.
+const maxMicroseconds = 999_999
 
 // retriable is a rejection that a later attempt of the same client may avoid.
 type retriable struct{ error }
@@ -101,18 +130,19 @@ func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart,
 
 // authenticate verifies that a ticket is valid now, and that the client has just used its session key.
 func (a *Acceptor) authenticate(ticket *messages.EncTicketPart, sealed types.EncryptedData) (*types.Authenticator, error) {
-	if err := a.permitted.check("session key", ticket.Key.KeyType); err != nil {
+	if err := a.sessions.check("session key", ticket.Key.KeyType); err != nil {
 		return nil, err
 	}
 	var proof types.Authenticator
-	if sealed.EType != ticket.Key.KeyType || decrypt(sealed, ticket.Key, keyusage.AP_REQ_AUTHENTICATOR, proof.Unmarshal) != nil {
-		return nil, errors.New("the authenticator cannot be decrypted: it was altered, or belongs to another ticket")
+	parse := authenticatorLayout.before(proof.Unmarshal)
+	if sealed.EType != ticket.Key.KeyType || decrypt(sealed, ticket.Key, keyusage.AP_REQ_AUTHENTICATOR, parse) != nil {
+		return nil, errors.New("the authenticator cannot be decrypted: it is malformed, was altered, or belongs to another ticket")
 	}
 	client := principal{ticket.CName.NameString, ticket.CRealm}
 	now, skew := time.UnixMilli(a.options.Clock.NowMillis()), a.options.Config.ClockSkew
 	sent := proof.CTime.Add(time.Duration(proof.Cusec) * time.Microsecond)
 	switch offset := now.Sub(sent).Abs(); {
-	case proof.AVNO != iana.PVNO:
+	case proof.AVNO != iana.PVNO || proof.Cusec < 0 || proof.Cusec > maxMicroseconds:
 		return nil, errMalformed
 	case !client.equal(principal{proof.CName.NameString, proof.CRealm}):
 		return nil, errors.New("the authenticator names another client than the ticket")

@@ -11,15 +11,15 @@ import (
 // enctype is a supported encryption type.
 type enctype struct {
 	id    int32
-	names []string // the standard name, and then the aliases and families of krb5.conf
+	names []string // the standard name, and then the aliases of krb5.conf
 }
 
 // supported lists the encryption types in the order of preference.
 var supported = []enctype{
-	{etypeID.AES256_CTS_HMAC_SHA1_96, []string{"aes256-cts-hmac-sha1-96", "aes256-cts", "aes256-sha1", "aes", "default"}},
-	{etypeID.AES128_CTS_HMAC_SHA1_96, []string{"aes128-cts-hmac-sha1-96", "aes128-cts", "aes128-sha1", "aes", "default"}},
-	{etypeID.AES256_CTS_HMAC_SHA384_192, []string{"aes256-cts-hmac-sha384-192", "aes256-sha2", "aes", "default"}},
-	{etypeID.AES128_CTS_HMAC_SHA256_128, []string{"aes128-cts-hmac-sha256-128", "aes128-sha2", "aes", "default"}},
+	{etypeID.AES256_CTS_HMAC_SHA1_96, []string{"aes256-cts-hmac-sha1-96", "aes256-cts", "aes256-sha1"}},
+	{etypeID.AES128_CTS_HMAC_SHA1_96, []string{"aes128-cts-hmac-sha1-96", "aes128-cts", "aes128-sha1"}},
+	{etypeID.AES256_CTS_HMAC_SHA384_192, []string{"aes256-cts-hmac-sha384-192", "aes256-sha2"}},
+	{etypeID.AES128_CTS_HMAC_SHA256_128, []string{"aes128-cts-hmac-sha256-128", "aes128-sha2"}},
 }
 
 // enctypeName returns the name of an encryption type, supported or not.
@@ -47,20 +47,38 @@ func enctypeName(id int32) string {
 // enctypes is a set of encryption types, in the order of preference.
 type enctypes []int32
 
-// permittedEnctypes returns the supported types that a value of permitted_enctypes allows. A word with a leading minus
-// sign removes types.
+// permittedEnctypes returns the supported types that a value of permitted_enctypes allows in MIT Kerberos. A word
+// with a leading minus sign removes types.
 func permittedEnctypes(setting string) enctypes {
 	words := strings.Fields(strings.ReplaceAll(strings.ToLower(setting), ",", " "))
 	var permitted enctypes
 	for _, e := range supported {
 		allowed := len(words) == 0
 		for _, word := range words {
-			if slices.Contains(e.names, strings.TrimLeft(word, "+-")) {
+			if name := strings.TrimLeft(word, "+-"); name == "aes" || name == "default" || slices.Contains(e.names, name) {
 				allowed = word[0] != '-'
 			}
 		}
 		if allowed {
 			permitted = append(permitted, e.id)
+		}
+	}
+	return permitted
+}
+
+const enctypesAdvice = "list the types by name, such as aes256-cts-hmac-sha1-96, and separate them only with spaces"
+
+// sessionEnctypes returns the permitted types that Java also finds in the value. Java applies it to session keys. It
+// knows neither families nor signs, and in a value with a comma, it takes spaces for a part of the names.
+func sessionEnctypes(setting string) enctypes {
+	separator := " "
+	if strings.Contains(setting, ",") {
+		separator = ","
+	}
+	words, permitted := strings.Split(strings.ToLower(setting), separator), permittedEnctypes(setting)
+	for _, e := range supported {
+		if setting != "" && !slices.ContainsFunc(e.names, func(name string) bool { return slices.Contains(words, name) }) {
+			permitted = slices.DeleteFunc(permitted, func(id int32) bool { return id == e.id })
 		}
 	}
 	return permitted
@@ -72,7 +90,7 @@ func (set enctypes) check(what string, id int32) error {
 	case slices.Contains(set, id):
 		return nil
 	case slices.ContainsFunc(supported, func(e enctype) bool { return e.id == id }):
-		return fmt.Errorf("the %s has the encryption type %s, which permitted_enctypes in krb5.conf excludes", what, enctypeName(id))
+		return fmt.Errorf("the %s has the encryption type %s, which permitted_enctypes in krb5.conf excludes; %s", what, enctypeName(id), enctypesAdvice)
 	}
 	return fmt.Errorf("the %s has the unsupported encryption type %s; enable AES for the principal in the KDC", what, enctypeName(id))
 }

@@ -58,7 +58,7 @@ func (e *Exchange) Step(token []byte) (reply []byte, user string, err error) {
 func (e *Exchange) acceptTicket(token []byte) ([]byte, error) {
 	var request messages.APReq
 	message, err := unframe(requestToken, token)
-	if err != nil || decode(request.Unmarshal, message) != nil {
+	if err != nil || decode(requestLayout.before(request.Unmarshal), message) != nil {
 		return nil, errMalformed
 	}
 	if request.PVNO != iana.PVNO || request.Ticket.TktVNO != iana.PVNO {
@@ -77,11 +77,16 @@ func (e *Exchange) acceptTicket(token []byte) ([]byte, error) {
 	if e.flags, err = parseFlags(proof.Cksum); err != nil {
 		return nil, err
 	}
+	if e.flags&flagDelegate != 0 {
+		if err := checkDelegation(proof, ticket.Key); err != nil {
+			return nil, err
+		}
+	}
 	if e.user, err = e.acceptor.options.Rules.user(client, e.acceptor.options.Config.DefaultRealm); err != nil {
 		return nil, err
 	}
 	e.key = ticket.Key
-	if len(proof.SubKey.KeyValue) > 0 {
+	if proof.SubKey.KeyValue != nil {
 		e.key = proof.SubKey
 	}
 	if err := e.acceptor.permitted.check("subkey", e.key.KeyType); err != nil {

@@ -100,6 +100,7 @@ func TestRejections(t *testing.T) {
 		{"must use Kerberos 5", false, tamper(func(r *messages.APReq) { r.Ticket.TktVNO = 4 })},
 		{"must use Kerberos 5", false, func(a *attempt) { a.proof.AVNO = 4 }},
 		{"authenticator cannot be decrypted", false, tamper(func(r *messages.APReq) { r.EncryptedAuthenticator.EType = aes128 })},
+		{"must use Kerberos 5", false, func(a *attempt) { a.proof.Cusec = 1_000_000 }},
 		{"is encrypted", false, func(a *attempt) {
 			a.encoded = func(token []byte) []byte { return slices.Concat(token[:2], []byte{wrapEncrypted}, token[3:]) }
 		}},
@@ -131,6 +132,36 @@ func TestPermittedEnctypes(t *testing.T) {
 	f.permitted = permittedEnctypes("aes256-cts")
 	_, err := f.run(f.attempt(alice))
 	wantError(t, err, "aes128-cts-hmac-sha1-96, which permitted_enctypes in krb5.conf excludes")
+}
+
+func TestSessionKeysFollowJava(t *testing.T) {
+	for setting, want := range map[string]enctypes{
+		"":                       {18, 17, 20, 19},
+		"aes128-sha2 AES256-CTS": {18, 19},
+		"aes256-cts,aes128-cts":  {18, 17},
+		"aes256-cts, aes128-cts": {18},
+		"aes256-cts\taes128-cts": nil,
+		"aes256-cts aes":         {18},
+		"DEFAULT -aes128-cts":    nil,
+	} {
+		if got := sessionEnctypes(setting); !slices.Equal(got, want) {
+			t.Errorf("%q permits %v, want %v", setting, got, want)
+		}
+	}
+	f := newFixture(t, newEntry(broker, 1, aes128))
+	f.options.Config.PermittedEnctypes = "aes256-cts, aes128-cts"
+	var err error
+	f.Acceptor, err = NewAcceptor(f.options)
+	check(t, err)
+	a := f.attempt(alice)
+	_, err = f.run(a)
+	wantError(t, err, "the session key has the encryption type aes128")
+	a.ticket.Key = newKey(aes256)
+	f.wantUser(a, "alice")
+
+	f.options.Config.PermittedEnctypes = "aes"
+	_, err = NewAcceptor(f.options)
+	wantError(t, err, "list the types by name")
 }
 
 func TestReplayedToken(t *testing.T) {

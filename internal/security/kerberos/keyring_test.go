@@ -8,6 +8,7 @@ import (
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/etypeID"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
 
 func TestKeyRotation(t *testing.T) {
@@ -105,6 +106,33 @@ func TestKeytabWithoutVersions(t *testing.T) {
 	f.entry = newEntry(broker, 8, aes256)
 	_, err := f.run(f.attempt(alice))
 	wantError(t, err, "the keytab and the KDC have different keys")
+}
+
+func TestKeyOfARecreatedPrincipal(t *testing.T) {
+	current := newEntry(broker, 2, aes256)
+	f := newFixture(t, newEntry(broker, 2, aes256), current, newEntry(broker, 2, aes128))
+	_, err := f.run(f.attempt(alice))
+	wantError(t, err, "cannot be decrypted")
+	f.entry = current
+	f.wantUser(f.attempt(alice), "alice")
+}
+
+func TestPrincipalsThatKafkaCannotUse(t *testing.T) {
+	options := newFixture(t, newEntry(broker, 1, aes256)).options
+	start := func(name, configuration string) (err error) {
+		path := options.Keytab + ".conf"
+		check(t, os.WriteFile(path, []byte(configuration), 0o600))
+		options.Principal = name + "@" + realm
+		options.Config, err = krb5conf.Load(vfs.OS{}, path)
+		check(t, err)
+		_, err = NewAcceptor(options)
+		return err
+	}
+	const otherRealm = "[libdefaults]\ndefault_realm = OTHER.COM\n"
+	wantError(t, start("kafka/b1", otherRealm), "puts its host in the realm OTHER.COM")
+	check(t, start("kafka/b1", otherRealm+"[domain_realm]\nb1 = "+realm))
+	check(t, start("kafka/b1", ""))
+	wantError(t, start("kafka/B1", ""), "in lower case")
 }
 
 func TestUnusableKeytabs(t *testing.T) {

@@ -56,6 +56,19 @@ func keysOf(p principal, path string, entries []keytab.Entry, permitted enctypes
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("the keytab %s has no usable key for %s: %w", path, p, unusable)
 	}
+	keys = withoutReplaced(keys)
 	slices.SortStableFunc(keys, func(a, b keytab.Entry) int { return cmp.Compare(b.KVNO, a.KVNO) })
 	return keys, nil
+}
+
+// withoutReplaced keeps only the last key of each version and type, as Java does. A principal that is deleted and
+// created again repeats its versions, and ktadd appends the new keys. Version 0 stands for any version.
+func withoutReplaced(keys []keytab.Entry) (kept []keytab.Entry) {
+	for i, key := range keys {
+		replaces := func(later keytab.Entry) bool { return later.KVNO == key.KVNO && later.Key.KeyType == key.Key.KeyType }
+		if key.KVNO == 0 || !slices.ContainsFunc(keys[i+1:], replaces) {
+			kept = append(kept, key)
+		}
+	}
+	return kept
 }

@@ -39,7 +39,7 @@ func unframe(kind string, token []byte) ([]byte, error) {
 	var outer asn1.RawValue
 	_, err := asn1.Unmarshal(token, &outer)
 	message, found := bytes.CutPrefix(outer.Bytes, []byte(mechanismOID+kind))
-	if err != nil || outer.Class != asn1.ClassApplication || outer.Tag != 0 || !found {
+	if err != nil || outer.Class != asn1.ClassApplication || outer.Tag != 0 || !outer.IsCompound || !found {
 		return nil, errMalformed
 	}
 	return message, nil
@@ -49,6 +49,7 @@ func unframe(kind string, token []byte) ([]byte, error) {
 type contextFlags uint32
 
 const (
+	flagDelegate  contextFlags = 1
 	flagMutual    contextFlags = 2
 	flagReplay    contextFlags = 4
 	flagSequence  contextFlags = 8

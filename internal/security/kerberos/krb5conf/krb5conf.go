@@ -24,8 +24,10 @@ import (
 // Variable is the environment variable that names the configuration files.
 const Variable = "KRB5_CONFIG"
 
+// DefaultPath is the system's configuration file.
+const DefaultPath = "/etc/krb5.conf"
+
 const (
-	defaultPath      = "/etc/krb5.conf"
 	defaultClockSkew = 5 * time.Minute
 	kdcPort          = "88"
 )
@@ -49,8 +51,8 @@ func Load(fsys vfs.FS, paths string) (*Config, error) {
 		_, err := fsys.Stat(path)
 		return !errors.Is(err, fs.ErrNotExist)
 	}
-	if paths == "" && exists(defaultPath) {
-		paths = defaultPath
+	if paths == "" && exists(DefaultPath) {
+		paths = DefaultPath
 	}
 	files := filepath.SplitList(paths)
 	if slices.ContainsFunc(files, exists) {
@@ -72,7 +74,9 @@ func interpret(relations []relation) (*Config, error) {
 		section, name := r.path[0], r.path[1]
 		switch {
 		case section == "libdefaults" && len(r.path) == 2:
-			defaults[name] = cmp.Or(defaults[name], r.value)
+			if _, isSet := defaults[name]; !isSet {
+				defaults[name] = r.value
+			}
 		case section == "domain_realm" && len(r.path) == 2:
 			domain := strings.ToLower(name)
 			c.domainRealms[domain] = cmp.Or(c.domainRealms[domain], r.value)
@@ -82,7 +86,8 @@ func interpret(relations []relation) (*Config, error) {
 	}
 	c.DefaultRealm, c.PermittedEnctypes = defaults["default_realm"], defaults["permitted_enctypes"]
 	c.DefaultCache = defaults["default_ccache_name"]
-	c.DNSLookupKDC = !slices.Contains([]string{"false", "no", "n", "off", "0"}, strings.ToLower(defaults["dns_lookup_kdc"]))
+	lookup := cmp.Or(defaults["dns_lookup_kdc"], defaults["dns_fallback"])
+	c.DNSLookupKDC = !slices.Contains([]string{"false", "no", "n", "off", "0"}, strings.ToLower(lookup))
 	var err error
 	c.ClockSkew, err = parseClockSkew(defaults["clockskew"])
 	return c, err

@@ -66,19 +66,25 @@ include realms
 
 func TestSpellings(t *testing.T) {
 	for content, want := range map[string]time.Duration{
-		"[LibDefaults]\nclockskew = 60":            time.Minute,
-		"[ libdefaults ]\nclockskew = '60'":        time.Minute,
-		"\ufeff[libdefaults]\r\nclockskew = 0x3c":  time.Minute,
-		"[libdefaults]\nclockskew = 060":           time.Minute,
-		"[libdefaults]\nclockskew = 10m":           defaultClockSkew,
-		"[libdefaults]\nclockskew = 600 # comment": defaultClockSkew,
+		"[LibDefaults]\nclockskew = 60":                     time.Minute,
+		"[ libdefaults ]\nclockskew = '60'":                 time.Minute,
+		"\ufeff#\r\n[libdefaults]\r\nclockskew = 0x3c":      time.Minute,
+		"[libdefaults]\nblank =\nclockskew = 60":            time.Minute,
+		"[libdefaults]\nR = { a = b }\nclockskew = 60":      time.Minute,
+		"[libdefaults]\nR =\n# note\n{\nclockskew = 600\n}": defaultClockSkew,
+		"[libdefaults]\nclockskew =\nclockskew = 600":       defaultClockSkew,
+		"[libdefaults]\nclockskew = '600":                   defaultClockSkew,
+		"[libdefaults]\n'clockskew' = 600":                  defaultClockSkew,
+		"[libdefaults]\nclockskew = 060":                    time.Minute,
+		"[libdefaults]\nclockskew = 10m":                    defaultClockSkew,
+		"[libdefaults]\nclockskew = 600 # comment":          defaultClockSkew,
 	} {
 		if c, err := load(t, "main", map[string]string{"main": content}); err != nil || c.ClockSkew != want {
 			t.Errorf("%q: got %+v, %v, want %s", content, c, err, want)
 		}
 	}
-	c, err := load(t, "main", map[string]string{"main": "[realms]\nR = {\nkdc = a b:1,c # primary\n}"})
-	if err != nil || !reflect.DeepEqual(c.KDCs["R"], []string{"a:88", "b:1", "c:88"}) {
+	c, err := load(t, "main", map[string]string{"main": "[libdefaults]\ndns_fallback = no\n[realms]\nR = {\nkdc = a b:1,c # primary\n}"})
+	if err != nil || c.DNSLookupKDC || !reflect.DeepEqual(c.KDCs["R"], []string{"a:88", "b:1", "c:88"}) {
 		t.Errorf("got %+v, %v", c, err)
 	}
 }
@@ -92,9 +98,10 @@ func TestDefaults(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	for content, want := range map[string]string{
-		"include main":                  "includes itself",
-		"include absent":                "absent",
-		"[libdefaults]\nclockskew = -1": "use a number of seconds",
+		"include main":                         "includes itself",
+		"\ufeff[libdefaults]\nclockskew = 600": "byte order mark",
+		"include absent":                       "absent",
+		"[libdefaults]\nclockskew = -1":        "use a number of seconds",
 	} {
 		if _, err := load(t, "main", map[string]string{"main": content}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", content, err, want)

@@ -38,14 +38,17 @@ func (p *parser) readFile(name string, depth int) error {
 	if err != nil {
 		return err
 	}
+	if regexp.MustCompile(`(?i)^\x{feff}[ \t]*(\[ *libdefaults|include)`).Match(content) {
+		return errors.New(name + " starts with a byte order mark, so Java and MIT Kerberos ignore its first settings")
+	}
+	lines := significantLines(content)
 	var scope []string // the section and the open blocks
-	for line := range strings.Lines(string(text.Decode(content))) {
-		line = strings.TrimSpace(line)
+	for i, line := range lines {
 		words := strings.Fields(line)
 		key, value, isRelation := strings.Cut(line, "=")
-		key, value = unquote(key), unquote(value)
+		key, value = strings.TrimSpace(key), unquote(value)
+		braceFollows := value == "" && i+1 < len(lines) && lines[i+1][0] == '{'
 		switch {
-		case line == "" || line[0] == '#' || line[0] == ';':
 		case words[0] == "include" && !isRelation:
 			err = p.readFile(unquote(line[len("include"):]), depth+1)
 		case words[0] == "includedir" && !isRelation:
@@ -56,8 +59,8 @@ func (p *parser) readFile(name string, depth int) error {
 		case line[0] == '}' && len(scope) > 1:
 			scope = scope[:len(scope)-1]
 		case !isRelation || len(scope) == 0:
-		case value == "" || value[0] == '{': // the brace may be on the next line
-			scope = append(scope, key)
+		case value == "{" || braceFollows:
+			scope = append(scope, unquote(key))
 		default:
 			p.relations = append(p.relations, relation{path: append(slices.Clone(scope), key), value: value})
 		}
@@ -66,6 +69,17 @@ func (p *parser) readFile(name string, depth int) error {
 		}
 	}
 	return nil
+}
+
+// significantLines returns the trimmed lines that are neither empty nor comments.
+func significantLines(content []byte) (lines []string) {
+	for line := range strings.Lines(string(text.Decode(content))) {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' && line[0] != ';' {
+			lines = append(lines, line)
+		}
+	}
+	return lines
 }
 
 // readDir reads the files that includedir selects, which excludes backups such as realm.conf.bak.
@@ -87,5 +101,9 @@ func (p *parser) readDir(dir string, depth int) error {
 }
 
 func unquote(value string) string {
-	return strings.TrimSpace(strings.Trim(strings.TrimSpace(value), `"'`))
+	value = strings.TrimSpace(value)
+	if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
+		return strings.TrimSpace(value[1:last])
+	}
+	return value
 }
