@@ -3,11 +3,17 @@ package kerberos
 import (
 	"encoding/binary"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/oiweiwei/gokrb5.fork/v9/iana/msgtype"
+	"github.com/oiweiwei/gokrb5.fork/v9/messages"
+	"github.com/oiweiwei/gokrb5.fork/v9/types"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
@@ -140,6 +146,54 @@ func TestServiceInTheDefaultRealm(t *testing.T) {
 	if got, err := id.serviceTicket("kafka", "b1"); got != want || err != nil {
 		t.Errorf("got %v, %v", got, err)
 	}
+}
+
+// listenOnBoth binds a port that is free for both TCP and UDP.
+func listenOnBoth(t *testing.T) (net.Listener, net.PacketConn) {
+	for attempt := 0; ; attempt++ {
+		tcp, err := net.Listen("tcp", "127.0.0.1:0")
+		check(t, err)
+		udp, err := net.ListenPacket("udp", tcp.Addr().String())
+		if err == nil {
+			return tcp, udp
+		}
+		tcp.Close()
+		if attempt == 100 {
+			t.Fatal(err)
+		}
+	}
+}
+
+// The KDC returns a reply under a wrong key, so only a client that has read the reply reports different keys.
+func TestKDCWithoutTCP(t *testing.T) {
+	hangsUp, kdc := listenOnBoth(t)
+	f := newFixture(t, newEntry(broker, 1, aes256))
+	sealed := f.sealTicket(f.attempt(alice))
+	reply, err := (&messages.ASRep{KDCRepFields: messages.KDCRepFields{
+		PVNO: 5, MsgType: msgtype.KRB_AS_REP, CRealm: realm, CName: alice.name(), Ticket: sealed, EncPart: sealed.EncPart,
+	}}).Marshal()
+	check(t, err)
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer kdc.Close()
+	defer hangsUp.Close()
+	serving.Go(func() {
+		for conn, err := hangsUp.Accept(); err == nil; conn, err = hangsUp.Accept() {
+			conn.Close()
+		}
+	})
+	serving.Go(func() {
+		if _, client, err := kdc.ReadFrom(make([]byte, 4096)); err == nil {
+			_, _ = kdc.WriteTo(reply, client) // a failure shows as the client's error
+		}
+	})
+
+	id := &identity{
+		principal: alice, permitted: enctypes{aes256}, keys: []types.EncryptionKey{newKey(aes256)}, failover: &failover{},
+		config: &krb5conf.Config{KDCs: map[string][]string{realm: {kdc.LocalAddr().String()}}},
+	}
+	_, err = id.serviceTicket("kafka", "b1")
+	wantError(t, err, "the client and the KDC have different keys")
 }
 
 func TestUnusableClientFiles(t *testing.T) {

@@ -1,10 +1,14 @@
 package kerberos
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -21,6 +25,8 @@ const (
 	kdcDialTimeout = 5 * time.Second
 	// failoverDelay is how long a KDC may take before the next one receives the request too, as in MIT Kerberos.
 	failoverDelay = time.Second
+	// overUDP prefixes an address. The library's own fallback from TCP to UDP discards the response.
+	overUDP = "udp/"
 )
 
 // kdcRequest gets a ticket with a client of the library.
@@ -30,15 +36,38 @@ type kdcRequest func(*client.Client) (*ticket, error)
 func (id *identity) callKDC(realm string, request kdcRequest) (*ticket, error) {
 	addresses := id.config.KDCs[realm]
 	if len(addresses) == 0 {
-		count, located, err := id.libraryConfig().GetKDCs(realm, true)
-		if err != nil || count == 0 {
-			return nil, fmt.Errorf("cannot find a KDC of the realm %s; add one to [realms] in krb5.conf", realm)
-		}
-		for rank := range count {
-			addresses = append(addresses, located[rank+1])
+		var err error
+		if addresses, err = id.locateKDCs(realm, net.DefaultResolver.LookupSRV); err != nil {
+			return nil, fmt.Errorf("cannot find a KDC of the realm %s: %w; add one to [realms] in krb5.conf", realm, err)
 		}
 	}
-	return id.failover.call(realm, addresses, func(address string) (*ticket, error) { return id.callAt(realm, address, request) })
+	attempts := slices.Clone(addresses) // over TCP first, because tickets often exceed a datagram
+	for _, address := range addresses {
+		attempts = append(attempts, overUDP+address)
+	}
+	return id.failover.call(realm, attempts, func(address string) (*ticket, error) { return id.callAt(realm, address, request) })
+}
+
+type srvLookup func(ctx context.Context, service, protocol, name string) (string, []*net.SRV, error)
+
+// locateKDCs returns the KDCs that DNS lists for a realm. Many realms have only the records for UDP.
+func (id *identity) locateKDCs(realm string, lookup srvLookup) (addresses []string, err error) {
+	if !id.config.DNSLookupKDC {
+		return nil, errors.New("lookups in DNS are disabled")
+	}
+	for _, protocol := range []string{"tcp", "udp"} {
+		var records []*net.SRV
+		_, records, err = lookup(context.Background(), "kerberos", protocol, realm+".") // the resolver has a timeout
+		for _, r := range records {
+			if host := strings.TrimSuffix(r.Target, "."); host != "" { // a dot means that there is no such service
+				addresses = append(addresses, net.JoinHostPort(host, strconv.Itoa(int(r.Port))))
+			}
+		}
+		if len(addresses) > 0 {
+			return addresses, nil
+		}
+	}
+	return nil, cmp.Or(err, errors.New("its DNS records name none"))
 }
 
 // failover remembers the KDC of each realm that has issued the last ticket, so that a silent KDC delays only the first
@@ -103,6 +132,10 @@ func (id *identity) callAt(realm, address string, request kdcRequest) (t *ticket
 		}
 	}()
 	settings := id.libraryConfig()
+	address, useUDP := strings.CutPrefix(address, overUDP)
+	if useUDP {
+		settings.LibDefaults.UDPPreferenceLimit = math.MaxUint16
+	}
 	settings.Realms = []config.Realm{{Realm: realm, KDC: []string{address}}}
 	kdc := client.NewWithKeytab(strings.Join(id.principal.components, "/"), id.principal.realm, nil, settings,
 		client.Dialer(&net.Dialer{Timeout: kdcDialTimeout}), client.DisablePAFXFAST(true)) // Active Directory lacks FAST
@@ -114,8 +147,8 @@ func (id *identity) callAt(realm, address string, request kdcRequest) (t *ticket
 func (id *identity) libraryConfig() *config.Config {
 	c := config.New()
 	defaults := &c.LibDefaults
-	defaults.DNSLookupKDC, defaults.Clockskew = id.config.DNSLookupKDC, id.config.ClockSkew
-	defaults.UDPPreferenceLimit = 0 // try TCP first, because tickets often exceed a datagram
+	defaults.Clockskew = id.config.ClockSkew
+	defaults.UDPPreferenceLimit = 1 // selects TCP
 	defaults.DefaultTGSEnctypeIDs = id.permitted
 	// The KDC encrypts its reply with the first type that it has a key for, so the keytab's types must come first.
 	defaults.DefaultTktEnctypeIDs = nil

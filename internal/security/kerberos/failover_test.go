@@ -1,14 +1,18 @@
 package kerberos
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/krberror"
+
+	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
 
 func TestKDCFailover(t *testing.T) {
@@ -38,6 +42,26 @@ func TestKDCFailover(t *testing.T) {
 			}
 			time.Sleep(time.Minute) // for the slower calls
 		})
+	}
+}
+
+func TestKDCsInDNS(t *testing.T) {
+	id := &identity{config: &krb5conf.Config{DNSLookupKDC: true}}
+	for _, tt := range []struct{ tcp, udp, want string }{
+		{"a.", "b.", "[a:88] <nil>"},
+		{"", "b.", "[b:88] <nil>"},
+		{".", ".", "[] its DNS records name none"},
+		{"", "", "[] no such host"},
+	} {
+		addresses, err := id.locateKDCs(realm, func(_ context.Context, _, protocol, _ string) (string, []*net.SRV, error) {
+			if target := map[string]string{"tcp": tt.tcp, "udp": tt.udp}[protocol]; target != "" {
+				return "", []*net.SRV{{Target: target, Port: 88}}, nil
+			}
+			return "", nil, errors.New("no such host")
+		})
+		if got := fmt.Sprint(addresses, " ", err); got != tt.want {
+			t.Errorf("%+v: got %s", tt, got)
+		}
 	}
 }
 
