@@ -13,6 +13,9 @@ const gssapi = "GSSAPI"
 // KerberosModule is the property with the keytab and the principal of a listener.
 const KerberosModule = "gssapi.sasl.jaas.config"
 
+// KerberosRules is the property that maps principals to users.
+const KerberosRules = "sasl.kerberos.principal.to.local.rules"
+
 func kerberosProperties() []Property {
 	return []Property{
 		{
@@ -21,7 +24,7 @@ func kerberosProperties() []Property {
 				" decides which tickets are accepted. The node warns if its first component differs from this name.",
 		},
 		{
-			Name: "sasl.kerberos.principal.to.local.rules", Type: List, Default: "DEFAULT", Change: PerBroker,
+			Name: KerberosRules, Type: List, Default: "DEFAULT", Change: PerBroker,
 			Doc: "The rules that map a Kerberos principal to a user name: DEFAULT or `RULE:[n:format](filter)s/pattern/replacement/`, " +
 				"optionally followed by g, and by /L or /U. The first rule that applies decides, and a principal without one is " +
 				"rejected. DEFAULT maps a principal of the default realm to its first component.",

@@ -18,7 +18,7 @@ type kerberosAcceptor struct {
 }
 
 func kerberosRules(cfg *config.Config, listener string) config.Value {
-	return cfg.ForListener(listener, "sasl.kerberos.principal.to.local.rules")
+	return cfg.ForListener(listener, config.KerberosRules)
 }
 
 // newAcceptor reads the Kerberos files of a listener. It returns nil if the listener does not enable GSSAPI.
