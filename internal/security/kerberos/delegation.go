@@ -31,7 +31,10 @@ func checkDelegation(proof *types.Authenticator, sessionKey types.EncryptionKey)
 	if length > len(rest) || decode(delegationLayout.before(delegation.Unmarshal), rest[:length]) != nil {
 		return errDelegation
 	}
-	if delegation.PVNO != iana.PVNO || len(delegation.Tickets) == 0 || !hasCredentials(delegation.EncPart, sessionKey, proof.SubKey) {
+	if delegation.PVNO != iana.PVNO || len(delegation.Tickets) == 0 || slices.ContainsFunc(delegation.Tickets, isInvalidTicket) {
+		return errDelegation
+	}
+	if !hasCredentials(delegation.EncPart, sessionKey, proof.SubKey) {
 		return errDelegation
 	}
 	return nil
@@ -41,7 +44,7 @@ func checkDelegation(proof *types.Authenticator, sessionKey types.EncryptionKey)
 func hasCredentials(sealed types.EncryptedData, keys ...types.EncryptionKey) bool {
 	parse := credentialsLayout.before(func(plaintext []byte) error {
 		var content messages.EncKrbCredPart
-		if content.Unmarshal(plaintext) != nil || len(content.TicketInfo) == 0 || slices.ContainsFunc(content.TicketInfo, lacksName) {
+		if content.Unmarshal(plaintext) != nil || len(content.TicketInfo) == 0 || slices.ContainsFunc(content.TicketInfo, isInvalidCredential) {
 			return errUndecodable
 		}
 		return nil
@@ -54,7 +57,15 @@ func hasCredentials(sealed types.EncryptedData, keys ...types.EncryptionKey) boo
 	})
 }
 
-func lacksName(c messages.KrbCredInfo) bool {
-	client, service := c.PName.NameString, c.SName.NameString
-	return len(client) == 0 || len(service) == 0 || slices.Contains(client, "") || slices.Contains(service, "")
+func isInvalidTicket(t messages.Ticket) bool {
+	return t.TktVNO != iana.PVNO || isInvalidName(t.SName, t.Realm)
+}
+
+func isInvalidCredential(c messages.KrbCredInfo) bool {
+	return isInvalidName(c.PName, c.PRealm) || isInvalidName(c.SName, c.SRealm)
+}
+
+// isInvalidName accepts an empty realm, which means that the optional field is absent.
+func isInvalidName(name types.PrincipalName, realm string) bool {
+	return len(name.NameString) == 0 || slices.ContainsFunc(name.NameString, isAmbiguous) || realm != "" && isAmbiguous(realm)
 }

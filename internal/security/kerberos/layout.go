@@ -13,7 +13,6 @@ type layout func(*cryptobyte.String) bool
 
 var (
 	derInteger = primitive(asn1.INTEGER)
-	derText    = primitive(asn1.GeneralString)
 	derBytes   = primitive(asn1.OCTET_STRING)
 	derFlags   = primitive(asn1.BIT_STRING)
 	derTime    = primitive(asn1.GeneralizedTime)
@@ -54,6 +53,12 @@ func (l layout) before(parse func([]byte) error) func([]byte) error {
 // alone matches a value that nothing follows.
 func alone(value layout) layout {
 	return func(s *cryptobyte.String) bool { return value(s) && s.Empty() }
+}
+
+// derText matches a realm or a part of a name, which cannot be empty.
+func derText(s *cryptobyte.String) bool {
+	var text cryptobyte.String
+	return s.ReadASN1(&text, asn1.GeneralString) && !text.Empty()
 }
 
 func primitive(tag asn1.Tag) layout {

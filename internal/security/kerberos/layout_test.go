@@ -48,17 +48,19 @@ func TestDelegatedCredentials(t *testing.T) {
 		accepted bool
 		change   func(*attempt, *delegation)
 	}{
-		"session key":    {true, func(*attempt, *delegation) {}},
-		"subkey":         {true, func(a *attempt, d *delegation) { d.key = a.proof.SubKey }},
-		"unencrypted":    {true, func(_ *attempt, d *delegation) { d.key = types.EncryptionKey{} }},
-		"another key":    {false, func(_ *attempt, d *delegation) { d.key = newKey(aes256) }},
-		"no ticket":      {false, func(_ *attempt, d *delegation) { d.tickets = nil }},
-		"no client":      {false, func(_ *attempt, d *delegation) { d.credential[2] = nil }},
-		"an empty name":  {false, func(_ *attempt, d *delegation) { d.credential[2] = encodedName("") }},
-		"no end time":    {false, func(_ *attempt, d *delegation) { d.credential[6] = nil }},
-		"Kerberos 4":     {false, func(_ *attempt, d *delegation) { d.version = 4 }},
-		"a wrong length": {false, func(_ *attempt, d *delegation) { d.excess = 1 }},
-		"trailing data":  {false, func(_ *attempt, d *delegation) { d.excess, d.trailer = 1, []byte{0} }},
+		"session key":          {true, func(*attempt, *delegation) {}},
+		"subkey":               {true, func(a *attempt, d *delegation) { d.key = a.proof.SubKey }},
+		"unencrypted":          {true, func(_ *attempt, d *delegation) { d.key = types.EncryptionKey{} }},
+		"another key":          {false, func(_ *attempt, d *delegation) { d.key = newKey(aes256) }},
+		"no ticket":            {false, func(_ *attempt, d *delegation) { d.tickets = nil }},
+		"no client":            {false, func(_ *attempt, d *delegation) { d.credential[2] = nil }},
+		"an empty name":        {false, func(_ *attempt, d *delegation) { d.credential[2] = encodedName("") }},
+		"a slash in the realm": {false, func(_ *attempt, d *delegation) { d.credential[8] = der(27, []byte("A/B")) }},
+		"an old ticket":        {false, func(_ *attempt, d *delegation) { d.tickets = bytes.Replace(d.tickets, small(5), small(4), 1) }},
+		"no end time":          {false, func(_ *attempt, d *delegation) { d.credential[6] = nil }},
+		"Kerberos 4":           {false, func(_ *attempt, d *delegation) { d.version = 4 }},
+		"a wrong length":       {false, func(_ *attempt, d *delegation) { d.excess = 1 }},
+		"trailing data":        {false, func(_ *attempt, d *delegation) { d.excess, d.trailer = 1, []byte{0} }},
 	} {
 		a := f.attempt(alice)
 		a.proof.SubKey = newKey(aes256)
