@@ -25,7 +25,7 @@ func shareMirror(img *metadata.Image, key sharestate.Key) (sharestate.Mirror, bo
 		return sharestate.Mirror{}, false
 	}
 	return sharestate.Mirror{
-		Copying:     p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING,
+		Copying:     p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING || p.Truncating(),
 		LeaderEpoch: p.LeaderEpoch, TruncatedEpoch: p.Mirror().GetTruncatedEpoch(),
 	}, true
 }

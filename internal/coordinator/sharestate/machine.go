@@ -70,8 +70,11 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 		if !found {
 			s.StartOffset = delivery.NoOffset
 		}
-		if mirror, mirrored := m.o.Mirror(key); mirrored && !mirror.Copying { // until then, the mirror resets the state
+		switch mirror, mirrored := m.o.Mirror(key); {
+		case mirrored && !mirror.Copying:
 			s.keepCopied(mirror)
+		case mirrored && !s.Replaced.Since(mirror.TruncatedEpoch): // the mirror copies a start offset
+			s.Replaced = nil
 		}
 		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, start, now.Millis
 	}

@@ -241,4 +241,16 @@ func TestTheCopiedStartOffsetIsKept(t *testing.T) {
 	r.expect(nil, r.m.Delete(key, 4, r.done))
 	r.expect(nil, r.m.Initialize(now, key, 5, at(30), r.done))
 	wantReplaced(Replaced{StartOffset: delivery.NoOffset, LeaderEpoch: 6})
+
+	// The group's own progress does not become a copied offset in the next drill.
+	r.mirror = Mirror{Copying: true, LeaderEpoch: 7, TruncatedEpoch: 7}
+	r.expect(nil, r.m.Read(now, key, 7, r.done))
+	r.mirror = Mirror{LeaderEpoch: 10, TruncatedEpoch: 7}
+	r.expect(nil, r.m.Read(now, key, 10, r.done))
+	wantReplaced(Replaced{StartOffset: delivery.NoOffset, LeaderEpoch: 8})
+
+	r.mirror = Mirror{Copying: true, LeaderEpoch: 12, TruncatedEpoch: 11}
+	r.expect(nil, r.m.Initialize(now, key, 6, at(40), r.done))
+	r.expect(nil, r.m.Read(now, key, 12, r.done))
+	wantReplaced(Replaced{StartOffset: 40, LeaderEpoch: 12})
 }

@@ -75,7 +75,13 @@ type Mirror struct {
 
 // keepCopied records the start offset, unless that has happened since the partition last became a copy.
 func (s *State) keepCopied(m Mirror) {
-	if !s.Replaced.Since(m.TruncatedEpoch) {
+	switch {
+	case s.Replaced.Since(m.TruncatedEpoch):
+	case m.LeaderEpoch <= m.TruncatedEpoch: // the truncation is cutting the state
+	case s.Replaced != nil && s.Replaced.StartOffset == delivery.NoOffset && s.StartOffset != delivery.NoOffset:
+		// The mirror has still copied none, so the group has been reading here since before the truncation.
+		s.Replaced = &Replaced{StartOffset: delivery.NoOffset, LeaderEpoch: m.TruncatedEpoch + 1}
+	default:
 		s.Replaced = &Replaced{StartOffset: s.StartOffset, LeaderEpoch: m.LeaderEpoch}
 	}
 }

@@ -146,3 +146,17 @@ func TestAShareGroupReceivesTheRecordsOfAResync(t *testing.T) {
 		dst.receiveJob("new", kgo.AckAccept)
 	})
 }
+
+func TestASecondUndoKeepsTheProgressOfTheStandbysShareGroup(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startQueueDrill(t, kgo.AckAccept)
+		for _, value := range []string{"between the drills", "after them"} {
+			_, err := dst.undo(true)
+			testcluster.Must(t, err)
+			src.Produce("jobs", 0, value)
+			awaitCopied(src, dst, "jobs")
+			dst.receiveJob(value, kgo.AckAccept)
+			dst.failOver("jobs")
+		}
+	})
+}
