@@ -26,7 +26,7 @@ type ObjectName struct {
 	// Version and Epoch are the only pointer version and leader epoch with which the object can be committed.
 	Version int64
 	Epoch   int32
-	// Nonce is random, so that a request that completes late overwrites nothing.
+	// Nonce is unique, so that a request that completes late overwrites nothing.
 	Nonce uint64
 }
 

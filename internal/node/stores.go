@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"io"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/internal/tier/remote"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
@@ -86,8 +89,11 @@ func (n *Node) buildTier() error {
 		NodeID: n.cfg.NodeID, Store: n.stores.archive, Location: location, Cluster: n.cluster, Replicas: n.replicas,
 		FS: n.env.FS, SpoolDir: filepath.Join(n.dir.path, remote.CacheDir, "copies"), // which starts empty
 		PlacePath: filepath.Join(n.dir.path, tier.PlaceFile),
-		Settings:  func() config.Tiering { return n.live.Config().Tiering },
-		Clock:     n.env.Clock, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,
+		ReadReplica: func(ctx context.Context, broker int32, id storage.LogID, from int64) ([]record.Batch, int64, error) {
+			return n.repairer.ReadReplica(ctx, broker, id, from) // which is built later
+		},
+		Settings: func() config.Tiering { return n.live.Config().Tiering },
+		Clock:    n.env.Clock, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,
 	})
 	n.replicas.SetTier(n.stores.tier)
 	n.storage.OnEviction(n.stores.tier.OnEviction)

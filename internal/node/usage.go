@@ -46,11 +46,12 @@ func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageR
 		}
 		return true
 	})
-	for _, kept := range n.replicas.UploadedLogs() { // a removed replica delays the node's removal until it is verified
+	for _, kept := range n.replicas.TieredLogs() { // a removed replica delays the node's removal until it is verified
 		if !counted[kept] {
 			resp.Volume.LogBytes += kept.Size()
 		}
 	}
+	resp.Volume.LogBytes += n.replicas.UnverifiedStrayBytes()
 	for id, list := range logs {
 		slices.SortFunc(list, func(a, b log) int { return cmp.Compare(a.index, b.index) })
 		t := &clusterv1.DiskUsageResponse_Topic{Id: id[:]}

@@ -11,10 +11,10 @@ import (
 )
 
 // The object store may have lost records of which a replica has the last copy. So a follower that must restart
-// at the leader's local start, and a replica that a reassignment has removed, keep their logs until tiered
-// storage has found their uploaded records in the store.
+// at the leader's local start, a replica that a reassignment has removed, and a replica that a failback empties keep
+// their logs until tiered storage has found their uploaded records in the store.
 
-// releaseInterval is the interval between the attempts to delete the logs of removed replicas.
+// releaseInterval is the interval between the attempts to delete or empty such logs.
 const releaseInterval = time.Second
 
 var errPointerUnknown = errors.New("this broker's metadata does not have the uploads of the leader yet")
@@ -22,7 +22,7 @@ var errPointerUnknown = errors.New("this broker's metadata does not have the upl
 // checkDiscard returns nil if a log may be discarded. Otherwise the caller must try again later. It does not block.
 func (m *Manager) checkDiscard(img *metadata.Image, log *storage.Log) error {
 	switch {
-	case !hasUploaded(img, log):
+	case !hasTiered(img, log):
 		return nil
 	case m.tier == nil:
 		return errNoStore
@@ -30,21 +30,31 @@ func (m *Manager) checkDiscard(img *metadata.Image, log *storage.Log) error {
 	return m.tier.CheckDiscard(log)
 }
 
-// hasUploaded reports whether a log has records that the store should have too. No replica repairs another cluster's
+// hasTiered reports whether a log has records of a partition that has uploads. No replica repairs another cluster's
 // objects, so those do not count.
-func hasUploaded(img *metadata.Image, log *storage.Log) bool {
+func hasTiered(img *metadata.Image, log *storage.Log) bool {
 	state := img.Partition(log.ID().TopicID, log.ID().Partition)
 	if state == nil || log.Err() != nil || img.TopicByID(log.ID().TopicID).Name != log.ID().Topic {
 		return false
 	}
 	pointer := state.Tier()
-	return max(pointer.Start, log.LocalStart()) < min(pointer.End, log.End()) && pointer.Manifest.Cluster == img.ClusterID()
+	return !pointer.Empty() && max(pointer.Start, log.LocalStart()) < log.End() && pointer.Manifest.Cluster == img.ClusterID()
 }
 
-// UploadedLogs returns the logs with uploaded records, including those of removed replicas that await their verification.
-func (m *Manager) UploadedLogs() []*storage.Log {
+// TieredLogs returns the logs of partitions with uploads, including those of removed replicas that await their verification.
+func (m *Manager) TieredLogs() []*storage.Log {
 	img := m.img.Load()
-	return slices.DeleteFunc(slices.Clone(m.dir.Logs()), func(log *storage.Log) bool { return !hasUploaded(img, log) })
+	return slices.DeleteFunc(slices.Clone(m.dir.Logs()), func(log *storage.Log) bool { return !hasTiered(img, log) })
+}
+
+// UnverifiedStrayBytes returns the size of the stray logs that may have records that the object store has lost.
+func (m *Manager) UnverifiedStrayBytes() (bytes int64) {
+	for _, s := range m.dir.Strays() {
+		if m.tier != nil && m.tier.NeedsStray(s) {
+			bytes += s.Bytes
+		}
+	}
+	return bytes
 }
 
 // checkRestart is checkDiscard for a follower that its leader has told to continue at an offset.
@@ -53,6 +63,26 @@ func (p *Partition) checkRestart(log *storage.Log, offset int64) error {
 		return errPointerUnknown
 	}
 	return p.manager.checkDiscard(p.manager.img.Load(), log)
+}
+
+// mayTruncate reports whether a failback may proceed with a log. If it cuts uploaded records, it empties the log, and the
+// mirror does not copy the remaining objects again. The cut comes first, so that no dropped object is repaired.
+func (m *Manager) mayTruncate(log *storage.Log, w *want) bool {
+	switch {
+	case w.state.Mirror().TierLimit == nil:
+		return true
+	case w.state.CutsTier():
+		return false
+	}
+	return w.state.Tier().Adopting || m.checkDiscard(m.img.Load(), log) == nil // an adoption needs an open log
+}
+
+// retryTruncations queues the partitions whose failback waits for mayTruncate.
+func (m *Manager) retryTruncations() {
+	for p := range m.untruncated {
+		m.mark(p)
+	}
+	clear(m.untruncated)
 }
 
 // retain reports whether the log of a removed replica must remain for now. If so, Run deletes it later.

@@ -118,7 +118,9 @@ type Manager struct {
 	// unopened holds the partitions whose logs Run will try to open again, with the last error. Only Run uses
 	// it.
 	unopened map[*Partition]string
-	renewals map[*Partition]*renewal // only Run uses it
+	// untruncated holds the partitions whose failback waits for the object store. Only Run uses it.
+	untruncated map[*Partition]struct{}
+	renewals    map[*Partition]*renewal // only Run uses it
 }
 
 // topic holds this broker's replicas of one topic.
@@ -139,7 +141,8 @@ func New(o Options) (*Manager, error) {
 		dirty: map[*Partition]struct{}{}, unreported: map[*Partition]struct{}{}, failed: map[*Partition]struct{}{}, trims: map[*Partition]leaderStart{},
 		wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1), isrWake: make(chan struct{}, 1), failedWake: make(chan struct{}, 1), trimWake: make(chan struct{}, 1),
 		sourceStarts: map[*Copy]int64{}, sourceWake: make(chan struct{}, 1),
-		unopened: map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
+		untruncated: map[*Partition]struct{}{},
+		unopened:    map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
 	}
 	m.linger.flush = func() { m.dir.StartRound() }
 	m.metrics = newMetrics(o.Registerer, m)
@@ -284,15 +287,18 @@ func (m *Manager) OnFail(l *storage.Log, err error) {
 	p.fail(err)
 }
 
-// Needed is the directory's callback that decides whether to keep the files of a log that was set aside. They
-// are needed until the replacement log is in sync, because the other replicas could be lost before then. The
-// files of a tiered log are also needed while the object store lacks records.
-func (m *Manager) Needed(id storage.LogID) bool {
+// Needed is the directory's callback that decides whether to keep the files of a log that was set aside. If space
+// allows, they stay until the replacement log is in sync, because the other replicas could be lost before then. The
+// files of a tiered log always stay until they are verified in the object store.
+func (m *Manager) Needed(s storage.StrayLog, spaceShort bool) bool {
 	img := m.img.Load()
-	part := img.Partition(id.TopicID, id.Partition)
+	part := img.Partition(s.ID.TopicID, s.ID.Partition)
 	if part == nil {
 		return img.Index() == 0 // no metadata has been loaded yet
 	}
+	if !part.Tier().Empty() && (m.tier == nil || m.tier.NeedsStray(s)) {
+		return true
+	}
 	_, here := part.Directory(m.opts.NodeID)
-	return here && (!slices.Contains(part.ISR, m.opts.NodeID) || m.tier != nil && m.tier.NeedsStray(id))
+	return here && !spaceShort && !slices.Contains(part.ISR, m.opts.NodeID)
 }

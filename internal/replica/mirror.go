@@ -190,6 +190,10 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 		p.mu.Unlock()
 		if w.state.Access() == metadata.AccessTruncating && !w.deleted && log != nil && !done {
 			log.Follow(w.epoch) // from now on, the log rejects appends of earlier epochs
+			if !m.mayTruncate(log, &w) {
+				m.untruncated[p] = struct{}{}
+				continue
+			}
 			cut, outcome := m.failbackCut(log, &w)
 			cuts = append(cuts, cut)
 			outcomes = append(outcomes, outcome)

@@ -57,11 +57,12 @@ func (m *Manager) Run(ctx context.Context) error {
 			again.due = nil
 			m.tryUnopened()
 		}
+		m.retryTruncations()
 		for m.pass(ctx) && ctx.Err() == nil {
 		}
 		again.arm(len(m.unopened) > 0)
 		release = nil
-		if m.releaseRetained() {
+		if m.releaseRetained() || len(m.untruncated) > 0 {
 			release = time.After(releaseInterval)
 		}
 	}
@@ -164,8 +165,11 @@ func (m *Manager) delete(p *Partition) {
 }
 
 func (m *Manager) deleteLog(log *storage.Log) {
-	id := log.ID()
-	if err := m.dir.Delete(log); err != nil {
+	id, remove := log.ID(), m.dir.Delete
+	if state := m.img.Load().Partition(id.TopicID, id.Partition); state != nil && !state.Tier().Empty() && log.Err() != nil {
+		remove = m.dir.Stray // tiered storage verifies a failed log only there
+	}
+	if err := remove(log); err != nil {
 		m.opts.Logger.Error("cannot delete partition log", "topic", id.Topic, "partition", id.Partition, "error", err)
 		return
 	}
@@ -232,7 +236,7 @@ func (m *Manager) reconcile(p *Partition) {
 	if w.state.Access() == metadata.AccessTruncating {
 		m.truncateForFailback(p)
 		if p.Truncated(w.epoch) == NotTruncated {
-			return // the truncation failed, or a newer image has queued the partition again
+			return // the truncation waits or has failed, or a newer image has queued the partition again
 		}
 	}
 	if p.aligned(log, &w) {

@@ -24,9 +24,9 @@ type Tier interface {
 	CheckDiscard(log *storage.Log) error
 	// Rescue uploads the records of a new leader's log that the store has lost, before that log is discarded.
 	Rescue(ctx context.Context, log *storage.Log) error
-	// NeedsStray reports whether the files of a log that was set aside may have records that the store has lost. It starts
-	// to check that, and does not block.
-	NeedsStray(id storage.LogID) bool
+	// NeedsStray reports whether the files of a log that was set aside may have records that the store has lost. It does
+	// not block.
+	NeedsStray(s storage.StrayLog) bool
 }
 
 // TieredState is the state of a log at its tiered end, which is the offset after its last uploaded record.

@@ -35,7 +35,7 @@ type Directory struct {
 	onFlush      func(moved []*Log)
 	onFail       func(*Log, error)
 	onCorruption func()
-	needed       func(LogID) bool
+	needed       func(s StrayLog, spaceShort bool) bool
 	opened       time.Time // the origin of times that are stored as durations, such as flushRequest
 
 	clean      bool
@@ -140,7 +140,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	if d.checkpoints.volumeSync, err = openVolumeSync(d.fs, d.path, cmp.Or(o.VolumeSyncLogs, defaultVolumeSyncLogs)); err != nil {
 		return nil, errors.Join(err, d.committer.volumeSync.close())
 	}
-	d.remover = remover{dir: d, wake: make(chan struct{}, 1)}
+	d.remover = remover{dir: d, wake: make(chan struct{}, 1), strays: map[string]bool{}}
 	d.reads = newReadChecks(d)
 	d.cleaner = newCleaner(d, o.Cleaner)
 	d.watermarks = newWatermarks(d, o.WatermarkInterval)

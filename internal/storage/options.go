@@ -121,8 +121,8 @@ type DirectoryOptions struct {
 	OnCorruption func()
 
 	// Needed reports whether the files of a log that was set aside are still needed after StrayDelay. If so,
-	// they are kept longer, unless the disk is nearly full. If Needed is nil, they are never needed.
-	Needed func(LogID) bool
+	// they are kept longer. spaceShort means that the disk is nearly full. If Needed is nil, they are never needed.
+	Needed func(s StrayLog, spaceShort bool) bool
 
 	// Clean is set if the last shutdown was clean and no later start has changed the directory
 	// (datadir.LoadCleanShutdown). Recover then skips the scan of each log whose segment files match its

@@ -617,7 +617,7 @@ func TestWhatIsLeftOfDeletionsGoesAtTheNextStart(t *testing.T) {
 func TestNeededFilesStay(t *testing.T) {
 	fsys, needed := vfstest.NewFaults(vfstest.NewMem()), true
 	d := memDirectory(t, fsys, func(o *DirectoryOptions) {
-		o.Needed = func(id LogID) bool { return needed && id.Topic == "orders" }
+		o.Needed = func(s StrayLog, _ bool) bool { return needed && s.ID.Topic == "orders" }
 	})
 	l := createLog(t, d, "orders", LogOptions{})
 	mustAppend(t, l, 0, simpleBatch(1, 1))

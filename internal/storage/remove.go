@@ -7,13 +7,11 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // remover unlinks the files that were renamed for deletion, one at a time on a dedicated goroutine. Freeing a
@@ -22,8 +20,9 @@ type remover struct {
 	dir  *Directory
 	wake chan struct{} // capacity 1: check due again
 
-	mu  sync.Mutex
-	due []removal
+	mu     sync.Mutex
+	due    []removal
+	strays map[string]bool // the paths of the stray logs, until they are removed
 }
 
 // removal is a file to be unlinked, or the directory of a log.
@@ -50,6 +49,11 @@ func (r *remover) add(after time.Duration, tree bool, paths ...string) {
 func (r *remover) plan(due ...removal) {
 	r.mu.Lock()
 	r.due = append(r.due, due...)
+	for _, d := range due {
+		if d.tree && removedSuffix(d.path) == strayDirSuffix {
+			r.strays[d.path] = true
+		}
+	}
 	r.mu.Unlock()
 	chans.Signal(r.wake)
 }
@@ -141,6 +145,9 @@ func (r *remover) remove(ctx context.Context, due []removal) {
 
 // unlink removes a file or an empty directory.
 func (r *remover) unlink(d removal) {
+	r.mu.Lock()
+	delete(r.strays, d.path)
+	r.mu.Unlock()
 	if err := r.dir.fs.Remove(d.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		r.again("cannot remove deleted files; retrying every minute", err, d)
 	}
@@ -185,22 +192,6 @@ func (d *Directory) Delete(l *Log) error {
 // Its files stay in a directory with the suffix -stray, so that an operator can inspect or rescue them. They
 // are removed after StrayDelay, or later if DirectoryOptions.Needed reports that they are still needed.
 func (d *Directory) Stray(l *Log) error { return d.removeLog(l, strayDirSuffix, d.strayDelay) }
-
-// isNeeded reports whether the directory of a stray log must be kept. It reports false whenever disk space is
-// short.
-func (d *Directory) isNeeded(path string) bool {
-	name := filepath.Base(path)
-	if d.needed == nil || removedSuffix(name) != strayDirSuffix || d.reserve.Full() || d.lack.Load() != nil {
-		return false
-	}
-	p, err := vfs.ReadFile(d.fs, filepath.Join(path, partitionName))
-	if err != nil {
-		return !errors.Is(err, fs.ErrNotExist) // after an I/O error the topic is unknown, so keep the files
-	}
-	topic, partition, ok := datadir.ParseLogName(name[:strings.LastIndexByte(name, '.')])
-	id, err := decodePartitionMetadata(p)
-	return ok && err == nil && d.needed(LogID{Topic: topic, Partition: partition, TopicID: id})
-}
 
 // removeLog closes the log and renames its directory. The rename is not synced: if a crash undoes it, the next
 // start finds the log, and the caller removes it again.

@@ -20,7 +20,7 @@ import (
 )
 
 // cutSuffix is the suffix of a file with the bytes that CorruptLog.Repair has removed at the offset in its
-// name.
+// name. An empty one has the last offset of missing first segments.
 const cutSuffix = ".cut"
 
 // CorruptLog describes a corrupt log of a stopped node.
@@ -186,6 +186,11 @@ func (d *CorruptLog) placeholders(from, to int64) (p []byte) {
 // After a failure, FindCorruptLogs and Repair can be repeated. ReplayWAL must precede both.
 func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
 	at := filepath.Join(dir, d.ID.String())
+	if d.layout.MissingHead() != nil {
+		if err := vfs.ReplaceFileDurable(fsys, filepath.Join(at, offsetName(d.Start-1, cutSuffix)), nil); err != nil {
+			return err
+		}
+	}
 	if err := d.changeEntry(fsys, dir, func(e *checkpointEntry) { e.corrupt = true; d.lowerPoint(e) }); err != nil {
 		return err
 	}
@@ -204,6 +209,11 @@ func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
 	}
 	// Mark the log as failed instead of corrupt, so that the next start recovers it as after a crash.
 	return d.changeEntry(fsys, dir, func(e *checkpointEntry) { e.corrupt, e.failed = false, true })
+}
+
+// StartsAtAcceptedLoss reports whether CorruptLog.Repair has set the local start, because the first segments were missing.
+func (l *Log) StartsAtAcceptedLoss() (bool, error) {
+	return vfs.Exists(l.dir.fs, l.file(offsetName(l.LocalStart()-1, cutSuffix)))
 }
 
 // changeEntry durably changes the log's entry in the recovery-point file. It does nothing if that file is

@@ -20,7 +20,7 @@ import (
 )
 
 // A replica that discards its whole log needs the same evidence as an eviction. It reads its uploaded records from the
-// store first, and uploads those that the store has lost.
+// store first, and uploads those that the store has lost. The leader must have its later records.
 
 // discardLifetime is how long a request and its evidence outlast the last call of CheckDiscard.
 const discardLifetime = time.Minute
@@ -34,7 +34,7 @@ var (
 // discard is the progress of verifying a log.
 type discard struct {
 	since, requested time.Time // the first and the last call of CheckDiscard
-	verified         int64     // the store has the log's records below this offset
+	verified         int64     // the store or the leader has the log's records below this offset
 	err              error     // of the last attempt
 }
 
@@ -87,7 +87,7 @@ func (m *Manager) CheckDiscard(log *storage.Log) error {
 	if p == nil || p.Restoring {
 		return nil
 	}
-	done, first := m.discards.request(log, min(log.End(), p.Tier().End))
+	done, first := m.discards.request(log, log.End())
 	if done {
 		return nil
 	}
@@ -114,20 +114,22 @@ func (m *Manager) runDiscards(ctx context.Context) {
 // verifyDiscards gives each waiting log one turn, and reports whether any needs another.
 func (m *Manager) verifyDiscards(ctx context.Context) (more bool) {
 	waiting := m.discards.pending()
-	maps.DeleteFunc(waiting, func(log *storage.Log, d discard) bool { return !m.hasUploaded(log, d.verified) })
-	if len(waiting) == 0 {
-		return false
-	}
-	if err := m.checkWritable(ctx); err != nil {
-		for log, d := range waiting {
-			m.discards.record(log, d.verified, err)
+	maps.DeleteFunc(waiting, func(log *storage.Log, d discard) bool { return !m.hasTiered(log, d.verified) })
+	var unwritable error
+	for log, d := range waiting {
+		if m.hasUploaded(log, d.verified) {
+			unwritable = m.checkWritable(ctx)
+			break
 		}
-		return false
 	}
 	var unfinished atomic.Bool
 	var workers errgroup.Group
 	workers.SetLimit(evictionWorkers)
 	for log, d := range waiting {
+		if unwritable != nil && m.hasUploaded(log, d.verified) {
+			m.discards.record(log, d.verified, unwritable)
+			continue
+		}
 		workers.Go(func() error {
 			verified, err := m.verifyDiscard(ctx, log, d.verified)
 			m.discards.record(log, verified, err)
@@ -147,6 +149,12 @@ func (m *Manager) hasUploaded(log *storage.Log, offset int64) bool {
 	return p != nil && log.Err() == nil && max(offset, log.LocalStart(), p.Tier().Start) < min(log.End(), p.Tier().End)
 }
 
+// hasTiered is hasUploaded with the records above the tiered end.
+func (m *Manager) hasTiered(log *storage.Log, offset int64) bool {
+	p := m.o.Cluster.Image().Partition(log.ID().TopicID, log.ID().Partition)
+	return p != nil && log.Err() == nil && max(offset, log.LocalStart(), p.Tier().Start) < log.End()
+}
+
 // checkWritable returns nil if this cluster owns the store, and its brokers share it.
 func (m *Manager) checkWritable(ctx context.Context) error {
 	if !m.Owned() {
@@ -162,6 +170,13 @@ func (m *Manager) verifyDiscard(ctx context.Context, log *storage.Log, from int6
 		return from, errAdopting
 	}
 	end := min(log.End(), r.pointer.End)
+	if max(from, log.LocalStart(), r.pointer.Start) >= end {
+		logEnd := log.End()
+		if err := m.checkLeader(ctx, log.ID(), r.pointer.End); err != nil {
+			return from, err
+		}
+		return logEnd, nil
+	}
 	root, err := m.loadManifest(ctx, r.id, r.pointer)
 	if err != nil {
 		return from, err
@@ -200,7 +215,7 @@ func (m *Manager) verifyOrRescue(ctx context.Context, r replicaLog, root *manife
 // discardProblems reports the logs that have waited for a while, so that the operator does not retire their node.
 func (m *Manager) discardProblems() (problems []problem.Problem) {
 	for log, d := range m.discards.pending() {
-		if !m.hasUploaded(log, d.verified) || time.Since(d.since) < failureGrace {
+		if !m.hasTiered(log, d.verified) || time.Since(d.since) < failureGrace {
 			continue
 		}
 		p := problem.Problem{

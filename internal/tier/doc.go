@@ -4,7 +4,7 @@
 // the partition's metadata.TierPointer. A failure at any point leaves only unreferenced objects. The sweeper removes
 // those, and is the only code that deletes the objects of partitions.
 //
-// Manager.Run has eight goroutines:
+// Manager.Run has nine goroutines:
 //
 //   - The scheduler runs steps for the partitions that this broker leads, at most one per partition at a time
 //     (schedule.go). A step uploads segments (upload.go), copies the objects of a fork's original (fork.go),
@@ -15,7 +15,8 @@
 //   - Renewals replace the owner token after commits, which exposes a revert of the disks (renew.go).
 //   - Evictions delete local copies after reading them from the store (evict.go).
 //   - Discards do the same for the logs of outdated and removed replicas (discard.go, rescue.go).
-//   - Audits find missing and corrupt objects, and upload them again (audit.go, reupload.go, patch.go, stray.go, loss.go).
+//   - Stray checks do the same for the files of failed logs (stray.go).
+//   - Audits find missing and corrupt objects, and upload them again (audit.go, reupload.go, patch.go, loss.go).
 //   - The sweeper is active on one broker (sweep.go).
 //
 // No manifest stays in memory between steps. Package tier/remote serves reads.

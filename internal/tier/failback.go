@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
-// cutForFailback drops the objects that a failback invalidates. The replicas have emptied their logs. They continue
-// at the new tiered end, and the mirror copies the records from there on again.
+// cutForFailback drops the objects that a failback invalidates. The replicas then verify the others, and empty their
+// logs. They continue at the new tiered end, and the mirror copies the records from there on again.
 func (l *leader) cutForFailback(ctx context.Context) (worked bool, err error) {
 	state := l.m.o.Cluster.Image().Partition(l.id.Topic, l.id.Index)
 	if state == nil || !state.CutsTier() {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -53,6 +52,8 @@ type view struct {
 	version  int64 // of the next commit, and of its objects
 	// replicated means that the partition has other replicas.
 	replicated bool
+	// skipsGap is the result of checkGap during an upload.
+	skipsGap bool
 
 	settings   *config.Topic
 	log        *storage.Log
@@ -142,7 +143,7 @@ func (l *leader) step(ctx context.Context) (worked bool, err error) {
 }
 
 func (v *view) newName() metadata.ObjectName {
-	return metadata.ObjectName{Cluster: v.cluster, Version: v.version, Epoch: v.epoch, Nonce: rand.Uint64()}
+	return metadata.ObjectName{Cluster: v.cluster, Version: v.version, Epoch: v.epoch, Nonce: v.m.newNonce(v.id)}
 }
 
 func (v *view) putPage(ctx context.Context, objects []manifest.Object) (manifest.Page, error) {

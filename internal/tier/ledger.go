@@ -18,8 +18,6 @@ type ledger struct {
 	mu       sync.Mutex
 	findings map[manifest.Partition]*finding
 	suspects map[manifest.Partition][]string // with the keys to read
-	// cleared has the partitions with a stray log, and whether an audit has since found all their objects.
-	cleared map[manifest.Partition]bool
 }
 
 // finding is the state of a partition with faults.
@@ -31,9 +29,7 @@ type finding struct {
 }
 
 func newLedger() *ledger {
-	return &ledger{
-		findings: map[manifest.Partition]*finding{}, suspects: map[manifest.Partition][]string{}, cleared: map[manifest.Partition]bool{},
-	}
+	return &ledger{findings: map[manifest.Partition]*finding{}, suspects: map[manifest.Partition][]string{}}
 }
 
 func (f *finding) has(key string) bool {
@@ -80,9 +76,6 @@ func (l *ledger) takeDue() map[manifest.Partition][]string {
 func (l *ledger) record(r replicaLog, faults []fault, interval time.Duration) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, awaited := l.cleared[r.id]; awaited {
-		l.cleared[r.id] = len(faults) == 0
-	}
 	if len(faults) == 0 {
 		delete(l.findings, r.id)
 		return false
@@ -102,26 +95,6 @@ func (l *ledger) keepOnly(partitions map[manifest.Partition]bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.findings, func(id manifest.Partition, _ *finding) bool { return !partitions[id] })
-	maps.DeleteFunc(l.cleared, func(id manifest.Partition, _ bool) bool { return !partitions[id] })
-}
-
-// takeClearance reports whether an audit has found no fault since the previous call.
-func (l *ledger) takeClearance(id manifest.Partition) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.cleared[id] {
-		delete(l.cleared, id)
-		return true
-	}
-	l.cleared[id] = false
-	return false
-}
-
-func (l *ledger) awaitsClearance(id manifest.Partition) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, awaited := l.cleared[id]
-	return awaited
 }
 
 // faultAt returns the known fault of an object.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/rate"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -55,7 +57,9 @@ type Options struct {
 	Location string
 	Cluster  Cluster
 	Replicas *replica.Manager
-	Settings func() config.Tiering // the current values
+	// ReadReplica returns some batches of a broker's log from an offset on. Without any, that log has no records before next.
+	ReadReplica func(ctx context.Context, broker int32, id storage.LogID, from int64) (_ []record.Batch, next int64, err error)
+	Settings    func() config.Tiering // the current values
 	// SpoolDir is the directory in FS for the temporary files of copies. The caller empties it when the node starts.
 	SpoolDir string
 	// PlacePath is the path of PlaceFile in FS.
@@ -77,6 +81,7 @@ type Manager struct {
 	consent  Consent                  // may be nil
 	onRepair func(manifest.Partition) // may be nil
 	spools   atomic.Int64             // names the files in SpoolDir
+	serial   atomic.Uint32            // names objects; it starts at a random number
 
 	leaders  atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
 	owned    atomic.Bool                                    // the result of the last conclusive owner check
@@ -88,6 +93,7 @@ type Manager struct {
 	ownerObjects atomic.Int64    // their number at the last owner check
 	lastImage    *metadata.Image // only OnImage uses it
 	discards     discards
+	strays       atomic.Pointer[map[string]strayCheck] // by path; replaced by runStrays
 
 	scheduleNow, checkNow, evictNow, auditNow, discardNow, renewNow chan struct{} // capacity 1
 	// claiming has capacity 1. It is a lock that a canceled caller stops waiting for.
@@ -103,6 +109,8 @@ func New(o Options) *Manager {
 		discardNow: make(chan struct{}, 1), renewNow: make(chan struct{}, 1), lastImage: metadata.Empty(),
 	}
 	m.leaders.Store(&map[manifest.Partition]*leader{})
+	m.strays.Store(&map[string]strayCheck{})
+	m.serial.Store(rand.Uint32())
 	m.metrics = newMetrics(m)
 	return m
 }
@@ -125,6 +133,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	wg.Go(func() { m.runSweeps(ctx) })
 	wg.Go(func() { m.runEvictions(ctx) })
 	wg.Go(func() { m.runDiscards(ctx) })
+	wg.Go(func() { m.runStrays(ctx) })
 	wg.Go(func() { m.runAudits(ctx) })
 	m.schedule(ctx)
 	wg.Wait()
@@ -173,6 +182,8 @@ func (m *Manager) EndState(ctx context.Context, p *replica.Partition) (replica.T
 	}
 	return state, nil
 }
+
+func (m *Manager) newNonce(id manifest.Partition) uint64 { return id.Nonce(m.serial.Add(1)) }
 
 func idOf(p *replica.Partition) manifest.Partition {
 	return manifest.Partition{Topic: p.TopicID, Index: p.Index}

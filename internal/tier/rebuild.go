@@ -36,15 +36,17 @@ func (v *view) takeInventory(ctx context.Context, cluster string) (*inventory, e
 	}
 	inv := &inventory{cluster: cluster, sizes: listingOf(objects), names: map[metadata.ObjectName]bool{}}
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(inv.sizes))) {
-		if _, name, kind, ok := manifest.ParseKey(cluster, key); ok {
-			inv.names[name], inv.version = true, max(inv.version, name.Version)
-			switch kind {
-			case manifest.KindRoot:
-				inv.roots = append(inv.roots, name)
-			case manifest.KindData:
-				inv.data = append(inv.data, name)
-			case manifest.KindPage:
-			}
+		_, name, kind, ok := manifest.ParseKey(cluster, key)
+		if !ok {
+			continue
+		}
+		inv.names[name], inv.version = true, max(inv.version, name.Version)
+		switch {
+		case v.id.Misplaced(name):
+		case kind == manifest.KindRoot:
+			inv.roots = append(inv.roots, name)
+		case kind == manifest.KindData:
+			inv.data = append(inv.data, name)
 		}
 	}
 	return inv, nil

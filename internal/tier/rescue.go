@@ -115,7 +115,7 @@ func (m *Manager) uploadLastCopy(ctx context.Context, r replicaLog, root *manife
 			return err
 		}
 	}
-	if m.patch(ctx, r, f, r.spareKey()) == nil {
+	if m.patch(ctx, r, f, m.spareKey(r)) == nil {
 		return nil
 	}
 	start, end := r.committedPart(root, f.Extent)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -45,7 +44,7 @@ func (m *Manager) reupload(ctx context.Context, r replicaLog, s *survey, f fault
 		return false, nil
 	}
 	hasSpare := m.ledger.hasSpare(r.id, f.key)
-	if m.rewrite(ctx, r, s.root, f) == nil || !hasSpare && m.patch(ctx, r, f, f.key) == nil || m.rewriteFromStray(ctx, r, s.root, f) == nil {
+	if m.rewrite(ctx, r, s.root, f) == nil || !hasSpare && m.patch(ctx, r, f, f.key) == nil {
 		if s.has(f.key + manifest.CorruptSuffix) {
 			_ = m.delete(ctx, f.key+manifest.CorruptSuffix) // or else each audit reads the object again
 		}
@@ -62,7 +61,7 @@ func (m *Manager) reupload(ctx context.Context, r replicaLog, s *survey, f fault
 	case hasSpare || start >= end:
 		return false, nil
 	case len(f.chunks) > 0 && incomplete: // the replacement must include the intact chunks
-		err = m.patch(ctx, r, f, r.spareKey())
+		err = m.patch(ctx, r, f, m.spareKey(r))
 		if errors.Is(err, errDiffers) && overlapsAny(f.chunks, start, end) {
 			err = m.split(ctx, r, f, start, end)
 		}
@@ -127,8 +126,8 @@ func (r replicaLog) predatesAdoption() bool {
 }
 
 // spareKey returns a new key for a data object, which no sweep deletes while the object can fill a gap.
-func (r replicaLog) spareKey() string {
-	name := metadata.ObjectName{Cluster: r.cluster, Version: r.pointer.Version + 1, Epoch: r.leaderEpoch, Nonce: rand.Uint64()}
+func (m *Manager) spareKey(r replicaLog) string {
+	name := metadata.ObjectName{Cluster: r.cluster, Version: r.pointer.Version + 1, Epoch: r.leaderEpoch, Nonce: m.newNonce(r.id)}
 	return r.id.Key(name, manifest.KindData)
 }
 
@@ -166,7 +165,7 @@ func (m *Manager) uploadRange(ctx context.Context, r replicaLog, start, end int6
 		}
 		err := withObject(r.log, start, below, func(info object.Info, content io.ReaderAt) error {
 			start = info.End
-			return m.putVerified(ctx, r.spareKey()+suffix, info, content)
+			return m.putVerified(ctx, m.spareKey(r)+suffix, info, content)
 		})
 		if err != nil {
 			return err

@@ -66,7 +66,7 @@ func (m *Manager) uploadChunks(ctx context.Context, r replicaLog, c *objectCopy,
 		}
 	}
 	footer, info := b.Finish(c.index.AbortedIn(chunks[0].Base, b.End()))
-	return m.putVerified(ctx, r.spareKey(), info, b.Content(io.NewSectionReader(c.file, chunks[0].Pos, b.Size()), footer))
+	return m.putVerified(ctx, m.spareKey(r), info, b.Content(io.NewSectionReader(c.file, chunks[0].Pos, b.Size()), footer))
 }
 
 // demoteSuperseded lets a corrupt candidate count as missing if intact ones have all its readable records.

@@ -61,7 +61,7 @@ func (f *failure) backoff(s config.Tiering) time.Duration {
 
 // Problems implements problem.Source.
 func (m *Manager) Problems() []problem.Problem {
-	return slices.Concat(m.storeProblems(), m.lossProblems(), m.discardProblems(), dependencies(m.o.Cluster.Image()))
+	return slices.Concat(m.storeProblems(), m.lossProblems(), m.discardProblems(), m.strayProblems(), dependencies(m.o.Cluster.Image()))
 }
 
 // dependencies warns of the partitions that need the objects of another cluster. An operator deletes those when the

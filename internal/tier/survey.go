@@ -93,11 +93,11 @@ func (s *survey) readable() bool {
 	return !slices.ContainsFunc(s.faults, func(f fault) bool { return f.kind != manifest.KindData })
 }
 
-// dataName returns the name in a listed key, if that is the key of a data object.
+// dataName returns the name in a listed key, if that is the key of one of the partition's data objects.
 func (s *survey) dataName(key string) (metadata.ObjectName, bool) {
 	for _, cluster := range s.clusters {
-		if _, name, kind, ok := manifest.ParseKey(cluster, key); ok {
-			return name, kind == manifest.KindData
+		if id, name, kind, ok := manifest.ParseKey(cluster, key); ok {
+			return name, kind == manifest.KindData && !id.Misplaced(name)
 		}
 	}
 	return metadata.ObjectName{}, false

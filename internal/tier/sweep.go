@@ -120,6 +120,8 @@ func (m *Manager) partitionGarbage(ctx context.Context, img *metadata.Image, id 
 		switch _, name, _, _ := manifest.ParseKey(img.ClusterID(), manifest.TrimSuffix(key)); {
 		case p != nil && p.Tier().Adopting:
 			// The leader may still adopt any manifest.
+		case p != nil && id.Misplaced(name):
+			// It may be the only copy of another partition's records.
 		case p == nil || name.Version <= p.Tier().Version || name.Epoch < p.LeaderEpoch:
 			settled = append(settled, key)
 		}

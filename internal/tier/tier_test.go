@@ -250,7 +250,7 @@ func TestACopyOfTheMarkersIsNoSharedStore(t *testing.T) {
 }
 
 func TestAMendedManifestCoversTheMostOffsets(t *testing.T) {
-	v := &view{leader: &leader{}, pointer: metadata.TierPointer{Start: 5, End: 50}}
+	v := &view{leader: &leader{m: &Manager{}}, pointer: metadata.TierPointer{Start: 5, End: 50}}
 	stored := func(version, start, end int64) candidate {
 		return v.intact(manifest.Object{Name: metadata.ObjectName{Version: version}, Extent: manifest.Extent{Start: start, End: end, Bytes: 1}})
 	}

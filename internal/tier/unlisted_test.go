@@ -76,6 +76,42 @@ func TestARepairUsesOnlyTheObjectsOfItsHistory(t *testing.T) {
 	}
 }
 
+func TestAnObjectOfAnotherPartitionFillsNoGap(t *testing.T) {
+	v := viewOf(newLeader(storetest.NewMem()))
+	o, key := putBatches(t, v, 0, 10, 1, 1)
+	content, err := objectstore.ReadAll(t.Context(), v.m.o.Store, key, o.Size)
+	must(t, err)
+	must(t, v.m.delete(t.Context(), key))
+	commitAll(t, v, manifest.NewPlaceholder(v.newName(), 0, 2, 0, 0))
+	v = viewOf(v.leader)
+	otherTopic := v.id
+	otherTopic.Topic[0]++
+	for name, test := range map[string]struct {
+		nonce uint64
+		used  bool
+	}{
+		"this partition":    {v.id.Nonce(7), true},
+		"version 0.4.0":     {0x0979c8243e2195c8, true},
+		"another partition": {manifest.Partition{Topic: v.id.Topic, Index: v.id.Index + 1}.Nonce(7), false},
+		"another topic":     {otherTopic.Nonce(7), false},
+	} {
+		o.Name.Nonce = test.nonce
+		key := v.id.Key(o.Name, manifest.KindData)
+		must(t, v.m.put(t.Context(), key, content))
+		s, err := v.m.survey(t.Context(), v.id, v.pointer, v.cluster)
+		must(t, err)
+		v.described = nil
+		unlisted, err := v.unlistedCandidates(t.Context(), s, nil, []manifest.Epoch{{Epoch: 1}})
+		must(t, err)
+		inv, err := v.takeInventory(t.Context(), v.cluster)
+		must(t, err)
+		if used := len(unlisted) > 0; used != test.used || slices.Contains(inv.data, o.Name) != test.used {
+			t.Errorf("%s: a repair uses the object: %t; an adoption finds %v", name, used, inv.data)
+		}
+		must(t, v.m.delete(t.Context(), key))
+	}
+}
+
 // commitPages commits two pages and a tail of objects with one offset each, and returns the keys of the data objects.
 func commitPages(t *testing.T, l *leader) (root *manifest.Root, keys []string) {
 	v := viewOf(l)

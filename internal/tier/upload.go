@@ -24,7 +24,8 @@ const (
 // upload copies the next sealed segments to the store, and commits them.
 func (v *view) upload(ctx context.Context) (worked bool, err error) {
 	due := dueSegments(v.localSpans(), v.settings, v.m.o.Clock.NowMillis())
-	if err := v.checkGap(len(due) > 0); err != nil || len(due) == 0 {
+	v.skipsGap, err = v.checkGap(len(due) > 0)
+	if err != nil || len(due) == 0 {
 		return false, err
 	}
 	// A small request comes first, so that retries during an outage do not verify whole objects in vain.
@@ -111,10 +112,10 @@ func (v *view) nextOffset(snap *storage.Snapshot) int64 {
 	switch {
 	case len(v.uploaded) > 0:
 		return v.uploaded[len(v.uploaded)-1].End
-	case v.pointer.Empty() || v.replicated: // see withGap
-		return snap.Start
+	case v.skipsGap:
+		return v.pointer.End
 	}
-	return v.pointer.End
+	return snap.Start // see withGap
 }
 
 // uploadSegment verifies the batches of a segment that the store lacks, and adds their objects to v.uploaded.

@@ -171,7 +171,7 @@ func (r *HistoryReader) describeAll(ctx context.Context) error {
 			abandoned[key] = true
 		}
 		_, name, kind, ok := manifest.ParseKey(root.Cluster, info.Key)
-		if _, known := r.described[name]; ok && !known && kind == manifest.KindData && name.Version <= root.Version {
+		if _, known := r.described[name]; ok && !known && !r.id.Misplaced(name) && kind == manifest.KindData && name.Version <= root.Version {
 			unknown = append(unknown, manifest.Object{Name: name, Size: info.Size})
 		}
 	}

@@ -307,3 +307,37 @@ func TestFailbackOfATieredTopic(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailbackUploadsLostRecordsBeforeItEmptiesALog(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		store := storetest.NewMem()
+		primary := withTiering(store, 1, 0)
+		primary.Properties["remote.storage.sweep.interval.ms"] = "3600000" // no audit finds the loss
+		a, b := startPair(t, primary, withTiering(storetest.NewMem(), 1, 0))
+		a.CreateTopic("orders", 1, -1, "remote.storage.enable=true", "retention.ms=-1", "segment.ms=10")
+		upload := func(key string, end int64) {
+			a.Produce("orders", 0, key)
+			a.Await("the upload", func() bool { return a.Image().TopicByName("orders").Partitions[0].Tier().End == end })
+		}
+		upload("common", 1)
+		var lost string
+		for info, err := range store.List(a.Ctx, "") {
+			a.Must(err)
+			if strings.HasSuffix(info.Key, ".data") {
+				lost = info.Key
+			}
+		}
+		b.mirrorAll()
+		awaitSameOffsets(a, b, "orders")
+		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		b.awaitWritable("orders")
+		upload("discarded", 2)
+		b.Produce("orders", 0, "new", "newer")
+		a.Must(store.Delete(a.Ctx, lost))
+
+		_, err := a.reverse(true)
+		a.Must(err)
+		awaitSameOffsets(b, a, "orders")
+		a.wantCommittedKeys("orders", "common", "new", "newer")
+	})
+}

@@ -162,28 +162,31 @@ func TestAnAcceptedLossHidesNoUploadedRecords(t *testing.T) {
 }
 
 func TestTheFilesOfAFailedLogRepairLostObjects(t *testing.T) {
-	withLastCopy(t, func(c *lastCopy) {
-		c.follower.Kill()
-		c.store.remove(c.T, c.objectAt(c.store, 1))
-		files := c.follower.Files()
-		const dir = "/data/" + ledgerTopic + "-0/"
-		c.Must(storage.ReplayWAL(files, "/data"))
-		c.Must(files.Remove(dir + "00000000000000000000.log"))
-		c.follower.Start()
-		c.Await("a new log", func() bool {
-			return c.follower.Ready() && c.localStart(c.follower.ID) == c.end && len(c.partition().ISR) == 2
+	for name, removed := range map[string]bool{"copied again": false, "removed": true} {
+		t.Run(name, func(t *testing.T) {
+			withLastCopy(t, func(c *lastCopy) {
+				c.follower.Kill()
+				c.store.remove(c.T, c.objectAt(c.store, 1))
+				c.store.corrupt(c.T, c.objectAt(c.store, 2))
+				files := c.follower.Files()
+				c.Must(storage.ReplayWAL(files, "/data"))
+				c.Must(files.Remove("/data/" + ledgerTopic + "-0/00000000000000000000.log"))
+				if removed {
+					c.assign(c.leader.ID)
+				}
+				heal := c.store.Inject(storetest.Rule{Ops: storetest.Put, Key: "." + string(manifest.KindData), Mode: storetest.Fail})
+				c.follower.Start()
+				c.awaitProblem(c.follower.ID, "the files of a failed log", true)
+				replicas := c.follower.Node().Replicas()
+				stray := replicas.Directory().Strays()[0]
+				if !replicas.Needed(stray, true) || replicas.UnverifiedStrayBytes() == 0 {
+					c.T.Fatal("a full disk or the removal of the node may delete the last copy")
+				}
+				heal()
+				c.Await("the release of the files", func() bool { return !replicas.Needed(stray, false) })
+				c.awaitProblem(c.follower.ID, "the files of a failed log", false)
+				c.wantKeys(ledgerTopic, 0, c.keys...)
+			})
 		})
-
-		id := storage.LogID{Topic: ledgerTopic, TopicID: c.id().Topic}
-		heal := c.store.Inject(storetest.Rule{Ops: storetest.Put, Key: "." + string(manifest.KindData), Mode: storetest.Fail})
-		for range 5 {
-			time.Sleep(time.Second)
-			if !c.follower.Node().Replicas().Needed(id) {
-				c.T.Fatal("the last copy may be deleted")
-			}
-		}
-		heal()
-		c.Await("the release of the files", func() bool { return !c.follower.Node().Replicas().Needed(id) })
-		c.wantKeys(ledgerTopic, 0, c.keys...)
-	})
+	}
 }
