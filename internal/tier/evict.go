@@ -32,6 +32,7 @@ type replicaLog struct {
 	pointer     metadata.TierPointer
 	leaderEpoch int32
 	leads       bool
+	continued   bool // an adopted manifest is known to continue the log; see rescue
 }
 
 // replicaOf returns false if the log has no records in the store, or has yet to be compared with an adopted store.
@@ -41,7 +42,7 @@ func (m *Manager) replicaOf(log *storage.Log) (replicaLog, bool) {
 	if p == nil || p.Restoring || p.Tier().Empty() || p.Tier().Adopting || log.Err() != nil {
 		return replicaLog{}, false
 	}
-	return replicaLog{id, img.ClusterID(), log, p.Tier(), p.LeaderEpoch, p.Leader == m.o.NodeID}, true
+	return replicaLog{id: id, cluster: img.ClusterID(), log: log, pointer: p.Tier(), leaderEpoch: p.LeaderEpoch, leads: p.Leader == m.o.NodeID}, true
 }
 
 func (m *Manager) runEvictions(ctx context.Context) {

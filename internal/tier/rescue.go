@@ -1,6 +1,8 @@
 package tier
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,7 +85,12 @@ func (m *Manager) surveyUnreadablePages(ctx context.Context, r replicaLog, s *su
 }
 
 // rescue returns nil when the store has all committed records of a faulty data object that the replica has.
-func (m *Manager) rescue(ctx context.Context, r replicaLog, root *manifest.Root, f fault) error {
+func (m *Manager) rescue(ctx context.Context, r replicaLog, root *manifest.Root, f fault) (err error) {
+	if r.predatesAdoption() {
+		if r.continued, err = m.continues(ctx, r, root); err != nil {
+			return err
+		}
+	}
 	// The high watermark of a replica that has crashed may be outdated. Records of the manifest's history are committed.
 	if shared := r.sharedEnd(root, r.pointer.End); root.EpochAt(shared-1) >= 0 && shared > r.log.RetentionBound() {
 		r.log.SetRetentionBound(shared)
@@ -98,6 +105,18 @@ func (m *Manager) rescue(ctx context.Context, r replicaLog, root *manifest.Root,
 	m.o.Logger.Warn("uploaded lost records from a log that is being discarded", "topic", r.log.ID().Topic, "partition", r.id.Index,
 		"start", start, "end", end)
 	return nil
+}
+
+// continues reports whether a manifest has the last batch of a log, which is the evidence that an adoption uses too.
+func (m *Manager) continues(ctx context.Context, r replicaLog, root *manifest.Root) (bool, error) {
+	v := &view{leader: &leader{m: m, id: r.id}, log: r.log}
+	last := min(r.log.End(), r.pointer.End) - 1
+	ours, localErr := v.localBatch(last)
+	theirs, storeErr := v.storedBatch(ctx, root, last)
+	if errors.Is(localErr, storage.ErrCorrupt) || isFault(storeErr) {
+		return false, nil
+	}
+	return len(ours) > 0 && bytes.Equal(ours, theirs), cmp.Or(localErr, storeErr)
 }
 
 func (m *Manager) uploadLastCopy(ctx context.Context, r replicaLog, root *manifest.Root, f fault) error {

@@ -97,7 +97,7 @@ func (r replicaLog) committedPart(root *manifest.Root, e manifest.Extent) (start
 // sharedEnd returns the highest offset, up to a limit, below which the log has the manifest's history. A former leader
 // may have other records from there on. Two logs with the same leader epoch at an offset are equal up to that offset.
 func (r replicaLog) sharedEnd(root *manifest.Root, limit int64) int64 {
-	if r.predatesAdoption() {
+	if r.predatesAdoption() && !r.continued {
 		return 0
 	}
 	end, epochs := min(limit, r.log.End()), r.log.Epochs()
@@ -118,7 +118,7 @@ func (r replicaLog) sharedEnd(root *manifest.Root, limit int64) int64 {
 	return end
 }
 
-// predatesAdoption reports whether an adoption has replaced the history of the log. Its epochs then prove nothing,
+// predatesAdoption reports whether an adoption may have replaced the history of the log. Its epochs then prove nothing,
 // because both histories may have used them.
 func (r replicaLog) predatesAdoption() bool {
 	aligned := r.log.End() >= r.pointer.End && r.log.EpochAt(r.pointer.End-1) == r.pointer.LastEpoch // a conflict gets a new epoch

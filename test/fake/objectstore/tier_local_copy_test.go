@@ -84,6 +84,28 @@ func TestAnAdoptionUploadsTheLocalRecordsThatTheOriginalHasDeleted(t *testing.T)
 	})
 }
 
+func TestAnAdoptionOfALongerHistoryUploadsLostRecordsFromTheLog(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.configure("local.retention.ms", "-2")
+		s.upload(3)
+		s.stop()
+		revert := s.backup()
+		s.start()
+		s.upload(2)
+		s.awaitObjects(5, 1)
+		want, lost := s.want, s.keys(".data")[1]
+		s.stop()
+		revert()
+		s.Must(s.raw.Delete(s.Ctx, lost))
+		s.want = want
+		s.start()
+		s.adopt("")
+		s.awaitObjects(5, 1)
+		s.awaitStatus("object store", false)
+		s.verify(0)
+	})
+}
+
 func TestAnAdoptionKeepsTheUploadsThatOnlyTheMetadataLacks(t *testing.T) {
 	for name, test := range map[string]struct{ known, local int }{"no known upload": {0, 1}, "no local record": {1, 0}} {
 		t.Run(name, func(t *testing.T) {
