@@ -57,6 +57,9 @@ func (e *checkpointEntry) checkClosed(c closedFiles) error {
 
 // checkTopicID keeps Kafka from setting the log aside as a stray, and from creating an empty one in its place.
 func (c closedFiles) checkTopicID(e *checkpointEntry) error {
+	if e.point.offset == 0 {
+		return nil // the file is flushed with the first records, and an empty log loses nothing
+	}
 	p, err := c.read(filepath.Join(c.dir, partitionName))
 	if err != nil {
 		return err
