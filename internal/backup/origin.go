@@ -24,6 +24,12 @@ func (m *Manager) describeOrigin(ctx context.Context, img *metadata.Image, compl
 	for _, l := range origin.GetLowered() {
 		r.Lowered = append(r.Lowered, &adminv1.ClusterRestore_Lowered{Topic: l.GetTopic(), SourceFactor: l.GetSourceFactor(), Factor: l.GetFactor()})
 	}
+	for _, name := range origin.GetDropped() {
+		if t := img.TopicByName(name); t == nil || t.Restore == nil || t.Restore.Active() {
+			r.Dropped = append(r.Dropped, name)
+			r.DroppedTopics++
+		}
+	}
 	if origin.GetReleased() {
 		return r
 	}

@@ -130,6 +130,7 @@ func (t *translator) requireStore() error {
 func (t *translator) topic(from *metadata.Topic) error {
 	if t.index.Log(from.ID, 0) == nil {
 		t.log.Warn("not restoring a topic whose own restore was unfinished at the point", "topic", from.Name)
+		t.origin.Dropped = append(t.origin.Dropped, from.Name)
 		return nil
 	}
 	t.emit(metadata.TopicRecord(from.ID, from.Name))

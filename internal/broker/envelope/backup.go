@@ -27,6 +27,7 @@ func (s *Server) backupStatus(c *call, _ *adminv1.Request) (*adminv1.Response, e
 		origin.Lowered = slices.DeleteFunc(origin.Lowered, func(l *adminv1.ClusterRestore_Lowered) bool {
 			return !c.Allowed(acl.Describe, acl.Topic, l.GetTopic())
 		})
+		origin.Dropped = slices.DeleteFunc(origin.Dropped, func(topic string) bool { return !c.Allowed(acl.Describe, acl.Topic, topic) })
 	}
 	return &adminv1.Response{Result: &adminv1.Response_BackupStatus{BackupStatus: status}}, nil
 }

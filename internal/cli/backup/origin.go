@@ -18,6 +18,9 @@ type origin struct {
 
 	OnlyBackup            bool `json:"onlyBackup"`            // the cluster has no complete point of its own
 	OlderPointsNeedSource bool `json:"olderPointsNeedSource"` // but the cluster and its newest complete point do not
+
+	DroppedTopics int32    `json:"droppedTopics"` // their own restore was unfinished at the point
+	Dropped       []string `json:"dropped"`       // those that the user may describe
 }
 
 type lowered struct {
@@ -35,6 +38,7 @@ func newOrigin(r *adminv1.ClusterRestore) *origin {
 		Store: r.GetStore(), ClusterID: r.GetClusterId(), Point: *backups.PointOf(r.GetPoint()), SourceNeeded: r.GetSourceNeeded(),
 		LoweredTopics: r.GetLoweredTopics(), Lowered: []lowered{},
 		OnlyBackup: r.GetOnlyBackup(), OlderPointsNeedSource: r.GetOlderPointsNeedSource(),
+		DroppedTopics: r.GetDroppedTopics(), Dropped: append([]string{}, r.GetDropped()...),
 	}
 	for _, l := range r.GetLowered() {
 		o.Lowered = append(o.Lowered, lowered{l.GetTopic(), l.GetFactor(), l.GetSourceFactor()})
@@ -52,6 +56,8 @@ func (o *origin) advice(s *status) string {
 		return unread + ": they are the only backup until 'chronik-server backup create' has written a complete point"
 	case o.OlderPointsNeedSource:
 		return unread + ": older points need them until they expire or are deleted; 'chronik-server backup list' marks those points"
+	case o.DroppedTopics > 0:
+		return unread + ": they may have the only copy of " + client.Plural(int(o.DroppedTopics), "topic") + " that the restore dropped"
 	case !s.healthy():
 		return unread + " until the backups of this cluster are healthy"
 	case o.Store == s.Store:
@@ -64,6 +70,10 @@ func (o *origin) advice(s *status) string {
 func (o *origin) table(t *command.Table, s *status) {
 	t.Line("restored from: %s point %d of cluster %s (%s) in %s", state(o.Point), o.Point.ID, o.ClusterID, formatTime(o.Point.Time), o.Store)
 	t.Line("  %s", o.advice(s))
+	for _, topic := range o.Dropped {
+		t.Line("  %s was dropped, because its own restore was unfinished at the point; repeat that with "+
+			"'chronik-server backup restore %s --from %s'", topic, topic, o.ClusterID)
+	}
 	for _, l := range o.Lowered {
 		t.Line("  the replication factor of %s was lowered from %d to %d", l.Topic, l.SourceReplicationFactor, l.ReplicationFactor)
 	}

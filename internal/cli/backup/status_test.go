@@ -23,6 +23,8 @@ func TestStatusClaimsOnlyWhatHolds(t *testing.T) {
 		{func(r *response) { r.RestoredFrom.SourceNeeded = true }, "still needed", "remove"},
 		{func(r *response) { r.RestoredFrom.OnlyBackup = true }, "the only backup", unneeded},
 		{func(r *response) { r.RestoredFrom.OlderPointsNeedSource = true }, "older points need them", unneeded},
+		{func(r *response) { r.RestoredFrom.DroppedTopics = 1 }, "the only copy of 1 topic", unneeded},
+		{func(r *response) { r.RestoredFrom.Dropped = []string{"t"} }, "backup restore t --from east", "delete-cluster"},
 		{func(r *response) { r.Store = r.GetRestoredFrom().GetStore() }, "backup delete-cluster east", "keep"},
 	} {
 		p := &adminv1.RestorePoint{Id: 1, Time: 1000}

@@ -337,8 +337,12 @@ type ClusterRestore struct {
 	OnlyBackup bool `protobuf:"varint,20,opt,name=only_backup,json=onlyBackup,proto3" json:"only_backup,omitempty"`
 	// Points before the newest complete one depend on the source's objects. It is unset while source_needed is set.
 	OlderPointsNeedSource bool `protobuf:"varint,21,opt,name=older_points_need_source,json=olderPointsNeedSource,proto3" json:"older_points_need_source,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// The topics whose own restore was unfinished at the point, and that have not been restored since. The list omits
+	// those on which the client lacks DESCRIBE, but the count does not.
+	Dropped       []string `protobuf:"bytes,22,rep,name=dropped,proto3" json:"dropped,omitempty"`
+	DroppedTopics int32    `protobuf:"varint,23,opt,name=dropped_topics,json=droppedTopics,proto3" json:"dropped_topics,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterRestore) Reset() {
@@ -425,6 +429,20 @@ func (x *ClusterRestore) GetOlderPointsNeedSource() bool {
 		return x.OlderPointsNeedSource
 	}
 	return false
+}
+
+func (x *ClusterRestore) GetDropped() []string {
+	if x != nil {
+		return x.Dropped
+	}
+	return nil
+}
+
+func (x *ClusterRestore) GetDroppedTopics() int32 {
+	if x != nil {
+		return x.DroppedTopics
+	}
+	return 0
 }
 
 // CreateBackupRequest requests a point, also while backup.enable is false. After REQUEST_TIMED_OUT, the upload
@@ -1185,7 +1203,7 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	" \x01(\x03H\x00R\fbacklogBytes\x88\x01\x01\x12\x14\n" +
 	"\x05error\x18\v \x01(\tR\x05error\x12E\n" +
 	"\rrestored_from\x18M \x01(\v2 .chronik.admin.v1.ClusterRestoreR\frestoredFromB\x10\n" +
-	"\x0e_backlog_bytes\"\xc3\x03\n" +
+	"\x0e_backlog_bytes\"\x84\x04\n" +
 	"\x0eClusterRestore\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x1d\n" +
 	"\n" +
@@ -1196,7 +1214,9 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\x0elowered_topics\x18\x06 \x01(\x05R\rloweredTopics\x12\x1f\n" +
 	"\vonly_backup\x18\x14 \x01(\bR\n" +
 	"onlyBackup\x127\n" +
-	"\x18older_points_need_source\x18\x15 \x01(\bR\x15olderPointsNeedSource\x1a\\\n" +
+	"\x18older_points_need_source\x18\x15 \x01(\bR\x15olderPointsNeedSource\x12\x18\n" +
+	"\adropped\x18\x16 \x03(\tR\adropped\x12%\n" +
+	"\x0edropped_topics\x18\x17 \x01(\x05R\rdroppedTopics\x1a\\\n" +
 	"\aLowered\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12#\n" +
 	"\rsource_factor\x18\x02 \x01(\x05R\fsourceFactor\x12\x16\n" +

@@ -1645,7 +1645,9 @@ type RestoreOrigin struct {
 	// Of the internal topics.
 	Ends []*RestoreOrigin_Ends `protobuf:"bytes,8,rep,name=ends,proto3" json:"ends,omitempty"`
 	// Set in a fork that was taken when the source was no longer needed. Its tiered objects are then the original's.
-	Released      bool `protobuf:"varint,9,opt,name=released,proto3" json:"released,omitempty"`
+	Released bool `protobuf:"varint,9,opt,name=released,proto3" json:"released,omitempty"`
+	// The topics that were not restored, because their own restore was unfinished at the point.
+	Dropped       []string `protobuf:"bytes,10,rep,name=dropped,proto3" json:"dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1741,6 +1743,13 @@ func (x *RestoreOrigin) GetReleased() bool {
 		return x.Released
 	}
 	return false
+}
+
+func (x *RestoreOrigin) GetDropped() []string {
+	if x != nil {
+		return x.Dropped
+	}
+	return nil
 }
 
 // Topic is followed by its partitions, in order. They are in the same entry, except in a seed.
@@ -3626,7 +3635,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\bfinished\x18\x05 \x01(\bR\bfinished\x1a.\n" +
 	"\x06Broker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"\xfe\x03\n" +
+	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"\x98\x04\n" +
 	"\rRestoreOrigin\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x1d\n" +
 	"\n" +
@@ -3637,7 +3646,9 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\alowered\x18\x06 \x03(\v2*.chronik.metadata.v1.RestoreOrigin.LoweredR\alowered\x12%\n" +
 	"\x0elowered_topics\x18\a \x01(\x05R\rloweredTopics\x12;\n" +
 	"\x04ends\x18\b \x03(\v2'.chronik.metadata.v1.RestoreOrigin.EndsR\x04ends\x12\x1a\n" +
-	"\breleased\x18\t \x01(\bR\breleased\x1a\\\n" +
+	"\breleased\x18\t \x01(\bR\breleased\x12\x18\n" +
+	"\adropped\x18\n" +
+	" \x03(\tR\adropped\x1a\\\n" +
 	"\aLowered\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12#\n" +
 	"\rsource_factor\x18\x02 \x01(\x05R\fsourceFactor\x12\x16\n" +

@@ -26,6 +26,33 @@ func withProperties(s setup, pairs ...string) setup {
 	return s
 }
 
+func TestAClusterRestoreNamesATopicWhoseRestoreWasUnfinished(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		shared := newStore("shared")
+		source := start(t, withProperties(setup{store: shared}, "cluster.id", "source"))
+		source.CreateTopic("t", 1, 1)
+		source.Produce("t", 0, "a")
+		source.backUp()
+		source.removeTopic("t")
+		heal := shared.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Mode: storetest.Fail})
+		source.startRestore(&restoreRequest{Topic: "t"})
+		source.backUp()
+		source.Kill()
+		heal()
+
+		c := start(t, withProperties(setup{store: shared, from: shared}, "cluster.id", "restored"))
+		c.awaitRestored()
+		if r := c.restoredFrom(); r.GetDroppedTopics() != 1 || fmt.Sprint(r.GetDropped()) != "[t]" {
+			t.Errorf("the origin is %v", r)
+		}
+		c.restoreTopic(&restoreRequest{Topic: "t", Cluster: "source"})
+		c.wantKeys("t", 0, "a")
+		if r := c.restoredFrom(); r.GetDroppedTopics() != 0 || len(r.GetDropped()) != 0 {
+			t.Errorf("after the topic's restore, the origin is %v", r)
+		}
+	})
+}
+
 func TestASecondLossDoesNotReturnToTheFirstPoint(t *testing.T) {
 	for _, where := range []string{"the same store", "another store"} {
 		t.Run(where, func(t *testing.T) {
