@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -99,7 +100,7 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 	for _, note := range slices.Concat(m.Unmirrored(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), earlierFailovers(m, m), unknownNotes(m)) {
+	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), earlierFailovers(m, m), unknownNotes(m), connectOffsets(m)) {
 		t.Line("%s", line)
 	}
 }
@@ -116,6 +117,19 @@ func unknownNotes(m mirrors.Mirror) []string {
 	}
 	return []string{"the current controller has not read all metadata of the source, so it may not know of topics without a copy, " +
 		"or of offsets that are ahead of the records; check the mirror's alerts from before the outage"}
+}
+
+// connectOffsetsTopic matches the usual values of offset.storage.topic. Nothing else identifies such a topic.
+var connectOffsetsTopic = regexp.MustCompile(`(?i)connect.*offset|^mm2-offsets\.`)
+
+// connectOffsets returns a line about the copies that seem to hold the positions of source connectors.
+func connectOffsets(m mirrors.Mirror) []string {
+	topics := slices.DeleteFunc(copies(m), func(name string) bool { return !connectOffsetsTopic.MatchString(name) })
+	if len(topics) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the positions of Kafka Connect's source connectors in %s can be ahead of their output, so the connectors "+
+		"can skip input; before you start them, reset them to a position before the lag time of their topics", client.Some(topics))}
 }
 
 // earlierFailovers returns a line about the topics of all that were failed over before the read-only topics of selected.
@@ -139,7 +153,7 @@ func (c *connection) warnOfFailover(ctx context.Context, before mirrors.Mirror, 
 	if named {
 		all, _ = c.state(ctx, before.Name, nil) // the wait for the failover reports a cluster that does not respond
 	}
-	for _, line := range slices.Concat(earlierFailovers(before, all), unknownNotes(before)) {
+	for _, line := range slices.Concat(earlierFailovers(before, all), unknownNotes(before), connectOffsets(before)) {
 		c.Warn(line)
 	}
 }

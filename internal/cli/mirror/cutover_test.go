@@ -52,6 +52,20 @@ func TestAFailoverWarnsThatANewControllerLacksNotes(t *testing.T) {
 	}
 }
 
+func TestAFailoverWarnsOfTheOffsetsOfSourceConnectors(t *testing.T) {
+	for topic, want := range map[string]bool{
+		"connect-offsets": true, "connect-cluster-offsets": true, "my_connect_offsets": true, "mm2-offsets.east.internal": true,
+		"connect-status": false, "carbon-offsets": false,
+	} {
+		var out strings.Builder
+		m := mirrors.Mirror{Topics: []mirrors.Topic{{Name: topic, State: mirrors.Mirroring}}}
+		err := command.Result{Table: func(t *command.Table) { lagTable(t, m) }}.Print(&out, "table")
+		if err != nil || strings.Contains(out.String(), "source connectors in "+topic) != want {
+			t.Errorf("the report is\n%s, with the error %v; want a warning: %t", out.String(), err, want)
+		}
+	}
+}
+
 func TestADescriptionDoesNotOverstateTheAgeOfOffsets(t *testing.T) {
 	m := mirrors.Mirror{MetadataCopied: new(time.UnixMilli(1)), Topics: []mirrors.Topic{{Name: "t"}}}
 	check := func(want bool) {
