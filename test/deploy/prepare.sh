@@ -2,12 +2,12 @@
 # Builds what the tests in this directory run: the image, two versions of the packages, the examples and a Debian system.
 # These steps need the network, which the tests do not have. "make deploy-test" runs this script first.
 #
-# No registry is used. The images of Go and Prometheus are assembled from Debian and this machine's programs.
+# No registry is used. The images of Go, Prometheus and Kafka are assembled from Debian and this machine's programs.
 set -euo pipefail
 dir=${TEST_DEPLOY_DIR:?}
 
 for program in podman runc docker-compose debootstrap systemd-nspawn rpm prometheus helm kubectl etcd \
-	kube-apiserver kube-controller-manager kube-scheduler javac mvn npm python3; do
+	kube-apiserver kube-controller-manager kube-scheduler javac jlink mvn npm python3; do
 	command -v $program >/dev/null || { echo "$program is not installed; see test/deploy/README.md" >&2; exit 1; }
 done
 
@@ -54,6 +54,19 @@ if ! podman image exists "$prometheus"; then
 	container=$(podman create localhost/builder true)
 	podman cp "$(command -v prometheus)" "$container:/usr/bin/"
 	podman commit -q -c 'ENTRYPOINT ["prometheus"]' -c 'CMD ["--config.file=/etc/prometheus/prometheus.yml"]' "$container" "$prometheus"
+	podman rm "$container"
+fi
+if ! podman image exists localhost/kafka; then
+	rm -rf "$dir/kafka"
+	mkdir -p "$dir/kafka/libs"
+	mvn -q -B -f test/harness/kafka/pom.xml -P kafka org.apache.maven.plugins:maven-dependency-plugin:build-classpath \
+		-Dmdep.outputFile="$dir/kafka/classpath"
+	tr : '\n' <"$dir/kafka/classpath" | xargs cp -t "$dir/kafka/libs"
+	jlink --add-modules java.se,jdk.management,jdk.unsupported --output "$dir/kafka/java"
+	chmod -R a+rX "$dir/kafka"
+	container=$(podman create localhost/builder true)
+	podman cp "$dir/kafka" "$container:/opt/kafka"
+	podman commit -q "$container" localhost/kafka
 	podman rm "$container"
 fi
 
