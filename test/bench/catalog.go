@@ -91,7 +91,7 @@ var benchmarks = []benchmark{
 	},
 	{
 		name: "share", takes: "5 min", needs: "JDK, mvn", measures: "a share group on three nodes, beside Apache Kafka",
-		define: share.Define, isolate: rig.OwnNetwork, page: measurements, rounds: 3,
+		define: share.Define, isolate: rig.OwnNetwork, page: measurements, rounds: 3, baseline: true,
 		jars: []string{kafka.Server},
 	},
 	{

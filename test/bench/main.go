@@ -71,7 +71,7 @@ type options struct {
 func (b *benchmark) flags(o *options) (*flag.FlagSet, rig.Benchmark) {
 	flags := flag.NewFlagSet(b.name, flag.ExitOnError)
 	flags.StringVar(&o.bin, "bin", filepath.Join(top, "bin", "chronik-server"), "the binary to measure")
-	flags.StringVar(&o.baseline, "baseline", "", "another binary of Chronik to compare with (speed, keyed, journal and registry)")
+	flags.StringVar(&o.baseline, "baseline", "", "another binary of Chronik to compare with (speed, keyed, journal, share and registry)")
 	flags.BoolVar(&o.write, "write", false, "replace the recorded results, unless the run fails or has a baseline")
 	flags.BoolVar(&o.accept, "accept", false, "report regressions without failing")
 	if b.rounds > 0 {

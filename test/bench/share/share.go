@@ -1,5 +1,6 @@
 // Package share measures a share group on three nodes beside Apache Kafka: the rate at which eight consumers accept
 // a backlog, and the broker CPU that this takes. With -backoff, it compares Chronik with and without failing records.
+// With a baseline, it compares the two binaries instead.
 package share
 
 import (
@@ -38,6 +39,9 @@ func (b *bench) run(ctx context.Context, run *rig.Run) error {
 	defer cancel()
 	if b.backoff > 0 {
 		return b.runWithFailures(ctx)
+	}
+	if b.Baseline != nil {
+		return b.runWithBaseline(ctx)
 	}
 	kafka, err := b.Kafka(ctx, nodes, 0, quickAssignment...)
 	if err != nil {
@@ -86,12 +90,47 @@ func (b *bench) runWithFailures(ctx context.Context) error {
 	return nil
 }
 
+func (b *bench) runWithBaseline(ctx context.Context) error {
+	var drains []func() (result, error)
+	for _, binary := range []*rig.Rig{b.Rig, b.Baseline} {
+		cluster, err := binary.Cluster(ctx, nodes, quickAssignment...)
+		if err != nil {
+			return err
+		}
+		defer cluster.Stop()
+		q, err := newQueue(ctx, cluster, b.records, map[string]*string{"write.caching": new("true")})
+		if err != nil {
+			return err
+		}
+		defer q.client.Close()
+		syscall.Sync()
+		if err := q.warmUp(ctx, 0); err != nil {
+			return err
+		}
+		drains = append(drains, func() (result, error) { return q.drain(ctx) })
+	}
+	results, err := rig.Interleave(b.Rounds, drains...)
+	if err != nil {
+		return err
+	}
+	rate, cpu := ratios(results[0], results[1])
+	b.Report.AgainstBaseline("Records per second", rate)
+	b.Report.AgainstBaseline("Broker CPU", cpu)
+	return nil
+}
+
 func (b *bench) compare(peer string, ours, theirs []result) {
+	rate, cpu := ratios(ours, theirs)
+	b.Report.Ratio("Records per second, Chronik / "+peer, rate)
+	b.Report.Ratio("Broker CPU, Chronik / "+peer, cpu)
+}
+
+func ratios(ours, theirs []result) (rate, cpu rig.Ratio) {
 	thousands := func(r result) float64 { return r.rate / 1000 }
-	cpu := func(r result) float64 { return r.cpu }
-	b.Report.Ratio("Records per second, Chronik / "+peer,
-		rig.Ratio{Of: rig.Each(ours, thousands), To: rig.Each(theirs, thousands), Unit: "thousand", Direction: rig.HigherIsBetter})
-	b.Report.Ratio("Broker CPU, Chronik / "+peer, rig.Ratio{Of: rig.Each(ours, cpu), To: rig.Each(theirs, cpu), Unit: "CPU-s/GB"})
+	seconds := func(r result) float64 { return r.cpu }
+	rate = rig.Ratio{Of: rig.Each(ours, thousands), To: rig.Each(theirs, thousands), Unit: "thousand", Direction: rig.HigherIsBetter}
+	cpu = rig.Ratio{Of: rig.Each(ours, seconds), To: rig.Each(theirs, seconds), Unit: "CPU-s/GB"}
+	return rate, cpu
 }
 
 // measure returns the rounds of Chronik, of Kafka with flushed state, and of Kafka's defaults.
