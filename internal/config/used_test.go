@@ -74,7 +74,7 @@ func check(t *testing.T, what, noEffect string, used bool) {
 	}
 }
 
-// Fields that are read through methods of this package, or for another property.
+// Fields that are read through methods or constants of this package, or for another property.
 var (
 	topicMethods = map[string]bool{
 		"cleanup.policy": true, "min.insync.replicas": true, "message.timestamp.type": true, "produce.validation": true, "write.caching": true, "remote.storage.enable": true,
@@ -85,7 +85,7 @@ var (
 		"kafka.port": true, "bind.addr": true, "advertised.addr": true, "raft.addr": true, // addresses: Listeners, RaftListenAddr
 		"listeners": true, "advertised.listeners": true, "listener.security.protocol.map": true, "inter.broker.listener.name": true, "security.inter.broker.protocol": true, "raft.new.nodes": true,
 		"log.roll.hours": true, "log.roll.jitter.hours": true, "log.retention.minutes": true, "log.retention.hours": true,
-		"log.flush.scheduler.interval.ms": true, "process.roles": true, "mirror.source.dir": true,
+		"log.flush.scheduler.interval.ms": true, "process.roles": true, "mirror.source.dir": true, KerberosRules: true,
 		"group.share.record.lock.duration.ms": true, "group.share.delivery.count.limit": true, "group.share.partition.max.record.locks": true,
 	}
 )
