@@ -14,7 +14,8 @@ func MatchingHost(host string) string {
 	if err != nil {
 		return host
 	}
-	if address = address.Unmap(); address.Is4() {
+	address = address.Unmap()
+	if address.Is4() {
 		return address.String()
 	}
 	p := address.As16()
