@@ -22,7 +22,6 @@ import (
 // seconds for a dead one, so that a few messages exceed a connection's timeout.
 
 const (
-	kdcDialTimeout = 5 * time.Second
 	// failoverDelay is how long a KDC may take before the next one receives the request too, as in MIT Kerberos.
 	failoverDelay = time.Second
 	// overUDP prefixes an address. The library's own fallback from TCP to UDP discards the response.
@@ -91,7 +90,14 @@ func (f *failover) call(realm string, addresses []string, call func(address stri
 	return t, err
 }
 
-// firstResponse tries addresses in order, and returns the first result other than a network error. Slower calls end
+// isUnavailable reports whether a KDC cannot be reached, or cannot serve requests now, as while it starts.
+func isUnavailable(err error) bool {
+	return strings.Contains(err.Error(), krberror.NetworkingError) || strings.Contains(err.Error(), serviceUnavailable)
+}
+
+const serviceUnavailable = "KDC_ERR_SVC_UNAVAILABLE"
+
+// firstResponse tries addresses in order, and returns the result of the first KDC that is available. Slower calls end
 // with their timeouts.
 func firstResponse(addresses []string, call func(address string) (*ticket, error)) (*ticket, error) {
 	type result struct {
@@ -113,10 +119,12 @@ func firstResponse(addresses []string, call func(address string) (*ticket, error
 		select {
 		case <-overdue:
 		case r := <-results:
-			if r.err == nil || !strings.Contains(r.err.Error(), krberror.NetworkingError) {
+			if r.err == nil || !isUnavailable(r.err) {
 				return r.ticket, r.err
 			}
-			failure = r.err
+			if failure == nil || !strings.Contains(failure.Error(), serviceUnavailable) { // a response explains more
+				failure = r.err
+			}
 			failed++
 		}
 	}
@@ -138,7 +146,7 @@ func (id *identity) callAt(realm, address string, request kdcRequest) (t *ticket
 	}
 	settings.Realms = []config.Realm{{Realm: realm, KDC: []string{address}}}
 	kdc := client.NewWithKeytab(strings.Join(id.principal.components, "/"), id.principal.realm, nil, settings,
-		client.Dialer(&net.Dialer{Timeout: kdcDialTimeout}), client.DisablePAFXFAST(true)) // Active Directory lacks FAST
+		client.Dialer(kdcDialer{}), client.DisablePAFXFAST(true)) // Active Directory lacks FAST
 	defer kdc.Destroy()
 	kdc.Credentials.WithEncryptionKey(id.keys...)
 	return request(kdc)

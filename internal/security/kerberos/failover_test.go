@@ -19,6 +19,8 @@ func TestKDCFailover(t *testing.T) {
 	for kdcs, want := range map[string]string{
 		"up rejecting":     "0s <nil>",
 		"rejecting up":     "0s rejected",
+		"starting up":      "0s <nil>",
+		"starting down":    "0s KDC_ERR_SVC_UNAVAILABLE",
 		"down up":          "0s <nil>",
 		"silent silent up": "2s <nil>",
 		"slow down":        "3s <nil>",
@@ -32,6 +34,8 @@ func TestKDCFailover(t *testing.T) {
 				switch kdc {
 				case "rejecting":
 					return nil, errors.New("rejected")
+				case "starting":
+					return nil, errors.New(serviceUnavailable)
 				case "down", "silent":
 					return nil, krberror.NewErrorf(krberror.NetworkingError, "%s", kdc)
 				}
