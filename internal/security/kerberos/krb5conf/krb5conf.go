@@ -13,10 +13,12 @@ import (
 	"io/fs"
 	"net"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -78,13 +80,15 @@ func interpret(relations []relation) (*Config, error) {
 				defaults[name] = r.value
 			}
 		case section == "domain_realm" && len(r.path) == 2:
-			domain := strings.ToLower(name)
-			c.domainRealms[domain] = cmp.Or(c.domainRealms[domain], r.value)
+			c.domainRealms[name] = cmp.Or(c.domainRealms[name], r.value) // a name in upper case matches no host
 		case section == "realms" && len(r.path) == 3 && r.path[2] == "kdc":
 			c.KDCs[name] = append(c.KDCs[name], addresses(r.value)...)
 		}
 	}
 	c.DefaultRealm, c.PermittedEnctypes = defaults["default_realm"], defaults["permitted_enctypes"]
+	if value, isSet := defaults["permitted_enctypes"]; isSet && value == "" {
+		return nil, errors.New("permitted_enctypes is empty, which permits no encryption type; list the types, or remove it")
+	}
 	c.DefaultCache = defaults["default_ccache_name"]
 	lookup := cmp.Or(defaults["dns_lookup_kdc"], defaults["dns_fallback"])
 	c.DNSLookupKDC = !slices.Contains([]string{"false", "no", "n", "off", "0"}, strings.ToLower(lookup))
@@ -112,16 +116,17 @@ func withPort(address string) string {
 // parseClockSkew parses a number of seconds. Java uses the default for any other text, such as 10m, so a node that
 // understood it would accept clients that Kafka rejects.
 func parseClockSkew(text string) (time.Duration, error) {
-	digits, base := text, 10
-	if hex, isHex := strings.CutPrefix(text, "0x"); isHex {
-		digits, base = hex, 16
+	digits, base := strings.TrimPrefix(text, "+"), 10
+	if regexp.MustCompile(`^0x[[:xdigit:]]{0,8}$`).MatchString(text) {
+		digits, base = "0"+text[2:], 16
 	}
+	hasOtherDigits := strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII && unicode.IsDigit(r) })
 	seconds, err := strconv.ParseInt(digits, base, 32)
 	switch {
+	case hasOtherDigits || err == nil && seconds < 0:
+		return 0, fmt.Errorf("clockskew is %q; use a number of seconds, with only the digits 0 to 9", text)
 	case err != nil:
 		return defaultClockSkew, nil
-	case seconds < 0:
-		return 0, fmt.Errorf("clockskew is %q; use a number of seconds that is not negative", text)
 	}
 	return time.Duration(seconds) * time.Second, nil
 }

@@ -39,6 +39,7 @@ func TestLoad(t *testing.T) {
 include realms
 [domain_realm]
  .example.com = EXAMPLE.COM
+ AD.example.com = IGNORED
  ad.example.com = AD.COM
 `,
 		"realms":                 "[realms]\r\nEXAMPLE.COM =\r\n{\r\nkdc = k1\r\nauth_to_local_names = {\r\nkdc = x\r\n}\r\nkdc = k2:750\r\nkdc = [::1]\r\n}\r\n",
@@ -76,6 +77,13 @@ func TestSpellings(t *testing.T) {
 		"[libdefaults]\nclockskew = '600":                   defaultClockSkew,
 		"[libdefaults]\n'clockskew' = 600":                  defaultClockSkew,
 		"[libdefaults]\nclockskew = 060":                    time.Minute,
+		"[libdefaults]\n\u00a0clockskew = 600":              defaultClockSkew,
+		"[libdefaults]\nclockskew =\u00a0600":               defaultClockSkew,
+		"[libdefaults]\nR =\n{ }\nclockskew = 60":           time.Minute,
+		"[libdefaults] # [old]\nclockskew = 600":            defaultClockSkew,
+		"[libdefaults]\nclockskew = 0x+258":                 defaultClockSkew,
+		"[libdefaults]\nclockskew = 0x000000258":            defaultClockSkew,
+		"[libdefaults]\nclockskew = ++60":                   time.Minute,
 		"[libdefaults]\nclockskew = 10m":                    defaultClockSkew,
 		"[libdefaults]\nclockskew = 600 # comment":          defaultClockSkew,
 	} {
@@ -100,6 +108,10 @@ func TestErrors(t *testing.T) {
 	for content, want := range map[string]string{
 		"include main":                         "includes itself",
 		"\ufeff[libdefaults]\nclockskew = 600": "byte order mark",
+		"include a=b":                          "a=b",
+		"include\tother":                       "use a space",
+		"[libdefaults]\npermitted_enctypes =":  "permits no encryption type",
+		"[libdefaults]\nclockskew = \uff11":    "use a number of seconds",
 		"include absent":                       "absent",
 		"[libdefaults]\nclockskew = -1":        "use a number of seconds",
 	} {

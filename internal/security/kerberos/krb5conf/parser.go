@@ -44,18 +44,20 @@ func (p *parser) readFile(name string, depth int) error {
 	lines := significantLines(content)
 	var scope []string // the section and the open blocks
 	for i, line := range lines {
-		words := strings.Fields(line)
 		key, value, isRelation := strings.Cut(line, "=")
-		key, value = strings.TrimSpace(key), unquote(value)
-		braceFollows := value == "" && i+1 < len(lines) && lines[i+1][0] == '{'
+		key, value = trim(key), unquote(value)
+		directive, path, _ := strings.Cut(line, " ")
+		mayInclude := !isRelation || len(scope) == 0
+		braceFollows := value == "" && i+1 < len(lines) && lines[i+1] == "{"
 		switch {
-		case words[0] == "include" && !isRelation:
-			err = p.readFile(unquote(line[len("include"):]), depth+1)
-		case words[0] == "includedir" && !isRelation:
-			err = p.readDir(unquote(line[len("includedir"):]), depth+1)
+		case mayInclude && directive == "include":
+			err = p.readFile(unquote(path), depth+1)
+		case mayInclude && directive == "includedir":
+			err = p.readDir(unquote(path), depth+1)
+		case mayInclude && (strings.HasPrefix(line, "include\t") || strings.HasPrefix(line, "includedir\t")):
+			err = errors.New("a tab follows include or includedir, so Java ignores the line; use a space")
 		case line[0] == '[':
-			section, _, _ := strings.Cut(line[1:], "]")
-			scope = []string{strings.ToLower(strings.TrimSpace(section))} // as in Java
+			scope = []string{sectionName(line)}
 		case line[0] == '}' && len(scope) > 1:
 			scope = scope[:len(scope)-1]
 		case !isRelation || len(scope) == 0:
@@ -71,10 +73,25 @@ func (p *parser) readFile(name string, depth int) error {
 	return nil
 }
 
-// significantLines returns the trimmed lines that are neither empty nor comments.
+// sectionName reads a heading as Java does. It also accepts text after the bracket, with which Java fails.
+func sectionName(heading string) string {
+	name, isClosed := strings.CutSuffix(heading[1:], "]")
+	if !isClosed {
+		name, _, _ = strings.Cut(name, "]")
+	}
+	return strings.ToLower(trim(name))
+}
+
+// trim is Java's. It keeps no-break spaces, so a line that was pasted from a web page may have no effect.
+func trim(s string) string { return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' }) }
+
+// significantLines returns the trimmed lines that are neither empty nor comments. A leading brace is a separate line.
 func significantLines(content []byte) (lines []string) {
 	for line := range strings.Lines(string(text.Decode(content))) {
-		line = strings.TrimSpace(line)
+		line = trim(line)
+		if rest, opens := strings.CutPrefix(line, "{"); opens {
+			lines, line = append(lines, "{"), trim(rest)
+		}
 		if line != "" && line[0] != '#' && line[0] != ';' {
 			lines = append(lines, line)
 		}
@@ -101,9 +118,9 @@ func (p *parser) readDir(dir string, depth int) error {
 }
 
 func unquote(value string) string {
-	value = strings.TrimSpace(value)
+	value = trim(value)
 	if last := len(value) - 1; last > 0 && value[0] == value[last] && (value[0] == '"' || value[0] == '\'') {
-		return strings.TrimSpace(value[1:last])
+		return trim(value[1:last])
 	}
 	return value
 }
