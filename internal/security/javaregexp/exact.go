@@ -39,8 +39,12 @@ func CompileExact(pattern string, maxSize int) (*Exact, error) {
 // inspect records what a pattern uses. It returns why the pattern is unsupported, or "".
 func (e *Exact) inspect(pattern string) (problem string) {
 	inClass, beyondASCII := false, !isASCII(pattern)
+	var outside []string // the lexemes that are not in a class
 	words := lexeme().FindAllString(pattern, -1)
 	for i, word := range words {
+		if !inClass {
+			outside = append(outside, word)
+		}
 		switch {
 		case i > 0 && isZeroWidth(words[i-1]) && strings.Contains("*+?{", word[:1]): // Go would repeat what is before it
 			return "nothing to repeat after " + words[i-1]
@@ -69,6 +73,9 @@ func (e *Exact) inspect(pattern string) (problem string) {
 	if e.foldsCase && (beyondASCII || e.categories) {
 		return `(?i) applies only to ASCII in Java, and cannot be combined with other letters, \x or \p; list both cases in brackets`
 	}
+	if repeatsInnerGroup(outside) {
+		return "a repeated group contains a capturing group; start the inner group with (?:"
+	}
 	if tree, _ := syntax.Parse(e.source, syntax.Perl); repeatsEmpty(tree) { // Compile has checked the syntax
 		return "a repeated group can match an empty text; make the group match at least one character"
 	}
@@ -78,6 +85,29 @@ func (e *Exact) inspect(pattern string) (problem string) {
 // isZeroWidth reports whether a lexeme is a setting of flags or an empty quotation.
 func isZeroWidth(word string) bool {
 	return word == `\Q\E` || strings.HasPrefix(word, "(?") && strings.HasSuffix(word, ")")
+}
+
+// repeatsInnerGroup reports whether a pattern has a loop such as (?:(a))*. When Java backtracks out of the loop, the inner
+// group keeps its text. Go's syntax tree cannot distinguish that loop from (a)*.
+func repeatsInnerGroup(words []string) bool {
+	captures := 0
+	var open []int // for each open group, the number of capturing groups before its content
+	for i, word := range words {
+		switch {
+		case word == "(":
+			captures++
+			open = append(open, captures)
+		case strings.HasPrefix(word, "(?") && strings.HasSuffix(word, ":"):
+			open = append(open, captures)
+		case word == ")" && len(open) > 0:
+			last := len(open) - 1
+			if captures > open[last] && i+1 < len(words) && strings.Contains("*+{", words[i+1][:1]) {
+				return true
+			}
+			open = open[:last]
+		}
+	}
+	return false
 }
 
 // repeatsEmpty reports whether an expression has a loop such as (a*)*, in which Java makes one more empty iteration.
