@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/iana"
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/flags"
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/keyusage"
+	"github.com/oiweiwei/gokrb5.fork/v9/keytab"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 	"github.com/oiweiwei/gokrb5.fork/v9/types"
 
@@ -67,12 +69,12 @@ func checkService(service principal, config *krb5conf.Config) error {
 		return nil
 	}
 	host := service.components[1]
-	if len(service.components) > 2 || host != strings.ToLower(host) {
-		return fmt.Errorf("clients cannot request a ticket for %s; use service/host@REALM with the host in lower case", service)
+	if len(service.components) > 2 || host != strings.ToLower(host) || strings.HasSuffix(host, ".") {
+		return fmt.Errorf("clients cannot request a ticket for %s; use service/host@REALM with the host in lower case and without a final dot", service)
 	}
-	if realm := cmp.Or(config.RealmOf(host), config.DefaultRealm, service.realm); realm != service.realm {
-		return fmt.Errorf("the principal is %s, but the Kerberos configuration puts its host in the realm %s; "+
-			"correct the default realm, or add \"%s = %s\" to [domain_realm] in krb5.conf", service, realm, host, service.realm)
+	if realm := cmp.Or(config.RealmOf(host), config.DefaultRealm); realm != service.realm {
+		return fmt.Errorf("the principal is %s, but the Kerberos configuration puts its host in the realm %q; set the default "+
+			"realm to %s, or add \"%s = %[3]s\" to [domain_realm] in krb5.conf", service, realm, service.realm, host)
 	}
 	return nil
 }
@@ -93,8 +95,8 @@ func IsRetriable(err error) bool {
 	return ok
 }
 
-// openTicket decrypts a ticket for this service. It tries every key of the ticket's type, because key versions are only
-// a hint: keytabs for Active Directory often have version 0.
+// openTicket decrypts a ticket for this service. If no key has the ticket's version, it tries every key of the ticket's
+// type, because keytabs for Active Directory often have version 0.
 func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart, error) {
 	if service := (principal{ticket.SName.NameString, ticket.Realm}); !service.equal(a.service) {
 		return nil, fmt.Errorf("the ticket is for the service %.100q, but this listener is %s", service, a.service)
@@ -108,12 +110,13 @@ func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart,
 		return nil, retriable{err} // the operator may be replacing the file
 	}
 	version, hasKey := uint32(sealed.KVNO), false
+	hasVersion := slices.ContainsFunc(keys, func(e keytab.Entry) bool { return e.Key.KeyType == sealed.EType && e.KVNO == version })
 	for _, entry := range keys {
-		if entry.Key.KeyType != sealed.EType {
+		if entry.Key.KeyType != sealed.EType || hasVersion && version != 0 && entry.KVNO != version {
 			continue
 		}
 		var content messages.EncTicketPart
-		if decrypt(sealed, entry.Key, keyusage.KDC_REP_TICKET, content.Unmarshal) == nil {
+		if decrypt(sealed, entry.Key, keyusage.KDC_REP_TICKET, ticketContentLayout.before(content.Unmarshal)) == nil {
 			return &content, nil
 		}
 		hasKey = hasKey || entry.KVNO == version || entry.KVNO == 0
@@ -150,10 +153,10 @@ func (a *Acceptor) authenticate(ticket *messages.EncTicketPart, sealed types.Enc
 		return nil, fmt.Errorf("clock skew: the client's clock differs by %s, and the limit is %s; synchronize the clocks", offset.Round(time.Second), skew)
 	case now.Sub(ticket.EndTime) > skew:
 		return nil, fmt.Errorf("the ticket expired at %s; the client must renew it", ticket.EndTime.UTC().Format(time.RFC3339))
+	case !a.options.Replays.add(sealed.Cipher, client.String(), sent.Add(skew), now): // also if the ticket is valid only later
+		return nil, retriable{errors.New("the authenticator is a replay of an earlier one")}
 	case ticket.StartTime.Sub(now) > skew || ticket.Flags.At(flags.Invalid) == 1:
 		return nil, retriable{errors.New("the ticket is not valid yet; check the clock of the KDC")}
-	case !a.options.Replays.add(sealed.Cipher, client.String(), sent.Add(skew), now):
-		return nil, retriable{errors.New("the authenticator is a replay of an earlier one")}
 	}
 	return &proof, nil
 }

@@ -6,20 +6,22 @@ import (
 	"strings"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/etypeID"
+	"github.com/oiweiwei/gokrb5.fork/v9/types"
 )
 
 // enctype is a supported encryption type.
 type enctype struct {
-	id    int32
-	names []string // the standard name, and then the aliases of krb5.conf
+	id      int32
+	keySize int
+	names   []string // the standard name, and then the aliases of krb5.conf
 }
 
 // supported lists the encryption types in the order of preference.
 var supported = []enctype{
-	{etypeID.AES256_CTS_HMAC_SHA1_96, []string{"aes256-cts-hmac-sha1-96", "aes256-cts", "aes256-sha1"}},
-	{etypeID.AES128_CTS_HMAC_SHA1_96, []string{"aes128-cts-hmac-sha1-96", "aes128-cts", "aes128-sha1"}},
-	{etypeID.AES256_CTS_HMAC_SHA384_192, []string{"aes256-cts-hmac-sha384-192", "aes256-sha2"}},
-	{etypeID.AES128_CTS_HMAC_SHA256_128, []string{"aes128-cts-hmac-sha256-128", "aes128-sha2"}},
+	{etypeID.AES256_CTS_HMAC_SHA1_96, 32, []string{"aes256-cts-hmac-sha1-96", "aes256-cts", "aes256-sha1"}},
+	{etypeID.AES128_CTS_HMAC_SHA1_96, 16, []string{"aes128-cts-hmac-sha1-96", "aes128-cts", "aes128-sha1"}},
+	{etypeID.AES256_CTS_HMAC_SHA384_192, 32, []string{"aes256-cts-hmac-sha384-192", "aes256-sha2"}},
+	{etypeID.AES128_CTS_HMAC_SHA256_128, 16, []string{"aes128-cts-hmac-sha256-128", "aes128-sha2"}},
 }
 
 // enctypeName returns the name of an encryption type, supported or not.
@@ -42,6 +44,11 @@ func enctypeName(id int32) string {
 		return "camellia256-cts-cmac"
 	}
 	return fmt.Sprint("number ", id)
+}
+
+// hasKeySize reports whether a key is as long as its type requires. The library signs even with an empty key.
+func hasKeySize(key types.EncryptionKey) bool {
+	return slices.ContainsFunc(supported, func(e enctype) bool { return e.id == key.KeyType && e.keySize == len(key.KeyValue) })
 }
 
 // enctypes is a set of encryption types, in the order of preference.

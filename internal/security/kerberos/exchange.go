@@ -92,6 +92,9 @@ func (e *Exchange) acceptTicket(token []byte) ([]byte, error) {
 	if err := e.acceptor.permitted.check("subkey", e.key.KeyType); err != nil {
 		return nil, err
 	}
+	if !hasKeySize(e.key) {
+		return nil, errMalformed
+	}
 	e.clientSequence = uint32(proof.SeqNumber)
 	if e.flags&flagMutual != 0 {
 		return e.proveIdentity(ticket.Key, proof)

@@ -101,6 +101,11 @@ func TestRejections(t *testing.T) {
 		{"must use Kerberos 5", false, func(a *attempt) { a.proof.AVNO = 4 }},
 		{"authenticator cannot be decrypted", false, tamper(func(r *messages.APReq) { r.EncryptedAuthenticator.EType = aes128 })},
 		{"must use Kerberos 5", false, func(a *attempt) { a.proof.Cusec = 1_000_000 }},
+		{"must use Kerberos 5", false, tamper(func(r *messages.APReq) { r.APOptions.Bytes, r.APOptions.BitLength = make([]byte, 5), 40 })},
+		{"ticket cannot be decrypted", false, func(a *attempt) { a.ticket.Flags.Bytes, a.ticket.Flags.BitLength = make([]byte, 5), 40 }},
+		{"must use Kerberos 5", false, func(a *attempt) {
+			a.proof.SubKey = types.EncryptionKey{KeyType: etypeID.AES128_CTS_HMAC_SHA256_128, KeyValue: []byte{}}
+		}},
 		{"is encrypted", false, func(a *attempt) {
 			a.encoded = func(token []byte) []byte { return slices.Concat(token[:2], []byte{wrapEncrypted}, token[3:]) }
 		}},
@@ -184,6 +189,18 @@ func TestReplayedToken(t *testing.T) {
 	f.clock.Add(2 * time.Second)
 	_, _, err = f.Begin().Step(token)
 	wantError(t, err, "clock skew")
+}
+
+func TestReplayOfATokenThatWasTooEarly(t *testing.T) {
+	f := newFixture(t, newEntry(broker, 1, aes256))
+	a := f.attempt(alice)
+	a.ticket.StartTime = a.ticket.StartTime.Add(6 * time.Minute)
+	token := f.firstToken(a)
+	_, _, err := f.Begin().Step(token)
+	wantError(t, err, "not valid yet")
+	f.clock.Add(2 * time.Minute)
+	_, _, err = f.Begin().Step(token)
+	wantError(t, err, "is a replay")
 }
 
 func TestReflectedOffer(t *testing.T) {

@@ -31,22 +31,22 @@ type loadedKeys struct {
 	missing error          // why there are no keys
 }
 
-// read returns the content of the keytab. An operator revokes keys by removing them or the file, so it returns an
-// error only if the file is unreadable or corrupt.
+// read returns the content of the keytab. An operator revokes keys by removing them, or by removing or replacing the
+// file, so it returns an error only if the file is corrupt.
 func (k *keyring) read(previous *loadedKeys) (*loadedKeys, error) {
 	file, err := readKeytab(k.fs, k.path)
 	if errors.Is(err, fs.ErrNotExist) { // Kubernetes may have swapped the link and removed its target during the read
 		file, err = readKeytab(k.fs, k.path)
 	}
-	if err == nil && previous != nil && previous.missing == nil && bytes.Equal(file, previous.file) {
+	if err != nil {
+		return &loadedKeys{missing: err}, nil
+	}
+	if previous != nil && previous.missing == nil && bytes.Equal(file, previous.file) {
 		return previous, nil
 	}
-	var entries []keytab.Entry
-	if err == nil {
-		entries, err = parseKeytab(k.path, file)
-	}
+	entries, err := parseKeytab(k.path, file)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, errNoKeys):
+	case errors.Is(err, errNoKeys):
 		return &loadedKeys{missing: err}, nil
 	case err != nil:
 		return nil, err
@@ -65,8 +65,7 @@ func (k *keyring) load() error {
 	return first.missing
 }
 
-// current returns the keys in the keytab, or why it has none. While the file is unreadable or corrupt, it returns the
-// previous result.
+// current returns the keys in the keytab, or why it has none. While the file is corrupt, it returns the previous result.
 func (k *keyring) current() ([]keytab.Entry, error) {
 	previous := k.loaded.Load()
 	next, err := k.read(previous)

@@ -2,6 +2,7 @@ package kerberos
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,7 +24,7 @@ func TestKeyRotation(t *testing.T) {
 	f.wantUser(f.attempt(alice), "alice")
 	f.wantUser(before, "alice")
 
-	for _, unusable := range [][]byte{[]byte("text"), both[:len(both)-9]} {
+	for _, unusable := range [][]byte{[]byte("text"), both[:len(both)-9], append(marshalKeytab(t, next), 0)} {
 		write(unusable)
 		f.wantUser(before, "alice")
 	}
@@ -43,6 +44,8 @@ func TestRevokedKeys(t *testing.T) {
 	for name, content := range map[string][]byte{
 		"deleted file":      nil,
 		"empty file":        {},
+		"zeros":             make([]byte, 90),
+		"too large to read": make([]byte, maxFileSize+1),
 		"only the header":   marshalKeytab(t),
 		"removed entry":     []byte("\x05\x02\xff\xff\xff\xfc\x00\x00\x00\x00"), // ktremove leaves a hole
 		"another principal": marshalKeytab(t, newEntry(alice, 1, aes256)),
@@ -117,6 +120,34 @@ func TestKeyOfARecreatedPrincipal(t *testing.T) {
 	f.wantUser(f.attempt(alice), "alice")
 }
 
+func TestOnlyTheKeyWithTheTicketsVersionApplies(t *testing.T) {
+	for _, version := range []uint32{0, 1, 3} {
+		f := newFixture(t, newEntry(broker, version, aes256), newEntry(broker, 2, aes256))
+		f.entry.KVNO = 2
+		_, err := f.run(f.attempt(alice))
+		wantError(t, err, "cannot be decrypted")
+		f.entry.KVNO = 4
+		f.wantUser(f.attempt(alice), "alice")
+	}
+}
+
+func TestKeysAreReplacedAsInJava(t *testing.T) {
+	key, upper := newEntry(broker, 2, aes256), newEntry(principal{[]string{"KAFKA", "b1"}, realm}, 2, aes256)
+	alias := upper
+	alias.Key = key.Key
+	f := newFixture(t, key, alias)
+	f.wantUser(f.attempt(alice), "alice")
+	for _, content := range [][]byte{
+		marshalKeytab(t, key, upper),
+		slices.Concat(marshalKeytab(t, key), make([]byte, 4), marshalKeytab(t, newEntry(broker, 2, aes256))[2:]),
+	} {
+		check(t, os.WriteFile(f.options.Keytab, content, 0o600))
+		if user, _ := f.run(f.attempt(alice)); user != "" {
+			t.Errorf("a replaced key has authenticated %s", user)
+		}
+	}
+}
+
 func TestPrincipalsThatKafkaCannotUse(t *testing.T) {
 	options := newFixture(t, newEntry(broker, 1, aes256)).options
 	start := func(name, configuration string) (err error) {
@@ -129,9 +160,10 @@ func TestPrincipalsThatKafkaCannotUse(t *testing.T) {
 		return err
 	}
 	const otherRealm = "[libdefaults]\ndefault_realm = OTHER.COM\n"
-	wantError(t, start("kafka/b1", otherRealm), "puts its host in the realm OTHER.COM")
+	wantError(t, start("kafka/b1", otherRealm), "puts its host in the realm \"OTHER.COM\"")
 	check(t, start("kafka/b1", otherRealm+"[domain_realm]\nb1 = "+realm))
-	check(t, start("kafka/b1", ""))
+	wantError(t, start("kafka/b1", ""), "set the default realm to "+realm)
+	wantError(t, start("kafka/b1.", ""), "without a final dot")
 	wantError(t, start("kafka/B1", ""), "in lower case")
 }
 

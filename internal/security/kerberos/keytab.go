@@ -1,13 +1,16 @@
 package kerberos
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/keytab"
+	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -32,9 +35,9 @@ var errNoKeys = errors.New("has no keys; export them from the KDC")
 
 // parseKeytab returns at least one entry. path is for errors.
 func parseKeytab(path string, content []byte) ([]keytab.Entry, error) {
-	const emptyKeytab = "\x05\x02" // only the format version
 	var table keytab.Keytab
-	if !strings.HasPrefix(emptyKeytab, string(content)) && decode(table.Unmarshal, content) != nil {
+	content, isWhole := withoutGaps(content)
+	if !isWhole || len(content) > len(keytabVersion) && decode(table.Unmarshal, content) != nil {
 		return nil, fmt.Errorf("%s is corrupt or not a keytab; check it with 'klist -k'", path)
 	}
 	if len(table.Entries) == 0 {
@@ -43,31 +46,61 @@ func parseKeytab(path string, content []byte) ([]keytab.Entry, error) {
 	return table.Entries, nil
 }
 
+const keytabVersion = "\x05\x02"
+
+// withoutGaps returns a keytab with only the records that Java takes for entries. Java ignores the format version, and
+// continues after zeros, where the library stops. A file that was overwritten with zeros therefore has no keys.
+func withoutGaps(content []byte) (_ []byte, isWhole bool) {
+	if bytes.HasPrefix(content, []byte("\x05\x01")) { // an old format in the machine's byte order
+		return content, true
+	}
+	kept, records := []byte(keytabVersion), cryptobyte.String(content[min(len(content), len(keytabVersion)):])
+	for !records.Empty() {
+		var length uint32
+		var record []byte
+		if !records.ReadUint32(&length) {
+			return nil, false
+		}
+		size := int(int32(length)) // negative for a removed entry
+		if !records.ReadBytes(&record, max(size, -size)) {
+			return nil, false
+		}
+		if size > 0 {
+			kept = append(binary.BigEndian.AppendUint32(kept, length), record...)
+		}
+	}
+	return kept, true
+}
+
 func ownerOf(e keytab.Entry) principal { return principal{e.Principal.Components, e.Principal.Realm} }
 
 // keysOf returns the usable keys of a principal, the newest first. There is at least one.
 func keysOf(p principal, path string, entries []keytab.Entry, permitted enctypes) ([]keytab.Entry, error) {
-	keys := slices.DeleteFunc(slices.Clone(entries), func(e keytab.Entry) bool { return !ownerOf(e).equal(p) })
+	keys := slices.DeleteFunc(withoutReplaced(p, entries), func(e keytab.Entry) bool { return !ownerOf(e).equal(p) })
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("the keytab %s has no key for %s, but has keys for %s; correct the principal or the keytab", path, p, ownerOf(entries[0]))
+		last := ownerOf(entries[len(entries)-1])
+		return nil, fmt.Errorf("the keytab %s has no key for %s, but has keys for %s; correct the principal or the keytab", path, p, last)
 	}
 	unusable := permitted.check("key", keys[0].Key.KeyType)
 	keys = slices.DeleteFunc(keys, func(e keytab.Entry) bool { return !slices.Contains(permitted, e.Key.KeyType) })
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("the keytab %s has no usable key for %s: %w", path, p, unusable)
 	}
-	keys = withoutReplaced(keys)
 	slices.SortStableFunc(keys, func(a, b keytab.Entry) int { return cmp.Compare(b.KVNO, a.KVNO) })
 	return keys, nil
 }
 
-// withoutReplaced keeps only the last key of each version and type, as Java does. A principal that is deleted and
-// created again repeats its versions, and ktadd appends the new keys. Version 0 stands for any version.
-func withoutReplaced(keys []keytab.Entry) (kept []keytab.Entry) {
-	for i, key := range keys {
-		replaces := func(later keytab.Entry) bool { return later.KVNO == key.KVNO && later.Key.KeyType == key.Key.KeyType }
-		if key.KVNO == 0 || !slices.ContainsFunc(keys[i+1:], replaces) {
-			kept = append(kept, key)
+// withoutReplaced keeps only a principal's last key of each version and type, as Java does, which ignores the case of
+// names. A principal that is deleted and created again repeats its versions, and ktadd appends the new keys. Version 0
+// stands for any version.
+func withoutReplaced(p principal, entries []keytab.Entry) (kept []keytab.Entry) {
+	for i, e := range entries {
+		replaces := func(later keytab.Entry) bool {
+			return later.KVNO == e.KVNO && later.Key.KeyType == e.Key.KeyType && !bytes.Equal(later.Key.KeyValue, e.Key.KeyValue) &&
+				strings.EqualFold(ownerOf(later).String(), p.String())
+		}
+		if e.KVNO == 0 || !ownerOf(e).equal(p) || !slices.ContainsFunc(entries[i+1:], replaces) {
+			kept = append(kept, e)
 		}
 	}
 	return kept

@@ -43,6 +43,7 @@ func TestDelegatedCredentials(t *testing.T) {
 		version    int32
 		excess     int // of the announced length
 		trailer    []byte
+		recipient  []byte
 	}
 	for name, tt := range map[string]struct {
 		accepted bool
@@ -58,6 +59,8 @@ func TestDelegatedCredentials(t *testing.T) {
 		"a slash in the realm": {false, func(_ *attempt, d *delegation) { d.credential[8] = der(27, []byte("A/B")) }},
 		"an old ticket":        {false, func(_ *attempt, d *delegation) { d.tickets = bytes.Replace(d.tickets, small(5), small(4), 1) }},
 		"no end time":          {false, func(_ *attempt, d *delegation) { d.credential[6] = nil }},
+		"a time zone":          {false, func(_ *attempt, d *delegation) { d.credential[6] = der(24, []byte("20400101000000+2400")) }},
+		"a recipient":          {false, func(_ *attempt, d *delegation) { d.recipient = numbered(small(2), der(4, []byte{127, 0, 0, 1})) }},
 		"Kerberos 4":           {false, func(_ *attempt, d *delegation) { d.version = 4 }},
 		"a wrong length":       {false, func(_ *attempt, d *delegation) { d.excess = 1 }},
 		"trailing data":        {false, func(_ *attempt, d *delegation) { d.excess, d.trailer = 1, []byte{0} }},
@@ -72,7 +75,7 @@ func TestDelegatedCredentials(t *testing.T) {
 			6: der(24, []byte("20400101000000Z")), 8: der(27, []byte(realm)), 9: encodedName("krbtgt"),
 		}}
 		tt.change(a, &d)
-		sealed := types.EncryptedData{Cipher: der(0x7d, numbered(der(0x30, numbered(d.credential...))))}
+		sealed := types.EncryptedData{Cipher: der(0x7d, numbered(der(0x30, numbered(d.credential...)), nil, nil, nil, nil, d.recipient))}
 		if d.key.KeyType != 0 {
 			sealed, err = crypto.GetEncryptedData(sealed.Cipher, d.key, keyusage.KRB_CRED_ENCPART, 0)
 			check(t, err)
