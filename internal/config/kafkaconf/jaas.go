@@ -65,7 +65,7 @@ func (s *Set) ReadJAAS(path string, origin config.Origin) {
 			if _, set := s.ForListener(listener, property); set || config.Lookup(property) == nil {
 				continue
 			}
-			modules, err := s.loginModules(path, listener)
+			modules, err := s.loginModules(path, listener, mechanism)
 			if err != nil {
 				s.Fail(&config.Error{Place: origin.Place, Name: JAASOption, Why: err.Error()})
 				return
@@ -81,7 +81,7 @@ func (s *Set) ReadJAAS(path string, origin config.Origin) {
 var systemReference = regexp.MustCompile(`\$\{[^{}]*\}`)
 
 // loginModules returns a listener's section of a JAAS file as a value of sasl.jaas.config.
-func (s *Set) loginModules(path, listener string) (string, error) {
+func (s *Set) loginModules(path, listener, mechanism string) (string, error) {
 	content, err := config.ReadValue(s.host.FS, path)
 	if err != nil {
 		return "", err
@@ -99,6 +99,9 @@ func (s *Set) loginModules(path, listener string) (string, error) {
 		return in.Text
 	}
 	var modules []string
+	if mechanism == "gssapi" && jaas.SkipsKerberos(file.Server(listener)) {
+		return "", fmt.Errorf("%s has a sufficient module before Krb5LoginModule, so Kafka never uses the keytab; change it to required", path)
+	}
 	for _, m := range file.Server(listener) {
 		for name, value := range m.Options {
 			m.Options[name] = systemReference.ReplaceAllStringFunc(value, expand)

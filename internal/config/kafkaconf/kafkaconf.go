@@ -52,6 +52,7 @@ func (s *Set) Translate() ([]config.Note, config.Errors) {
 	if s.checkListeners() {
 		s.translateQuorum()
 		s.dropAbsentListeners()
+		s.checkKerberos()
 	}
 	s.checkZooKeeper()
 	s.translateTiering()

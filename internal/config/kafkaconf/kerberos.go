@@ -2,10 +2,12 @@ package kafkaconf
 
 import (
 	"cmp"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
 
@@ -19,13 +21,18 @@ var kerberosOptions = []struct{ java, property string }{
 var strictKerberosOptions = []struct{ java, harmless, hint string }{
 	{"sun.security.krb5.principal", "", "remove it, and set the principal in the login module"},
 	{"sun.security.krb5.rcache", "none", "remove it; the replay cache is kept in memory"},
+	{"sun.security.krb5.msinterop.kstring", "true", "remove it, and check the ACLs of principals with characters outside ASCII"},
+	{"sun.security.krb5.acceptor.subkey", "false", "remove it; the node uses the client's subkey"},
 	{"sun.security.jgss.native", "false", "remove it, and check that the login module names the keytab that the native library used"},
 }
 
+const admitsMore = "is not supported, and ignoring it could admit clients that Kafka rejects"
+
 // isMisspelledKerberos reports whether a Kerberos property is written with its listener in upper case. Kafka ignores
 // such a property, so applying it would change who can connect.
-func isMisspelledKerberos(written, property string) bool {
-	isKerberos := strings.Contains(property, "sasl.kerberos.") || strings.HasSuffix(property, config.KerberosModule)
+func isMisspelledKerberos(written, property, value string) bool {
+	isKerberos := strings.Contains(property, "sasl.kerberos.") || strings.HasSuffix(property, config.KerberosModule) ||
+		strings.HasSuffix(property, "sasl.enabled.mechanisms") && strings.Contains(value, "GSSAPI")
 	return isKerberos && written != property
 }
 
@@ -42,10 +49,40 @@ func (s *Set) mechanisms(listener string) []string {
 	return config.Items(strings.ToLower(cmp.Or(in.Text, "gssapi")))
 }
 
+// kerberosListeners returns the names of the listeners that enable GSSAPI.
+func (s *Set) kerberosListeners() []string {
+	return slices.DeleteFunc(s.SASLListeners(), func(listener string) bool { return !slices.Contains(s.mechanisms(listener), "gssapi") })
+}
+
+// checkKerberos rejects the settings with which Kafka starts, but authenticates fewer Kerberos clients or none.
+func (s *Set) checkKerberos() {
+	listeners := s.kerberosListeners()
+	for _, listener := range listeners {
+		module, _ := s.ForListener(listener, config.KerberosModule)
+		options := jaas.Options(module.Text, jaas.Kerberos)
+		if !s.isOwn(module) && options["keyTab"] != "" && !strings.EqualFold(options["storeKey"], "true") {
+			s.Fail(&config.Error{
+				Place: module.Origin.Place, Name: Scoped(listener, config.KerberosModule),
+				Why:  "Krb5LoginModule lacks storeKey=true, so Kafka rejects all Kerberos clients on listener " + listener,
+				Hint: "add it, or remove GSSAPI from sasl.enabled.mechanisms",
+			})
+		}
+		handler := Scoped(listener, "gssapi.sasl.server.callback.handler.class")
+		if s.Text(handler) != "" && !strings.HasSuffix(s.Text(handler), ".SaslServerCallbackHandler") {
+			s.Reject(handler, admitsMore, "remove it")
+		}
+	}
+	for _, name := range s.names() { // Kafka passes its properties to Java's SASL server
+		isDefault := name == "javax.security.sasl.qop" && s.Text(name) == "auth"
+		if len(listeners) > 0 && strings.HasPrefix(name, "javax.security.sasl.") && !isDefault {
+			s.Reject(name, admitsMore, "remove it, and use SASL_SSL to protect connections")
+		}
+	}
+}
+
 // readKerberosOptions applies the system properties if a listener uses Kerberos.
 func (s *Set) readKerberosOptions(properties config.Inputs) {
-	usesKerberos := func(listener string) bool { return slices.Contains(s.mechanisms(listener), "gssapi") }
-	if !slices.ContainsFunc(s.SASLListeners(), usesKerberos) {
+	if len(s.kerberosListeners()) == 0 {
 		return
 	}
 	for _, option := range kerberosOptions {
@@ -57,13 +94,16 @@ func (s *Set) readKerberosOptions(properties config.Inputs) {
 	}
 	for _, option := range strictKerberosOptions {
 		if in, ok := properties[option.java]; ok && in.Text != option.harmless {
-			s.Fail(&config.Error{
-				Place: in.Origin.Place, Name: option.java, Hint: option.hint,
-				Why: "is not supported, and ignoring it could admit clients that Kafka rejects",
-			})
+			s.Fail(&config.Error{Place: in.Origin.Place, Name: option.java, Why: admitsMore, Hint: option.hint})
 		}
 	}
-	if _, err := s.host.FS.Stat(krb5conf.DefaultPath); err == nil { // Java ignores KRB5_CONFIG
-		s.Default("kerberos.config.file", krb5conf.DefaultPath)
+	files := []string{krb5conf.DefaultPath} // Java ignores KRB5_CONFIG
+	if home, missing := config.LookUp("${env:JAVA_HOME}", s.host.Environ); missing == nil && home != "" {
+		files = slices.Insert(files, 0, filepath.Join(home, "conf", "security", "krb5.conf"))
+	}
+	for _, file := range files {
+		if _, err := s.host.FS.Stat(file); err == nil {
+			s.Default("kerberos.config.file", file)
+		}
 	}
 }

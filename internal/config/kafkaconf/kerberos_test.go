@@ -1,13 +1,14 @@
 package kafkaconf
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
 
 const kerberized = `listeners=SASL_PLAINTEXT://:9092
 inter.broker.listener.name=SASL_PLAINTEXT
-listener.name.sasl_plaintext.gssapi.sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required keyTab="/k" principal="kafka/b1";
+listener.name.sasl_plaintext.gssapi.sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required storeKey=true keyTab="/k" principal="kafka/b1";
 `
 
 func TestKerberosListenerInUpperCaseIsIgnored(t *testing.T) {
@@ -23,13 +24,37 @@ func TestKerberosListenerInUpperCaseIsIgnored(t *testing.T) {
 	}
 }
 
+func TestKerberosIsNotEnabledInUpperCase(t *testing.T) {
+	cfg, err := load(t, kerberized+"sasl.enabled.mechanisms=PLAIN\nlistener.name.SASL_PLAINTEXT.sasl.enabled.mechanisms=GSSAPI")
+	if err != nil || cfg.EnablesKerberos(&cfg.Listeners()[0]) {
+		t.Errorf("GSSAPI is enabled, or the error is %v", err)
+	}
+}
+
+func TestSettingsWithWhichKafkaRejectsKerberosClients(t *testing.T) {
+	const handler = "listener.name.sasl_plaintext.gssapi.sasl.server.callback.handler.class=org.apache.kafka.common.security."
+	for properties, want := range map[string]string{
+		strings.Replace(kerberized, "storeKey=true", "", 1):                 "lacks storeKey=true",
+		strings.Replace(kerberized, "=true", "=TRUE", 1):                    "<nil>",
+		kerberized + "javax.security.sasl.qop=auth-conf":                    admitsMore,
+		kerberized + handler + "plain.internals.PlainServerCallbackHandler": admitsMore,
+		kerberized + handler + "authenticator.SaslServerCallbackHandler":    "<nil>",
+	} {
+		if _, err := load(t, properties); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", properties, err, want)
+		}
+	}
+}
+
 func TestStrictKerberosOptions(t *testing.T) {
 	for option, rejected := range map[string]bool{
-		"sun.security.krb5.principal=HTTP/b1": true,
-		"sun.security.krb5.rcache=dfl":        true,
-		"sun.security.jgss.native=true":       true,
-		"sun.security.krb5.rcache=none":       false,
-		"sun.security.krb5.debug=true":        false,
+		"sun.security.krb5.principal=HTTP/b1":       true,
+		"sun.security.krb5.rcache=dfl":              true,
+		"sun.security.jgss.native=true":             true,
+		"sun.security.krb5.msinterop.kstring=false": true,
+		"sun.security.krb5.acceptor.subkey=true":    true,
+		"sun.security.krb5.rcache=none":             false,
+		"sun.security.krb5.debug=true":              false,
 	} {
 		_, err := load(t, kerberized, "KAFKA_OPTS=-D"+option)
 		if (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "could admit clients") {

@@ -78,14 +78,16 @@ func TestRejections(t *testing.T) {
 		tls + "KAFKA_TLS_TYPE=DER":                            "must be JKS or PEM",
 		tls + "KAFKA_OPTS=-Djdk.tls.server.protocols=TLSv1.3": "use ssl.enabled.protocols",
 		sasl: "default password is not applied",
-		sasl + "KAFKA_CLIENT_PASSWORDS=hunter2,b": "number of passwords (2)",
-		sasl + `KAFKA_CLIENT_PASSWORDS=hunter2"`:  "double quote",
-		jaas + "=/none":                           "/none cannot be read",
-		jaas + "=/client":                         "no KafkaServer section",
-		jaas + "=/unset":                          "system property",
+		sasl + "KAFKA_CLIENT_PASSWORDS=hunter2,b":                   "number of passwords (2)",
+		sasl + `KAFKA_CLIENT_PASSWORDS=hunter2"`:                    "double quote",
+		jaas + "=/none":                                             "/none cannot be read",
+		jaas + "=/client":                                           "no KafkaServer section",
+		jaas + "=/skipped KAFKA_CFG_SASL_ENABLED_MECHANISMS=GSSAPI": "a sufficient module before Krb5LoginModule",
+		jaas + "=/unset":                                            "system property",
 	} {
 		_, err := load(t, strings.Fields(environ),
 			txtar.File{Name: "/client", Data: []byte("Client { M required; };")},
+			txtar.File{Name: "/skipped", Data: []byte("KafkaServer { M sufficient; com.sun.security.auth.module.Krb5LoginModule required; };")},
 			txtar.File{Name: "/unset", Data: []byte(`KafkaServer { M required user_a="${hunter2}"; };`)})
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "hunter2") {
 			t.Errorf("%s: got %v, want %q", environ, err, want)

@@ -20,6 +20,8 @@ import (
 type Module struct {
 	Class   string
 	Options map[string]string
+
+	sufficient bool // its success ends the login
 }
 
 // String returns the module in the syntax that Parse reads, including its secrets.
@@ -59,7 +61,7 @@ func parseModules(words []token) ([]Module, error) {
 		if len(words) < 2 || words[0].mark || words[1].mark {
 			return nil, errors.New("a login module consists of a class name, a flag such as required, options, and a semicolon")
 		}
-		words = words[2:]
+		m.sufficient, words = strings.EqualFold(words[1].text, "sufficient"), words[2:]
 		for len(words) > 0 && !words[0].is(";") {
 			if len(words) < 3 || words[0].mark || !words[1].is("=") || words[2].mark {
 				return nil, fmt.Errorf("option %d of login module %d is not of the form name=\"value\", or the semicolon before it is missing", len(m.Options)+1, len(modules)+1)
@@ -183,6 +185,12 @@ func PlainPasswords(text string) map[string]string {
 		}
 	}
 	return passwords
+}
+
+// SkipsKerberos reports whether Java would end the login before it reaches the Kerberos module.
+func SkipsKerberos(modules []Module) bool {
+	i := slices.IndexFunc(modules, func(m Module) bool { return m.Class == Kerberos })
+	return i > 0 && slices.ContainsFunc(modules[:i], func(m Module) bool { return m.sufficient })
 }
 
 // Options returns the options of the first login module of a class; nil if a valid configuration has none.
