@@ -37,6 +37,7 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9]
 func (b *Broker) apiVersions(c *call, req *kmsg.ApiVersionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = b.checkApiVersions(c, req)
+	c.session.recordVersions(resp.ErrorCode == codeNone)
 	if resp.ErrorCode == codeInvalidRequest {
 		return resp
 	}
@@ -81,6 +82,7 @@ func (r *row) versions() kmsg.ApiVersionsResponseApiKey {
 func (s *session) rejectApiVersions(h wire.Header) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
+	s.recordVersions(false)
 	resp.ApiKeys = append(resp.ApiKeys, s.broker.rows[apiVersionsKey].versions())
 	s.settleProduce() // a connection's responses must be in request order
 	out := s.client.Out()

@@ -32,6 +32,8 @@ type Authentication struct {
 type authState struct {
 	*Authentication
 	state         *sasl.Login
+	hasVersions   bool          // ApiVersions has succeeded
+	askedAgain    bool          // another ApiVersions has followed
 	bare          bool          // frames are raw SASL tokens, as after SaslHandshake version 0
 	renewed       time.Time     // when the last re-authentication started
 	ends          atomic.Int64  // session expiry in nanoseconds after Broker.began; 0: never
@@ -104,6 +106,15 @@ func (s *session) admit(key int16) error {
 	return nil
 }
 
+// recordVersions records an ApiVersions request. Kafka closes an unauthenticated connection that repeats a successful
+// one. Only GSSAPI follows it, because clients of the other mechanisms may rely on the repetition.
+func (s *session) recordVersions(succeeded bool) {
+	if l := s.auth; l != nil && l.state.User() == "" {
+		l.askedAgain = l.hasVersions
+		l.hasVersions = l.hasVersions || succeeded
+	}
+}
+
 // handshake starts an authentication or re-authentication. For version 0, it switches the listener to raw
 // tokens.
 func (l *authState) handshake(s *session, mechanism string, version int16) (code int16) {
@@ -112,6 +123,10 @@ func (l *authState) handshake(s *session, mechanism string, version int16) (code
 			return codeIllegalSASLState
 		}
 		l.renewed = time.Now()
+	}
+	if l.askedAgain && mechanism == sasl.GSSAPI {
+		s.failAuthentication(errors.New("the client has repeated ApiVersions before SaslHandshake, which Kafka does not allow"))
+		return codeIllegalSASLState
 	}
 	if err := l.state.Handshake(mechanism); err != nil {
 		s.failAuthentication(err)

@@ -24,7 +24,7 @@ func (e *namedTicket) Step(token []byte) (reply []byte, user string, err error) 
 func withKerberos(b *box) {
 	withLogins(b)
 	b.logins.Server.Mechanisms = func() []string { return []string{sasl.GSSAPI} }
-	b.logins.Server.Kerberos = func() (sasl.KerberosExchange, error) { return &namedTicket{}, nil }
+	b.logins.Server.Kerberos = func() sasl.KerberosExchange { return &namedTicket{} }
 }
 
 func TestKerberosUsersNeedNoSCRAMCredentials(t *testing.T) {
@@ -38,6 +38,18 @@ func TestKerberosUsersNeedNoSCRAMCredentials(t *testing.T) {
 		b.user("alice", "a namesake")
 		b.user("alice", "")
 		do[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 12)
+	}, withKerberos)
+}
+
+func TestKerberosAllowsOneApiVersionsRequest(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		for requests, want := range []int16{codeNone, codeNone, codeIllegalSASLState} {
+			c := b.dial()
+			for range requests {
+				do[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest(), 0)
+			}
+			wantEqual(t, "the result", c.handshake(sasl.GSSAPI, 1).ErrorCode, want)
+		}
 	}, withKerberos)
 }
 

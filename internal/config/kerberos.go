@@ -27,12 +27,13 @@ func kerberosProperties() []Property {
 			Name: KerberosRules, Type: List, Default: "DEFAULT", Change: PerBroker,
 			Doc: "The rules that map a Kerberos principal to a user name: DEFAULT or `RULE:[n:format](filter)s/pattern/replacement/`, " +
 				"optionally followed by g, and by /L or /U. The first rule that applies decides, and a principal without one is " +
-				"rejected. DEFAULT maps a principal of the default realm to its first component.",
+				"rejected. DEFAULT maps a principal of the default realm to its first component. As in Kafka, only the value " +
+				"at startup applies, so a GSSAPI listener rejects a dynamic change.",
 		},
 		{
 			Name: "kerberos.config.file", Type: String, Own: true, Unset: true,
 			Doc: "The krb5.conf from which GSSAPI listeners take default_realm, clockskew and permitted_enctypes. If unset, the " +
-				"node reads the files in KRB5_CONFIG, or else /etc/krb5.conf if it exists. With Kafka's settings, /etc/krb5.conf comes " +
+				"node reads the files in KRB5_CONFIG, or else /etc/krb5.conf if it exists. With Kafka's settings, Java's files come " +
 				"first. It replaces Java's java.security.krb5.conf.",
 			field: func(s *Settings) any { return &s.KerberosConfigFile },
 		},

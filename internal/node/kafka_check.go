@@ -78,7 +78,7 @@ func strandedBrokers(cfg *config.Config, img *metadata.Image) kafkadata.Findings
 func (n *Node) rehearse(ctx context.Context) []error {
 	results := []error{n.rehearseRaft(ctx), n.secureAdmin()}
 	for _, l := range n.cfg.Listeners() {
-		results = append(results, errorOf(n.newTokens(&l)), errorOf(n.newAcceptor(n.cfg, &l)), n.secureEndpoint(l, n.endpoint(&l)))
+		results = append(results, errorOf(n.newTokens(&l)), errorOf(n.newAcceptor(&l)), n.secureEndpoint(l, n.endpoint(&l)))
 	}
 	for _, l := range n.cfg.RegistryListeners() {
 		results = append(results, n.secureEndpoint(l, n.endpoint(&l)))

@@ -6,23 +6,17 @@ import (
 	"os"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/kerberos"
 	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
-
-// kerberosAcceptor is the acceptor of a listener. GSSAPI can be enabled, and its rules changed, while the node runs.
-type kerberosAcceptor struct {
-	*kerberos.Acceptor
-	rules string // the text from which it was built
-}
 
 func kerberosRules(cfg *config.Config, listener string) config.Value {
 	return cfg.ForListener(listener, config.KerberosRules)
 }
 
 // newAcceptor reads the Kerberos files of a listener. It returns nil if the listener does not enable GSSAPI.
-func (n *Node) newAcceptor(cfg *config.Config, l *config.Listener) (*kerberosAcceptor, error) {
+func (n *Node) newAcceptor(l *config.Listener) (*kerberos.Acceptor, error) {
+	cfg := n.cfg // without dynamic settings, as in Kafka
 	if !cfg.EnablesKerberos(l) {
 		return nil, nil
 	}
@@ -58,33 +52,21 @@ func (n *Node) newAcceptor(cfg *config.Config, l *config.Listener) (*kerberosAcc
 		n.log.Warn("service name differs from the Kerberos principal; clients that use the name will be rejected",
 			"listener", l.Name, "service_name", name, "principal", principal)
 	}
-	return &kerberosAcceptor{acceptor, setting.Text}, nil
+	return acceptor, nil
 }
 
-// beginKerberos starts an authentication with the rules that are in force.
-func (n *Node) beginKerberos(p *clientPort) (sasl.KerberosExchange, error) {
-	cfg, acceptor := n.live.Config(), p.kerberos.Load()
-	if acceptor == nil || acceptor.rules != kerberosRules(cfg, p.Name).Text {
-		var err error
-		if acceptor, err = n.newAcceptor(cfg, &p.Listener); err != nil {
-			return nil, err
-		}
-		if acceptor == nil { // disabled since the handshake checked it
-			return nil, sasl.ErrMechanism
-		}
-		p.kerberos.Store(acceptor)
-	}
-	return acceptor.Begin(), nil
-}
-
-// checkKerberosChange rejects a dynamic configuration with which a listener could not authenticate Kerberos clients.
+// checkKerberosChange rejects the dynamic settings that would decide who a Kerberos client is. Kafka stores them without
+// effect. Applying them would let a user who may alter configurations become any other user.
 func (n *Node) checkKerberosChange(now, next *config.Config) error {
 	for _, l := range next.Listeners() {
-		if now.EnablesKerberos(&l) && kerberosRules(now, l.Name).Text == kerberosRules(next, l.Name).Text {
-			continue
-		}
-		if _, err := n.newAcceptor(next, &l); err != nil {
-			return fmt.Errorf("listener %s cannot use the new configuration: %w", l.Name, err)
+		rules := kerberosRules(next, l.Name)
+		stored, _ := now.Lookup(rules.Property.Name)
+		switch {
+		case !next.EnablesKerberos(&l):
+		case !now.EnablesKerberos(&l) && !n.cfg.EnablesKerberos(&l):
+			return fmt.Errorf("GSSAPI cannot be enabled on listener %s while the node runs; enable it in the configuration file, and restart the node", l.Name)
+		case rules.Origin.Kind == config.FromBroker && rules.Text != stored.Text:
+			return fmt.Errorf("%s is read only at startup; set it in the configuration file, and restart the node", rules.Property.Name)
 		}
 	}
 	return nil

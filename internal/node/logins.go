@@ -32,7 +32,9 @@ func (n *Node) logins(c *listener.Client) *broker.Authentication {
 	}
 	port := n.net.ports[slices.IndexFunc(n.net.ports, func(p *clientPort) bool { return p.endpoint == at })]
 	logins := n.loginsAt(at, n.checkToken(c, port.tokens))
-	logins.Server.Kerberos = func() (sasl.KerberosExchange, error) { return n.beginKerberos(port) }
+	if port.kerberos != nil {
+		logins.Server.Kerberos = func() sasl.KerberosExchange { return port.kerberos.Begin() }
+	}
 	return logins
 }
 

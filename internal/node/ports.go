@@ -5,11 +5,11 @@ import (
 	"context"
 	"net"
 	"slices"
-	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/kerberos"
 	"github.com/chronik-stream/chronik/internal/security/oauth"
 )
 
@@ -19,8 +19,8 @@ type clientPort struct {
 	bound    net.Listener
 	early    *listener.Early // holds connections until the node is ready
 	endpoint *listener.Endpoint
-	tokens   *oauth.Checker                   // nil: the listener knows no identity provider
-	kerberos atomic.Pointer[kerberosAcceptor] // nil until GSSAPI is needed
+	tokens   *oauth.Checker     // nil: the listener knows no identity provider
+	kerberos *kerberos.Acceptor // nil: the listener has started without GSSAPI
 
 	told   config.Endpoint // the address that its clients are told
 	public bool            // they are told one
@@ -33,7 +33,7 @@ func (n *Node) bindClients(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		acceptor, err := n.newAcceptor(n.cfg, &l)
+		acceptor, err := n.newAcceptor(&l)
 		if err != nil {
 			return err
 		}
@@ -45,8 +45,7 @@ func (n *Node) bindClients(ctx context.Context) error {
 			}
 			return bindError("Kafka", l.Addr(), host, port, err)
 		}
-		port := &clientPort{Listener: l, bound: bound, early: listener.NewEarly(bound), endpoint: n.endpoint(&l), tokens: tokens}
-		port.kerberos.Store(acceptor)
+		port := &clientPort{Listener: l, bound: bound, early: listener.NewEarly(bound), endpoint: n.endpoint(&l), tokens: tokens, kerberos: acceptor}
 		n.net.ports = append(n.net.ports, port)
 	}
 	return nil

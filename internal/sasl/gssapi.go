@@ -17,14 +17,6 @@ const kerberosRejected = "Authentication failed: the Kerberos credentials were r
 // gssapi is an authentication with GSSAPI.
 type gssapi struct{ KerberosExchange }
 
-func (s *Server) beginGSSAPI() exchange {
-	e, err := s.Kerberos()
-	if err != nil {
-		return refusal(err.Error())
-	}
-	return gssapi{e}
-}
-
 func (g gssapi) next(token []byte) ([]byte, string, error) {
 	reply, user, err := g.Step(token)
 	if err != nil {

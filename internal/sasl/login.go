@@ -25,7 +25,7 @@ type Server struct {
 	// Tokens checks a token for OAUTHBEARER. It returns the user, and when the token ends by the wall clock, in ms. Nil where that is not offered.
 	Tokens func(token string) (user string, ends int64, err error)
 	// Kerberos starts an authentication with GSSAPI. It is nil where that is not offered.
-	Kerberos func() (KerberosExchange, error)
+	Kerberos func() KerberosExchange
 }
 
 // Errors of the order in which a client does things.
@@ -113,7 +113,7 @@ func (l *Login) Handshake(mechanism string) error {
 		l.exchange = &oauthBearer{s: l.s, l: l}
 		return nil
 	case mechanism == GSSAPI && l.s.Kerberos != nil:
-		l.exchange = l.s.beginGSSAPI()
+		l.exchange = gssapi{l.s.Kerberos()}
 		return nil
 	}
 	for _, m := range metadata.ScramMechanisms {

@@ -2,8 +2,6 @@ package export
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -19,7 +17,6 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.givenSettings(c)
 	r.replicationDefaults(c, s.Image)
 	r.staticUncleanElections(c, s.Image)
-	r.dynamicKerberosRules(c.NodeID, s.Image)
 	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
 		r.add(kafkadata.Dropped, "tiered storage", "Kafka does not start with "+config.TieringEnable+"=true unless it has a storage plugin",
 			"leave it out of server.properties")
@@ -86,17 +83,6 @@ func (r *report) replicationDefaults(c *config.Config, image *kraft.Image) {
 		kafka, value := config.KindBroker.Lookup(d.name).Kafka, strconv.Itoa(d.value)
 		if kafka != value && !c.Given(d.name) && clusterDefaults[d.name] == "" {
 			r.changedDefault(fmt.Sprintf("the default of %s changes from %s to %s", d.name, value, kafka), d.name, value)
-		}
-	}
-}
-
-// dynamicKerberosRules reports the rules that a node has from config set. Kafka stores them, but its listeners keep the
-// rules that they started with.
-func (r *report) dynamicKerberosRules(node int32, image *kraft.Image) {
-	settings := image.Configs[kraft.Resource{Type: int8(config.KindBroker), Name: fmt.Sprint(node)}]
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		if strings.HasSuffix(name, config.KerberosRules) {
-			r.changedDefault("Kafka may not apply dynamic Kerberos rules", name, strings.ReplaceAll(settings[name], `\`, `\\`))
 		}
 	}
 }

@@ -84,8 +84,7 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 	case static:
 		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup", "add it to the brokers' configuration files, and "+deleteSetting)
 	case strings.HasSuffix(name, config.KerberosRules):
-		t.block(subject, name+" is set dynamically; Chronik would apply it, but Kafka may still map users with other rules",
-			"put the rules that you want into the brokers' configuration files, and "+deleteSetting)
+		t.add(kafkadata.Dropped, subject, "%s is set dynamically, which has no effect in Kafka or Chronik", name)
 	case invalid != nil:
 		t.block(subject, invalid.Error(), "correct it, or "+deleteSetting)
 	case kind == config.KindBroker && of.Name != "" && (name == "min.insync.replicas" || name == "unclean.leader.election.enable"):

@@ -56,7 +56,6 @@ func TestBlocking(t *testing.T) {
 		"retention.ms":          setting(config.KindTopic, "orders", "retention.ms=forever"),
 		"ssl.keystore.password": setting(config.KindBroker, "1", "listener.name.tls.ssl.keystore.password=secret"),
 		"sasl.jaas.config":      setting(config.KindBroker, "1", "listener.name.tls.plain.sasl.jaas.config=secret"),
-		"other rules":           setting(config.KindBroker, "1", config.KerberosRules+"=RULE:[1:root]"),
 		"same on all brokers":   setting(config.KindBroker, "1", "min.insync.replicas=3"),
 		"greater than 0":        kraft.ClientQuota{Entity: []kraft.QuotaEntity{{EntityType: "client-id"}}, Key: "producer_byte_rate"},
 		"ACL":                   kraft.AccessControlEntry{ResourceType: 99},
@@ -73,6 +72,13 @@ func TestATieredTopicWarnsOfTheSpaceForAMirror(t *testing.T) {
 	_, findings := Metadata(replayed(t, setting(config.KindTopic, "orders", "remote.storage.enable=true")), nil)
 	if err := findings.Err(); !strings.Contains(fmt.Sprint(err), "whole history on every replica") {
 		t.Errorf("the remedy does not name the space that a mirror needs: %v", err)
+	}
+}
+
+func TestDynamicKerberosRulesAreDropped(t *testing.T) {
+	_, findings := Metadata(replayed(t, setting(config.KindBroker, "1", config.KerberosRules+"=RULE:[1:root]")), nil)
+	if findings.Err() != nil || !strings.Contains(fmt.Sprint(findings), "has no effect in Kafka or Chronik") {
+		t.Errorf("the findings are %v", findings)
 	}
 }
 

@@ -149,12 +149,10 @@ func (k *kerberized) testRejections(t *testing.T) {
 	}
 	k.awaitLog(t, "is a replay")
 
-	const rules = "sasl.kerberos.principal.to.local.rules="
-	if err := k.command(k.cluster.Bootstrap()[0], "config", "set", rules+"RULE:[1:$2]", "--broker", "1"); !strings.Contains(fmt.Sprint(err), "invalid rule") {
-		t.Errorf("an invalid rule: %v", err)
+	err := k.command(k.cluster.Bootstrap()[0], "config", "set", "sasl.kerberos.principal.to.local.rules=RULE:[2:alice]", "--broker", "1")
+	if !strings.Contains(fmt.Sprint(err), "is read only at startup") {
+		t.Errorf("dynamic rules: %v", err)
 	}
-	k.administer(t, "config", "set", rules+"RULE:[1:$1]/L,DEFAULT", "--broker", "1")
-	wait.For(t, "the new rules", func() error { return k.connect(unmapped) })
 }
 
 // The key changes while a client produces and reauthenticates. Then 500 connections open concurrently, with tickets
