@@ -63,10 +63,9 @@ func printedByGo(fields ...string) string {
 }
 
 func TestGosSerializerGetsOnlyAKnownOrder(t *testing.T) {
-	const mapLast = `syntax = "proto3"; package shop; message Order { ` + orderEvents + ` map<string, string> labels = 1; }`
 	script(t,
 		register("a", printedByGo(), typeProtobuf), 42201,
-		register("a", mapLast, typeProtobuf), `{"id":1}`,
+		register("a", orderWithMapLast, typeProtobuf), `{"id":1}`,
 		register("a", printedByGo(), typeProtobuf), `{"id":1}`,
 		"POST /subjects/a/versions?normalize=true "+body(printedByGo(), typeProtobuf), `{"id":1}`,
 		register("a", printedByGo("map<int32, int32> counts = 2;"), typeProtobuf), 42201,
@@ -187,4 +186,58 @@ func TestALookupFindsWhatKarapaceHasKept(t *testing.T) {
 		lookUpProtobuf("c", `enum E { Z = 0; reserved 5; }`), `{"id":4}`,
 		lookUpProtobuf("c", `enum E { Z = 0 [deprecated = true]; reserved 5; }`), 40403,
 	)
+}
+
+// printedByJava returns what Java's client sends for a file or a stored text of Order, wherever that has its map.
+func printedByJava(placeholders string) string {
+	return "syntax = \"proto3\";\npackage shop;\n\nmessage Order {\n" + labelsField + "\n" + placeholders + printedEvents + "}\n"
+}
+
+const orderWithMapLast = `syntax = "proto3"; package shop; message Order { ` + orderEvents + ` map<string, string> labels = 1; }`
+
+func TestJavasPluginsRevealNoOrder(t *testing.T) {
+	script(t,
+		register("a", printedByJava(""), typeProtobuf), 42201,
+		register("a", orderSource, typeProtobuf), `{"id":1}`,
+		register("a", printedByJava(""), typeProtobuf), `{"id":1}`,
+		"POST /subjects/b/versions?normalize=true "+body(printedByJava(""), typeProtobuf), `{"id":2}`,
+		lookUpProtobuf("b?normalize=true", orderOfJava), `{"id":2}`,
+		lookUpProtobuf("b", printedByGo()), 40403,
+	)
+}
+
+// Java's deserializer requests the version of each schema that it has fetched, for example in Kafka Connect.
+func TestJavaFindsTheTextsThatItHasFetched(t *testing.T) {
+	script(t,
+		register("a", orderWithMapLast, typeProtobuf), `{"id":1}`,
+		register("a", orderSource, typeProtobuf), `{"id":2}`,
+		lookUpProtobuf("a", printedByJava("")), `{"id":1}`,
+		lookUpProtobuf("a", printedByJava("  message MapEntryPlaceholder0 {}\n")), `{"id":2}`,
+		"POST /subjects/b/versions?normalize=true "+body(orderOfJava, typeProtobuf), `{"id":3}`,
+		lookUpProtobuf("b", printedByJava("")), `{"id":3}`,
+	)
+}
+
+func TestAWriterThatCountsMapsGetsNoImportThatSkipsThem(t *testing.T) {
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a", orderSource, typeProtobuf, `"id":1`), `{"id":1}`,
+		register("a", orderSource+" message Other {}", typeProtobuf, `"id":2`), `{"id":2}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		`PUT /config {"compatibility":"NONE"}`, `{}`,
+		lookUpProtobuf("a", orderOfJava), 40403,
+		lookUpProtobuf("a", serializedBy040), 40403,
+		lookUpProtobuf("a?normalize=true", serializedBy040), `{"id":1}`, // as in Confluent
+		register("a", serializedBy040, typeProtobuf), body(resolvedOrder, `"id":3`),
+	)
+}
+
+func TestAnImportKeepsTheLiteralsOfRelease040(t *testing.T) {
+	const text = "syntax = \"proto2\";\nmessage M {\n  optional double d = 1 [default = 1e+21];\n}\n"
+	r := newRigOfRelease040(t)
+	r.store.records["schema/2/"] = []byte(body(text, `"guid":"b962c35a-e92e-7084-60da-506d63d0539c"`, typeProtobuf))
+	r.store.load(t)
+	r.want(register("carts", text, typeProtobuf), `{"id":2}`)
+	r.want(`PUT /mode/a {"mode":"IMPORT"}`, `{}`)
+	r.want(register("a", text, typeProtobuf, `"id":2`), body(text, `"id":2`))
 }

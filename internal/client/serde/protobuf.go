@@ -28,7 +28,8 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 	if chosen == nil {
 		return fmt.Errorf("the schema has no message %s", cmp.Or(message, "type"))
 	}
-	d := protoDecoder{protoReader{file, linker.ResolverFromFile(file.Result)}, file.RecordTypes()}
+	d := protoDecoder{protoReader: protoReader{file, linker.ResolverFromFile(file.Result)}, recordTypes: file.RecordTypes()}
+	d.ambiguous = slices.ContainsFunc(d.recordTypes, protobuf.AmbiguousIndexes)
 	s.Format = Protobuf
 	s.decode = func(payload []byte, framed bool) (Payload, error) {
 		if !framed {
@@ -49,7 +50,7 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 // findMessage returns the message with a full or package-relative name, the first one for "", or else nil.
 func findMessage(file *protobuf.File, name string) protoreflect.MessageDescriptor {
 	if name == "" {
-		first, _, _ := file.Find(nil)
+		first, _ := file.Find(nil)
 		return first
 	}
 	found := cmp.Or(file.FindDescriptorByName(protoreflect.FullName(name)),
@@ -62,28 +63,35 @@ func findMessage(file *protobuf.File, name string) protoreflect.MessageDescripto
 type protoDecoder struct {
 	protoReader
 	recordTypes []protoreflect.MessageDescriptor
+	ambiguous   bool // whether some indexes have several readings
 }
 
-// decodeIndexed decodes the message that indexes select. If they have two readings, the data decides.
+// decodeIndexed decodes the message that indexes select. If they have several readings, the data decides.
 func (d protoDecoder) decodeIndexed(payload []byte, index protobuf.Indexes) (Payload, error) {
-	usual, second, err := d.file.Find(index)
+	usual, err := d.file.Find(index)
 	if err != nil {
 		return Payload{}, err
 	}
-	if second == nil {
-		return d.decodeNamed(payload, usual)
+	best, err := d.decodeNamed(payload, usual)
+	if !d.ambiguous {
+		return best, err
 	}
-	p, err := d.decodeNamed(payload, usual)
-	other, otherErr := d.decodeNamed(payload, second)
-	otherFits := otherErr == nil && other.Warning == nil
-	switch {
-	case err != nil, otherFits && p.Warning != nil:
-		return other, otherErr
-	case otherFits:
-		return Payload{}, fmt.Errorf("message index %v can mean %s or %s; name the message with --value-schema or --key-schema, "+
-			"as in FILE.proto#MESSAGE", index, usual.FullName(), second.FullName())
+	bestType := usual
+	for _, other := range d.file.Readings(index) {
+		if other == usual {
+			continue
+		}
+		p, otherErr := d.decodeNamed(payload, other)
+		switch {
+		case otherErr != nil:
+		case err != nil, best.Warning != nil && p.Warning == nil:
+			best, bestType, err = p, other, nil
+		case p.Warning == nil:
+			return Payload{}, fmt.Errorf("message index %v can mean %s or %s; name the message with --value-schema or --key-schema, "+
+				"as in FILE.proto#MESSAGE", index, bestType.FullName(), other.FullName())
+		}
 	}
-	return p, nil
+	return best, err
 }
 
 // decodeNamed adds typeMember if the output could also be encoded as another message of the file.

@@ -273,3 +273,15 @@ func TestNestedUnionsTakeLittleWork(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+// The writer's file has a map after Paid and after Refunded, so Refunded has the index 2.
+func TestAnIndexBetweenMovedMapsIsNotGuessed(t *testing.T) {
+	s := compile(t, `message Order { map<int32, int32> a = 1; map<int32, int32> b = 2; message Paid { int32 paid = 1; }
+		message Refunded { int32 refunded = 1; int32 fee = 2; } message Cancelled { string reason = 1; } }`)
+	if p := s.apply(nil, []byte("\x04\x00\x04\x08\x07"), true); !strings.Contains(fmt.Sprint(p.Err), "Order.Paid or Order.Refunded") {
+		t.Errorf("got %s, %v", p.Data, p.Err)
+	}
+	if p := s.apply(nil, []byte("\x04\x00\x04\x08\x07\x10\x01"), true); string(p.Data) != `{"refunded":7,"fee":1}` {
+		t.Errorf("got %s, %v", p.Data, p.Err)
+	}
+}

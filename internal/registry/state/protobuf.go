@@ -16,6 +16,8 @@ type protobufSearch struct {
 	printed string // the submission's canonical text, which may be ambiguous
 	fits    map[fitKey]protobuf.Fit
 	equal   map[[2]int32]bool // the results of sameDeclarations
+	// normalized means that the request or the subject's settings ask for normalization.
+	normalized bool
 
 	// For a writer that hides the order of its maps, ordered is a live version with its declarations and a known order. It is
 	// nil if there is none, or if several have different orders, which sets contested.
@@ -45,6 +47,12 @@ const (
 func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies []schema.Dependency) (err error) {
 	parsed := c.parsed.Protobuf()
 	if sub.ID != 0 {
+		if old := s.Schema(sub.ID); old != nil && old.Text != c.Text && !old.Unparsed {
+			if stored := s.parseProtobuf(old, false); stored != nil && stored.Text() == c.Text {
+				c.Text = old.Text // an earlier release has spelled a literal in another way
+				return nil
+			}
+		}
 		if old := s.schemas.get(number(sub.ID)); old != nil && old.digest == c.digest() {
 			return nil // an ID keeps its text
 		}
@@ -52,6 +60,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 	} else {
 		writer := protobuf.NewWriter(parsed, sub.Text, sub.Normalize)
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
+		c.search.normalized = c.normalized
 		if writer.HidesOrder() {
 			c.search.findOrder(sub.Subject, c.normalized)
 		}
@@ -92,14 +101,14 @@ func (p *protobufSearch) findOrder(subject string, normalized bool) {
 	}
 }
 
-// checkOrder rejects a new version from Go's serializer if it is likely to have records with unknown indexes. Other files get
-// a guarded text, as do imports, which serializers register under their paths.
+// checkOrder rejects a new version whose writer hides its order, if it is likely to have records with unknown indexes. Other
+// files get a guarded text, as do imports, which serializers register under their paths.
 func (c *candidate) checkOrder(subject string) error {
 	if c.search == nil || !c.search.writer.HidesOrder() || c.search.ordered != nil || !c.rewritten || strings.HasSuffix(subject, ".proto") {
 		return nil
 	}
 	name := c.search.writer.AmbiguousRecordType()
-	if name == "" || c.parsed.Protobuf().Ambiguous() {
+	if name == "" || !c.parsed.Protobuf().Guarded() {
 		return nil
 	}
 	remedy := "register the .proto file first, with 'chronik-server schema register' and without --normalize. " +
@@ -108,7 +117,7 @@ func (c *candidate) checkOrder(subject string) error {
 		remedy = "the subject has versions that differ only in those places, so soft-delete the outdated ones."
 	}
 	return invalidSchema("records of %s could decode as another type, because their message indexes depend on the places of map fields, "+
-		"which Go's serializer does not send; %s", name, remedy)
+		"which Go's serializer and Java's plugins do not send; %s", name, remedy)
 }
 
 func (s *State) latestProtobuf(subject string) *protobuf.Schema {
@@ -189,7 +198,7 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 	case samePrintedText:
 		return stored.Text == p.printed && (stored.Text == c.Text || p.fit(stored, false) == protobuf.AsSent)
 	case fitsAsSent:
-		return p.fit(stored, c.loose) == protobuf.AsSent
+		return p.fit(stored, c.loose) == protobuf.AsSent || p.isReprint(stored, c.loose)
 	case sameStoredText:
 		return stored.Text == c.Text
 	case resolves:
@@ -198,6 +207,14 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return p.isReduction(stored, c.loose)
 	}
 	return p.fit(stored, c.loose) == protobuf.Doubtful
+}
+
+func (p *protobufSearch) isReprint(stored *Schema, normalized bool) bool {
+	if !p.writer.MayReprint() || !p.writer.MayFit(stored.Text) {
+		return false
+	}
+	parsed := p.state.parseProtobuf(stored, normalized)
+	return parsed != nil && p.writer.Reprints(parsed)
 }
 
 func (p *protobufSearch) isReduction(stored *Schema, normalized bool) bool {
@@ -223,6 +240,9 @@ func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 	if !known && (stored.Unparsed || p.writer.MayFit(stored.Text)) {
 		if parsed := p.state.parseProtobuf(stored, normalized); parsed != nil {
 			fit = p.writer.Fit(parsed)
+			if fit == protobuf.Doubtful && !p.normalized && p.writer.MissesImport(parsed) {
+				fit = protobuf.Unfit
+			}
 		}
 	}
 	p.fits[key] = fit

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/jhump/protoreflect/v2/protoprint"
@@ -41,7 +44,7 @@ func format(file *File, sorted bool) (_ string, err error) {
 	}
 	printer := protoprint.Printer{Compact: true, ForceFullyQualifiedNames: true, OmitComments: protoprint.CommentsAll}
 	err = printer.PrintProtoFile(orderedFile{file.Result, o}, &text)
-	return trimExtensionDots(text.String()), err
+	return spellForJava(trimExtensionDots(text.String())), err
 }
 
 // trimExtensionDots changes [.name] to [name] outside of strings. The printer qualifies an extension in an option's value
@@ -60,6 +63,31 @@ func trimExtensionDots(text string) string {
 		}
 	}
 	return string(out)
+}
+
+var (
+	stringOrExponent = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\de\+`)
+	stringEscape     = regexp.MustCompile(`\\(?:u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|.)`)
+)
+
+// spellForJava replaces the literals that Java's parser misreads. It reads the escape \u00A0 as the text u00A0, and rejects the
+// plus sign of an exponent.
+func spellForJava(text string) string {
+	if !strings.Contains(text, `\u`) && !strings.Contains(text, `\U`) && !strings.Contains(text, "e+") {
+		return text
+	}
+	return stringOrExponent.ReplaceAllStringFunc(text, func(token string) string {
+		if token[0] != '"' {
+			return strings.TrimSuffix(token, "+")
+		}
+		return stringEscape.ReplaceAllStringFunc(token, func(escape string) string {
+			code, err := strconv.ParseInt(escape[2:], 16, 32)
+			if err != nil || code < utf8.RuneSelf {
+				return escape
+			}
+			return string(rune(code))
+		})
+	})
 }
 
 // boundedText stops the printer when full names have made a text far larger than any that is accepted.

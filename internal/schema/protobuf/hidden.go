@@ -11,7 +11,7 @@ import (
 
 // Go's serializer prints all fields of a message before its nested messages, but writes the indexes of the original file, in
 // which map entries and nested messages can have any order. Files with different indexes thus yield the same request, and no
-// stored text can be right for all of them.
+// stored text can be right for all of them. Java's client moves the fields of a file in the same way before it registers it.
 //
 // Unless another version reveals the order, the registry stores a guarded text. Each index that the writer may use for such a
 // nested message selects a placeholder there, and so never another message of the file. Top-level messages are not affected.
@@ -20,12 +20,12 @@ const guardPrefix = placeholderPrefix + "OrUnknownMessage"
 // HidesOrder reports whether the writer may have moved map fields before nested messages. Only a stored schema can then have
 // the order that its indexes follow.
 func (w *Writer) HidesOrder() bool {
-	return w.form == goText && w.countsEntries && w.schema.Ambiguous()
+	return (w.form == goText || w.form == javaText) && w.countsEntries && w.schema.Ambiguous()
 }
 
-// MarkAsFile returns a text that the registry cannot mistake for the output of Go's serializer.
+// MarkAsFile returns a text that the registry cannot mistake for the output of Go's serializer or Java's client.
 func MarkAsFile(text string) string {
-	if formOf(text) != goText {
+	if form := formOf(text); form != goText && form != javaText {
 		return text
 	}
 	return text + "\n// The declarations are in their original order.\n"
@@ -57,7 +57,7 @@ func addGuards(m *descriptorpb.DescriptorProto) {
 		return
 	}
 	guards := make([]*descriptorpb.DescriptorProto, len(m.NestedType))
-	if len(declared) == 1 {
+	if len(declared) == 1 && !slices.ContainsFunc(implicit, isGroup) {
 		guards = guards[:len(implicit)]
 	}
 	taken := nestedNames(m)
@@ -66,6 +66,9 @@ func addGuards(m *descriptorpb.DescriptorProto) {
 	}
 	m.NestedType = slices.Concat(guards, declared, implicit)
 }
+
+// Guarded reports whether the text was made for a writer that hides its order.
+func (s *Schema) Guarded() bool { return hasGuards(s.file.Messages()) }
 
 // hasGuards reports whether addGuards has changed any message, at any depth.
 func hasGuards(messages protoreflect.MessageDescriptors) bool {

@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -51,23 +52,59 @@ type File struct {
 	skipsEntries bool // its text starts with skipsEntriesComment
 }
 
-// Find returns the message that indexes select. If the file is ambiguous, writers may have counted its map entries or not. If
-// both readings lead to a message and differ, other is the less likely one.
-func (f *File) Find(x Indexes) (usual, other protoreflect.MessageDescriptor, _ error) {
+// Find returns the message that indexes most likely select. In an ambiguous file, Readings may have others.
+func (f *File) Find(x Indexes) (protoreflect.MessageDescriptor, error) {
 	if len(x) == 0 && f.Messages().Len() > 0 {
-		return f.Messages().Get(0), nil, nil
+		return f.Messages().Get(0), nil
 	}
-	usual, other = x.follow(f, !f.skipsEntries), x.follow(f, f.skipsEntries)
-	switch {
-	case usual == nil && other == nil && hasGuards(f.Messages()):
-		return nil, nil, fmt.Errorf("the message at index %s is unknown, because Go's serializer has registered the schema; "+
+	if m := cmp.Or(x.follow(f, !f.skipsEntries), x.follow(f, f.skipsEntries)); m != nil {
+		return m, nil
+	}
+	if all := f.Readings(x); len(all) > 0 {
+		return all[0], nil
+	}
+	if hasGuards(f.Messages()) {
+		return nil, fmt.Errorf("the message at index %s is unknown, because Go's serializer or a Java tool has registered the schema; "+
 			`follow "Go's serializer" in docs/applications/protobuf.md`, x.String())
-	case usual == nil && other == nil:
-		return nil, nil, fmt.Errorf("the schema has no message at index %s", x.String())
-	case usual == nil || usual == other:
-		return other, nil, nil
 	}
-	return usual, other, nil
+	return nil, fmt.Errorf("the schema has no message at index %s", x.String())
+}
+
+// Readings returns all messages for which some writer uses the indexes. There are several only if the file is ambiguous.
+func (f *File) Readings(x Indexes) []protoreflect.MessageDescriptor {
+	if len(x) == 0 {
+		x = Indexes{0}
+	}
+	return x.appendReadings(nil, f.Messages())
+}
+
+// appendReadings follows the indexes into each message of a list that can have the first one. A writer may count the map
+// entries before it or not. If they all come first, a printer may have moved them there, so it may count any number of them.
+func (x Indexes) appendReadings(to []protoreflect.MessageDescriptor, list protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
+	index, size := binary.Varint(x)
+	var declared, implicit int64
+	moved := true
+	for i := range list.Len() {
+		if isImplicit(list.Get(i)) {
+			moved = moved && int64(i) == implicit
+			implicit++
+		}
+	}
+	for i := range int64(list.Len()) {
+		m, selected := list.Get(int(i)), index == i
+		if !isImplicit(m) {
+			selected = selected || index == declared || moved && declared < index && index < i
+			declared++
+		}
+		switch {
+		case !selected || !isRecordType(m):
+		case size == len(x):
+			to = append(to, m)
+		default:
+			to = x[size:].appendReadings(to, m.Messages())
+		}
+	}
+	return to
 }
 
 // AppendIndexes appends the counted list of indexes that selects a message. A single zero stands for the first message.
@@ -143,7 +180,7 @@ func (x Indexes) follow(file protoreflect.FileDescriptor, countMapEntries bool) 
 
 // MessageName returns the full name of the message that indexes select.
 func (s *Schema) MessageName(indexes Indexes) (string, error) {
-	m, _, err := s.file.Find(indexes)
+	m, err := s.file.Find(indexes)
 	if err != nil {
 		return "", err
 	}

@@ -27,6 +27,9 @@ const (
 
 func isEntry(m *descriptorpb.DescriptorProto) bool { return m.GetOptions().GetMapEntry() }
 
+// isGroup reports whether an implicit message is that of a group. Unlike an entry, it can be the type of a record.
+func isGroup(implicit *descriptorpb.DescriptorProto) bool { return !isEntry(implicit) }
+
 func isPlaceholder(m *descriptorpb.DescriptorProto) bool {
 	return strings.HasPrefix(m.GetName(), placeholderPrefix) && len(m.GetField())+len(m.GetNestedType()) == 0
 }
@@ -113,7 +116,8 @@ func splitImplicit(m *descriptorpb.DescriptorProto) (implicit, declared []*descr
 	return implicit, declared
 }
 
-// addPlaceholders moves the entries last, and keeps the indexes of the other nested messages.
+// addPlaceholders moves the entries last, and keeps the indexes of the other nested messages. If that moves a group, later
+// groups get placeholders too, because it would take their indexes.
 func addPlaceholders(m *descriptorpb.DescriptorProto) {
 	implicit, taken, lastDeclared := implicitNames(m), nestedNames(m), 0
 	for i, nested := range m.NestedType {
@@ -121,7 +125,11 @@ func addPlaceholders(m *descriptorpb.DescriptorProto) {
 			lastDeclared = i
 		}
 	}
-	for i := range lastDeclared {
+	end := lastDeclared
+	if slices.ContainsFunc(m.NestedType[:end], func(n *descriptorpb.DescriptorProto) bool { return implicit[n.GetName()] && isGroup(n) }) {
+		end = len(m.NestedType)
+	}
+	for i := range end {
 		if entry := m.NestedType[i]; implicit[entry.GetName()] {
 			m.NestedType[i] = newPlaceholder(placeholderPrefix, i, taken)
 			m.NestedType = append(m.NestedType, entry)

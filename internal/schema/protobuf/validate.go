@@ -16,12 +16,18 @@ var errTooDeep = input.Exceeded("the data is nested more than %d levels deep", m
 // Validate returns an error unless data is a message of the type that indexes select. Fields that the type does not declare
 // are valid, as in every Protobuf parser. A declared field with another wire type is not, because parsers would lose it.
 func (s *Schema) Validate(indexes Indexes, data []byte) error {
-	usual, other, err := s.file.Find(indexes)
+	usual, err := s.file.Find(indexes)
 	if err != nil {
 		return err
 	}
 	all := s.layouts()
-	if _, err = all[usual].check(data, 0, 0); err != nil && other != nil {
+	if _, err = all[usual].check(data, 0, 0); err == nil {
+		return nil
+	}
+	for _, other := range s.file.Readings(indexes) {
+		if other == usual {
+			continue
+		}
 		if _, otherErr := all[other].check(data, 0, 0); otherErr == nil {
 			return nil
 		}

@@ -19,6 +19,7 @@ type form int
 const (
 	sourceText     form = iota // has map<> fields where the author has put them
 	goText                     // has map<> fields before all nested messages, wherever the author has put them
+	javaText                   // likewise; Java's client prints a file so, for example in the Maven and Gradle plugins
 	declaredText               // declares its map entries, as Java does
 	descriptorForm             // as Python sends it
 )
@@ -27,10 +28,15 @@ var (
 	declaresEntry = regexp.MustCompile(`\boption\s+map_entry\s*=`)
 	// adjacent finds the first word of a statement that follows another without an empty line.
 	adjacent = regexp.MustCompile(`;\r?\n?[ \t]*([^\s}]\w*)`)
+
+	spacedPackage    = regexp.MustCompile(`;\n\npackage `)
+	spacedNested     = regexp.MustCompile(`\n *\n(  )+message `)
+	adjacentMessages = regexp.MustCompile(`}\n *message `)
 )
 
-// formOf recognizes Go's serializer by its layout: it prints no comments, and an empty line before each statement, except
-// before the further values of a repeated option.
+// formOf recognizes a client by its layout. Neither Go's serializer nor Java's client prints comments. Go prints an empty line
+// before each statement, except before the further values of a repeated option. Java prints one before the first nested
+// message, but not before the package or between siblings.
 func formOf(sent string) form {
 	if _, isDescriptor := asDescriptor(sent); isDescriptor {
 		return descriptorForm
@@ -44,10 +50,15 @@ func formOf(sent string) form {
 		return token
 	})
 	isNoOption := func(match []string) bool { return match[1] != "option" }
+	compact := slices.ContainsFunc(adjacent.FindAllStringSubmatch(code, -1), isNoOption)
 	switch {
 	case declaresEntry.MatchString(code):
 		return declaredText
-	case hasComment || slices.ContainsFunc(adjacent.FindAllStringSubmatch(code, -1), isNoOption):
+	case hasComment:
+		return sourceText
+	case (compact || adjacentMessages.MatchString(code)) && spacedNested.MatchString(code) && !spacedPackage.MatchString(code):
+		return javaText
+	case compact:
 		return sourceText
 	}
 	return goText
@@ -57,7 +68,7 @@ func formOf(sent string) form {
 // same indexes as they did there. Confluent's descriptor of a map<> field has the entry last, and Chronik's has it in place.
 func (s *Schema) ImportedText(sent string) (string, error) {
 	switch form := formOf(sent); {
-	case !s.Ambiguous() || s.file.skipsEntries || sent == s.text:
+	case !s.Ambiguous() || s.file.skipsEntries || spellForJava(sent) == s.text:
 		return s.text, nil
 	case form == declaredText || form == descriptorForm:
 		return s.rearranged(s.descriptor(), addPlaceholders, false)
@@ -81,9 +92,7 @@ type Writer struct {
 // normalizes means that the client itself has requested normalization.
 func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
 	w := &Writer{schema: s, form: formOf(sent), normalizes: normalizes, statements: countStatements(s.text)}
-	// A tool that prints a stored text again may move its map fields, but keeps the placeholders.
-	reprinted := w.sendsMapFields() && strings.Contains(s.text, "message "+placeholderPrefix)
-	w.countsEntries = !reprinted && !s.file.skipsEntries && (w.form != declaredText || !normalizes)
+	w.countsEntries = !s.file.skipsEntries && (w.form != declaredText || !normalizes)
 	w.indexes = s.numbering(w.countsEntries)
 	w.declarations = [][]byte{declarations(s.descriptor())}
 	if w.form == descriptorForm {
@@ -94,7 +103,10 @@ func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
 	return w
 }
 
-func (w *Writer) sendsMapFields() bool { return w.form == sourceText || w.form == goText }
+func (w *Writer) sendsMapFields() bool { return w.sendsFile() || w.form == goText }
+
+// sendsFile reports whether the client is a tool that registers a file for others, as opposed to a serializer.
+func (w *Writer) sendsFile() bool { return w.form == sourceText || w.form == javaText }
 
 // Text returns the text to store, in which all clients resolve the writer's indexes. A text with map<> fields does not prove
 // how its writers count. It stays ambiguous if it follows an ambiguous version, whose writers and readers must have agreed, or
@@ -107,11 +119,11 @@ func (w *Writer) Text(latest *Schema, normalized bool) (string, error) {
 		return s.text, nil
 	case !w.countsEntries:
 		return s.rearranged(s.descriptor(), moveEntriesLast, w.form == declaredText)
-	case latest != nil && latest.Ambiguous() && (w.form == sourceText || w.form == goText && s.SameIndexes(latest)):
+	case latest != nil && latest.Ambiguous() && (w.sendsFile() || w.form == goText && s.SameIndexes(latest)):
 		return format(&File{Result: s.file.Result, skipsEntries: latest.file.skipsEntries}, false)
-	case w.form == sourceText && normalized && w.AmbiguousRecordType() == "":
+	case w.sendsFile() && normalized && w.AmbiguousRecordType() == "":
 		return s.text, nil
-	case w.form == sourceText && w.normalizes:
+	case w.sendsFile() && w.normalizes:
 		return s.rearranged(s.descriptor(), moveEntriesLast, true)
 	case w.HidesOrder():
 		return s.rearranged(s.descriptor(), addGuards, false)
@@ -151,8 +163,7 @@ func countStatements(text string) (n int) {
 
 // Fit compares the writer's schema with a stored one.
 func (w *Writer) Fit(stored *Schema) Fit {
-	theirs := declarations(stored.descriptor())
-	if !slices.ContainsFunc(w.declarations, func(own []byte) bool { return bytes.Equal(own, theirs) }) {
+	if !w.hasDeclarationsOf(stored) {
 		return Unfit
 	}
 	counted := stored.numbering(true)
@@ -161,7 +172,7 @@ func (w *Writer) Fit(stored *Schema) Fit {
 		return AsSent
 	case ambiguous:
 		return Doubtful
-	case w.HidesOrder() && hasGuards(stored.file.Messages()):
+	case w.HidesOrder() && stored.Guarded():
 		return Guarded
 	case maps.Equal(w.indexes, counted):
 		return Resolves
@@ -169,6 +180,26 @@ func (w *Writer) Fit(stored *Schema) Fit {
 		return Resolves
 	}
 	return Unfit
+}
+
+func (w *Writer) hasDeclarationsOf(stored *Schema) bool {
+	theirs := declarations(stored.descriptor())
+	return slices.ContainsFunc(w.declarations, func(own []byte) bool { return bytes.Equal(own, theirs) })
+}
+
+// MayReprint is false only if Reprints is false for every schema that Fit does not find anyway.
+func (w *Writer) MayReprint() bool { return w.form == javaText && w.HidesOrder() }
+
+// Reprints reports whether Java's client sends the writer's text for a stored schema that it has fetched. Its deserializer
+// and its plugins look up that text to learn the version. It has no comment and the maps first, but keeps the placeholders.
+func (w *Writer) Reprints(stored *Schema) bool {
+	return w.hasDeclarationsOf(stored) && maps.Equal(w.schema.numbering(false), stored.numbering(false))
+}
+
+// MissesImport reports whether Confluent would not give the writer an imported ambiguous schema without normalization. The
+// writer sends its map entries and counts them, and the readers of that schema do not.
+func (w *Writer) MissesImport(stored *Schema) bool {
+	return stored.file.skipsEntries && w.countsEntries && !w.sendsMapFields()
 }
 
 // SameDeclarations reports whether two schemas differ at most in their message indexes and in the order that declarations ignores.

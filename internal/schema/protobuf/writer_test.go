@@ -17,6 +17,10 @@ const (
 	asGo     = "syntax = \"proto3\";\n\nmessage Order {\n  map<string, string> labels = 1;\n\n" +
 		"  message Paid {\n    int64 paid = 1;\n  }\n\n  message Refunded {\n    int64 refunded = 1;\n  }\n}\n"
 
+	// What Java's client sends for a file, wherever that has its map.
+	asPlugin = "syntax = \"proto3\";\n\nmessage Order {\n  map<string, string> labels = 1;\n\n" +
+		"  message Paid {\n    int64 paid = 1;\n  }\n  message Refunded {\n    int64 refunded = 1;\n  }\n}\n"
+
 	mapLast = proto3 + `message Order { ` + events + ` map<string, string> labels = 1; }`
 	twoMaps = proto3 + `message Order { map<string, string> labels = 1; map<int32, int32> counts = 2; ` + events + ` }`
 
@@ -76,7 +80,7 @@ func importedText(t *testing.T, sent string) string {
 
 func TestReadersResolveTheIndexesOfWriters(t *testing.T) {
 	asPython, ambiguous := mustParse(t, asSource).Serialized(), mustParse(t, asSource)
-	const reprinted = proto3 + `message Order { map<string, string> labels = 1; message MapEntryPlaceholder0 {} ` + events + ` }`
+	const extended = proto3 + `message Order { map<string, string> labels = 1; message MapEntryPlaceholder0 {} ` + events + ` }`
 	for name, c := range map[string]struct{ stored, want string }{
 		"a file":                                 {textToStore(t, asSource, false, nil), allCount},
 		"Java":                                   {textToStore(t, asJava, false, nil), allCount},
@@ -88,7 +92,11 @@ func TestReadersResolveTheIndexesOfWriters(t *testing.T) {
 		"a normalized file":                      {textToStore(t, asSource, true, nil), allSkip},
 		"a normalized file with types of fields": {textToStore(t, typesOfFields, true, nil), onlyJavaSkips},
 		"the map is last":                        {textToStore(t, mapLast, false, nil), allSkip},
-		"a stored text, printed again":           {textToStore(t, reprinted, false, nil), allCount},
+		"a stored text with a new map":           {textToStore(t, extended, false, nil), "Java 2, Go 2, descriptor 2, produce [0 2]"},
+		"a plugin":                               {textToStore(t, asPlugin, false, nil), allAfterGuards},
+		"a plugin normalizes":                    {textToStore(t, asPlugin, true, nil), allSkip},
+		"a plugin after an import":               {textToStore(t, asPlugin, false, mustParse(t, importedText(t, asPlugin))), asInConfluent},
+		"a file with the layout of a plugin":     {textToStore(t, MarkAsFile(asPlugin), false, nil), allCount},
 		"Go after an ambiguous version":          {textToStore(t, asGo, false, ambiguous), onlyJavaSkips},
 		"Go after an import":                     {textToStore(t, asGo, false, mustParse(t, importedText(t, asGo))), asInConfluent},
 		"Go after a version with the map last":   {textToStore(t, asGo, false, mustParse(t, mapLast)), allAfterGuards},
@@ -173,5 +181,51 @@ func TestTheIndexesOfGoSelectNoOtherMessage(t *testing.T) {
 	}
 	if name, err := stored.MessageName(nil); name != "Order" {
 		t.Errorf("the first message is %s, %v", name, err)
+	}
+}
+
+func TestAGroupTakesNoIndexOfAnotherMessage(t *testing.T) {
+	const groups = proto2 + `message Order { optional group First = 1 {} message Paid {} optional group Last = 2 {} }`
+	stored := mustParse(t, textToStore(t, groups, false, nil))
+	for index, want := range []string{"", "Order.Paid", ""} {
+		if name, _ := stored.MessageName(Indexes{0, 2 * byte(index)}); name != want {
+			t.Errorf("index %d selects %q, want %q", index, name, want)
+		}
+	}
+}
+
+func TestReadings(t *testing.T) {
+	const (
+		maps   = `map<string, string> labels = 1; map<int32, int32> counts = 2; `
+		nested = `message A { map<int32, int32> m = 1; message X {} message Y {} } message B {} message C {}`
+	)
+	for _, c := range []struct {
+		members string
+		indexes Indexes
+		want    string
+	}{
+		{maps + nested, nil, "[Order]"},
+		{maps + nested, Indexes{0, 4}, "[A B C]"},
+		{maps + nested, Indexes{0, 2, 2}, "[X Y]"},
+		{maps + `message A {}`, Indexes{0, 2}, "[A]"},
+		{`message First {} ` + maps + nested, Indexes{0, 6}, "[A C]"}, // no printer has moved these maps
+		{nested + maps, Indexes{0, 4}, "[C]"},
+	} {
+		var got []string
+		for _, m := range mustParse(t, proto3+`message Order { `+c.members+` }`).file.Readings(c.indexes) {
+			got = append(got, string(m.Name()))
+		}
+		if fmt.Sprint(got) != c.want {
+			t.Errorf("%v selects %v, want %s in %s", c.indexes, got, c.want, c.members)
+		}
+	}
+}
+
+func TestJavaReadsTheStoredLiterals(t *testing.T) {
+	s := mustParse(t, proto2+`message M { optional string a = 1 [default = "1\u00a0km \\u00a0 1e+2"]; optional double b = 2 [default = 1e21]; }`)
+	for _, want := range []string{"\"1\u00a0km \\\\u00a0 1e+2\"", "= 1e21]"} {
+		if !strings.Contains(s.Text(), want) {
+			t.Errorf("the text lacks %q:\n%s", want, s.Text())
+		}
 	}
 }
