@@ -3,8 +3,20 @@ package schema
 import (
 	"crypto/md5"
 	"fmt"
+	"math"
 	"strings"
 )
+
+// RoomAbove returns an ID that leaves another registry at least 10,000 IDs above its highest one, if that many remain. Its step
+// is small enough to stay within the ranges of metadata.SchemaIDFloor.
+func RoomAbove(highest int32) int32 {
+	const step, room = 100_000, 10_000
+	above := (int64(highest) + room + step - 1) / step * step
+	if above > math.MaxInt32-step {
+		return highest
+	}
+	return int32(above)
+}
 
 // Reservation returns the Avro schema that a copy imports and permanently deletes to advance a registry's counter to an ID. No
 // record has it, so a later import may still give that ID its real schema.

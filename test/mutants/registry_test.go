@@ -17,8 +17,8 @@ var registryMutants = []mutant{
 		Tests: tests{"test/fake/sim": "TestTheRegistryAvoidsTheIDsOfAnExternalOne"},
 		Edits: []edit{{
 			File: "internal/registry/external/guard.go",
-			Old:  `return int32(above), nil`,
-			New:  `if MUTATED { above = 0 }; return int32(above), nil`,
+			Old:  `return schema.RoomAbove(f.maxID), nil`,
+			New:  `if MUTATED { return 0, nil }; return schema.RoomAbove(f.maxID), nil`,
 		}},
 	},
 	{

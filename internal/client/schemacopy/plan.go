@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Plan holds the writes that give a destination the content of a source. It never removes a version or a setting that
@@ -19,7 +20,8 @@ type Plan struct {
 	Deletions []subjects.Entry
 	// Settings are the subjects whose configuration or mode changes. They may include Global.
 	Settings []Setting
-	// ReservedID, unless it is 0, is an ID that the source has deleted permanently. The destination must assign higher ones.
+	// ReservedID, unless it is 0, is an ID that the source has deleted permanently, or may still assign. The destination must
+	// assign higher ones.
 	ReservedID int
 	// Unchanged counts the versions that the destination already has.
 	Unchanged int
@@ -103,8 +105,12 @@ func newPlan(from, to *snapshot) *Plan {
 		}
 	}
 	slices.Reverse(p.Deletions)
-	if from.maxID > highest {
-		p.ReservedID = from.maxID
+	reserved := from.maxID
+	if len(p.Imports) > 0 { // nothing proves that the source has stopped, and its producers write to the same topics
+		reserved = int(schema.RoomAbove(int32(from.maxID)))
+	}
+	if reserved > highest {
+		p.ReservedID = reserved
 	}
 	for _, name := range append([]string{subjects.Global}, from.names...) {
 		p.compareSettings(name)

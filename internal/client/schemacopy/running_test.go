@@ -85,10 +85,21 @@ func TestOnlyAReservedIDCanStillBeImported(t *testing.T) {
 	}
 }
 
+func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
+	v := avroVersion("a", 7, `"int"`)
+	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, v)
+	if plan, _ := planned(t, source); plan.ReservedID != 100_000 {
+		t.Errorf("reserves %d", plan.ReservedID)
+	}
+	if plan, err := Prepare(t.Context(), source, source); err != nil || !plan.Empty() {
+		t.Errorf("a repeated copy plans %+v, %v", plan, err)
+	}
+}
+
 func TestACopyReservesTheIDsOfNamedContexts(t *testing.T) {
 	plan, imports := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{"a", ":.cloud:b"}},
 		avroVersion("a", 1, `"int"`), avroVersion(":.cloud:b", 100_001, `"long"`)))
-	if imports != "a" || plan.ReservedID != 100_001 {
+	if imports != "a" || plan.ReservedID != 200_000 {
 		t.Errorf("imports %q, reserves %d", imports, plan.ReservedID)
 	}
 }

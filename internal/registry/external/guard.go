@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
@@ -32,11 +32,6 @@ const (
 	recheckInterval = 10 * time.Second
 	// lookupTimeout bounds how long a request for an ID waits for the topic.
 	lookupTimeout = 2 * time.Second
-
-	// New IDs start at a multiple of idStep that leaves the other registry at least idRoom further IDs. The step is small
-	// enough to stay within the ranges of metadata.SchemaIDFloor.
-	idStep = 100_000
-	idRoom = 10_000
 )
 
 // Options are what a Guard needs from its node. All fields are required.
@@ -92,11 +87,7 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
 			subject, t.Name, g.remedy())
 	}
-	above := (int64(f.maxID) + idRoom + idStep - 1) / idStep * idStep
-	if above > math.MaxInt32-idStep {
-		return f.maxID, nil
-	}
-	return int32(above), nil
+	return schema.RoomAbove(f.maxID), nil
 }
 
 // Shadowed reports whether the topic has an ID with another schema than the registry, for a subject of some name in a named
