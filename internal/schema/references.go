@@ -1,8 +1,10 @@
 package schema
 
 import (
+	"crypto/sha256"
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/schema/avro"
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
@@ -22,19 +24,68 @@ type Lookup func(subject string, version int) (text string, references []Referen
 // Resolve returns the schemas that references lead to, directly or indirectly, each after those that it uses. Among
 // references with one name, the first wins. An error of lookup is returned as it is; other errors match ErrInvalid.
 func Resolve(references []Reference, lookup Lookup) ([]Dependency, error) {
-	r := resolver{lookup: lookup, seen: map[string]bool{}, open: map[Reference]bool{}}
+	r := newResolver(lookup)
 	if err := r.visit(references); err != nil {
 		return nil, err
 	}
 	return r.found, nil
 }
 
+// AvroConflict describes a name that references lead to in two versions with different encodings, or returns "". Java's
+// client uses the first of them for the whole schema, and Python's the last.
+func AvroConflict(references []Reference, lookup Lookup) (string, error) {
+	r := newResolver(lookup)
+	if err := r.visit(references); err != nil {
+		return "", err
+	}
+	encodings := map[Reference][sha256.Size]byte{}
+	for _, hidden := range r.hidden {
+		used := r.seen[hidden.Name]
+		for _, ref := range []Reference{used, hidden} {
+			if _, known := encodings[ref]; known {
+				continue
+			}
+			if err := checkTotals(len(encodings), 0); err != nil {
+				return "", err
+			}
+			encoding, err := avroEncoding(ref, lookup)
+			if err != nil {
+				return "", err
+			}
+			encodings[ref] = sha256.Sum256(encoding)
+		}
+		if encodings[used] != encodings[hidden] {
+			return fmt.Sprintf("the references lead to %.200s as version %d of subject %q and as version %d of subject %q, "+
+				"whose encodings differ, and clients disagree on which applies",
+				used.Name, used.Version, used.Subject, hidden.Version, hidden.Subject), nil
+		}
+	}
+	return "", nil
+}
+
+func avroEncoding(ref Reference, lookup Lookup) ([]byte, error) {
+	all, err := Resolve([]Reference{ref}, lookup)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := avro.ParseLax(all[len(all)-1].Text, all[:len(all)-1])
+	if err != nil {
+		return nil, err
+	}
+	return parsed.Encoding(), nil
+}
+
 type resolver struct {
 	lookup Lookup
-	seen   map[string]bool
+	seen   map[string]Reference
 	open   map[Reference]bool // the versions that are being visited, without names
 	found  []Dependency
 	size   int
+	hidden []Reference // those that an earlier one with their name has displaced
+}
+
+func newResolver(lookup Lookup) *resolver {
+	return &resolver{lookup: lookup, seen: map[string]Reference{}, open: map[Reference]bool{}}
 }
 
 func (r *resolver) visit(references []Reference) error {
@@ -45,10 +96,13 @@ func (r *resolver) visit(references []Reference) error {
 			return fmt.Errorf("%w: a reference needs a name, a subject and a version", ErrInvalid)
 		case r.open[version]:
 			return fmt.Errorf("%w: version %d of subject %q refers to itself", ErrInvalid, ref.Version, ref.Subject)
-		case r.seen[ref.Name]:
+		case r.seen[ref.Name] == ref:
+			continue
+		case r.seen[ref.Name] != Reference{}:
+			r.hidden = append(r.hidden, ref)
 			continue
 		}
-		r.seen[ref.Name] = true
+		r.seen[ref.Name] = ref
 		text, nested, err := r.lookup(ref.Subject, ref.Version)
 		if err != nil {
 			return err

@@ -58,11 +58,15 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 	e := &partEncoder{name: fmt.Sprintf("version %d of %q", v.Number, s.Subject), prefix: schema.AppendPrefix(nil, int32(v.ID))}
 	e.marked = schema.Type(v.Type) != schema.JSON
 	var used []schema.Dependency
+	var conflict string
 	if err == nil {
 		err = rejectTransforms(v.RuleSet)
 	}
 	if err == nil {
-		used, err = dependencies(ctx, registry, v)
+		used, conflict, err = dependencies(ctx, registry, v)
+	}
+	if conflict != "" {
+		err = client.Invalidf("%s; register a version that references only one of them", conflict)
 	}
 	if err == nil {
 		e.append, err = compileEncoding(v.Schema, used, s.Message)

@@ -192,3 +192,27 @@ func TestRulesThatChangeValuesAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestTwoEncodingsOfAReferencedTypeAreReported(t *testing.T) {
+	registry := srfake.New()
+	defer registry.Close()
+	money := func(version int) sr.SchemaReference {
+		return sr.SchemaReference{Name: "R", Subject: "money", Version: version}
+	}
+	registry.SeedSchema("money", 1, 1, sr.Schema{Schema: field(`"int"`)})
+	registry.SeedSchema("money", 2, 2, sr.Schema{Schema: field(`"boolean"`)})
+	registry.SeedSchema("line", 1, 3, sr.Schema{
+		Schema: `{"type":"record","name":"Line","fields":[{"name":"price","type":"R"}]}`, References: []sr.SchemaReference{money(1)},
+	})
+	registry.SeedSchema("bill", 1, 4, sr.Schema{
+		Schema: `["Line"]`, References: []sr.SchemaReference{money(2), {Name: "Line", Subject: "line", Version: 1}},
+	})
+	d := withRegistry(t, registry.URL())
+	if p := d.Value(t.Context(), &kgo.Record{Value: append(schema.AppendPrefix(nil, 4), 0, 0)}); p.Err != nil || p.Warning == nil {
+		t.Errorf("got %s, %v without a warning", p.Data, p.Err)
+	}
+	_, err := NewEncoder(t.Context(), d.Registry.Client(), Selection{}, Selection{Subject: "bill"})
+	if err == nil || !strings.Contains(err.Error(), "encodings differ") {
+		t.Errorf("got %v", err)
+	}
+}

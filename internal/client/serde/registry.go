@@ -131,7 +131,11 @@ func (r *Registry) fetch(ctx context.Context, key cacheKey) (*Schema, error) {
 		s.Format, s.decode = JSONSchema, decodeJSON
 		return s, nil
 	}
-	used, err := dependencies(ctx, r.client, stored)
+	used, conflict, err := dependencies(ctx, r.client, stored)
+	if conflict != "" {
+		s.doubt = fmt.Errorf("the values may be wrong: in %s, %s; decode them with the writer's schema, with --value-schema or --key-schema",
+			s.Name, conflict)
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -143,12 +147,23 @@ func (r *Registry) fetch(ctx context.Context, key cacheKey) (*Schema, error) {
 	return nil, fmt.Errorf("its type %.40q is not supported", kind)
 }
 
-func dependencies(ctx context.Context, client *subjects.Client, v subjects.Version) ([]schema.Dependency, error) {
-	return schema.Resolve(qualifiedReferences(v), func(subject string, version int) (string, []schema.Reference, error) {
-		// Old records may need a version that has since been soft-deleted.
-		used, err := client.Version(ctx, subject, version, true)
+// dependencies returns the schemas that a version references, and the result of schema.AvroConflict.
+func dependencies(ctx context.Context, client *subjects.Client, v subjects.Version) (_ []schema.Dependency, conflict string, _ error) {
+	fetched := map[schema.Reference]subjects.Version{}
+	lookup := func(subject string, version int) (_ string, _ []schema.Reference, err error) {
+		key := schema.Reference{Subject: subject, Version: version}
+		used, known := fetched[key]
+		if !known { // old records may need a version that has since been soft-deleted
+			used, err = client.Version(ctx, subject, version, true)
+			fetched[key] = used
+		}
 		return used.Text, qualifiedReferences(used), err
-	})
+	}
+	used, err := schema.Resolve(qualifiedReferences(v), lookup)
+	if err == nil && schema.Type(v.Type) == schema.Avro {
+		conflict, err = schema.AvroConflict(qualifiedReferences(v), lookup)
+	}
+	return used, conflict, err
 }
 
 // qualifiedReferences returns the references of a version. A subject without a context is in the context of the version.

@@ -62,6 +62,8 @@ type Schema struct {
 	Format Format
 	Source string
 
+	doubt error // why each payload may have been written with another meaning of the schema
+
 	// decode converts a payload to JSON. A framed payload is what follows the schema id in Confluent's wire format.
 	decode func(payload []byte, framed bool) (Payload, error)
 }
@@ -106,6 +108,8 @@ func (s *Schema) apply(data, body []byte, framed bool) Payload {
 	p, err := s.decode(body, framed)
 	if err != nil {
 		p = Payload{Data: data, Err: fmt.Errorf("the data does not match %s (%s): %w", s.Name, s.Format, err)}
+	} else if s.doubt != nil {
+		p.Warning = s.doubt
 	}
 	p.Schema = s
 	return p

@@ -72,7 +72,7 @@ func (s *State) purge(versions []*Version) (records []coordinator.Record, _ erro
 	for _, v := range versions {
 		records = append(records, v.recordKey().tombstone())
 		if !seen[v.ID] && !s.usedOutside(v.ID, removed, All) {
-			records = append(records, s.SchemaOf(v).retired().record())
+			records = append(records, s.retired(s.SchemaOf(v)).record())
 		}
 		seen[v.ID] = true
 	}
@@ -83,7 +83,7 @@ func (s *State) purge(versions []*Version) (records []coordinator.Record, _ erro
 func (s *State) checkUnreferenced(versions map[*Version]bool, f Filter) error {
 	checked := map[int32]bool{}
 	for v := range versions {
-		for referrer := range s.referrers.under(v.key()) {
+		for referrer := range s.dependents(v.Subject, v.Number, f == All) {
 			if !checked[referrer.ID] && s.usedOutside(referrer.ID, versions, f) {
 				return Errorf(CodeReferenceExists, "One or more references exist to version %d of subject '%s'; "+
 					"delete the referencing versions first, in the same way.", v.Number, v.Subject)

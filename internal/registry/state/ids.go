@@ -111,19 +111,24 @@ func (s *State) Parse(stored *Schema, guard Guard) (*schema.Schema, error) {
 }
 
 func (s *State) dependencies(references []Reference, guard Guard) ([]schema.Dependency, error) {
-	convert := func(references []Reference) (list []schema.Reference) {
-		for _, r := range references {
-			list = append(list, schema.Reference{Name: r.Name, Subject: r.Subject, Version: int(r.Version)})
-		}
-		return list
+	return schema.Resolve(convertReferences(references), s.lookupFor(guard))
+}
+
+func convertReferences(references []Reference) (list []schema.Reference) {
+	for _, r := range references {
+		list = append(list, schema.Reference{Name: r.Name, Subject: r.Subject, Version: int(r.Version)})
 	}
-	return schema.Resolve(convert(references), func(subject string, n int) (string, []schema.Reference, error) {
+	return list
+}
+
+func (s *State) lookupFor(guard Guard) schema.Lookup {
+	return func(subject string, n int) (string, []schema.Reference, error) {
 		v, err := s.referenced(Reference{Subject: subject, Version: int32(n)}, All, guard)
 		if err != nil {
 			return "", nil, err
 		}
-		return s.SchemaOf(v).Text, convert(s.SchemaOf(v).References), nil
-	})
+		return s.SchemaOf(v).Text, convertReferences(s.SchemaOf(v).References), nil
+	}
 }
 
 func (s *State) referenced(r Reference, f Filter, guard Guard) (*Version, error) {

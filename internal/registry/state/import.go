@@ -30,6 +30,10 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		conflict = Errorf(CodeNotPermitted, "Version %d of subject '%s' has schema %d, and cannot be overwritten; delete it permanently first.",
 			old.Number, old.Subject, old.ID)
 	}
+	if old == nil && !sub.Copied && s.contradictsPin(sub.Subject, sub.Version, r.schema.digest) {
+		conflict = Errorf(CodeNotPermitted, "Version %d of subject '%s' had another schema, which a deleted schema references; "+
+			"use another version number.", sub.Version, sub.Subject)
+	}
 	switch mode := s.Mode(sub.Subject); {
 	case conflict == nil && old != nil && old.Deleted == sub.Deleted:
 		return &Registration{Existing: old}, nil
@@ -40,7 +44,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 	case old != nil:
 		r.version.Number, r.version.Millis = old.Number, cmp.Or(sub.Millis, old.Millis)
 	case sub.Version <= 0:
-		r.version.Number, err = s.nextVersion(sub.Subject)
+		r.version.Number, err = s.nextVersion(sub.Subject, r.schema.digest)
 	}
 	return r, err
 }
@@ -64,7 +68,7 @@ func (s *State) importedGUID(wanted *Schema, requested string) (string, error) {
 func (s *State) checkImport(wanted *Schema) error {
 	switch old := s.Assigned(wanted.ID); {
 	case old == nil:
-	case old.digest != wanted.digest:
+	case s.differs(old, wanted):
 		return Errorf(CodeNotPermitted, "Overwrite new schema with id %d is not permitted: the ID was assigned to another schema, "+
 			"and IDs are never reused.", wanted.ID)
 	case old.GUID != wanted.GUID:

@@ -247,6 +247,9 @@ func (s *State) equalAvro(c *candidate, stored *Schema) bool {
 // Check returns the reasons why a submission is not compatible with versions of its subject, which are ordered oldest first.
 func (s *State) Check(ctx context.Context, sub *Submission, versions []*Version) ([]string, error) {
 	c, err := s.compile(sub, Live)
+	if err == nil {
+		err = s.checkReferences(c)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -359,3 +359,16 @@ func TestTranslationOfAnotherRegistry(t *testing.T) {
 		t.Error("the removed settings remain")
 	}
 }
+
+func TestEqualTextsWithOtherReferencedSchemasConflict(t *testing.T) {
+	a, b := newSites(t)
+	referrer := Content{Text: `["null","R"]`, References: []Reference{{Name: "R", Subject: "s", Version: 1}}}
+	a.register("s", "x")
+	a.register("other", "y")
+	b.register("unrelated", "x")
+	b.register("s", "y")
+	if a.submit("t", referrer) != b.submit("t", referrer) {
+		t.Fatal("the IDs differ")
+	}
+	wantFindings(t, b.mirror(a, Unclaimed, false).Conflicts, `subject "t" (ID 3) is not copied: its ID belongs to another schema`)
+}

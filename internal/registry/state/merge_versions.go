@@ -19,7 +19,24 @@ func byID(a, b *Version) int { return cmp.Compare(a.ID, b.ID) }
 // hasTwoMeanings reports whether the ID of one of the source's versions belongs to another schema here.
 func (m *merger) hasTwoMeanings(v *Version) bool {
 	ours := m.local.Assigned(v.ID)
-	return ours != nil && !sameSchema(ours, m.from.SchemaOf(v))
+	return ours != nil && !m.sameMeaning(ours, m.from.SchemaOf(v), map[[2]int32]bool{})
+}
+
+// sameMeaning is sameSchema, also for the versions that both schemas reference. Unrelated registries can have one text under one
+// ID, and different schemas in those versions.
+func (m *merger) sameMeaning(ours, theirs *Schema, visited map[[2]int32]bool) bool {
+	pair := [2]int32{ours.ID, theirs.ID}
+	if visited[pair] {
+		return true
+	}
+	if !sameSchema(ours, theirs) {
+		return false
+	}
+	visited[pair] = true
+	return !slices.ContainsFunc(ours.References, func(r Reference) bool {
+		a, b := m.local.versions.get(r.key()), m.from.versions.get(r.key())
+		return a != nil && b != nil && !m.sameMeaning(m.local.SchemaOf(a), m.from.SchemaOf(b), visited)
+	})
 }
 
 // isShared reports whether the source has a local version too.
@@ -66,7 +83,7 @@ func (m *merger) noteRemoved(v *Version, effect string) {
 func (m *merger) deletion(v *Version) []coordinator.Record {
 	records := []coordinator.Record{v.recordKey().tombstone()}
 	if m.from.Schema(v.ID) == nil && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All) {
-		records = append(records, m.local.SchemaOf(v).retired().record())
+		records = append(records, m.local.retired(m.local.SchemaOf(v)).record())
 	}
 	return records
 }

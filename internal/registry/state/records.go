@@ -87,13 +87,14 @@ type Schema struct {
 	// Retired is the digest of a schema that no version uses anymore. It replaces Content, and keeps an import from
 	// giving the ID or the GUID another meaning.
 	Retired string `json:"retired,omitempty"`
+	// Pins has what the references of a retired schema meant, and Closure is the result of State.closure for them. Release 0.4.0
+	// ignores both.
+	Pins    []pin  `json:"pins,omitempty"`
+	Closure string `json:"closure,omitempty"`
 
 	digest string
 	size   int // of the record's value
 }
-
-// retired returns what remains of a schema that no version uses.
-func (s *Schema) retired() *Schema { return &Schema{ID: s.ID, GUID: s.GUID, Retired: s.digest} }
 
 func (s *Schema) record() coordinator.Record { return Key{Kind: KindSchema, Number: s.ID}.record(s) }
 

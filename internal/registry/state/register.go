@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -52,10 +53,10 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	if mode := s.Mode(sub.Subject); mode != ReadWrite {
 		return nil, wrongMode(sub.Subject, mode, ReadWrite)
 	}
-	if err := c.checkOrder(sub.Subject); err != nil {
+	if err := cmp.Or(c.checkOrder(sub.Subject), s.checkReferences(c)); err != nil {
 		return nil, err
 	}
-	next, err := s.nextVersion(sub.Subject)
+	next, err := s.nextVersion(sub.Subject, c.digest())
 	if err != nil {
 		return nil, err
 	}
@@ -104,23 +105,20 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	return v, err
 }
 
-// nextVersion skips the numbers that unparsed schemas reference, because a new version would change their meaning.
-func (s *State) nextVersion(subject string) (int32, error) {
+// nextVersion returns the number for a new version with a digest. It skips the numbers that unparsed or retired schemas
+// reference, because another schema there would change their meaning.
+func (s *State) nextVersion(subject, digest string) (int32, error) {
 	var n int32
 	if v := last(s.Versions(subject, All)); v != nil {
 		n = v.Number
 	}
 	for n < math.MaxInt32 {
 		n++
-		if !s.isReferenced(subject, n) {
+		if !s.isReferenced(subject, n) && !s.contradictsPin(subject, n, digest) {
 			return n, nil
 		}
 	}
 	return 0, Errorf(CodeNotPermitted, "Subject '%s' has reached the highest version number; use another subject.", subject)
-}
-
-func (s *State) isReferenced(subject string, n int32) bool {
-	return first(s.referrers.under(versionKey(subject, n))) != nil
 }
 
 // Number returns the number of the version that Commit adds.
@@ -145,7 +143,7 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	}
 	if v.ID == 0 { // the new version replaces soft-deleted ones with the same schema
 		for old := range s.uses.under(number(stored.ID) + name(v.Subject)) {
-			if old.Deleted && first(s.referrers.under(old.key())) == nil {
+			if old.Deleted && !s.isReferenced(old.Subject, old.Number) {
 				records = append(records, old.recordKey().tombstone())
 			}
 		}
@@ -184,7 +182,7 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 		wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted)
 		skip = s.recordSkip()
 	}
-	if s.guidTaken(wanted.GUID, wanted.digest) {
+	if s.guidTaken(wanted.GUID, &wanted) {
 		return nil, nil, Errorf(CodeNotPermitted, "GUID %s belongs to another schema.", wanted.GUID)
 	}
 	records := []coordinator.Record{wanted.record()}
@@ -194,16 +192,20 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 	return &wanted, append(records, skip...), nil
 }
 
-// unambiguousGUID returns the schema's GUID or, if another content has that, the start of its digest.
+// unambiguousGUID returns the schema's GUID or, if another content has that, the start of a digest.
 func (s *State) unambiguousGUID(wanted *Schema) string {
-	if !s.guidTaken(wanted.GUID, wanted.digest) {
+	if !s.guidTaken(wanted.GUID, wanted) {
 		return wanted.GUID
 	}
-	guid, _ := ParseGUID(wanted.digest[:32])
+	digest := wanted.digest
+	if closure := s.closure(wanted.References); closure != "" {
+		digest = digest[:16] + closure
+	}
+	guid, _ := ParseGUID(digest[:32])
 	return guid
 }
 
-func (s *State) guidTaken(guid, digest string) bool {
+func (s *State) guidTaken(guid string, wanted *Schema) bool {
 	other := first(s.guids.under(guid))
-	return other != nil && other.digest != digest
+	return other != nil && s.differs(other, wanted)
 }

@@ -30,6 +30,7 @@ type State struct {
 	digests   tree[*Schema]  // by digest and ID, without retired schemas
 	guids     tree[*Schema]  // by GUID and ID
 	referrers tree[*Schema]  // by the referenced subject and number, and ID
+	pins      tree[*pin]     // by the referenced subject and number, and the retired ID
 	aliases   tree[*Config]  // by target and subject
 
 	bytes int64
@@ -127,7 +128,10 @@ func (s *State) indexSchema(v *Schema, add bool) {
 	for _, r := range v.References {
 		s.referrers.set(r.key()+id, v, add)
 	}
-	s.count(v.size+(3+len(v.References))*entryBytes, add)
+	for i, p := range v.Pins {
+		s.pins.set(versionKey(p.Subject, p.Version)+id, &v.Pins[i], add)
+	}
+	s.count(v.size+(3+len(v.References)+len(v.Pins))*entryBytes, add)
 }
 
 func (s *State) applyVersion(key Key, value []byte) error {

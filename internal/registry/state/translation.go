@@ -73,7 +73,7 @@ func (t *Translation) removeDeleted() {
 		}
 		t.apply(v.recordKey().tombstone())
 		if first(t.state.Uses(v.ID)) == nil {
-			t.apply(t.state.SchemaOf(v).retired().record())
+			t.apply(t.state.retired(t.state.SchemaOf(v)).record())
 			delete(t.schemas, v.ID)
 		}
 	}

@@ -54,7 +54,8 @@ type Type struct {
 	Digits   int    // the precision of a decimal
 
 	isError       bool
-	referenced    bool // defined by a dependency
+	referenced    bool     // defined by a dependency
+	homonyms      []string // for a name without a namespace: the namespaces in which a dependency defines that name too
 	doc           *input.Value
 	aliases       []string // full names
 	defaultSymbol *input.Value

@@ -112,7 +112,7 @@ func (p *printer) named(t *Type, enclosing string) {
 		byName = t != p.root
 	}
 	if byName || p.defined[t.Name] {
-		if namespace == "" && p.defined[enclosing+"."+name] {
+		if namespace == "" && (p.defined[enclosing+"."+name] || !p.inline && slices.Contains(t.homonyms, enclosing)) {
 			p.string("." + name)
 		} else {
 			p.string(relative(t.Name, enclosing))

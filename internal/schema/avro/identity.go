@@ -2,6 +2,7 @@ package avro
 
 import (
 	"encoding/json"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -71,4 +72,26 @@ func (p *printer) float(text string) bool {
 		p.out = strconv.AppendFloat(p.out, f, 'e', -1, 64)
 	}
 	return err == nil
+}
+
+// Encoding returns a description that is equal for schemas that decode all data to the same values. It ignores docs, defaults,
+// aliases and custom properties.
+func (s *Schema) Encoding() []byte { return appendEncoding(nil, s.root, map[*Type]bool{}) }
+
+func appendEncoding(out []byte, t *Type, defined map[*Type]bool) []byte {
+	if out = strconv.AppendQuote(out, t.FullName()); defined[t] {
+		return out
+	}
+	defined[t] = true
+	out = fmt.Appendf(out, "(%d %q %d %d %q", t.Kind, t.Logical, t.Scale, t.Size, t.Symbols)
+	for _, f := range t.Fields {
+		out = appendEncoding(strconv.AppendQuote(out, f.Name), f.Type, defined)
+	}
+	for _, branch := range t.Branches {
+		out = appendEncoding(out, branch, defined)
+	}
+	if t.Element != nil {
+		out = appendEncoding(out, t.Element, defined)
+	}
+	return append(out, ')')
 }

@@ -41,6 +41,11 @@ func parse(text string, dependencies []input.Dependency, lax bool) (*Schema, err
 	if p.err != nil {
 		return nil, p.err
 	}
+	for _, t := range p.named {
+		if namespace, name := splitName(t.Name); t.referenced && namespace != "" && p.named[name] != nil {
+			p.named[name].homonyms = append(p.named[name].homonyms, namespace)
+		}
+	}
 	// A type that is used before its definition moves there, which can nest the text more deeply.
 	printed := format(root, style{})
 	if err := input.CheckLimits(printed); err != nil {

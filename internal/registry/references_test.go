@@ -1,0 +1,121 @@
+package registry
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const (
+	netFirst = `{"type":"record","name":"Money","fields":[{"name":"net","type":"long"},{"name":"tax","type":"long"}]}`
+	taxFirst = `{"type":"record","name":"Money","fields":[{"name":"tax","type":"long"},{"name":"net","type":"long"}]}`
+	lineAvro = `{"type":"record","name":"Line","fields":[{"name":"price","type":"Money"}]}`
+	billAvro = `{"type":"record","name":"Bill","fields":[{"name":"line","type":"Line"}]}`
+)
+
+// avroReferences returns the member for references of the form TYPE:VERSION. The subject is the type in lower case.
+func avroReferences(references ...string) string {
+	for i, r := range references {
+		name, version, _ := strings.Cut(r, ":")
+		references[i] = fmt.Sprintf(`{"name":%q,"subject":%q,"version":%s}`, name, strings.ToLower(name), version)
+	}
+	return `"references":[` + strings.Join(references, ",") + `]`
+}
+
+func (r *rig) purge(subjects ...string) {
+	for _, subject := range subjects {
+		r.want("DELETE /subjects/"+subject, `[1]`)
+		r.want("DELETE /subjects/"+subject+"?permanent=true", `[1]`)
+	}
+}
+
+func TestReferencesLeadToOneEncodingOfAType(t *testing.T) {
+	documented := strings.Replace(netFirst, `"fields"`, `"doc":"in cents","fields"`, 1)
+	script(t,
+		register("money", netFirst), `{"version":1}`,
+		register("money", documented), `{"version":2}`,
+		register("money", taxFirst), `{"version":3}`,
+		register("line", lineAvro, avroReferences("Money:1")), `{"version":1}`,
+		register("bill", billAvro, avroReferences("Money:3", "Line:1")), 42201,
+		register("bill", billAvro, avroReferences("Line:1", "Money:3")), 42201,
+		"POST /compatibility/subjects/bill/versions "+body(billAvro, avroReferences("Money:3", "Line:1")), 42201,
+		register("bill", billAvro, avroReferences("Money:2", "Line:1")), `{"version":1}`,
+		// The versions of Line have the same text.
+		register("line", lineAvro, avroReferences("Money:3")), `{"version":2}`,
+		register("other", `["null","Bill"]`, avroReferences("Line:2", "Bill:1")), 42201,
+
+		`PUT /mode/old {"mode":"IMPORT"}`, `{}`,
+		register("old", billAvro, avroReferences("Money:3", "Line:1"), `"id":20`), `{"id":20}`,
+		`PUT /mode/old {"mode":"READWRITE"}`, `{}`,
+		register("old", billAvro, avroReferences("Money:3", "Line:1")), `{"id":20}`,
+	)
+}
+
+// newRigWithRetiredBill has deleted Bill (ID 3) and all that it references. It returns Bill's GUID.
+func newRigWithRetiredBill(t *testing.T) (_ *rig, guid string) {
+	r := newRig(t)
+	r.want(register("money", netFirst), `{"id":1}`)
+	r.want(register("line", lineAvro, avroReferences("Money:1")), `{"id":2}`)
+	var bill struct{ GUID string }
+	if err := json.Unmarshal(r.send(register("bill", billAvro, avroReferences("Line:1"))).Body.Bytes(), &bill); err != nil {
+		t.Fatal(err)
+	}
+	r.purge("bill", "line", "money")
+	r.store.load(t)
+	r.want(`PUT /mode/revived {"mode":"IMPORT"}`, `{}`)
+	return r, bill.GUID
+}
+
+func TestAReferencedVersionKeepsItsSchemaAfterDeletion(t *testing.T) {
+	r, guid := newRigWithRetiredBill(t)
+	r.want(register("money", taxFirst), `{"version":2}`)
+	r.want(`PUT /mode/money?force=true {"mode":"IMPORT"}`, `{}`)
+	r.want(register("money", `"int"`, `"id":9`, `"version":1`), 42205)
+	r.want(register("money", netFirst, `"id":1`, `"version":1`), `{"version":1}`)
+	r.want(register("line", lineAvro, avroReferences("Money:1")), `{"version":1}`)
+	r.want(register("revived", billAvro, avroReferences("Line:1"), `"id":3`), `{"guid":"`+guid+`"}`)
+}
+
+func TestACopyOverAReferencedVersionRevivesNoID(t *testing.T) {
+	r, guid := newRigWithRetiredBill(t)
+	r.want(`PUT /mode/money {"mode":"IMPORT"}`, `{}`)
+	r.want(register("money", taxFirst, `"id":9`, `"version":1`, `"copied":true`), `{"version":1}`)
+	r.want(register("line", lineAvro, avroReferences("Money:1")), `{"version":1}`)
+	r.want(register("revived", billAvro, avroReferences("Line:1"), `"id":3`), 42205)
+	for range 2 {
+		r.want(register("bill", billAvro, avroReferences("Line:1")), `{"version":1}`)
+		r.want("GET /schemas/guids/"+guid, 40403)
+		r.purge("bill")
+	}
+}
+
+func TestAReferenceThroughAnAliasKeepsItsSchema(t *testing.T) {
+	script(t,
+		register("a", netFirst), `{"id":1}`,
+		register("b", taxFirst), `{"id":2}`,
+		register("c", netFirst), `{"id":1}`,
+		`PUT /config/money {"alias":"a"}`, `{}`,
+		`PUT /mode/line {"mode":"IMPORT"}`, `{}`,
+		register("line", lineAvro, avroReferences("Money:1"), `"id":9`, `"copied":true`), `{"id":9}`,
+		`PUT /config/money {"alias":"b"}`, 42206,
+		`PUT /config/money {"alias":null}`, 42206,
+		`DELETE /config/money`, 42206,
+		`PUT /config/money {"compatibility":"NONE"}`, `{}`,
+		`PUT /config/money {"alias":"c"}`, `{}`,
+		`DELETE /subjects/c`, `[1]`,
+		`DELETE /subjects/c?permanent=true`, 42206,
+		`DELETE /subjects/line`, `[1]`,
+		`DELETE /subjects/line?permanent=true`, `[1]`,
+		`PUT /config/money {"alias":"b"}`, `{}`,
+	)
+}
+
+func TestATypeWithoutANamespaceIsNotConfusedWithAReferencedOne(t *testing.T) {
+	const order = `{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"a","type":".Money"},{"name":"b","type":"Money"}]}`
+	script(t,
+		register("money", netFirst), `{"id":1}`,
+		register("shop.money", strings.Replace(taxFirst, "Money", "shop.Money", 1)), `{"id":2}`,
+		register("order", order, avroReferences("Money:1", "shop.Money:1")), body(order),
+	)
+}
