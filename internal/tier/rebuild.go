@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
@@ -171,7 +170,7 @@ func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, err
 	switch {
 	case err == nil && len(inv.roots) > 0:
 		err = v.dropDeleted(ctx, root, inv)
-	case errors.Is(err, objectstore.ErrNotFound):
+	case isFault(err):
 		root, err = v.newestManifest(ctx, inv)
 	}
 	local := v.log.LocalStart()
@@ -184,6 +183,9 @@ func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, err
 		return nil, v.lost(min(local, v.pointer.End), fmt.Errorf("%w under %s", errNoManifest, v.id.Prefix(inv.cluster)))
 	case root.Extent().End == v.pointer.End:
 		return root, nil
+	case root.Extent().End < v.pointer.End: // an earlier root, which a restore point may have kept
+		return nil, v.lost(min(local, v.pointer.End), fmt.Errorf("%w under %s that reaches offset %d", errNoManifest,
+			v.id.Prefix(inv.cluster), v.pointer.End-1))
 	}
 	if err := root.Cut(v.pointer.End, v.m.pages(ctx, v.id)); err != nil {
 		return nil, err

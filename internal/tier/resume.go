@@ -59,7 +59,7 @@ func (v *view) resume(ctx context.Context) (worked bool, err error) {
 	}
 	root, err = v.salvage(ctx, inv)
 	switch start := max(v.pointer.Start, v.log.LocalStart()); {
-	case errors.Is(err, errNoManifest) && len(inv.data) > 0:
+	case (errors.Is(err, errNoManifest) || errors.Is(err, manifest.ErrCorrupt)) && len(inv.data) > 0:
 		return true, v.keepPointer(ctx, inv, v.pointer.Start)
 	case err == nil && root == nil && start < v.pointer.End && !v.pointer.Borrows(v.cluster):
 		// This log has all the records, but it may be corrupt, and other replicas may have deleted theirs.
@@ -119,6 +119,10 @@ func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 		return nil, err
 	}
 	newest, err := v.newestManifest(ctx, inv)
+	if errors.Is(err, manifest.ErrCorrupt) {
+		return nil, fmt.Errorf("%w: the newest manifest is unreadable (%s); restore it from the bucket's versions, or delete the "+
+			"store's later records with --prefer local", errConflict, err.Error())
+	}
 	if err != nil || newest == nil || newest.Extent().End <= newest.Start {
 		return nil, err
 	}
@@ -131,6 +135,9 @@ func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 	}
 	switch err := v.compare(ctx, inv, newest, logEnd, needed); {
 	case errors.Is(err, errConflict) && v.owner.Prefer == metadata.PreferStore:
+		if err := v.saveLastCopies(ctx, newest); err != nil && !isFault(err) { // abandonRejected reports a lost page
+			return nil, err
+		}
 		// Both histories may have used the same leader epochs. With an epoch for the last offset that no replica has,
 		// every replica finds that its log diverges.
 		unused := manifest.Epoch{Epoch: max(v.epoch, newest.LastEpoch()) + 1, Start: end - 1}
@@ -176,7 +183,7 @@ func (v *view) compare(ctx context.Context, inv *inventory, newest *manifest.Roo
 			start = min(start, own.Start)
 		}
 	}
-	if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
+	if err != nil && !isFault(err) {
 		return err
 	}
 	end := newest.Extent().End
@@ -200,10 +207,13 @@ func (v *view) compare(ctx context.Context, inv *inventory, newest *manifest.Roo
 	} else {
 		ours, err = v.storedBatch(ctx, own, last)
 	}
-	if err != nil {
-		return err
+	var theirs record.Batch
+	if err == nil {
+		theirs, err = v.storedBatch(ctx, newest, last)
 	}
-	theirs, err := v.storedBatch(ctx, newest, last)
+	if isFault(err) {
+		return v.compareEntries(ctx, own, newest, last, err)
+	}
 	if err == nil && !bytes.Equal(ours, theirs) {
 		err = fmt.Errorf("%w: offset %d differs; the log ends at offset %d, and the store at %d", errConflict, last, logEnd-1, end-1)
 	}

@@ -137,7 +137,12 @@ func (m *Manager) rewrite(ctx context.Context, r replicaLog, root *manifest.Root
 	if start, end := r.committedPart(root, f.Extent); start != f.Start || end != f.End || f.Placeholder() {
 		return errDiffers
 	}
-	return withObject(r.log, f.Start, f.End, func(info object.Info, content io.ReaderAt) error {
+	return m.rewriteFrom(ctx, r.log, f)
+}
+
+// rewriteFrom is rewrite for a log that has all offsets of the object.
+func (m *Manager) rewriteFrom(ctx context.Context, log *storage.Log, f fault) error {
+	return withObject(log, f.Start, f.End, func(info object.Info, content io.ReaderAt) error {
 		if !f.matches(info) {
 			return errDiffers
 		}

@@ -362,3 +362,107 @@ func TestANewLeaderAbandonsAnUncommittedUpload(t *testing.T) {
 		}
 	})
 }
+
+func TestAnAdoptionContinuesWithoutTheObjectThatItCompares(t *testing.T) {
+	for name, test := range map[string]struct {
+		evicted, diverged bool
+		prefer            string
+	}{
+		"the log has the object":       {},
+		"both manifests list it":       {evicted: true},
+		"the store replaces a log":     {diverged: true, prefer: "store"},
+		"a log replaces later uploads": {diverged: true, prefer: "local"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 1, func(s *site) {
+				s.offload(1)
+				if test.evicted {
+					s.offload(1)
+					s.store.Inject(storetest.Rule{Ops: storetest.Delete, Key: ".manifest", Mode: storetest.Fail})
+				}
+				s.configure("local.retention.ms", "-2", "remote.log.copy.disable", "true")
+				if !test.evicted && !test.diverged {
+					s.produce(1)
+				}
+				s.stop()
+				revert := s.backup()
+				s.start()
+				s.configure("local.retention.ms", "1", "remote.log.copy.disable", "false")
+				s.offload(3 - len(s.want))
+				lost, stored := s.keys(".data")[1], s.want
+				s.stop()
+				revert()
+				s.Must(s.raw.Delete(s.Ctx, lost))
+				s.start()
+				if test.diverged {
+					s.produce(1)
+				}
+				s.adopt("")
+				if test.diverged {
+					s.awaitStatus("offset 1 is unreadable in the store", true)
+					s.adopt(test.prefer)
+				}
+				s.Await("the adoption", func() bool { return !s.pointer().Adopting })
+				if test.prefer != "local" {
+					s.want = stored
+				}
+				if test.evicted || test.prefer == "store" {
+					s.awaitStatus("at offsets 1 to 1", true)
+					time.Sleep(threeSweeps)
+					if saved := s.keys(manifest.UndecidedSuffix); (len(saved) == 1) != test.diverged {
+						s.T.Errorf("the saved objects are %q", saved)
+					}
+					s.truncate(2)
+					s.verify(2)
+					return
+				}
+				s.awaitStatus("object store", false)
+				s.verify(0)
+			})
+		})
+	}
+}
+
+func TestAnAdoptionContinuesWithoutARoot(t *testing.T) {
+	for name, test := range map[string]struct {
+		later, root int // the uploads after the copy, and which of the roots is unreadable
+		corrupt     bool
+	}{
+		"its root is lost, and an earlier one remains": {root: 1},
+		"its root is corrupt":                          {root: 1, corrupt: true},
+		"its root is corrupt, and the store continues": {later: 1, root: 1, corrupt: true},
+		"the newest root is corrupt":                   {later: 1, root: 2, corrupt: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 1, func(s *site) {
+				s.store.Inject(storetest.Rule{Ops: storetest.Delete, Key: ".manifest", Mode: storetest.Fail})
+				s.offload(1)
+				s.offload(1)
+				s.stop()
+				revert := s.backup()
+				s.start()
+				s.offload(test.later)
+				time.Sleep(2 * time.Second) // renews the owner token
+				root, stored := s.keys(".manifest")[test.root], s.want
+				s.stop()
+				revert()
+				if test.corrupt {
+					(&store{Faults: s.store}).corrupt(s.T, root)
+				} else {
+					s.Must(s.raw.Delete(s.Ctx, root))
+				}
+				s.start()
+				s.adopt("")
+				if test.root == 2 {
+					s.awaitStatus("the newest manifest is unreadable", true)
+					s.adopt("local")
+				} else {
+					s.want = stored
+				}
+				s.Await("the adoption", func() bool { return !s.pointer().Adopting })
+				s.offload(1)
+				s.verify(0)
+			})
+		})
+	}
+}
