@@ -83,7 +83,7 @@ func anyIncludes(spans map[span]bool, sequence int64) bool {
 
 // lostAmong returns the referenced objects that a sorted listing lacks, or that are marked as corrupt. An index or a base
 // is lost only together with its copy. It then appears under the key of a data object, because the references lack kinds.
-func (r *references) lostAmong(cluster string, keys []string, hasTiered func(key string) bool) map[string]span {
+func (r *references) lostAmong(cluster string, keys []string) map[string]span {
 	listed := func(key string) bool {
 		_, found := slices.BinarySearch(keys, key)
 		return found
@@ -102,7 +102,7 @@ func (r *references) lostAmong(cluster string, keys []string, hasTiered func(key
 	}
 	own := manifest.ClusterPrefix(cluster)
 	for key, s := range r.tiered {
-		if strings.HasPrefix(key, own) && (!hasTiered(key) || hasTiered(key+corruptSuffix)) {
+		if strings.HasPrefix(key, own) && (r.unlisted[key] || r.marked[key]) {
 			lost[key] = s
 		}
 	}

@@ -27,6 +27,9 @@ type references struct {
 	// histories has the keys of each partition's last tier pointer, which the next point often has too.
 	histories map[manifest.Partition]*history
 
+	// unlisted has the keys of tiered that the running listing lacks so far, and marked those with a corruption marker.
+	unlisted, marked map[string]bool
+
 	lost int // the number of lost objects that the last sweep found
 
 	tieredBytes atomic.Int64 // the estimated memory of tiered and histories, which the coordinator reads
@@ -42,9 +45,23 @@ func widen[K comparable](spans map[K]span, key K, sequence int64) {
 	spans[key] = span{min(s.first, sequence), max(s.last, sequence)}
 }
 
+// StartListing implements tier.Backups.
+func (m *Manager) StartListing() (visit func(key string)) {
+	r := &m.references
+	r.unlisted, r.marked = make(map[string]bool, len(r.tiered)), map[string]bool{}
+	for key := range r.tiered {
+		r.unlisted[key] = true
+	}
+	return func(key string) {
+		delete(r.unlisted, key)
+		if marked, isMarker := strings.CutSuffix(key, corruptSuffix); isMarker {
+			r.marked[marked] = true
+		}
+	}
+}
+
 // Garbage implements tier.Backups.
-func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string, hasTiered func(key string) bool,
-) (garbage []string, err error) {
+func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys []string) (garbage []string, needed func(key string) bool, err error) {
 	cluster, state, r := img.ClusterID(), img.Backup(), &m.references
 	var points []metadata.BackupPoint
 	stored := map[string]point.Name{}
@@ -58,11 +75,13 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	slices.SortFunc(points, point.Compare)
 	pinned := append(img.RestoreSources(), state.Latest, state.Complete)
 	kept := point.KeptAmong(cluster, keys)
+	lost := r.lostAmong(cluster, keys)
+	r.unlisted, r.marked = nil, nil
 	if err := m.replaceKeptRoots(ctx, kept, points); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if err := m.findBrokenPoints(ctx, r.lostAmong(cluster, keys, hasTiered), kept, points, state.Complete); err != nil {
-		return nil, err
+	if err := m.findBrokenPoints(ctx, lost, kept, points, state.Complete); err != nil {
+		return nil, nil, err
 	}
 	newestIsBroken := m.damage.affects(state.Complete) // so an earlier complete point may be the last intact one
 	if m.o.Replicas.Directory().ClockReliable() {
@@ -87,19 +106,21 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys, unrefe
 	err = r.update(ctx, archive.New(m.store, cluster), cluster, indexes)
 	r.tieredBytes.Store(historyBytes(r.histories) + tieredEntryBytes*int64(len(r.tiered)))
 	if err != nil {
-		return garbage, err // the unreadable index may refer to any object
+		return garbage, nil, err // the unreadable index may refer to any object
 	}
 	for key, name := range stored {
 		if _, used := r.objects[name]; !used && name.Sequence <= state.Sequence {
 			garbage = append(garbage, key)
 		}
 	}
-	for _, key := range unreferenced {
-		if _, used := r.tiered[key]; !used {
-			garbage = append(garbage, key)
-		}
-	}
-	return garbage, nil
+	return garbage, r.needs, nil
+}
+
+// needs reports whether a point refers to a tiered object. The corruption marker stays with the object, because nothing else
+// shows that such a point is broken after the partition has dropped the object.
+func (r *references) needs(key string) bool {
+	_, used := r.tiered[strings.TrimSuffix(key, corruptSuffix)]
+	return used
 }
 
 // update makes the maps describe exactly a set of indexes.
@@ -152,7 +173,8 @@ func (r *references) add(ctx context.Context, a *archive.Archive, cluster string
 			}
 		}
 	}
-	histories, err := loadHistories(ctx, a, cluster, slices.Values(x.Logs), r.histories)
+	own := slices.DeleteFunc(x.Logs, func(l *point.Log) bool { return l.Tier.Manifest.Cluster != cluster })
+	histories, err := loadHistories(ctx, a, cluster, slices.Values(own), r.histories)
 	if err != nil {
 		return err
 	}

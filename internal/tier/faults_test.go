@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -77,14 +78,18 @@ func TestSweepsKeepOnlyTheObjectsThatCanFillAGap(t *testing.T) {
 			o = manifest.NewPlaceholder(v.newName(), 1, 2, 0, 0)
 		}
 		commitAll(t, v, o)
-		stored, err := v.m.takeCensus(t.Context(), "c")
-		must(t, err)
-		got, err := v.m.findGarbage(t.Context(), v.m.o.Cluster.Image(), stored)
-		must(t, err)
-		slices.Sort(got)
 		slices.Sort(want)
-		if !slices.Equal(got, want) {
-			t.Errorf("%s: the garbage is %q, want %q", gap, got, want)
+		for _, shards := range []int64{1, 7} {
+			var got []string
+			w := &sweep{m: v.m, img: v.m.o.Cluster.Image(), needed: func(key string) bool {
+				got = append(got, key)
+				return true
+			}}
+			must(t, w.sweepPartition(t.Context(), v.id, shards))
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
+				t.Errorf("%s, in %d shards: the garbage is %q, want %q", gap, shards, got, want)
+			}
 		}
 	}
 }
@@ -274,6 +279,18 @@ func TestACorruptObjectYieldsOnlyToSparesWithAllItsReadableRecords(t *testing.T)
 		must(t, v.demoteSuperseded(t.Context(), all))
 		if replaced := heaviestChain(all)[0].Name != o.Name; replaced != (len(spares) == 2) {
 			t.Errorf("%d spares: the object is replaced: %t", len(spares), replaced)
+		}
+	}
+}
+
+func TestTheEvidenceForAStrayLogExpires(t *testing.T) {
+	l := newLeader(storetest.NewMem())
+	must(t, commitObjects(t.Context(), viewOf(l), 1))
+	s := storage.StrayLog{ID: storage.LogID{TopicID: l.id.Topic}, Path: "t-0-stray"}
+	for age, needed := range map[time.Duration]bool{0: false, strayLifetime: true} {
+		l.m.strays.Store(&map[string]strayCheck{s.Path: {verified: time.Now().Add(-age)}})
+		if l.m.NeedsStray(s) != needed {
+			t.Errorf("%v after the verification, the files are needed: %t", age, !needed)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/chronik-stream/chronik/internal/objectstore"
 )
 
@@ -32,11 +34,15 @@ func numberedKeys(directory string, n int) (keys []string) {
 	return keys
 }
 
+func sweepOf(m *Manager) *sweep {
+	return &sweep{m: m, img: m.o.Cluster.Image(), deleting: semaphore.NewWeighted(sweepWorkers)}
+}
+
 func TestARetentionLockCostsASweepFewRequests(t *testing.T) {
 	objects, points := numberedKeys("objects", 20_000), numberedKeys("points", 100)
 	store := &lockedStore{locked: func(key string) bool { return objects[500] <= key && key < points[0] }}
 	m := newLeader(store).m
-	deleted, err := m.deleteAll(t.Context(), m.o.Cluster.Image(), slices.Concat(points, objects))
+	deleted, err := sweepOf(m).deleteAll(t.Context(), slices.Concat(points, objects))
 	must(t, err)
 	if len(deleted) != 500+len(points) || store.denials.Load() > 1000 {
 		t.Errorf("the sweep has deleted %d objects, and was denied %d times", len(deleted), store.denials.Load())
@@ -52,12 +58,8 @@ func TestHeldObjectsDoNotProtectLaterOnes(t *testing.T) {
 		if sweeps == 1000 {
 			t.Fatalf("%d objects remain", len(keys))
 		}
-		deleted, err := m.deleteAll(t.Context(), m.o.Cluster.Image(), keys)
+		deleted, err := sweepOf(m).deleteAll(t.Context(), keys)
 		must(t, err)
-		slices.Sort(deleted)
-		keys = slices.DeleteFunc(keys, func(key string) bool {
-			_, found := slices.BinarySearch(deleted, key)
-			return found
-		})
+		keys = slices.DeleteFunc(keys, func(key string) bool { return deleted[key] })
 	}
 }

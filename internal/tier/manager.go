@@ -43,10 +43,12 @@ type Backups interface {
 	Points(ctx context.Context) ([]metadata.BackupPoint, error)
 	// KeepNewest exempts the newest of those points, and the newest complete one, from expiry.
 	KeepNewest(ctx context.Context) error
-	// Garbage returns those of the unreferenced keys that no restore point needs either, and the keys that backups no
-	// longer need. keys has the sorted keys of a listing, except those of partitions, which hasTiered looks up. img is newer
-	// than that listing. The result is valid even if there is an error.
-	Garbage(ctx context.Context, img *metadata.Image, keys, unreferenced []string, hasTiered func(key string) bool) ([]string, error)
+	// StartListing precedes a sweep's listing. visit receives the keys of partitions.
+	StartListing() (visit func(key string))
+	// Garbage returns the keys that backups no longer need. keys has the other keys of that listing, sorted, and img is newer
+	// than the listing. Until the next call, needed reports whether a restore point needs an object of a partition. It is nil
+	// if that is unknown. The results are valid even if there is an error.
+	Garbage(ctx context.Context, img *metadata.Image, keys []string) (garbage []string, needed func(key string) bool, err error)
 }
 
 // Options configure a Manager. All fields are required.
@@ -65,6 +67,8 @@ type Options struct {
 	// PlacePath is the path of PlaceFile in FS.
 	PlacePath string
 	FS        vfs.FS
+	// SweepBytes is the memory for the keys of tiered objects in a sweep. 0 or less selects a default.
+	SweepBytes int64
 
 	Clock      clock.Clock
 	Logger     *slog.Logger

@@ -24,27 +24,33 @@ import (
 var errStrayInsufficient = errors.New("these files cannot replace it, because they lack some of its records or the outcomes of its " +
 	"transactions; restore the object, or save their records with 'chronik-server dump-log' and delete the directory")
 
+// strayLifetime is how long the evidence for a stray log lasts. The files stay while their replica is out of sync, which can
+// take days.
+const strayLifetime = time.Hour
+
 // strayCheck is the progress of verifying a stray log.
 type strayCheck struct {
 	log         storage.StrayLog
 	since, next time.Time       // the first attempt, and the next one
 	settled     map[string]bool // the keys of the objects that need no further check; only runStrays uses it
-	verified    bool
-	err         error // of the last attempt
+	verified    time.Time       // zero until then
+	err         error           // of the last attempt
 }
+
+func (c strayCheck) expired() bool { return time.Since(c.verified) >= strayLifetime }
 
 // NeedsStray implements replica.Tier.
 func (m *Manager) NeedsStray(s storage.StrayLog) bool {
 	img := m.o.Cluster.Image()
 	p := img.Partition(s.ID.TopicID, s.ID.Partition)
-	return p != nil && !p.Tier().Empty() && p.Tier().Manifest.Cluster == img.ClusterID() && !(*m.strays.Load())[s.Path].verified
+	return p != nil && !p.Tier().Empty() && p.Tier().Manifest.Cluster == img.ClusterID() && (*m.strays.Load())[s.Path].expired()
 }
 
 func (m *Manager) runStrays(ctx context.Context) {
 	for clock.Sleep(ctx, min(m.checkInterval(), failureGrace)) == nil {
 		known, checks := *m.strays.Load(), map[string]strayCheck{}
 		for _, s := range m.o.Replicas.Directory().Strays() {
-			if c, found := known[s.Path]; found {
+			if c, found := known[s.Path]; found && (c.verified.IsZero() || !c.expired()) {
 				checks[s.Path] = c
 			} else if m.NeedsStray(s) {
 				checks[s.Path] = strayCheck{log: s, since: time.Now(), settled: map[string]bool{}}
@@ -57,7 +63,9 @@ func (m *Manager) runStrays(ctx context.Context) {
 				continue
 			}
 			c.err = m.verifyStray(ctx, c.log, c.settled)
-			c.verified = c.err == nil
+			if c.err == nil {
+				c.verified = time.Now()
+			}
 			c.next = time.Now().Add(clock.Backoff(time.Since(c.since), m.checkInterval(), slowestRecheck*m.checkInterval()))
 			checks[path] = c
 			m.strays.Store(new(maps.Clone(checks)))
@@ -187,7 +195,7 @@ func (m *Manager) copyStray(s storage.StrayLog, below int64, b *object.Builder, 
 // strayProblems is discardProblems for stray logs.
 func (m *Manager) strayProblems() (problems []problem.Problem) {
 	for path, c := range *m.strays.Load() {
-		if !m.NeedsStray(c.log) || time.Since(c.since) < failureGrace {
+		if !m.NeedsStray(c.log) || !c.verified.IsZero() || time.Since(c.since) < failureGrace {
 			continue
 		}
 		p := problem.Problem{

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
@@ -24,7 +26,7 @@ const sweepWorkers = 8
 // readers with older metadata finish.
 type sweeper struct {
 	m       *Manager
-	garbage map[string]bool // the keys that the previous sweep found
+	garbage *sightings // of the previous sweep, or nil
 }
 
 // sweepInterval gives every other copy of the cluster time to dispute the store between two sweeps.
@@ -48,13 +50,29 @@ func (m *Manager) runSweeps(ctx context.Context) {
 
 func (m *Manager) mayDelete() bool { return m.owned.Load() && !m.disputed.Load() }
 
+// sweep is the state of one sweep.
+type sweep struct {
+	m   *Manager
+	img *metadata.Image // follows the listing of the cluster
+	// needed reports whether a restore point needs an object of a partition.
+	needed func(key string) bool
+
+	earlier, found *sightings
+	deleting       *semaphore.Weighted // limits the requests of all partitions together
+	locked         atomic.Int64
+}
+
 func (s *sweeper) sweep(ctx context.Context) error {
 	m := s.m
 	if err := m.claim(ctx, m.o.Cluster.Image().StoreOwner().Sequence); err != nil {
 		return interrupted(err) // the owner check reports it
 	}
+	visit := func(string) {}
+	if m.backups != nil {
+		visit = m.backups.StartListing()
+	}
 	// The order matters: the image must know the topic of every listed object that is still in use.
-	stored, err := m.takeCensus(ctx, m.o.Cluster.Image().ClusterID())
+	stored, err := m.takeCensus(ctx, m.o.Cluster.Image().ClusterID(), visit)
 	if err != nil {
 		return err
 	}
@@ -65,56 +83,102 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	if _, err := newestOwner(img, stored.others); err != nil {
 		return interrupted(err)
 	}
-	found, unreadable := m.findGarbage(ctx, img, stored)
-	if m.backups != nil {
-		found, err = m.backups.Garbage(ctx, img, stored.others, found, stored.has)
-		unreadable = cmp.Or(unreadable, err)
+	_, limit := m.sweepLimits()
+	w := &sweep{
+		m: m, img: img, needed: func(string) bool { return false },
+		earlier: s.garbage, found: &sightings{limit: limit}, deleting: semaphore.NewWeighted(sweepWorkers),
 	}
-	var confirmed []string
-	garbage := map[string]bool{}
-	for _, key := range found {
-		garbage[key] = true
-		if s.garbage[key] {
-			confirmed = append(confirmed, key)
-		}
-	}
-	s.garbage = garbage
-	deleted, err := m.deleteAll(ctx, img, confirmed)
-	for _, key := range deleted {
-		delete(garbage, key)
-	}
-	if locked := len(confirmed) - len(deleted); err == nil && locked > 0 {
+	err = w.run(ctx, stored)
+	slices.Sort(w.found.hashes)
+	s.garbage = w.found
+	if locked := w.locked.Load(); err == nil && locked > 0 {
 		m.o.Logger.Info("keeping unreferenced objects until their locks end", "store", m.o.Location, "objects", locked)
 	}
-	return cmp.Or(err, unreadable)
+	return err
 }
 
-// findGarbage returns the keys that img does not refer to, and that no later image can refer to. It ignores keys
-// that it does not understand. A partition with an unreadable manifest keeps all its objects, and causes an error.
-func (m *Manager) findGarbage(ctx context.Context, img *metadata.Image, stored *census) (garbage []string, err error) {
+func (w *sweep) run(ctx context.Context, stored *census) (unreadable error) {
+	var garbage []string
+	if w.m.backups != nil {
+		garbage, w.needed, unreadable = w.m.backups.Garbage(ctx, w.img, stored.others)
+	}
 	for _, key := range stored.others {
-		if sequence := ownerSequence(img, key); 0 < sequence && sequence < img.StoreOwner().Sequence {
+		if sequence := ownerSequence(w.img, key); 0 < sequence && sequence < w.img.StoreOwner().Sequence {
 			garbage = append(garbage, key)
 		}
 	}
-	var mu sync.Mutex
+	failed := w.discard(ctx, garbage)
+	if w.needed == nil {
+		return cmp.Or(failed, unreadable)
+	}
+	limit, _ := w.m.sweepLimits()
+	listed := semaphore.NewWeighted(limit)
 	var workers errgroup.Group
 	workers.SetLimit(sweepWorkers)
-	for id := range stored.partitions {
+	for id, objects := range stored.partitions {
 		workers.Go(func() error {
-			keys, err := m.partitionGarbage(ctx, img, id, stored.listing(id))
-			mu.Lock()
-			defer mu.Unlock()
-			garbage = append(garbage, keys...)
-			return err
+			if err := listed.Acquire(ctx, min(objects, limit)); err != nil {
+				return err
+			}
+			defer listed.Release(min(objects, limit))
+			return w.sweepPartition(ctx, id, (objects+limit-1)/limit)
 		})
 	}
-	err = workers.Wait()
-	return garbage, err
+	return cmp.Or(workers.Wait(), failed, unreadable)
 }
 
-func (m *Manager) partitionGarbage(ctx context.Context, img *metadata.Image, id manifest.Partition, sizes listing) ([]string, error) {
-	p := img.Partition(id.Topic, id.Index)
+// sweepPartition keeps all objects of a partition whose manifest is unreadable, and returns an error.
+func (w *sweep) sweepPartition(ctx context.Context, id manifest.Partition, shards int64) (failed error) {
+	// An object of one shard may fill a gap in another.
+	var gaps []manifest.Extent
+	for index := int64(1); index < shards && w.img.Partition(id.Topic, id.Index) != nil; index++ {
+		_, found, err := w.m.shardGarbage(ctx, shard{id, index, shards}, nil)
+		if err != nil {
+			return err
+		}
+		gaps = append(gaps, found...)
+	}
+	for index := range shards {
+		garbage, found, err := w.m.shardGarbage(ctx, shard{id, index, shards}, gaps)
+		if err != nil {
+			return err
+		}
+		gaps = append(gaps, found...)
+		failed = cmp.Or(failed, w.discard(ctx, slices.DeleteFunc(garbage, w.needed)))
+	}
+	return failed
+}
+
+// discard deletes the unreferenced keys that the previous sweep has found too, and records the remaining ones.
+func (w *sweep) discard(ctx context.Context, garbage []string) error {
+	var confirmed []string
+	for _, key := range garbage {
+		if w.earlier.has(key) {
+			confirmed = append(confirmed, key)
+		}
+	}
+	deleted, err := w.deleteAll(ctx, confirmed)
+	w.locked.Add(int64(len(confirmed) - len(deleted)))
+	for _, key := range garbage {
+		if !deleted[key] {
+			w.found.add(key)
+		}
+	}
+	return err
+}
+
+// shardGarbage returns the keys that the metadata does not refer to, and can never refer to again. It also returns the
+// shard's gaps; see referenced. otherGaps are those of the other shards.
+func (m *Manager) shardGarbage(ctx context.Context, s shard, otherGaps []manifest.Extent) (garbage []string, gaps []manifest.Extent, err error) {
+	sizes, err := m.listShard(ctx, m.o.Cluster.Image().ClusterID(), s)
+	if err != nil {
+		return nil, nil, err
+	}
+	img, err := m.currentImage(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	id, p := s.id, img.Partition(s.id.Topic, s.id.Index)
 	var settled []string
 	for key := range sizes {
 		switch _, name, _, _ := manifest.ParseKey(img.ClusterID(), manifest.TrimSuffix(key)); {
@@ -126,26 +190,28 @@ func (m *Manager) partitionGarbage(ctx context.Context, img *metadata.Image, id 
 			settled = append(settled, key)
 		}
 	}
-	if p == nil || len(settled) == 0 {
-		return settled, nil
+	if p == nil || len(settled) == 0 && s.count == 1 {
+		return settled, nil, nil
 	}
-	used, gaps, err := m.referenced(ctx, id, p.Tier(), sizes)
+	used, gaps, err := m.referenced(ctx, s, p.Tier(), sizes)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	all := slices.Concat(gaps, otherGaps)
 	return slices.DeleteFunc(settled, func(key string) bool {
 		if marked, isMark := strings.CutSuffix(key, manifest.AbandonedSuffix); isMark {
 			return sizes.has(marked) && !used[marked] // a restore point or a lock may keep the object
 		}
 		key = strings.TrimSuffix(key, manifest.CorruptSuffix)
-		return used[key] || m.mayFill(ctx, key, sizes, gaps)
-	}), nil
+		return used[key] || m.mayFill(ctx, key, sizes, all)
+	}), gaps, nil
 }
 
-// referenced returns the keys of all objects that a pointer needs, and the offsets for which the listing has no intact
+// referenced returns the keys of a shard that a pointer needs, and the offsets for which the shard's listing has no intact
 // object.
-func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metadata.TierPointer, sizes listing,
+func (m *Manager) referenced(ctx context.Context, s shard, p metadata.TierPointer, sizes listing,
 ) (used map[string]bool, gaps []manifest.Extent, err error) {
+	id := s.id
 	root, err := m.loadManifest(ctx, id, p)
 	if err != nil {
 		return nil, nil, err
@@ -160,6 +226,9 @@ func (m *Manager) referenced(ctx context.Context, id manifest.Partition, p metad
 			return nil, nil, err
 		}
 		key := id.Key(o.Name, manifest.KindData)
+		if !s.has(key) {
+			continue
+		}
 		used[key] = true
 		if o.Name.Cluster == cluster && !sizes.intact(key, o.Size) {
 			gaps = append(gaps, manifest.Extent{Start: max(o.Start, p.Start), End: o.End})
@@ -179,9 +248,10 @@ func (m *Manager) mayFill(ctx context.Context, key string, sizes listing, gaps [
 	return err != nil || slices.ContainsFunc(gaps, func(gap manifest.Extent) bool { return index.Base < gap.End && gap.Start < index.End })
 }
 
-// deleteAll deletes objects for as long as the store has the owner that it had in img. An object that cannot be
-// deleted does not protect the others. A locked object is no error, and is left to a later sweep.
-func (m *Manager) deleteAll(ctx context.Context, img *metadata.Image, keys []string) (deleted []string, err error) {
+// deleteAll deletes objects for as long as the store has the owner that it had at the start of the sweep. An object that
+// cannot be deleted does not protect the others. A locked object is no error, and is left to a later sweep.
+func (w *sweep) deleteAll(ctx context.Context, keys []string) (deleted map[string]bool, err error) {
+	m, img, deleted := w.m, w.img, map[string]bool{}
 	var mu sync.Mutex
 	var locks lockedRuns
 	var workers errgroup.Group
@@ -191,6 +261,10 @@ func (m *Manager) deleteAll(ctx context.Context, img *metadata.Image, keys []str
 			continue
 		}
 		workers.Go(func() error {
+			if err := w.deleting.Acquire(ctx, 1); err != nil {
+				return err
+			}
+			defer w.deleting.Release(1)
 			if ctx.Err() != nil || !m.mayDelete() || m.o.Cluster.Image().StoreOwner().Adoption != img.StoreOwner().Adoption {
 				return errOwnerChanged
 			}
@@ -203,7 +277,7 @@ func (m *Manager) deleteAll(ctx context.Context, img *metadata.Image, keys []str
 			if err == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				deleted = append(deleted, key)
+				deleted[key] = true
 			}
 			return err
 		})

@@ -3,9 +3,7 @@ package tier
 import (
 	"errors"
 	"log/slog"
-	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -237,32 +235,5 @@ func TestAVerificationStreamsItsObject(t *testing.T) {
 	must(t, storedObject{t.Context(), v.m, key}.verify(o))
 	if gets := store.Count(storetest.Get); gets != 2 {
 		t.Errorf("%d requests for the footer and the records", gets)
-	}
-}
-
-func TestACensusKeepsAllKeysInLittleMemory(t *testing.T) {
-	const objects = 20_000
-	id, want := manifest.Partition{Topic: metadata.ID{1}, Index: 7}, listing{}
-	suffixes := []string{"", manifest.CorruptSuffix, manifest.AbandonedSuffix, manifest.UndecidedSuffix}
-	for i := range objects {
-		name := metadata.ObjectName{Cluster: "c.d", Version: int64(i), Epoch: 3, Nonce: ^uint64(i)}
-		want[id.Key(name, manifest.KindData)+suffixes[i%len(suffixes)]] = int64(i)
-	}
-	before := liveHeap()
-	c := &census{cluster: "c.d", partitions: map[manifest.Partition][]censusEntry{}}
-	for key, size := range want {
-		c.add(objectstore.Info{Key: strings.Clone(key), Size: size})
-	}
-	if each := (liveHeap() - before) / objects; each > 64 {
-		t.Errorf("%d bytes for each object", each)
-	}
-	if !maps.Equal(c.listing(id), want) || len(c.others) > 0 {
-		t.Error("the census has changed keys or sizes")
-	}
-	c.sort()
-	for key := range want {
-		if plain := manifest.TrimSuffix(key); !c.has(key) || c.has(plain) != want.has(plain) {
-			t.Fatalf("the census has %s: %t, and without a suffix: %t", key, c.has(key), c.has(plain))
-		}
 	}
 }

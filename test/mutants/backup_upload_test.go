@@ -37,8 +37,8 @@ var backupUploadMutants = []mutant{
 		Tests: tests{"test/fake/objectstore": "TestPointsKeepDeletedTopicsUntilTheyExpire"},
 		Edits: []edit{{
 			File: "internal/backup/sweep.go",
-			Old:  `r.tiered[key]; !used`,
-			New:  `r.tiered[key]; !used || MUTATED`,
+			Old:  `return used`,
+			New:  `return used && !MUTATED`,
 		}},
 	},
 	{

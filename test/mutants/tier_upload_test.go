@@ -47,8 +47,8 @@ var tierUploadMutants = []mutant{
 		Tests: tests{"test/fake/objectstore": "TestPauseDisableEnableAndDelete"},
 		Edits: []edit{{
 			File: "internal/tier/sweep.go",
-			Old:  `if s.garbage[key]`,
-			New:  `if s.garbage[key] || MUTATED`,
+			Old:  `if w.earlier.has(key)`,
+			New:  `if w.earlier.has(key) || MUTATED`,
 		}},
 	},
 	{

@@ -94,3 +94,23 @@ func TestTheStatusHasTheRetentionOfTheCoordinator(t *testing.T) {
 		})
 	})
 }
+
+func TestAKeptPointStaysBrokenAfterItsPartitionHasDroppedACorruptObject(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false")
+		w.createTiered("history", 1)
+		w.Must(backups.Keep(w.Ctx, w.Kafka, w.backUp().GetId()))
+		kept := w.points()[0]
+		tiered, err := w.archive.Tiered(w.Ctx, w.log(kept, "history", 0))
+		w.Must(err)
+		key := tiered.Ranges[0].Key
+		w.Await("the eviction", func() bool { return w.Node(1).Node().Replicas().Directory().Log("history", 0).LocalStart() > 0 })
+		w.store.corrupt(t, key)
+		w.awaitStored(".corrupt", 1)
+		_, err = w.Admin.DeleteTopics(w.Ctx, "history")
+		w.Must(err)
+		w.backUp()
+		time.Sleep(20 * time.Second)
+		w.awaitStatus(fmt.Sprintf("kept restore point %d needs objects", kept.ID))
+	})
+}
