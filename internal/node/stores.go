@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/remote"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
@@ -88,7 +89,7 @@ func (n *Node) buildTier() error {
 	n.stores.tier = tier.New(tier.Options{
 		NodeID: n.cfg.NodeID, Store: n.stores.archive, Location: location, Cluster: n.cluster, Replicas: n.replicas,
 		FS: n.env.FS, SpoolDir: filepath.Join(n.dir.path, remote.CacheDir, "copies"), // which starts empty
-		PlacePath: filepath.Join(n.dir.path, tier.PlaceFile),
+		PlacePath: filepath.Join(n.dir.path, tier.PlaceFile), SweepBytes: n.cfg.MemoryLimit / 16,
 		ReadReplica: func(ctx context.Context, broker int32, id storage.LogID, from int64) ([]record.Batch, int64, error) {
 			return n.repairer.ReadReplica(ctx, broker, id, from) // which is built later
 		},
@@ -152,6 +153,14 @@ func (n *Node) buildRemoteReads() (err error) {
 	n.replicas.SetRemote(n.stores.remote)
 	n.storage.SetCache(n.stores.remote.DropCache)
 	return nil
+}
+
+// checkStored is tier.Manager.CheckStored for a partition with uploads, on any broker.
+func (n *Node) checkStored(topic metadata.ID, index int32, occasion int64) error {
+	if n.stores.tier == nil {
+		return errors.New("its leader has no object store; set remote.storage.url on all brokers")
+	}
+	return n.stores.tier.CheckStored(manifest.Partition{Topic: topic, Index: index}, occasion)
 }
 
 // buildBackup creates the backup manager. Without an object store, it only reports why there are no backups.

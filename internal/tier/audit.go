@@ -105,20 +105,28 @@ func (m *Manager) audit(ctx context.Context, log *storage.Log, suspects []string
 	if !ok {
 		return nil
 	}
+	l, started := (*m.leaders.Load())[r.id], time.Now()
 	s, err := m.survey(ctx, r.id, r.pointer, r.cluster)
 	if err != nil {
+		l.recordAudit(time.Time{})
 		return err
 	}
 	unread := m.scrub(ctx, r, s, suspects, credit)
 	if len(s.faults) > 0 {
+		l.recordAudit(time.Time{})
+		readable := s.readable()
 		if err := m.confirmFaults(ctx, r, s); err != nil {
 			return err
+		}
+		if !readable { // the objects of a replaced manifest remain unchecked
+			started = time.Time{}
 		}
 	}
 	if m.recordFaults(r, s.faults) {
 		m.o.Logger.Warn("tiered objects are missing or corrupt", "topic", log.ID().Topic, "partition", r.id.Index,
 			"objects", len(s.faults), "first", s.faults[0].key)
 	}
+	l.recordAudit(started)
 	if len(s.faults) == 0 {
 		if end := incompleteEnd(log, s.objects); end > 0 {
 			log.EvictIncomplete(end)

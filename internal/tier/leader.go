@@ -31,6 +31,7 @@ type leader struct {
 	summary   atomic.Pointer[summary]
 	usage     atomic.Pointer[Usage]
 	failure   failure
+	inquiry   inquiry
 	// gaps has the offsets without an object, if mend may not replace an unreadable root or page because of them.
 	gaps atomic.Pointer[[]manifest.Extent]
 

@@ -14,6 +14,11 @@ import (
 // namedRanges limits the ranges of offsets in one report.
 const namedRanges = 20
 
+// mirroredLossRemedy replaces the advice to truncate, which a mirrored topic rejects.
+const mirroredLossRemedy = "restore the objects, or cancel any promotion with 'chronik-server mirror resume' and delete the topic " +
+	"here, so that the mirror copies it again; " +
+	"'chronik-server mirror failover' continues without those records"
+
 // damage is what the faults of a partition mean for its current records.
 type damage struct {
 	lost      []manifest.Extent // offsets that neither the store nor this replica has
@@ -131,11 +136,14 @@ func (m *Manager) lossProblems() (problems []problem.Problem) {
 	for _, id := range m.ledger.partitions() {
 		switch d := m.damageOf(img, id); {
 		case len(d.lost) > 0:
+			remedy := "restore the objects, or give up the records through those offsets with 'chronik-server topic truncate'"
+			if img.TopicByID(id.Topic).Mirroring() {
+				remedy = mirroredLossRemedy
+			}
 			problems = append(problems, problem.Problem{
 				Kind: problem.ObjectStore, Topic: img.TopicByID(id.Topic).Name, Partition: id.Index, Detail: "at " + d.describeLoss(),
 				Message: "with lost records that neither the object store nor the leader has; check the mount and remote.storage.url; " +
-					"start all replicas, because each uploads its copy within remote.storage.sweep.interval.ms; otherwise restore " +
-					"the objects, or give up the records through those offsets with 'chronik-server topic truncate'",
+					"start all replicas, because each uploads its copy within remote.storage.sweep.interval.ms; otherwise " + remedy,
 			})
 		case d.repairing != nil && !m.awaitsAlignment(id):
 			problems = append(problems, problem.Problem{

@@ -50,6 +50,9 @@ type Options struct {
 	Memory *memory.Account
 	// RewindOffsets lowers the offsets of all groups to the points of the partitions that are truncating.
 	RewindOffsets func(context.Context) error
+	// CheckStored returns nil if no tiered records of a partition are lost, according to a check during the promotion that
+	// has started at a time. It does not block.
+	CheckStored func(topic metadata.ID, index int32, sinceMs int64) error
 
 	Registerer prometheus.Registerer
 	Clock      clock.Clock

@@ -211,5 +211,21 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	case !p.replica.InSync():
 		s.Error = "the partition has fewer in-sync replicas than min.insync.replicas"
 	}
+	if err := p.checkStoredLocked(); err != nil {
+		s.StoreError = metadata.Clip(err.Error())
+	}
 	return s
+}
+
+var errNotPromoting = errors.New("its leader has not started to check the tiered records")
+
+// checkStoredLocked fails for a partition with uploads outside a promotion too, because this broker's metadata may lag.
+func (p *partition) checkStoredLocked() error {
+	switch {
+	case p.replica.TierPointer().Empty():
+		return nil
+	case p.origin.GetState() != clusterv1.MirrorState_MIRROR_STATE_PROMOTING:
+		return errNotPromoting
+	}
+	return p.m.o.CheckStored(p.topic, p.index, p.origin.GetSinceMs())
 }

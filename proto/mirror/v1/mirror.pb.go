@@ -509,7 +509,9 @@ type PartitionStatus struct {
 	// Why the partition makes no progress. The leader keeps retrying.
 	Error string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
 	// The first copy of this compacted partition may lack a tombstone, until it has been compared with the source.
-	Unaudited     bool `protobuf:"varint,59,opt,name=unaudited,proto3" json:"unaudited,omitempty"`
+	Unaudited bool `protobuf:"varint,59,opt,name=unaudited,proto3" json:"unaudited,omitempty"`
+	// During a promotion, why this cluster's object store is not known to have the partition's tiered records.
+	StoreError    string `protobuf:"bytes,60,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -626,6 +628,13 @@ func (x *PartitionStatus) GetUnaudited() bool {
 		return x.Unaudited
 	}
 	return false
+}
+
+func (x *PartitionStatus) GetStoreError() string {
+	if x != nil {
+		return x.StoreError
+	}
+	return ""
 }
 
 // SyncStatus is the result of copying a mirror's metadata.
@@ -786,7 +795,7 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"STATE_NONE\x10\x02\x12\r\n" +
 	"\tSTATE_OFF\x10\x03\x12\x10\n" +
 	"\fSTATE_PAUSED\x10\x04\x12\x12\n" +
-	"\x0eSTATE_CUT_OVER\x10\x05\"\xf8\x02\n" +
+	"\x0eSTATE_CUT_OVER\x10\x05\"\x99\x03\n" +
 	"\x0fPartitionStatus\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -804,7 +813,9 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"fetched_ms\x18\n" +
 	" \x01(\x03R\tfetchedMs\x12\x14\n" +
 	"\x05error\x18\v \x01(\tR\x05error\x12\x1c\n" +
-	"\tunaudited\x18; \x01(\bR\tunaudited\"\xe8\x03\n" +
+	"\tunaudited\x18; \x01(\bR\tunaudited\x12\x1f\n" +
+	"\vstore_error\x18< \x01(\tR\n" +
+	"storeError\"\xe8\x03\n" +
 	"\n" +
 	"SyncStatus\x12\x1b\n" +
 	"\tsynced_ms\x18\x01 \x01(\x03R\bsyncedMs\x128\n" +

@@ -341,3 +341,46 @@ func TestAFailbackUploadsLostRecordsBeforeItEmptiesALog(t *testing.T) {
 		a.wantCommittedKeys("orders", "common", "new", "newer")
 	})
 }
+
+func TestAPromotionWaitsForLostTieredRecords(t *testing.T) {
+	for _, remedy := range []string{"restore the object", "copy again"} {
+		t.Run(remedy, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				store := storetest.NewMem()
+				standby := withTiering(store, 1, 0)
+				standby.Properties["remote.storage.sweep.interval.ms"] = "3600000" // no periodic audit finds the loss
+				src, dst := startPair(t, withTiering(storetest.NewMem(), 1, 0), standby)
+				src.CreateTopic("t", 1, -1, eagerTiering...)
+				src.Produce("t", 0, "a", "b")
+				dst.mirrorAll()
+				dst.awaitEvicted("t", 2)
+				var lost string
+				for info, err := range store.List(dst.Ctx, "") {
+					dst.Must(err)
+					if strings.HasSuffix(info.Key, ".data") {
+						lost = info.Key
+					}
+				}
+				content, err := objectstore.ReadAll(dst.Ctx, store, lost, 1<<20)
+				dst.Must(err)
+				dst.Must(store.Delete(dst.Ctx, lost))
+
+				dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+				dst.awaitSyncNote("PROMOTION_BLOCKED t: partition 0 may be incomplete in this cluster: the object store has lost", true)
+				time.Sleep(10 * time.Second)
+				dst.awaitSyncNote("delete the topic here", true)
+				if remedy == "restore the object" {
+					dst.Must(objectstore.PutBytes(dst.Ctx, store, lost, content))
+				} else {
+					dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
+					_, err := dst.Admin.DeleteTopic(dst.Ctx, "t")
+					dst.Must(err)
+					dst.awaitEvicted("t", 2)
+					dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+				}
+				dst.awaitWritable("t")
+				dst.wantCommittedKeys("t", "a", "b")
+			})
+		})
+	}
+}
