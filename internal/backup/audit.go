@@ -45,12 +45,13 @@ type auditor struct {
 	histories map[manifest.Partition]*history
 	missing   map[string]bool               // the tiered objects that the last listing lacked
 	marked    map[string]bool               // the objects that had a marker in the last listing
+	lenders   map[string]error              // the failures of the last listings of other clusters, by prefix
 	faults    map[manifest.Partition]error  // of the tiered objects
 	losses    map[manifest.Partition]string // that the leaders cannot repair
 }
 
 // audit has the partitions uploaded again whose objects are gone. logs are the states whose tiered objects it looks for.
-func (c *coordinator) audit(ctx context.Context, logs iter.Seq[*point.Log]) error {
+func (c *coordinator) audit(ctx context.Context, img *metadata.Image, logs iter.Seq[*point.Log]) error {
 	state := c.catalog.state
 	// A first backup needs many attempts, and an operator who waits for it renews the doubt before each.
 	if doubted := c.backlog == 0 && c.damage.doubt.Swap(false); !doubted && time.Now().Before(c.auditor.nextListing) {
@@ -69,7 +70,7 @@ func (c *coordinator) audit(ctx context.Context, logs iter.Seq[*point.Log]) erro
 	}
 	needed, missing := c.neededObjects(), map[string]bool{}
 	for _, h := range c.auditor.histories {
-		for key := range h.ownKeys(state.Cluster) {
+		for key := range h.allKeys {
 			missing[key] = true
 		}
 	}
@@ -88,7 +89,11 @@ func (c *coordinator) audit(ctx context.Context, logs iter.Seq[*point.Log]) erro
 		delete(missing, info.Key)
 		listed++
 	}
+	listed += c.listLenders(ctx, missing, marked)
 	c.auditor.nextListing, c.auditor.confirmed = time.Now().Add(listed*listingPause), state.Sequence
+	if c.auditor.missesLender() {
+		c.auditor.nextListing = time.Time{}
+	}
 	c.auditor.missing = maps.Collect(maps.All(missing)) // a map keeps the memory of its deleted keys
 	c.auditor.marked = marked
 	lost := map[point.Name]bool{}
@@ -98,7 +103,7 @@ func (c *coordinator) audit(ctx context.Context, logs iter.Seq[*point.Log]) erro
 		}
 	}
 	c.replace(lost)
-	return c.findTieredFaults(ctx)
+	return c.findTieredFaults(ctx, img)
 }
 
 // auditNewestPoint is the audit while no point is due.
@@ -109,7 +114,7 @@ func (c *coordinator) auditNewestPoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = c.audit(ctx, slices.Values(c.catalog.logs.index().Logs))
+	err = c.audit(ctx, img, slices.Values(c.catalog.logs.index().Logs))
 	if err == nil {
 		c.damage.setTiered(c.firstTieredFault(img))
 	}
@@ -195,14 +200,14 @@ func (c *coordinator) confirm(ctx context.Context, cut *cut) error {
 	if err := c.loadHistories(ctx, c.tieredLogs(cut.img)); err != nil {
 		return err
 	}
-	if err := c.findTieredFaults(ctx); err != nil {
+	if err := c.findTieredFaults(ctx, cut.img); err != nil {
 		return err
 	}
 	c.damage.setTiered(c.firstTieredFault(cut.img))
 	for p := range partitions(cut.img) {
 		switch err := c.auditor.fault(p.id); {
 		case err == nil || cut.held[p.id] == nil || c.excluded(p.topic):
-		case c.auditor.losses[p.id] != "" || errors.Is(err, errMarkedCorrupt):
+		case c.auditor.losses[p.id] != "" || errors.Is(err, errMarkedCorrupt) || errors.Is(err, errBorrowed):
 			cut.loss = cmp.Or(cut.loss, fmt.Errorf("partition %s-%d: %w", p.topic.Name, p.Index, err))
 		default:
 			cut.add(p, err)
@@ -253,16 +258,26 @@ func (c *coordinator) loadHistories(ctx context.Context, logs iter.Seq[*point.Lo
 }
 
 // findTieredFaults updates auditor.faults. A replica may have uploaded an object again since the listing.
-func (c *coordinator) findTieredFaults(ctx context.Context) error {
-	a, faults := &c.auditor, map[manifest.Partition]error{}
+func (c *coordinator) findTieredFaults(ctx context.Context, img *metadata.Image) error {
+	a, faults, own := &c.auditor, map[manifest.Partition]error{}, manifest.ClusterPrefix(c.catalog.state.Cluster)
 	for id, h := range a.histories {
+		p := img.Partition(id.Topic, id.Index)
+		borrows := p != nil && p.Tier().Borrows(img.ClusterID())
+		if h.fault != nil && !borrows && h.pointer.Borrows(img.ClusterID()) {
+			continue // after the copy, the node no longer reads the source's store
+		}
 		if h.fault != nil {
 			faults[id] = h.fault
 			continue
 		}
-		for key := range h.ownKeys(c.catalog.state.Cluster) {
-			err := c.recheck(ctx, key)
-			if archive.IsFault(err) || errors.Is(err, errMarkedCorrupt) {
+		for key := range h.allKeys {
+			var err error
+			if strings.HasPrefix(key, own) {
+				err = c.recheck(ctx, key)
+			} else if borrows {
+				err = c.recheckBorrowed(ctx, key)
+			}
+			if archive.IsFault(err) || errors.Is(err, errMarkedCorrupt) || errors.Is(err, errBorrowed) {
 				faults[id] = &archive.ObjectError{Key: key, Err: err}
 				break
 			}

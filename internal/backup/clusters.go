@@ -106,6 +106,8 @@ func (m *Manager) describePlan(
 	own, err := m.storedState(ctx, img.Backup())
 	if own.Complete.ID == 0 {
 		resp.Obstacles = append(resp.Obstacles, "this cluster was restored from it, and has no other backup; run 'chronik-server backup create'")
+	} else if failure := m.Status(ctx).GetError(); failure != "" { // it may have the last copy of lost records
+		resp.Obstacles = append(resp.Obstacles, "this cluster was restored from it, and must have healthy backups first: "+failure)
 	}
 	return resp, err
 }

@@ -100,6 +100,11 @@ func (c *coordinator) commitPoint(ctx context.Context, cut *cut) (p metadata.Bac
 		default:
 			e.Stale = true
 		}
+		if h := c.auditor.histories[p.id]; h != nil && !e.Tier.Empty() && h.pointer == e.Tier && len(h.epochs) > 0 {
+			e.TierEpochs = h.epochs
+		} else if old := cat.logs[p.id]; !e.Tier.Empty() && old.Tier.Manifest == e.Tier.Manifest { // the root is lost since
+			e.TierEpochs = old.TierEpochs
+		}
 		logs[p.id] = &e
 	}
 	x := logs.index()

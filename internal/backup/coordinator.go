@@ -152,7 +152,7 @@ func (c *coordinator) writePoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.audit(ctx, c.tieredLogs(img)); err != nil {
+	if err := c.audit(ctx, img, c.tieredLogs(img)); err != nil {
 		return err
 	}
 	if c.overdueSince.IsZero() {

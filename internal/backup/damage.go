@@ -41,8 +41,11 @@ func (d *damage) setTiered(fault error) {
 		d.tiered.Store(nil)
 		return
 	}
-	d.tiered.Store(new(strings.ToValidUTF8(fmt.Sprintf(
-		"restore points lack tiered records of %v; 'chronik-server cluster status' shows the remedy", fault), "?")))
+	remedy := "'chronik-server cluster status' shows the remedy"
+	if errors.Is(fault, errBorrowed) {
+		remedy = "make that object readable; otherwise " + remedy + " when the copy has reached it"
+	}
+	d.tiered.Store(new(strings.ToValidUTF8(fmt.Sprintf("restore points lack tiered records of %v; %s", fault, remedy), "?")))
 }
 
 // takeCorrupt returns the result of a scrub once, and nil until the next sweep.

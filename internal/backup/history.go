@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"iter"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -20,25 +19,21 @@ const parallelManifests = 16
 type history struct {
 	pointer metadata.TierPointer
 	keys    archive.TieredKeys
-	fault   error // the root or a page is missing or corrupt, so there are no keys
+	epochs  []manifest.Epoch
+	fault   error // the root or a page is unreadable, so there are no keys
 }
 
-// ownKeys yields the keys that a cluster has not borrowed from another one.
-func (h *history) ownKeys(cluster string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		own := manifest.ClusterPrefix(cluster)
-		for _, keys := range h.keys {
-			for _, key := range keys {
-				if strings.HasPrefix(key, own) && !yield(key) {
-					return
-				}
+func (h *history) allKeys(yield func(string) bool) {
+	for _, keys := range h.keys {
+		for _, key := range keys {
+			if !yield(key) {
+				return
 			}
 		}
 	}
 }
 
-// loadHistories returns the histories of the logs whose manifests belong to a cluster. It reads only the roots and pages
-// that known lacks.
+// loadHistories returns the histories of the tiered logs. It reads only the roots and pages that known lacks.
 func loadHistories(ctx context.Context, a *archive.Archive, cluster string, logs iter.Seq[*point.Log],
 	known map[manifest.Partition]*history,
 ) (map[manifest.Partition]*history, error) {
@@ -46,7 +41,7 @@ func loadHistories(ctx context.Context, a *archive.Archive, cluster string, logs
 	readers, ctx := errgroup.WithContext(ctx)
 	readers.SetLimit(parallelManifests)
 	for l := range logs {
-		if l.Tier.Empty() || l.Tier.Manifest.Cluster != cluster {
+		if l.Tier.Empty() {
 			continue
 		}
 		id, h := manifest.Partition{Topic: l.Topic, Index: l.Index}, &history{}
@@ -59,9 +54,12 @@ func loadHistories(ctx context.Context, a *archive.Archive, cluster string, logs
 		}
 		readers.Go(func() (err error) {
 			h.pointer, h.fault = l.Tier, nil
-			h.keys, err = a.TieredKeys(ctx, l, h.keys)
-			if archive.IsFault(err) {
+			h.keys, h.epochs, err = a.TieredKeys(ctx, l, h.keys)
+			switch {
+			case archive.IsFault(err):
 				h.fault, err = err, nil
+			case err != nil && l.Tier.Borrows(cluster):
+				h.fault, err = borrowedFault(err), nil
 			}
 			return err
 		})

@@ -6,11 +6,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
-// The estimated memory of a log and of an extent in the catalog. It includes their copies in the base, in the messages
-// of a point, and in the index that a sweep is reading.
+// The estimated memory of a log, an extent and a leader epoch in the catalog. It includes their copies in the base, in the
+// messages of a point, and in the index that a sweep is reading.
 const (
 	logBytes    = 2048
 	extentBytes = 512
+	epochBytes  = 128
 )
 
 // The estimated memory of a tiered object's key in a history, and in a map.
@@ -44,7 +45,7 @@ func (c *coordinator) catalogLimit() int64 {
 // bytes estimates the memory of the catalog.
 func (c *catalog) bytes() (bytes int64) {
 	for _, e := range c.logs {
-		bytes += logBytes + extentBytes*int64(len(e.Chain.Extents))
+		bytes += logBytes + extentBytes*int64(len(e.Chain.Extents)) + epochBytes*int64(len(e.TierEpochs))
 	}
 	return bytes
 }

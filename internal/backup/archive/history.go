@@ -231,10 +231,13 @@ func (r *HistoryReader) describe(ctx context.Context, o manifest.Object) (descri
 	return d, nil
 }
 
-// epochs estimates the leader epochs of a history without a root. No epoch starts earlier than it really did, because
-// consumers in the preceding one would conclude that the log was truncated. The epoch at the end of each
-// object is exact, so that a later repair recognizes the object.
+// epochs returns the leader epochs of a history without a root, and estimates them if the point lacks them too. No epoch
+// starts earlier than it really did, because consumers in the preceding one would conclude that the log was truncated. The
+// epoch at the end of each object is exact, so that a later repair recognizes the object.
 func (r *HistoryReader) epochs(objects []manifest.Object) (epochs []manifest.Epoch) {
+	if len(r.log.TierEpochs) > 0 {
+		return slices.Clone(r.log.TierEpochs)
+	}
 	add := func(epoch int32, start int64) {
 		switch last := len(epochs) - 1; {
 		case epoch < 0, last >= 0 && epoch <= epochs[last].Epoch:

@@ -176,6 +176,22 @@ func TestDiscardedUploadsReplaceNoLostObject(t *testing.T) {
 	}
 }
 
+// No remaining object shows in which leader epoch the lost one has ended.
+func TestThePointsEpochsExposeADiscardedUpload(t *testing.T) {
+	h := storeHistory(t)
+	h.log.TierEpochs = []manifest.Epoch{{Epoch: 0}, {Epoch: 1, Start: 5}, {Epoch: 2, Start: 10}}
+	h.version = 0
+	h.putEpochs("discarded", 4, 6, func(int64) int32 { return 0 })
+	h.must(h.store.Delete(t.Context(), h.keys["root"]))
+	h.must(h.store.Delete(t.Context(), h.keys["data2"]))
+	a := New(h.store, "c")
+	history, err := a.HistoryReader(h.log).Read(t.Context())
+	h.must(err)
+	if got := h.lost(a, history); !slices.Equal(got, []int64{4, 5}) || !slices.Equal(history.Root.Epochs, h.log.TierEpochs) {
+		t.Errorf("the lost offsets are %v, and the epochs %v", got, history.Root.Epochs)
+	}
+}
+
 func TestARebuiltRootHasTheLastEpochOfEachObject(t *testing.T) {
 	h := storeHistory(t)
 	h.must(h.store.Delete(t.Context(), h.keys["root"]))

@@ -56,11 +56,12 @@ func (a *Archive) Tiered(ctx context.Context, l *point.Log) (Tiered, error) {
 // TieredKeys has the keys of a tiered history, grouped by manifest page. The zero page stands for the root.
 type TieredKeys map[manifest.Page][]string
 
-// TieredKeys returns the keys that Tiered would name. It does not read the pages that an earlier result has.
-func (a *Archive) TieredKeys(ctx context.Context, l *point.Log, known TieredKeys) (TieredKeys, error) {
+// TieredKeys returns the keys that Tiered would name, and the leader epochs. It does not read the pages that an earlier
+// result has.
+func (a *Archive) TieredKeys(ctx context.Context, l *point.Log, known TieredKeys) (TieredKeys, []manifest.Epoch, error) {
 	root, err := a.tierRoot(ctx, l)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	parts := map[manifest.Page]*manifest.Root{{}: {Tail: root.Tail}}
 	for _, p := range root.Pages {
@@ -76,14 +77,14 @@ func (a *Archive) TieredKeys(ctx context.Context, l *point.Log, known TieredKeys
 		}
 		t, err := a.expand(ctx, l, part)
 		if err != nil {
-			return nil, err
+			return nil, root.Epochs, err
 		}
 		keys[p] = t.Keys[len(part.Pages):] // a page outlives the root with which it was read
 		for _, r := range t.Ranges {
 			keys[p] = append(keys[p], r.Key)
 		}
 	}
-	return keys, nil
+	return keys, root.Epochs, nil
 }
 
 func (a *Archive) tierRoot(ctx context.Context, l *point.Log) (*manifest.Root, error) {

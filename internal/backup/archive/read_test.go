@@ -42,7 +42,7 @@ func TestTieredKeysReadsOnlyChangedPages(t *testing.T) {
 			want = append(want, r.Key)
 		}
 		before := store.Count(storetest.Get)
-		known, err = a.TieredKeys(t.Context(), l, known)
+		known, _, err = a.TieredKeys(t.Context(), l, known)
 		must(err)
 		got := slices.Concat(slices.Collect(maps.Values(known))...)
 		slices.Sort(got)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
 
@@ -132,6 +133,9 @@ func (x *Index) Encode(base *Base) (p []byte, listed int, err error) {
 		if l.Tier != (metadata.TierPointer{}) {
 			entry.Tier = l.Tier.Message()
 		}
+		for _, e := range l.TierEpochs {
+			entry.TierEpochs = append(entry.TierEpochs, &backupv1.Epoch{Epoch: e.Epoch, Start: e.Start})
+		}
 		if l.Next != nil {
 			entry.Next = l.Next.message(base.extents(l))
 		}
@@ -204,6 +208,9 @@ func logOf(m *backupv1.Log, base *Base) (l *Log, err error) {
 	l = &Log{
 		Topic: metadata.ID(m.GetTopicId()), Index: m.GetIndex(), Start: m.GetStart(), End: m.GetEnd(), LastEpoch: m.GetLastEpoch(),
 		Tier: metadata.TierPointerOf(m.GetTier()), Stale: m.GetStale(), Excluded: m.GetExcluded(), Borrows: m.GetBorrows(), Outdated: m.GetOutdated(),
+	}
+	for _, e := range m.GetTierEpochs() {
+		l.TierEpochs = append(l.TierEpochs, manifest.Epoch{Epoch: e.GetEpoch(), Start: e.GetStart()})
 	}
 	if l.Chain, err = chainOf(m.GetChain(), base.extents(l)); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
 // Root summarizes a point.
@@ -41,6 +42,9 @@ type Log struct {
 	LastEpoch int32
 	// Tier refers to the records below Tier.End, unless it is empty.
 	Tier metadata.TierPointer
+	// TierEpochs has the leader epochs of those records, which identify their objects if the manifest is lost. It is empty
+	// if the manifest was unreadable, and in the points of release 0.4.0.
+	TierEpochs []manifest.Epoch
 	// Stale means that the state is from an earlier cut. It is empty if no cut has included the partition.
 	Stale bool
 	// Excluded means that the topic has backup.exclude=true. Start then equals End.

@@ -121,7 +121,7 @@ func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, summary archive
 		if !l.Borrows || l.Tier.Empty() {
 			continue
 		}
-		history, err := a.TieredKeys(ctx, l, nil)
+		history, _, err := a.TieredKeys(ctx, l, nil)
 		if archive.IsFault(err) { // the lender is in another store, or a restore would rebuild the manifest from its objects
 			if p.mayHaveLent(l, summary) {
 				return true, nil

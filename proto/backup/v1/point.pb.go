@@ -385,19 +385,21 @@ func (x *Name) GetNonce() uint64 {
 
 // Log is the state of a partition.
 type Log struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	Index         int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	Start         int64                  `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
-	End           int64                  `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
-	LastEpoch     int32                  `protobuf:"varint,5,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
-	Tier          *v1.TierPointer        `protobuf:"bytes,6,opt,name=tier,proto3" json:"tier,omitempty"`
-	Stale         bool                   `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
-	Excluded      bool                   `protobuf:"varint,8,opt,name=excluded,proto3" json:"excluded,omitempty"`
-	Borrows       bool                   `protobuf:"varint,9,opt,name=borrows,proto3" json:"borrows,omitempty"`
-	Chain         *Chain                 `protobuf:"bytes,10,opt,name=chain,proto3" json:"chain,omitempty"`
-	Next          *Chain                 `protobuf:"bytes,11,opt,name=next,proto3" json:"next,omitempty"`
-	Outdated      bool                   `protobuf:"varint,12,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	TopicId   []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Index     int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	Start     int64                  `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
+	End       int64                  `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
+	LastEpoch int32                  `protobuf:"varint,5,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
+	Tier      *v1.TierPointer        `protobuf:"bytes,6,opt,name=tier,proto3" json:"tier,omitempty"`
+	Stale     bool                   `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
+	Excluded  bool                   `protobuf:"varint,8,opt,name=excluded,proto3" json:"excluded,omitempty"`
+	Borrows   bool                   `protobuf:"varint,9,opt,name=borrows,proto3" json:"borrows,omitempty"`
+	Chain     *Chain                 `protobuf:"bytes,10,opt,name=chain,proto3" json:"chain,omitempty"`
+	Next      *Chain                 `protobuf:"bytes,11,opt,name=next,proto3" json:"next,omitempty"`
+	Outdated  bool                   `protobuf:"varint,12,opt,name=outdated,proto3" json:"outdated,omitempty"`
+	// The leader epochs in the root of the tier manifest. Release 0.4.0 ignores them.
+	TierEpochs    []*Epoch `protobuf:"bytes,13,rep,name=tier_epochs,json=tierEpochs,proto3" json:"tier_epochs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -516,6 +518,66 @@ func (x *Log) GetOutdated() bool {
 	return false
 }
 
+func (x *Log) GetTierEpochs() []*Epoch {
+	if x != nil {
+		return x.TierEpochs
+	}
+	return nil
+}
+
+// Epoch is a leader epoch and the offset of its first record.
+type Epoch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         int32                  `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Start         int64                  `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Epoch) Reset() {
+	*x = Epoch{}
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Epoch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Epoch) ProtoMessage() {}
+
+func (x *Epoch) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Epoch.ProtoReflect.Descriptor instead.
+func (*Epoch) Descriptor() ([]byte, []int) {
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Epoch) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Epoch) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
 // Position describes the records that a chain covers.
 type Position struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -531,7 +593,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +605,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[6]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +618,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{6}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Position) GetStart() int64 {
@@ -618,7 +680,7 @@ type Chain struct {
 
 func (x *Chain) Reset() {
 	*x = Chain{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +692,7 @@ func (x *Chain) String() string {
 func (*Chain) ProtoMessage() {}
 
 func (x *Chain) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[7]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +705,7 @@ func (x *Chain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chain.ProtoReflect.Descriptor instead.
 func (*Chain) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{7}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Chain) GetPosition() *Position {
@@ -713,7 +775,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[8]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +787,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_point_proto_msgTypes[8]
+	mi := &file_chronik_backup_v1_point_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +800,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{8}
+	return file_chronik_backup_v1_point_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Extent) GetSequence() int64 {
@@ -837,7 +899,7 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"\x04base\x18\x03 \x01(\v2\x17.chronik.backup.v1.NameR\x04base\"8\n" +
 	"\x04Name\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12\x14\n" +
-	"\x05nonce\x18\x02 \x01(\x06R\x05nonce\"\xf8\x02\n" +
+	"\x05nonce\x18\x02 \x01(\x06R\x05nonce\"\xb3\x03\n" +
 	"\x03Log\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x14\n" +
@@ -852,7 +914,12 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"\x05chain\x18\n" +
 	" \x01(\v2\x18.chronik.backup.v1.ChainR\x05chain\x12,\n" +
 	"\x04next\x18\v \x01(\v2\x18.chronik.backup.v1.ChainR\x04next\x12\x1a\n" +
-	"\boutdated\x18\f \x01(\bR\boutdated\"\xa6\x01\n" +
+	"\boutdated\x18\f \x01(\bR\boutdated\x129\n" +
+	"\vtier_epochs\x18\r \x03(\v2\x18.chronik.backup.v1.EpochR\n" +
+	"tierEpochs\"3\n" +
+	"\x05Epoch\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\x03R\x05start\"\xa6\x01\n" +
 	"\bPosition\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x12\x1d\n" +
@@ -895,7 +962,7 @@ func file_chronik_backup_v1_point_proto_rawDescGZIP() []byte {
 	return file_chronik_backup_v1_point_proto_rawDescData
 }
 
-var file_chronik_backup_v1_point_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_chronik_backup_v1_point_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_chronik_backup_v1_point_proto_goTypes = []any{
 	(*Root)(nil),           // 0: chronik.backup.v1.Root
 	(*Writer)(nil),         // 1: chronik.backup.v1.Writer
@@ -903,28 +970,30 @@ var file_chronik_backup_v1_point_proto_goTypes = []any{
 	(*Index)(nil),          // 3: chronik.backup.v1.Index
 	(*Name)(nil),           // 4: chronik.backup.v1.Name
 	(*Log)(nil),            // 5: chronik.backup.v1.Log
-	(*Position)(nil),       // 6: chronik.backup.v1.Position
-	(*Chain)(nil),          // 7: chronik.backup.v1.Chain
-	(*Extent)(nil),         // 8: chronik.backup.v1.Extent
-	(*v1.BackupPoint)(nil), // 9: chronik.cluster.v1.BackupPoint
-	(*v1.TierPointer)(nil), // 10: chronik.cluster.v1.TierPointer
+	(*Epoch)(nil),          // 6: chronik.backup.v1.Epoch
+	(*Position)(nil),       // 7: chronik.backup.v1.Position
+	(*Chain)(nil),          // 8: chronik.backup.v1.Chain
+	(*Extent)(nil),         // 9: chronik.backup.v1.Extent
+	(*v1.BackupPoint)(nil), // 10: chronik.cluster.v1.BackupPoint
+	(*v1.TierPointer)(nil), // 11: chronik.cluster.v1.TierPointer
 }
 var file_chronik_backup_v1_point_proto_depIdxs = []int32{
-	9,  // 0: chronik.backup.v1.Root.point:type_name -> chronik.cluster.v1.BackupPoint
+	10, // 0: chronik.backup.v1.Root.point:type_name -> chronik.cluster.v1.BackupPoint
 	1,  // 1: chronik.backup.v1.Root.writer:type_name -> chronik.backup.v1.Writer
 	2,  // 2: chronik.backup.v1.Writer.defaults:type_name -> chronik.backup.v1.Retention
 	5,  // 3: chronik.backup.v1.Index.logs:type_name -> chronik.backup.v1.Log
 	4,  // 4: chronik.backup.v1.Index.base:type_name -> chronik.backup.v1.Name
-	10, // 5: chronik.backup.v1.Log.tier:type_name -> chronik.cluster.v1.TierPointer
-	7,  // 6: chronik.backup.v1.Log.chain:type_name -> chronik.backup.v1.Chain
-	7,  // 7: chronik.backup.v1.Log.next:type_name -> chronik.backup.v1.Chain
-	6,  // 8: chronik.backup.v1.Chain.position:type_name -> chronik.backup.v1.Position
-	8,  // 9: chronik.backup.v1.Chain.extents:type_name -> chronik.backup.v1.Extent
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	11, // 5: chronik.backup.v1.Log.tier:type_name -> chronik.cluster.v1.TierPointer
+	8,  // 6: chronik.backup.v1.Log.chain:type_name -> chronik.backup.v1.Chain
+	8,  // 7: chronik.backup.v1.Log.next:type_name -> chronik.backup.v1.Chain
+	6,  // 8: chronik.backup.v1.Log.tier_epochs:type_name -> chronik.backup.v1.Epoch
+	7,  // 9: chronik.backup.v1.Chain.position:type_name -> chronik.backup.v1.Position
+	9,  // 10: chronik.backup.v1.Chain.extents:type_name -> chronik.backup.v1.Extent
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_chronik_backup_v1_point_proto_init() }
@@ -938,7 +1007,7 @@ func file_chronik_backup_v1_point_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_backup_v1_point_proto_rawDesc), len(file_chronik_backup_v1_point_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -161,6 +161,14 @@ func TestDeletingTheSourceOfARestore(t *testing.T) {
 		if r := c.restoredFrom(); r.GetSourceNeeded() || r.GetOlderPointsNeedSource() || r.GetOnlyBackup() {
 			t.Errorf("without such a point, the origin is %v", r)
 		}
+		w := &writer{cluster: c}
+		copied := slices.DeleteFunc(shared.keys(t, tiered), func(key string) bool { return !strings.HasSuffix(key, ".data") })[0]
+		content := shared.read(t, copied)
+		shared.remove(t, copied)
+		w.awaitStatus("lack tiered records")
+		wantRejected("source", "healthy backups")
+		c.Must(shared.Put(c.Ctx, copied, strings.NewReader(string(content)), int64(len(content))))
+		w.awaitStatus("")
 		c.Must(purge("source"))
 		if keys := shared.keys(t, "source/"); len(keys) > 0 {
 			t.Errorf("%q remain", keys)

@@ -40,6 +40,9 @@ func TestALostTieredObjectIsReported(t *testing.T) {
 		w.createTiered("history", 1)
 		tiered, err := w.archive.Tiered(w.Ctx, w.log(w.nextPoint(false), "history", 0))
 		testcluster.Must(t, err)
+		if got := w.log(w.nextPoint(false), "history", 0).TierEpochs; len(got) == 0 || !slices.Equal(got, tiered.Root.Epochs) {
+			t.Errorf("the point has the leader epochs %v, want %v", got, tiered.Root.Epochs)
+		}
 		key := tiered.Ranges[0].Key
 		content, err := objectstore.ReadAll(w.Ctx, w.store, key, 1<<20)
 		testcluster.Must(t, err)

@@ -3,15 +3,19 @@ package objectstore
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -154,5 +158,45 @@ func TestANodeWithoutTheSourceReportsIt(t *testing.T) {
 		c.Node(1).Properties = map[string]string{"restore.from": "file:///elsewhere"}
 		c.StartAll()
 		c.wantKeys("history", 0, history...)
+	})
+}
+
+func TestAPointIsPartialWithoutItsBorrowedObjects(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups, own := newStore("backups"), newStore("own")
+		source := start(t, setup{store: backups})
+		source.createTiered("history", 1)
+		source.backUp()
+		id := manifest.Partition{Topic: source.Image().TopicByName("history").ID}
+		objects := backups.keys(t, id.Prefix(source.Image().ClusterID()))
+		objects = slices.DeleteFunc(objects, func(key string) bool { return !strings.HasSuffix(key, ".data") })
+		source.Kill()
+
+		own.Inject(storetest.Rule{Ops: storetest.Put, Key: metadata.FormatID(id.Topic), Mode: storetest.Fail})
+		c := start(t, setup{store: own, from: backups})
+		c.awaitRestored()
+		w := &writer{c, own, archive.New(own, c.Image().ClusterID())}
+		wantPoint := func(partial bool, failure string) {
+			t.Helper()
+			time.Sleep(time.Second) // passes the pause between listings
+			c.Produce("history", 0, "new")
+			_, end := c.offsets("history", 0)
+			got := c.backUp()
+			if l := w.log(w.points()[len(w.points())-1], "history", 0); got.GetPartial() != partial || l.End != end {
+				t.Errorf("the point is %v, and ends at offset %d of %d", got, l.End, end)
+			}
+			w.awaitStatus(failure)
+		}
+		wantPoint(false, "")
+		last := objects[len(objects)-1] // the copy is stuck at the first
+		content := backups.read(t, last)
+		backups.remove(t, last)
+		wantPoint(true, last)
+		c.Must(objectstore.PutBytes(c.Ctx, backups, last, content))
+		wantPoint(false, "")
+		heal := backups.Inject(storetest.Rule{Mode: storetest.Fail, Err: objectstore.ErrDenied})
+		wantPoint(true, "not yet copied")
+		heal()
+		c.Await("a complete point", func() bool { return !c.backUp().GetPartial() })
 	})
 }
