@@ -256,10 +256,12 @@ func (d *dir) Delete(ctx context.Context, key string) error {
 		if err := d.fs.Remove(d.path(key)); err != nil {
 			return err
 		}
+		d.mount.forget(key)
 		for folder := path.Dir(key); folder != "."; folder = path.Dir(folder) {
 			if !d.removeIfEmpty(folder) {
 				break
 			}
+			d.mount.forget(folder)
 		}
 		return nil
 	})

@@ -65,10 +65,24 @@ func (m *mount) observe(key string) {
 	}
 }
 
-// checkIdentity accepts a directory that was emptied or mounted again.
+// forget drops the last sighting if the node itself has removed its entry.
+func (m *mount) forget(entry string) {
+	if seen := m.seen.Load(); seen != nil && seen.entry == entry && seen.dir == (vfs.FileID{}) {
+		m.seen.CompareAndSwap(seen, nil)
+	}
+}
+
+// checkIdentity accepts a directory that was mounted again, and one that is known to have been emptied.
 func (m *mount) checkIdentity() error {
 	seen := m.seen.Load()
 	if seen == nil || m.has(seen.entry) {
+		return nil
+	}
+	if seen.dir == (vfs.FileID{}) { // without inode numbers, an emptied directory looks like a bare mount point
+		if entries, err := m.fs.ReadDir(m.dir); err == nil && len(entries) == 0 {
+			return fmt.Errorf("%w: %s has lost all its objects; mount it again, or restart the node to use the empty directory",
+				ErrNoBucket, m.dir)
+		}
 		return nil
 	}
 	if info, err := m.fs.Stat(m.dir); err == nil && info.ID != seen.dir {

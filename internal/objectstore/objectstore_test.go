@@ -132,6 +132,27 @@ func TestADirectoryThatWasReplacedHasNoMissingObjects(t *testing.T) {
 	must(t, PutBytes(t.Context(), s, "a/b", nil))
 }
 
+func TestWithoutInodeNumbersABareDirectoryHasNoMissingObjects(t *testing.T) {
+	disk := vfstest.NewMem()
+	must(t, disk.MkdirAll("/share"))
+	s := NewDir(disk, "/share")
+	must(t, PutBytes(t.Context(), s, "a/b", nil))
+	must(t, listingError(t, s, "a/"))
+
+	must(t, errors.Join(disk.Rename("/share", "/away"), disk.MkdirAll("/share")))
+	_, getErr := s.Get(t.Context(), "a/b", 0, ToEnd)
+	for i, err := range []error{getErr, listingError(t, s, "a/"), PutBytes(t.Context(), s, "a/b", nil)} {
+		if !errors.Is(err, ErrNoBucket) || !strings.Contains(err.Error(), "mount it again") {
+			t.Errorf("request %d: %v", i, err)
+		}
+	}
+
+	must(t, errors.Join(disk.RemoveAll("/share"), disk.Rename("/away", "/share"), s.Delete(t.Context(), "a/b")))
+	if _, err := s.Get(t.Context(), "a/b", 0, ToEnd); !errors.Is(err, ErrNotFound) {
+		t.Errorf("after the node's own deletion of the last object: %v", err)
+	}
+}
+
 func TestADeletionKeepsALinkToADirectory(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("symbolic links need a privilege")
