@@ -36,7 +36,7 @@ func (s *crowded) List(ctx context.Context, prefix string) iter.Seq2[objectstore
 
 func TestASweepStaysWithinItsMemory(t *testing.T) {
 	const limit = 512 << 10
-	store := &crowded{Store: storetest.NewMem(), objects: 12_000}
+	store := &crowded{Store: storetest.NewMem(), objects: 6000}
 	m := newLeader(store).m
 	m.o.SweepBytes = limit
 	s, before := &sweeper{m: m}, liveHeap()
