@@ -35,6 +35,7 @@ type acquired struct {
 // window is the part of the log that has the next available records.
 type window struct {
 	first, last int64
+	retry       bool // the first record has returned from a backoff
 	committed   bool
 	leaderEpoch int32
 	nowMillis   int64 // the wall clock before the read
@@ -49,6 +50,7 @@ func (p *partition) window(s *session, maxRecords int) (w window, ok bool) {
 	}
 	p.confirmIfDueLocked()
 	w.first, w.last, ok = p.state.Wanted(maxRecords)
+	w.retry = p.state.Retrying(w.first)
 	w.committed, w.leaderEpoch = p.settings.ReadCommitted, p.leaderEpoch.Load()
 	w.nowMillis = p.m.o.Clock.NowMillis()
 	return w, ok && w.first < p.source.HighWatermark() && !p.source.Opening()
@@ -68,11 +70,14 @@ func (p *partition) readLog(w window, maxBytes int) (replica.ReadResult, error) 
 }
 
 // available returns the bytes that follow the first available record, up to enough. An error counts as enough,
-// so that acquire reports it.
+// so that acquire reports it. So does a due retry: a fetch may carry only one, and new records wait behind them all.
 func (p *partition) available(s *session, enough int) int {
 	w, ok := p.window(s, 1)
-	if !ok {
+	switch {
+	case !ok:
 		return 0
+	case w.retry:
+		return enough
 	}
 	r, err := p.readLog(w, enough)
 	r.Records.Release()

@@ -263,7 +263,28 @@ func TestTheLockLimitHoldsForTheRecordsOfARemovedBackoff(t *testing.T) {
 	})
 }
 
-// A fetch with MinBytes acquires only at its deadline, so it has no time for a second round either.
+// A last delivery takes a separate fetch, and new records come after it.
+func TestRetriesDoNotWaitForMinBytes(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.group[config.ShareBackoff], b.group["share.delivery.count.limit"] = "5000", "3"
+		b.produce(0, 2, 1)
+		b.coordinator.reset(delivery.Snapshot{Batches: []delivery.Batch{{Last: 1, State: delivery.Available, Deliveries: 2}}, DueBelow: 2})
+		m, f := b.member("a"), limits()
+		f.MinBytes, f.MaxWait = 1<<20, time.Minute
+		large := Request{Partitions: named(0), Fetch: f}
+		m.send(large).wantRecords("0:0-0x3")
+		m.send(large).wantRecords("0:1-1x3")
+		m.acknowledge(0, 1, delivery.Accept).wantRecords("")
+		m.send(large).wantAfter(time.Minute, "0:2-2x1")
+
+		m.acknowledge(2, 2, delivery.Release).wantRecords("")
+		c := m.send(large)
+		pass(5500 * time.Millisecond)
+		c.wantRecords("0:2-2x2")
+	})
+}
+
+// A fetch that has reached its deadline has no time for a second round.
 func TestAFetchThatCannotWaitSkipsUnreadableRetries(t *testing.T) {
 	onBroker(t, func(t *testing.T, b *broker) {
 		b.group[config.ShareBackoff] = "5000"

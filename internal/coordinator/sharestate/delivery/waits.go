@@ -101,6 +101,15 @@ func (p *Partition) NextDue() (at time.Duration, ok bool) {
 	return at, ok
 }
 
+// Retrying reports whether the available record at an offset has returned from a backoff.
+func (p *Partition) Retrying(offset int64) bool {
+	if p.Rules.Backoff.Initial == 0 {
+		return false
+	}
+	i := p.find(offset)
+	return i < len(p.spans) && p.spans[i].Deliveries > 0
+}
+
 // InBackoff returns the number of records in backoff, including those that are due but have no room yet.
 func (p *Partition) InBackoff() int64 { return p.retries.records }
 
