@@ -80,6 +80,7 @@ func (c *connection) consumeShared(ctx context.Context, s *consuming, topics kad
 	c.Kafka.AddConsumeTopics(s.topics...)
 	defer c.Kafka.LeaveGroup()
 	printed, progress, checked := 0, time.Now(), time.Now()
+	var notDue int64
 	for {
 		n, err := c.pollShared(ctx, s)
 		printed += n
@@ -104,6 +105,7 @@ func (c *connection) consumeShared(ctx context.Context, s *consuming, topics kad
 			}
 		}
 		if settled {
+			notDue = waiting.Count()
 			break
 		}
 		if stalled {
@@ -111,7 +113,7 @@ func (c *connection) consumeShared(ctx context.Context, s *consuming, topics kad
 				"check 'chronik-server group describe %s' and 'chronik-server cluster status'", idle.Round(time.Second), s.group)
 		}
 	}
-	if !existed && printed == 0 {
+	if !existed && printed == 0 && notDue == 0 {
 		c.Notef("chronik-server: by default, a new share group starts at the end; to receive earlier records, run "+
 			"'chronik-server group reset %s --topic %s --to-earliest --execute'", s.group, strings.Join(s.topics, " --topic "))
 	}

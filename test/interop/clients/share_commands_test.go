@@ -43,6 +43,8 @@ func TestConsumeShare(t *testing.T) {
 	g.expect("consume jobs -g billing --share", true, `\Ac\nd\n\z`)
 	g.expect("consume jobs -g billing --share", true, `\A\z`)
 	g.expect("consume jobs -g late --share", true, `\Achronik-server: by default, a new share group starts at the end`)
+	g.expect("config set --group delayed share.auto.offset.reset=earliest share.delivery.delay.ms=3600000", true)
+	g.expect("consume jobs -g delayed --share", true, `\Achronik-server: 4 records not due yet.*\n\z`)
 
 	g.expect("group reset audit --topic jobs --to-earliest --execute", true)
 	for line, want := range map[string]string{
