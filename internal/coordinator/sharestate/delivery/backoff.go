@@ -131,6 +131,18 @@ func (r *retries) takeDue(now time.Duration, limit int64) (due []Batch) {
 	return due
 }
 
+// firstDue returns the lowest offset that is due, or false if none is.
+func (r *retries) firstDue(now time.Duration) (offset int64, ok bool) {
+	if now < r.next {
+		return 0, false
+	}
+	i := slices.IndexFunc(r.list, func(w retry) bool { return w.due <= now })
+	if i < 0 {
+		return 0, false
+	}
+	return r.list[i].First, true
+}
+
 // takeBelow removes and returns the records below an offset.
 func (r *retries) takeBelow(offset int64) (below []Batch) {
 	whole := 0

@@ -42,13 +42,41 @@ func (p *Partition) Advance(now time.Duration) (released bool) {
 	if p.retries.records == 0 || now < p.retries.next || p.retryRoom() <= 0 {
 		return released
 	}
+	released = p.admitDue(now) || released
+	// Fetches take the lowest offsets first. Available records at higher offsets than a retry that lacks room would
+	// use up the lock limit until all such retries had passed through the rest of it.
+	if first, ok := p.retries.firstDue(now); ok && p.withdraw(now, func(s span) bool { return s.State == Available && s.First > first }) {
+		p.admitDue(now)
+	}
+	return released
+}
+
+// admitDue makes the lowest due retries available, as far as there is room. It reports whether there were any.
+func (p *Partition) admitDue(now time.Duration) bool {
 	due := p.retries.takeDue(now, p.retryRoom())
 	for _, b := range due {
 		p.spans = append(p.spans, span{Batch: b})
 	}
 	slices.SortFunc(p.spans, func(a, b span) int { return cmp.Compare(a.First, b.First) })
 	p.normalize()
-	return released || len(due) > 0
+	return len(due) > 0
+}
+
+// withdraw moves the available spans that match to the retries, where they are due at a time. It reports whether
+// there were any.
+func (p *Partition) withdraw(due time.Duration, match func(span) bool) bool {
+	var withdrawn []Batch
+	for i := range p.spans {
+		if s := &p.spans[i]; match(*s) {
+			withdrawn, s.State = append(withdrawn, s.Batch), inBackoff
+		}
+	}
+	if len(withdrawn) == 0 {
+		return false
+	}
+	p.retries.putBack(withdrawn, due)
+	p.normalize()
+	return true
 }
 
 // retryRoom returns how many records may return from their backoff. They take precedence over first deliveries,
@@ -71,16 +99,8 @@ func (p *Partition) Postpone(now, pause time.Duration, below, logEnd int64) bool
 	if p.Rules.Backoff.Initial == 0 || !slices.ContainsFunc(p.spans, unreadable) || !p.offersFrom(now, below, logEnd) {
 		return false
 	}
-	var postponed []Batch
-	for i := range p.spans {
-		if s := &p.spans[i]; unreadable(*s) {
-			postponed, s.State = append(postponed, s.Batch), inBackoff
-		}
-	}
 	p.retries.pauseBelow(below, now, now+pause)
-	p.retries.putBack(postponed, now+pause)
-	p.normalize()
-	return true
+	return p.withdraw(now+pause, unreadable)
 }
 
 // offersFrom reports whether a record from an offset to logEnd is due, be it new or a retry.

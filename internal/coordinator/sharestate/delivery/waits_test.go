@@ -232,6 +232,33 @@ func TestScatteredRetriesShareAFetchUntilTheirLastDelivery(t *testing.T) {
 	}
 }
 
+func TestLaterOffsetsLeaveTheLockLimitToEarlierRetries(t *testing.T) {
+	rules := Rules{DeliveryLimit: 10, MaxLocks: 100, LockDuration: time.Hour, MaxWaiting: 1000, Backoff: Backoff{Initial: time.Second, Max: time.Hour}}
+	for name, deliveries := range map[string]int16{"retries that were due first": 1, "first deliveries of an earlier leader": 0} {
+		p := Load(0, Snapshot{Batches: []Batch{{0, 300, Available, 3}, {301, 399, Available, deliveries}, {400, 400, Acknowledged, 1}}}, rules)
+		p.Advance(2 * time.Second)
+		var fetches []int
+		for p.StartOffset() <= 400 {
+			p.Advance(time.Minute)
+			first, last, _ := p.Wanted(100)
+			a := p.Acquire(time.Minute, Demand{Owner: 1, MaxRecords: 100, Strict: true}, []Extent{{First: first, Last: last}})
+			for _, b := range a.Ranges {
+				if _, err := p.Acknowledge(time.Minute, 1, []Ack{{b.First, b.Last, []AckType{Accept}}}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			p.BeginWrite()
+			p.EndWrite(time.Minute, true)
+			if fetches = append(fetches, a.Records); a.Records != 100 {
+				break
+			}
+		}
+		if want := []int{100, 100, 100, 100}; !slices.Equal(fetches, want) {
+			t.Errorf("with %s, the fetches have %v records, want %v", name, fetches, want)
+		}
+	}
+}
+
 func TestNewRecordsOvertakeUnreadableRetries(t *testing.T) {
 	rules := Rules{DeliveryLimit: 5, MaxLocks: 100, MaxWaiting: 100, Backoff: Backoff{Initial: time.Second}}
 	p := Load(0, Snapshot{Batches: []Batch{{0, 1, Available, 1}, {2, 9, Acknowledged, 1}}}, rules)
