@@ -47,7 +47,7 @@ type Machine struct {
 	states   map[Key]State
 	amended  map[Key]bool // states that were loaded from update records, and have no later snapshot
 	sweepDue bool         // the timer is set
-	bytes    int64        // of states
+	bytes    int64        // of states, once loaded
 	loaded   bool         // bytes is in the budget; a machine that fails to load is dropped without Unload
 }
 
@@ -189,7 +189,10 @@ func (m *Machine) TopicsDeleted(coordinator.Now) coordinator.Result {
 
 // Loaded implements coordinator.Machine. The sweep finishes what the previous coordinator left.
 func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
-	m.loaded = true
+	m.loaded, m.bytes = true, 0
+	for key, s := range m.states {
+		m.bytes += s.bytes(key)
+	}
 	m.o.Budget.Charge(m.bytes)
 	return coordinator.Result{Timers: m.sweepAfter(SweepInterval)}
 }
@@ -261,22 +264,26 @@ func (m *Machine) Apply(r coordinator.Record) error {
 	return nil
 }
 
-// set replaces the state of a key, or removes it if s is nil.
+// set replaces the state of a key, or removes it if s is nil. It measures nothing during a load, because that
+// would scan a large snapshot for each of its updates.
 func (m *Machine) set(key Key, s *State) {
 	var growth int64
-	if old, found := m.states[key]; found {
+	if old, found := m.states[key]; found && m.loaded {
 		growth -= old.bytes(key)
 	}
 	if s == nil {
 		delete(m.states, key)
 	} else {
 		m.states[key] = *s
+	}
+	if !m.loaded {
+		return
+	}
+	if s != nil {
 		growth += s.bytes(key)
 	}
 	m.bytes += growth
-	if m.loaded {
-		m.o.Budget.Charge(growth)
-	}
+	m.o.Budget.Charge(growth)
 }
 
 // Committed implements coordinator.Machine. All replies wait for their commit, so the machine needs no journal.

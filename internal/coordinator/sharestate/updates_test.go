@@ -91,6 +91,29 @@ func TestMergeDecidesEachOffset(t *testing.T) {
 	}
 }
 
+// Each merge allocates, and can move the rest of the snapshot.
+func TestNearbyChangesOfALargeSnapshotShareAMerge(t *testing.T) {
+	var large, changes, want []delivery.Batch
+	for i := range int64(3000) {
+		failed := delivery.Batch{First: 3 * i, Last: 3*i + 1, Deliveries: 1}
+		large = append(large, failed)
+		if i%1000 < 300 {
+			accepted := delivery.Batch{First: 3 * i, Last: 3 * i, State: delivery.Acknowledged, Deliveries: 2}
+			changes, want = append(changes, accepted), append(want, accepted)
+			failed.First++
+		}
+		want = append(want, failed)
+	}
+	var s delivery.Snapshot
+	allocations := testing.AllocsPerRun(1, func() {
+		s = delivery.Snapshot{Batches: slices.Clone(large)}
+		s.Amend(delivery.Snapshot{Batches: changes})
+	})
+	if equal := slices.Equal(s.Batches, want); !equal || allocations > 100 {
+		t.Errorf("%d changes took %v allocations; the result is correct: %t", len(changes), allocations, equal)
+	}
+}
+
 func TestALeadersUpdatesAreFencedAndReplayed(t *testing.T) {
 	r := newRig(t)
 	r.expect(nil, r.m.Initialize(now, key, 3, delivery.Snapshot{DueBelow: 9}, r.done))

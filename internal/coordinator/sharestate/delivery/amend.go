@@ -13,9 +13,7 @@ func (s *Snapshot) Amend(update Snapshot) {
 	if update.StartOffset != NoOffset {
 		s.StartOffset = update.StartOffset
 	}
-	for _, b := range update.Batches {
-		s.overlay(b)
-	}
+	s.overlay(update.Batches...)
 	s.Batches = skipBelow(s.StartOffset, s.Batches)
 	if len(s.Batches) > 0 {
 		s.Batches[0].First = max(s.Batches[0].First, s.StartOffset)
@@ -38,10 +36,23 @@ func (s *Snapshot) CompletedAfter(update Snapshot) int64 {
 	return n
 }
 
-// overlay merges a batch with those that it overlaps or touches.
-func (s *Snapshot) overlay(b Batch) {
-	from, to := s.touching(b)
-	s.Batches = slices.Replace(s.Batches, from, to, merge(s.Batches[from:to], []Batch{b})...)
+// overlay merges ascending and disjoint batches with those that they overlap or touch. A merge can move all later
+// batches of a large snapshot, so changes that are close together share one.
+func (s *Snapshot) overlay(changes ...Batch) {
+	const near = 256 // unchanged batches between two changes
+	for len(changes) > 0 {
+		from, to := s.touching(changes[0])
+		n := 1
+		for ; n < len(changes); n++ {
+			nextFrom, nextTo := s.touching(changes[n])
+			if nextFrom > to+near {
+				break
+			}
+			to = nextTo
+		}
+		s.Batches = slices.Replace(s.Batches, from, to, merge(s.Batches[from:to], changes[:n])...)
+		changes = changes[n:]
+	}
 }
 
 // touching returns the indexes of the batches that b overlaps or touches.
