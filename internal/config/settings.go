@@ -123,6 +123,7 @@ type Settings struct {
 	LogRetentionMinutes      int32         // log.retention.minutes
 	LogRetentionHours        int32         // log.retention.hours
 	LogRetentionBytes        int64         // log.retention.bytes; -1 for no limit
+	LogFutureTimestamps      string        // log.retention.future.timestamps
 	LogRetentionCheck        time.Duration // log.retention.check.interval.ms
 	LogCleanupPolicy         []string      // log.cleanup.policy
 	LogIndexSizeMaxBytes     int32         // log.index.size.max.bytes
@@ -239,6 +240,7 @@ type Topic struct {
 	FlushMillis              int64    // flush.ms
 	RetentionBytes           int64    // retention.bytes; -1 for no limit
 	RetentionMillis          int64    // retention.ms; -1 for ever
+	FutureTimestamps         string   // retention.future.timestamps: auto, trust, ignore
 	FileDeleteDelayMillis    int64    // file.delete.delay.ms
 	TimestampType            string   // message.timestamp.type: CreateTime, LogAppendTime
 	TimestampBeforeMaxMillis int64    // message.timestamp.before.max.ms

@@ -180,6 +180,11 @@ func retentionProperties() []Property {
 			field: func(s *Settings) any { return &s.LogRetentionBytes },
 		},
 		{
+			Name: "log.retention.future.timestamps", Type: String, Default: "auto", Own: true, Limit: oneOf("auto", "trust", "ignore"), Change: ClusterWide,
+			Doc:   "The default retention.future.timestamps of topics.",
+			field: func(s *Settings) any { return &s.LogFutureTimestamps },
+		},
+		{
 			Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Limit: atLeast(1),
 			Doc:   "The interval between retention checks.",
 			field: func(s *Settings) any { return &s.LogRetentionCheck },

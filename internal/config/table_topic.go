@@ -157,6 +157,14 @@ func topicRetentionProperties() []Property {
 			topic: func(t *Topic) any { return &t.RetentionBytes }, from: func(s *Settings) any { return &s.LogRetentionBytes },
 		},
 		{
+			Name: "retention.future.timestamps", Type: String, Own: true, Limit: oneOf("auto", "trust", "ignore"),
+			Synonyms: []string{"log.retention.future.timestamps"},
+			Doc: "How retention.ms and min.compaction.lag.ms treat a timestamp more than an hour in the future. trust keeps its " +
+				"segment and all later ones until it has expired, as Kafka does. ignore counts from the segment's last write. " +
+				"auto is trust in a cluster that was imported from Kafka, and otherwise ignore.",
+			topic: func(t *Topic) any { return &t.FutureTimestamps }, from: func(s *Settings) any { return &s.LogFutureTimestamps },
+		},
+		{
 			Name: "delete.retention.ms", Type: Long, Limit: atLeast(0), Synonyms: []string{"log.cleaner.delete.retention.ms"},
 			Doc:   "How long compaction retains tombstones.",
 			topic: func(t *Topic) any { return &t.DeleteRetentionMillis }, from: func(s *Settings) any { return &s.CleanerDeleteRetention },

@@ -65,6 +65,12 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 	return t
 }
 
+// TrustsFuture reports whether a timestamp far in the future delays retention and compaction. imported is whether the
+// cluster was imported from Kafka.
+func (t *Topic) TrustsFuture(imported bool) bool {
+	return t.FutureTimestamps == "trust" || t.FutureTimestamps == "auto" && imported
+}
+
 // DefaultTopic returns the settings of a topic on a broker without any configuration.
 func DefaultTopic() Topic {
 	defaults := map[string]string{}

@@ -80,6 +80,7 @@ var (
 		"cleanup.policy": true, "min.insync.replicas": true, "message.timestamp.type": true, "produce.validation": true, "write.caching": true, "remote.storage.enable": true,
 		"leader.replication.throttled.replicas": true, "follower.replication.throttled.replicas": true,
 		"local.retention.ms": true, "local.retention.bytes": true, "remote.copy.lag.ms": true, "remote.copy.lag.bytes": true, "remote.log.delete.on.disable": true,
+		"retention.future.timestamps": true,
 	}
 	brokerMethods = map[string]bool{
 		"kafka.port": true, "bind.addr": true, "advertised.addr": true, "raft.addr": true, // addresses: Listeners, RaftListenAddr

@@ -8,9 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
-// checkFutureTimestamps reports the topics whose records Chronik's retention would delete before Kafka's. Kafka keeps a
-// segment, and all later ones, until its greatest timestamp has expired. Chronik distrusts a timestamp that is more than an
-// hour ahead, and uses the time of the last write instead.
+// checkFutureTimestamps reports the topics whose retention a timestamp in the future delays. Kafka keeps a segment, and all
+// later ones, until its greatest timestamp has expired. So does an imported cluster, unless the operator chooses otherwise.
 func (p *Plan) checkFutureTimestamps() {
 	limit := clock.Wall{}.NowMillis() + time.Hour.Milliseconds()
 	inFuture := func(s *segmentPlan) bool { return s.newest > limit }
@@ -25,7 +24,7 @@ func (p *Plan) checkFutureTimestamps() {
 	}
 	slices.Sort(topics)
 	for _, topic := range slices.Compact(topics) {
-		p.Findings.note(Changed, "topic "+topic, "it has timestamps in the future, for which Kafka delays retention; Chronik counts from the "+
-			"time of the write and may delete those records immediately; to keep them, set retention.ms=-1 before the import")
+		p.Findings.note(Kept, "topic "+topic, "it has timestamps in the future, which delay its retention as in Kafka; "+
+			"to count from the time of the write instead, set retention.future.timestamps=ignore after the import")
 	}
 }

@@ -154,7 +154,7 @@ func TestFutureTimestampsThatDelayKafkasRetentionAreReported(t *testing.T) {
 		c.change(f)
 		findings := f.check(Quick).Findings
 		f.ok(findings.Err())
-		if got := slices.ContainsFunc(findings, func(x Finding) bool { return x.Outcome == Changed && x.Subject == "topic orders" }); got != c.want {
+		if got := slices.ContainsFunc(findings, func(x Finding) bool { return x.Outcome == Kept && x.Subject == "topic orders" }); got != c.want {
 			t.Errorf("%s: findings %v", name, findings)
 		}
 	}

@@ -30,7 +30,7 @@ type Setting struct {
 var tuningProperties = []string{
 	"segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "preallocate",
 	"file.delete.delay.ms", "min.cleanable.dirty.ratio", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
-	"max.decompressed.message.bytes", "produce.validation", "errors.deadletterqueue.group.enable",
+	"max.decompressed.message.bytes", "produce.validation", "errors.deadletterqueue.group.enable", "retention.future.timestamps",
 }
 
 const (

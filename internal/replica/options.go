@@ -35,6 +35,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 		o.RetentionMillis, o.RetentionBytes = retention(t.RetentionMillis), retention(t.RetentionBytes)
 	}
 	img := m.img.Load()
+	o.TrustFuture = t.TrustsFuture(img.KafkaOrigin() != nil)
 	topic := img.TopicByName(name)
 	if topic != nil && topic.Restore != nil {
 		o.RetainUntil = img.PausedUntil(topic, m.opts.RestorePause())

@@ -425,6 +425,29 @@ func TestRetentionDoesNotBelieveTheFuture(t *testing.T) {
 	}
 }
 
+func TestATrustedFutureTimestampDelaysRetentionAndCompaction(t *testing.T) {
+	hour := time.Hour.Milliseconds()
+	now := clock.NewManual(time.Now().UnixMilli())
+	d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Clock = now })
+	l := createLog(t, d, "orders", LogOptions{RetentionMillis: hour, MinCompactionLagMillis: hour, SegmentBytes: 300, TrustFuture: true})
+	for range 4 {
+		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, valueSize: 100, timestamp: now.NowMillis() + 10*hour}))
+	}
+	mustFlush(t, d)
+	l.SetRetentionBound(4)
+	now.Add(2 * time.Hour)
+	d.retain(t.Context(), now.NowMillis())
+	plan := cleaningPlan{options: l.Options(), now: now.NowMillis()}
+	if cleanable := plan.takeDirty(l.segmentsCopy()[0], true); l.Start() != 0 || cleanable {
+		t.Errorf("start %d and cleanable %t before the timestamp has expired", l.Start(), cleanable)
+	}
+	now.Add(10 * time.Hour)
+	d.retain(t.Context(), now.NowMillis())
+	if l.Start() != 4 {
+		t.Errorf("start %d after the timestamp has expired", l.Start())
+	}
+}
+
 // After a jump of the wall clock retention leaves out a run, and deletes no young records.
 func TestRetentionAndClockJumps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

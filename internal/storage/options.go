@@ -52,6 +52,9 @@ type LogOptions struct {
 	RetentionBytes  int64         // retention.bytes; -1 or 0 for no limit; see RetainNothing
 	FileDeleteDelay time.Duration // file.delete.delay.ms; 0 deletes files as soon as possible
 
+	// TrustFuture makes a timestamp far in the future delay retention and compaction, as in Kafka. Otherwise such a
+	// segment's age counts from its last write.
+	TrustFuture bool
 	// RetainUntil is the time, in Unix milliseconds, before which retention ignores RetentionMillis and
 	// RetentionBytes. It does not delay the local retention of a tiered log; package tier applies it to the
 	// remote records instead.

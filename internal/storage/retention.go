@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"time"
 )
@@ -190,14 +191,18 @@ func (s *logSegment) expired(o *LogOptions, now int64) bool {
 }
 
 // newest returns the time of the segment's newest record: its greatest timestamp, or the time of the last write
-// if that timestamp is missing, unreadable or implausibly far in the future.
+// if that timestamp is missing, unreadable or implausibly far in the future (see LogOptions.TrustFuture).
 //
 // old is the cutoff time with which the caller compares the result. If the file was written at or after the
 // cutoff, but the batch headers have no plausible timestamp that late, the headers may be wrong. newest then
 // uses the records' own timestamps, or the last write if a batch has none.
 func (s *logSegment) newest(now, old int64) int64 {
+	limit := now + clockTolerance.Milliseconds()
+	if s.log.Options().TrustFuture {
+		limit = math.MaxInt64
+	}
 	greatest, err := s.greatestTimestamp()
-	trusted := err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= now+clockTolerance.Milliseconds()
+	trusted := err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= limit
 	if trusted && greatest.Timestamp >= old {
 		return greatest.Timestamp
 	}
@@ -206,7 +211,7 @@ func (s *logSegment) newest(now, old int64) int64 {
 		if err = s.indexTimes(); err == nil {
 			greatest, err = s.greatestTimestamp()
 		}
-		trusted = err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= now+clockTolerance.Milliseconds() && s.headerTimes.Load()&timesMissing == 0
+		trusted = err == nil && greatest.Timestamp >= 0 && greatest.Timestamp <= limit && s.headerTimes.Load()&timesMissing == 0
 	}
 	if trusted {
 		return greatest.Timestamp

@@ -89,12 +89,16 @@ func (t *translator) cluster() {
 }
 
 func (t *translator) brokerDefaults(settings map[string]string) {
-	const backup = "backup.enable"
+	const backup, future = "backup.enable", "log.retention.future.timestamps"
 	for _, name := range slices.Sorted(maps.Keys(t.inherited)) {
 		if _, set := settings[name]; !set {
 			t.log.Info("using a setting of the source's static configuration", "name", name, "value", t.inherited[name])
 			settings[name] = t.inherited[name]
 		}
+	}
+	// The restored cluster does not count as imported, so auto would change its meaning.
+	if t.image.KafkaOrigin() != nil && (settings[future] == "" || settings[future] == "auto") {
+		settings[future] = "trust"
 	}
 	if _, set := settings[backup]; set && t.requireStore() != nil {
 		t.log.Warn("restored cluster writes no backups", "reason", t.requireStore(), "advice", "then set "+backup+"=true")

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 var topicID = metadata.ID{1}
@@ -85,5 +86,16 @@ func TestTheNewReplicasConfirmAPendingTruncation(t *testing.T) {
 	}, &point.Log{Topic: topicID, End: 5, Stale: true}).Partition(topicID, 0).Mirror()
 	if got.GetPoint().GetOffset() != 3 || !slices.Equal(got.GetUnconfirmed(), []int32{7}) {
 		t.Errorf("the partition has the state %v", got)
+	}
+}
+
+func TestAnImportedSourceKeepsTrustingFutureTimestamps(t *testing.T) {
+	const name = "log.retention.future.timestamps"
+	imported := metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{})
+	chosen := metadata.Resource{Type: metadata.ResourceBroker, Configs: map[string]string{name: "ignore"}}
+	for want, records := range map[string][]*metadata.Record{"": nil, "trust": {imported}, "ignore": {imported, chosen.Record()}} {
+		if got := seedWith(t, records).Config(metadata.ResourceBroker, "")[name]; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
