@@ -56,7 +56,7 @@ func automatic(img *metadata.Image, static kafkadata.Defaults, name, state strin
 func describe(img *metadata.Image) map[string]string {
 	all := map[string]string{}
 	for t := range img.Topics() {
-		all["topic "+t.Name] = fmt.Sprint(t.ID, len(t.Partitions), t.Configs)
+		all["topic "+t.Name] = fmt.Sprint(t.ID, replicationFactors(t), t.Configs)
 	}
 	for _, r := range img.Resources() {
 		for name, value := range r.Configs {
@@ -77,6 +77,14 @@ func describe(img *metadata.Image) map[string]string {
 		all["user "+c.User] += fmt.Sprintln(c.Mechanism, c.StoredKey)
 	}
 	return all
+}
+
+// replicationFactors returns the number of replicas of each partition, as it will be after any reassignment.
+func replicationFactors(t *metadata.Topic) (factors []int) {
+	for _, p := range t.Partitions {
+		factors = append(factors, len(p.Replicas)-len(p.Removing))
+	}
+	return factors
 }
 
 func describeEntity(e metadata.QuotaEntity) string {

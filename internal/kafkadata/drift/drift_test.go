@@ -75,3 +75,21 @@ func TestChangesToWhatTheClusterCreatesAreListed(t *testing.T) {
 		t.Errorf("a value that differs from the static one gives %q, want %q", got, want)
 	}
 }
+
+func TestANewReplicationFactorIsListed(t *testing.T) {
+	with := func(p metadata.Partition) *metadata.Image {
+		p.Leader, p.ISR, p.Directories = metadata.NoLeader, []int32{1}, make([]metadata.ID, len(p.Replicas))
+		img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+			metadata.TopicRecord(metadata.ID{1}, "t"), metadata.PartitionRecord(metadata.ID{1}, &p),
+		})
+		return img
+	}
+	moving := with(metadata.Partition{Replicas: []int32{1, 3, 2}, Adding: []int32{3}, Removing: []int32{2}})
+	if got := Since(moving, with(metadata.Partition{Replicas: []int32{1, 3}}), 1, static).Changes; got != nil {
+		t.Errorf("the end of Kafka's reassignment is listed: %q", got)
+	}
+	if got := Since(moving, with(metadata.Partition{Replicas: []int32{1, 2, 3}}), 1, static).Changes; !slices.Equal(got, []string{"changed topic t"}) {
+		t.Errorf("got %q", got)
+	}
+}
