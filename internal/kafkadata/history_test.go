@@ -3,6 +3,7 @@ package kafkadata
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -156,6 +157,35 @@ func TestFutureTimestampsThatDelayKafkasRetentionAreReported(t *testing.T) {
 		f.ok(findings.Err())
 		if got := slices.ContainsFunc(findings, func(x Finding) bool { return x.Outcome == Kept && x.Subject == "topic orders" }); got != c.want {
 			t.Errorf("%s: findings %v", name, findings)
+		}
+	}
+}
+
+func TestRecordsThatKafkaKeptPastTheRetentionBlock(t *testing.T) {
+	const day = 24 * 60 * 60 * 1000
+	b := record.NewBuilder()
+	b.LeaderEpoch = 1
+	b.Add(firstTime-10*day, nil, nil) // Kafka was last active at firstTime
+	old := must(b.Build())
+	for name, c := range map[string]struct {
+		retention, watermark, written int64
+		want                          bool
+	}{
+		"overdue":             {7 * day, 1, firstTime - 10*day, true},
+		"copied":              {7 * day, 1, firstTime + day, true},
+		"just written":        {7 * day, 1, firstTime - 1000, false},
+		"just expired":        {10*day - 1000, 1, firstTime - 10*day, false},
+		"above the watermark": {7 * day, 0, firstTime - 10*day, false},
+		"not inherited":       {-1, 1, firstTime - 10*day, false},
+	} {
+		f := newFixture(t)
+		f.segment(0, old)
+		f.checkpoint(watermarksName, c.watermark)
+		f.ok(f.fs.SetModTime(f.path(ordersFile(0, logSuffix)), time.UnixMilli(c.written)))
+		plan := f.check(Quick)
+		plan.CheckRetention(func(string) int64 { return c.retention }, 5*time.Minute)
+		if err := plan.Findings.Err(); (err != nil) != c.want {
+			t.Errorf("%s: got error %v", name, err)
 		}
 	}
 }

@@ -17,6 +17,7 @@ type Log struct {
 	Image    *Image
 	Snapshot Position // where the replay started; zero without a snapshot
 	End      Position // after the last intact batch
+	Millis   int64    // the time of that batch, or 0 if the snapshot is all there is
 
 	// The image omits the following data.
 	IncompleteSnapshots []error // for each newer snapshot, why it is unusable
@@ -155,7 +156,7 @@ func (r *replayer) batch(b record.Batch) error {
 		return fmt.Errorf("%w: offset %d in epoch %d follows offset %d in epoch %d",
 			ErrInconsistent, b.BaseOffset(), end.Epoch, r.End.Offset-1, r.End.Epoch)
 	}
-	r.End = end
+	r.End, r.Millis = end, b.MaxTimestamp()
 	return eachRecord(b, r.Snapshot.Offset, r.apply) // a snapshot can end inside a batch
 }
 

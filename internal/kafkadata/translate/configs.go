@@ -79,6 +79,8 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		t.block(subject, "it uses Kafka's tiered storage, whose remote segments Chronik cannot read",
 			"copy its records to an untiered topic and delete it, or migrate by mirroring, "+
 				"which needs disk space for the topic's whole history on every replica")
+	case p.Type == config.Class && p.Change == config.PerBroker && invalid != nil: // Kafka has loaded it, and it decides who a user is
+		t.block(subject, invalid.Error(), "move its users to a built-in class, and "+deleteSetting)
 	case p.NoEffect != "" && (static || invalid != nil):
 		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
 	case static:

@@ -70,7 +70,7 @@ func TestAnACLThatKafkaNeverMatchesIsReported(t *testing.T) {
 		entry := kraft.AccessControlEntry{
 			ID: kraft.UUID{1}, ResourceType: 2, ResourceName: "t", PatternType: 3, Principal: "User:ann", Host: host, Operation: 3, PermissionType: 3,
 		}
-		image, findings := Metadata(replayed(t, entry), nil)
+		image, findings := Metadata(replayed(t, kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: newestLevel}, entry), nil)
 		if has(findings, kafkadata.Changed, "it takes effect") != want || image.ACLs().Len() != 1 {
 			t.Errorf("%s: findings %v", host, findings)
 		}

@@ -17,8 +17,11 @@ import (
 // Levels of Kafka's metadata.version.
 const (
 	level37     = 15 // 3.7-IV0
+	level39     = 21 // 3.9-IV0
 	level40     = 22 // 4.0-IV0
 	newestLevel = 33 // of Kafka 4.4.0
+
+	levelNetworkACLs = 32
 )
 
 // report collects findings.

@@ -25,16 +25,26 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 		}
 	}
 	// A running node skips a dynamic value that conflicts, although it may be all that prevents retention.
-	effective, err := cfg.With(config.Dynamic{
-		ClusterDefault: image.Config(metadata.ResourceBroker, ""), Broker: image.Config(metadata.ResourceBroker, fmt.Sprint(cfg.NodeID)),
-	})
+	effective, err := withDynamic(cfg, image)
 	if err != nil {
 		r.block("dynamic broker configuration", err.Error(), "correct it in Kafka with kafka-configs --alter")
-		effective = cfg
 	}
 	r.changedDefaults(effective, image)
 	r.controllerSettings(effective)
+	r.dormantSettings(effective, image)
+	if n := image.ACLs().Len(); n > 0 && cfg.Rights() == nil && cfg.HasRole(config.RoleBroker) {
+		r.add(kafkadata.Changed, "authorizer.class.name", "it is not set, so this broker enforces none of the %d ACLs; set it if Kafka "+
+			"has an authorizer on the controllers, or gets one from --override", n)
+	}
 	return r.findings
+}
+
+// withDynamic returns cfg itself with an error.
+func withDynamic(cfg *config.Config, image *metadata.Image) (*config.Config, error) {
+	effective, err := cfg.With(config.Dynamic{
+		ClusterDefault: image.Config(metadata.ResourceBroker, ""), Broker: image.Config(metadata.ResourceBroker, fmt.Sprint(cfg.NodeID)),
+	})
+	return cmp.Or(effective, cfg), err
 }
 
 func (r *report) changedDefaults(cfg *config.Config, image *metadata.Image) {
@@ -60,10 +70,12 @@ func (r *report) changedDefaults(cfg *config.Config, image *metadata.Image) {
 }
 
 // ranKafka3 reports whether the imported cluster's metadata.version is below Kafka 4.0.
-func ranKafka3(image *metadata.Image) bool {
+func ranKafka3(image *metadata.Image) bool { return ranBelow(image, level40) }
+
+func ranBelow(image *metadata.Image, level int32) bool {
 	for _, f := range image.KafkaOrigin().GetFeatures() {
 		if f.GetName() == metadata.MetadataVersion {
-			return f.GetLevel() < level40
+			return f.GetLevel() < level
 		}
 	}
 	return false

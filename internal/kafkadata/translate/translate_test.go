@@ -56,6 +56,7 @@ func TestBlocking(t *testing.T) {
 		"retention.ms":          setting(config.KindTopic, "orders", "retention.ms=forever"),
 		"ssl.keystore.password": setting(config.KindBroker, "1", "listener.name.tls.ssl.keystore.password=secret"),
 		"sasl.jaas.config":      setting(config.KindBroker, "1", "listener.name.tls.plain.sasl.jaas.config=secret"),
+		"custom classes":        setting(config.KindBroker, "1", "listener.name.tls.principal.builder.class=com.example.Builder"),
 		"same on all brokers":   setting(config.KindBroker, "1", "min.insync.replicas=3"),
 		"greater than 0":        kraft.ClientQuota{Entity: []kraft.QuotaEntity{{EntityType: "client-id"}}, Key: "producer_byte_rate"},
 		"ACL":                   kraft.AccessControlEntry{ResourceType: 99},

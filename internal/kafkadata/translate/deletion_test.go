@@ -1,0 +1,76 @@
+package translate
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+func loadProperties(t *testing.T, content string, environ ...string) *config.Config {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte("num.partitions=1\n"+content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(config.Sources{File: file, Environ: environ, Translator: kafkaconf.Translator(kafkaconf.Host{})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+func TestInheritedRetention(t *testing.T) {
+	const hour = "log.retention.hours=1"
+	for name, c := range map[string]struct {
+		file    string
+		environ []string
+		records []any
+		want    int64
+	}{
+		"default":         {want: 604_800_000},
+		"Kafka's file":    {file: hour, want: 3_600_000},
+		"chosen":          {file: hour, environ: []string{"CHRONIK_LOG_RETENTION_MS=5"}, want: -1},
+		"cluster default": {records: []any{setting(config.KindBroker, "", "log.retention.ms=5")}, want: 5},
+		"topic":           {records: []any{setting(config.KindTopic, "orders", "retention.ms=5")}, want: -1},
+		"compacted":       {file: "log.cleanup.policy=compact", want: -1},
+	} {
+		image, _ := Metadata(replayed(t, c.records...), nil)
+		if got := InheritedRetention(loadProperties(t, c.file, c.environ...), image)("orders"); got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestWhatStartsOrStopsToApplyIsReported(t *testing.T) {
+	level := func(n int16) any { return kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: n} }
+	unclean, both := setting(config.KindTopic, "orders", "unclean.leader.election.enable=true"), setting(config.KindTopic, "orders", "cleanup.policy=compact,delete")
+	network := kraft.AccessControlEntry{
+		ResourceType: 2, ResourceName: "orders", PatternType: 3, Principal: "User:ann", Host: "10.0.0.0/8", Operation: 3, PermissionType: 3,
+	}
+	for _, c := range []struct {
+		text, file string
+		records    []any
+		want       bool
+	}{
+		{"stale replica", "", []any{level(20), unclean}, true},
+		{"stale replica", "", []any{level(21), unclean}, false},
+		{"disabled cleaner", "log.cleaner.enable=false", []any{both}, true},
+		{"disabled cleaner", "", []any{both}, false},
+		{"with a network", "", []any{network}, true},
+		{"with a network", "", []any{level(32), network}, false},
+		{"none of the 1 ACLs", "", []any{network}, true},
+		{"none of the 1 ACLs", "authorizer.class.name=" + config.StandardAuthorizer, []any{network}, false},
+	} {
+		image, findings := Metadata(replayed(t, c.records...), nil)
+		findings = append(findings, Settings(loadProperties(t, c.file), image)...)
+		if has(findings, kafkadata.Changed, c.text) != c.want {
+			t.Errorf("%+v: findings %v", c, findings)
+		}
+	}
+}
