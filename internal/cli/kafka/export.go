@@ -107,7 +107,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	findings = append(findings, export.StaticSettings(cfg, snapshot)...)
+	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), export.StaticSettings(cfg, snapshot))
 	blocked := export.Blocked(findings)
 	if err := cmp.Or(printFindings(e.Globals, findings, exportResult{blocked == nil, findings}, e.format), blocked); err != nil {
 		return err

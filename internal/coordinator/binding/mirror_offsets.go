@@ -71,12 +71,7 @@ func (g *Groups) failoverPoint(tp group.TopicPartition) (group.FailoverPoint, bo
 	if !g.mirrored.Load() {
 		return group.FailoverPoint{}, false
 	}
-	t := g.Image().TopicByName(tp.Topic)
-	if t == nil || t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
-		return group.FailoverPoint{}, false
-	}
-	point := t.Partitions[tp.Partition].Mirror().GetPoint()
-	return group.FailoverPoint{Offset: point.GetOffset(), LeaderEpoch: point.GetLeaderEpoch(), Millis: t.Mirror.GetSinceMs()}, point != nil
+	return group.FindFailoverPoint(g.Image(), tp)
 }
 
 // CopyOffsets stores the offsets of a mirror's source in the groups that this broker coordinates.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 var (
@@ -145,15 +147,30 @@ type FailoverPoint struct {
 	Millis      int64
 }
 
+// FindFailoverPoint returns the point of a partition, if it was failed over.
+func FindFailoverPoint(img *metadata.Image, tp TopicPartition) (_ FailoverPoint, found bool) {
+	t := img.TopicByName(tp.Topic)
+	if t == nil || t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
+		return FailoverPoint{}, false
+	}
+	point := t.Partitions[tp.Partition].Mirror().GetPoint()
+	return FailoverPoint{Offset: point.GetOffset(), LeaderEpoch: point.GetLeaderEpoch(), Millis: t.Mirror.GetSinceMs()}, point != nil
+}
+
+// Limits reports whether an offset was stored before the failover, and lies beyond the copy.
+func (p FailoverPoint) Limits(c *Committed) bool {
+	afterCutover := c.Replaced != nil && !c.Local // a client has committed it
+	return !afterCutover && c.CommitMillis < p.Millis && c.Offset > p.Offset
+}
+
 // limitToFailover lowers an offset that was stored before a failover to the end of the copy. An unclean election may have
 // cut the copy below it, and the group would then skip the new records at those offsets. The stored offset is left as it
 // is, so that a failover needs no coordinator.
 func (m *Machine) limitToFailover(c *Committed) {
-	if m.o.FailoverPoint == nil || c.Replaced != nil && !c.Local { // a client has committed it after the cutover
+	if m.o.FailoverPoint == nil {
 		return
 	}
-	point, found := m.o.FailoverPoint(c.TopicPartition)
-	if found && c.CommitMillis < point.Millis && c.Offset > point.Offset {
+	if point, found := m.o.FailoverPoint(c.TopicPartition); found && point.Limits(c) {
 		c.Offset, c.LeaderEpoch = point.Offset, point.LeaderEpoch
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -25,6 +26,7 @@ const (
 	metadataTopic = "__cluster_metadata"
 
 	restartRemedy = "start Chronik on all nodes, wait until 'chronik-server cluster status' is healthy, and shut it down cleanly"
+	repairRemedy  = "start Chronik, and repair the log as in docs/operations/corruption.md"
 )
 
 var (
@@ -174,6 +176,33 @@ func (n *Node) checkLogs(r *report, image *kraft.Image) {
 		}
 	}
 	r.add(kafkadata.Kept, fmt.Sprint("node ", n.ID), fmt.Sprintf("%d logs", len(n.Logs)), "")
+}
+
+// walkLed visits the records of a partition, if this node has the replica that Kafka will elect.
+func (n *Node) walkLed(topic string, p kraft.Partition, visit func(record.Record) error) (led bool, err error) {
+	if !slices.Contains(p.ISR, n.ID) {
+		return false, nil
+	}
+	return n.walk(topic, p, visit)
+}
+
+// walk visits the records of this node's replica of a partition, if it has one.
+func (n *Node) walk(topic string, p kraft.Partition, visit func(record.Record) error) (found bool, err error) {
+	id := storage.LogID{Topic: topic, Partition: p.PartitionID, TopicID: p.TopicID}
+	if !slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID == id }) {
+		return false, nil
+	}
+	files, err := n.fs.ReadDir(n.path(id.String()))
+	for _, info := range files {
+		if filepath.Ext(info.Name) != ".log" {
+			continue
+		}
+		name := filepath.Join(n.path(id.String()), info.Name)
+		if err := kafkadata.WalkSegment(n.fs, name, info.Size, visit); err != nil {
+			return true, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return true, err
 }
 
 func (n *Node) checkDataDir(r *report) error {

@@ -3,15 +3,12 @@ package export
 import (
 	"bytes"
 	"fmt"
-	"path/filepath"
-	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // schemasName is the file with the schemas for Confluent's registry. Kafka ignores it.
@@ -53,27 +50,13 @@ func (n *Node) writeSchemas(image *kraft.Image) error {
 // schemas returns nil unless this node has the replica of the registry's topic that is sure to be complete.
 func (n *Node) schemas(image *kraft.Image) (content []byte, unnormalized []string, err error) {
 	p := registryPartition(image)
-	id := storage.LogID{Topic: metadata.SchemaRegistryTopic, TopicID: p.TopicID}
-	if !slices.Contains(p.ISR, n.ID) || !slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID == id }) {
-		return nil, nil, nil
-	}
-	files, err := n.fs.ReadDir(n.path(id.String()))
-	if err != nil {
-		return nil, nil, err
-	}
 	var records []coordinator.Record
-	collect := func(r record.Record) error {
+	led, err := n.walkLed(metadata.SchemaRegistryTopic, p, func(r record.Record) error {
 		records = append(records, coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
 		return nil
-	}
-	for _, info := range files {
-		if filepath.Ext(info.Name) != ".log" {
-			continue
-		}
-		name := filepath.Join(n.path(id.String()), info.Name)
-		if err := kafkadata.WalkSegment(n.fs, name, info.Size, collect); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", name, err)
-		}
+	})
+	if !led || err != nil {
+		return nil, nil, err
 	}
 	return n.EncodeSchemas(records, p.LeaderEpoch)
 }

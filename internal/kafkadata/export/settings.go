@@ -19,15 +19,19 @@ import (
 // maxDecompressedBytes is the highest limit that Kafka accepts. Chronik caps the limit far below it.
 const maxDecompressedBytes = math.MaxInt32 - 8
 
+const onlyTiering = "which only tiered storage uses"
+
 // unusable has the dynamic broker settings that could make Kafka reject all others, with the reason. It compares
 // the limits of tiered storage even if that is disabled.
 var unusable = map[string]string{
 	"metric.reporters":          "whose classes Kafka may lack",
 	"config.providers":          "whose classes Kafka may lack",
-	"log.local.retention.ms":    "which only tiered storage uses",
-	"log.local.retention.bytes": "which only tiered storage uses",
-	"log.remote.copy.lag.ms":    "which only tiered storage uses",
-	"log.remote.copy.lag.bytes": "which only tiered storage uses",
+	"log.local.retention.ms":    onlyTiering,
+	"log.local.retention.bytes": onlyTiering,
+	"log.remote.copy.lag.ms":    onlyTiering,
+	"log.remote.copy.lag.bytes": onlyTiering,
+
+	"log.cleaner.dedupe.buffer.size": "which Kafka rejects if it is too small for its cleaner threads",
 }
 
 // waitEffects has what Kafka does instead of the waits of a share group.
@@ -45,6 +49,9 @@ func (t *translation) topicConfigs(topic *metadata.Topic) {
 	if topic.Tiered() {
 		delete(configs, "remote.storage.enable") // Kafka does not start with it, unless a plugin is configured
 		t.add(kafkadata.Dropped, subject, "remote.storage.enable", "")
+		if _, set := configs["cleanup.policy"]; !set {
+			t.add(kafkadata.Changed, subject, "tiering has kept it from being compacted", "if log.cleanup.policy has compact, give the topic another policy")
+		}
 	}
 	if topic.Name == metadata.ShareGroupStateTopic {
 		// Kafka trims this topic itself. Its cleaner would remove update records that are still needed.
@@ -52,11 +59,8 @@ func (t *translation) topicConfigs(topic *metadata.Topic) {
 		t.add(kafkadata.Translated, subject, "cleanup.policy=delete, with retention.ms=-1 and retention.bytes=-1", "")
 	}
 	if !topic.Restore.Active() && t.from.PausedUntil(topic, t.restorePause) > t.from.NowMillis() {
-		t.add(kafkadata.Changed, subject, "Kafka ends the pause of retention after its restore, and deletes old records immediately",
-			"to keep them, start Chronik and set retention.ms=-1 and retention.bytes=-1 on the topic")
-	}
-	if caching, set := configs["write.caching"]; set && strings.EqualFold(strings.TrimSpace(caching), "false") {
-		t.add(kafkadata.Changed, subject, "Kafka ignores write.caching=false", "set flush.messages=1 on the topic")
+		t.add(kafkadata.Changed, subject, "Kafka ends the pause of retention after its restore, and deletes old records and committed offsets immediately",
+			"to keep them, start Chronik and set retention.ms=-1 and retention.bytes=-1 on the topic, and raise offsets.retention.minutes")
 	}
 	t.configs(metadata.ResourceTopic, topic.Name, configs)
 }
@@ -69,6 +73,12 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 		case waitEffects[name] != "" && strings.TrimSpace(values[name]) != "0":
 			t.add(kafkadata.Changed, subject, fmt.Sprintf("%s=%s is dropped, because Kafka %s", name, values[name], waitEffects[name]),
 				"let the consumers finish the waiting records first, or have the application wait")
+		case name == "write.caching" && strings.EqualFold(strings.TrimSpace(values[name]), "false"):
+			remedy := "set flush.messages=1 on the topic"
+			if kind == config.KindBroker {
+				remedy = "add " + flushMessages + "=1 to server.properties"
+			}
+			t.add(kafkadata.Changed, subject, "Kafka ignores write.caching=false", remedy)
 		case p == nil || isOwn(p):
 			t.add(kafkadata.Dropped, subject, name+", which Kafka does not have", "")
 		case unusable[name] != "":
@@ -95,10 +105,28 @@ func kafkaValue(kind config.Kind, name, value string) string {
 		if accepted := min(max(limit, 1), maxDecompressedBytes); accepted != limit {
 			return strconv.Itoa(accepted)
 		}
+	case name == metadata.CordonedLogDirs && strings.TrimSpace(value) != "": // Kafka rejects a path that is not in its log.dirs
+		return "*"
+	case name == "max.connections.per.ip.overrides":
+		return kafkaOverrides(value)
 	case kind == config.KindClientMetrics && name == "match":
 		return kafkaMatch(value)
 	}
 	return value
+}
+
+var kafkaHost = regexp.MustCompile(`^[0-9a-zA-Z%._:-]+$`)
+
+// kafkaOverrides removes the brackets of IPv6 addresses, and the hosts that Kafka rejects, which no client can have.
+func kafkaOverrides(value string) string {
+	overrides, _ := config.ParseOverrides(value) // the controller has validated it
+	var items []string
+	for _, o := range overrides {
+		if kafkaHost.MatchString(o.Host) {
+			items = append(items, fmt.Sprintf("%s:%d", o.Host, o.Connections))
+		}
+	}
+	return strings.Join(items, ",")
 }
 
 var (

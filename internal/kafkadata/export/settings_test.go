@@ -36,6 +36,9 @@ func TestValuesHaveKafkasForm(t *testing.T) {
 		{config.KindBroker, "max.decompressed.message.bytes", "2147483647", "2147483639"},
 		{config.KindBroker, "metric.reporters", "com.example.Reporter", ""},
 		{config.KindBroker, "log.cleaner.threads", "8", ""},
+		{config.KindBroker, "log.cleaner.dedupe.buffer.size", "1048576", ""},
+		{config.KindBroker, "cordoned.log.dirs", "/old/path", "*"},
+		{config.KindBroker, "max.connections.per.ip.overrides", "[::1]:5,a/b:1,host:2", "::1:5,host:2"},
 		{config.KindBroker, "log.local.retention.ms", "5", ""},
 		{config.KindClientMetrics, "match", `client_id=(?P<a_b>x)=\=,client_software_name=`, `client_id=(x)\x3D\x3D,client_software_name=^$`},
 	} {
@@ -191,5 +194,48 @@ func TestHostsOfACLsHaveJavasForm(t *testing.T) {
 	want := []string{"*", "10.0.0.1", "2001:db8:0:0:0:0:0:5", "2001:db8::/32"}
 	if !slices.Equal(got, want) || !strings.Contains(fmt.Sprint(s.Findings), "the host becomes 10.0.0.1") {
 		t.Errorf("the hosts are %q, want %q; findings %v", got, want, s.Findings)
+	}
+}
+
+func TestSafeguardsThatKafkaWouldLackAreReported(t *testing.T) {
+	const authorizer = "CHRONIK_AUTHORIZER_CLASS_NAME=" + config.StandardAuthorizer
+	id := metadata.ID{1}
+	defaults := func(name, value string) []*metadata.Record {
+		r := metadata.Resource{Type: metadata.ResourceBroker, Configs: map[string]string{name: value}}
+		return []*metadata.Record{r.Record()}
+	}
+	flushing := []*metadata.Record{metadata.TopicRecord(id, "t"), metadata.ConfigRecord("t", map[string]string{"flush.messages": "9"})}
+	acls := []*metadata.Record{metadata.ACLRecord(acl.Binding{
+		Resource: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:ann", Host: "*", Operation: acl.Read, Permission: acl.Allow,
+	})}
+	for _, c := range []struct {
+		environ string
+		records []*metadata.Record
+		text    string
+		want    bool
+	}{
+		{"CHRONIK_PROCESS_ROLES=controller CHRONIK_NODE_ID=1 CHRONIK_PEERS=2@b:5001", acls, "any client delete topics", true},
+		{"", acls, "add authorizer.class.name=", true},
+		{"", nil, "authorizer", false},
+		{authorizer, acls, "give all controllers the same value", true},
+		{"CHRONIK_DELETE_TOPIC_ENABLE=false", nil, "false on all controllers", true},
+		{"", nil, "after 7 days", true},
+		{"CHRONIK_LOG_RETENTION_HOURS=-1", nil, "after 7 days", false},
+		{"", defaults("log.retention.ms", "-1"), "after 7 days", false},
+		{"CHRONIK_MIN_INSYNC_REPLICAS=1", nil, "add min.insync.replicas=2", true},
+		{"CHRONIK_MIN_INSYNC_REPLICAS=1", nil, "add min.insync.replicas=1", false},
+		{"CHRONIK_MIN_INSYNC_REPLICAS=1", defaults("min.insync.replicas", "1"), "add min.insync.replicas=2", false},
+		{"CHRONIK_LOG_LOCAL_RETENTION_MS=5", nil, "add log.local", false},
+		{"", flushing, "set flush.messages=1 on the topic", true},
+		{"", defaults("log.flush.interval.messages", "9"), "delete it there", true},
+		{"CHRONIK_LOG_FLUSH_INTERVAL_MESSAGES=9", nil, "messages=9", false},
+		{"CHRONIK_WRITE_CACHING=true", defaults("write.caching", "false"), "add log.flush.interval.messages=1", true},
+	} {
+		cfg, err := config.Load(config.Sources{Mode: config.ByPeers, Environ: strings.Fields(c.environ)})
+		check(t, err)
+		s := translate(t, c.records...)
+		if report := fmt.Sprint(s.Findings, export.StaticSettings(cfg, s)); strings.Contains(report, c.text) != c.want {
+			t.Errorf("with %q, the report has %q: %t; %s", c.environ, c.text, !c.want, report)
+		}
 	}
 }

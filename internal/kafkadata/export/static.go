@@ -10,27 +10,28 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 )
 
+const minISR, flushMessages = "min.insync.replicas", "log.flush.interval.messages"
+
 // StaticSettings reports how Kafka's defaults differ from the configuration of a node, with the lines for
 // server.properties that keep the behavior. It masks secrets.
 func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
-	r.givenSettings(c)
+	r.givenSettings(c, s.Image)
 	r.replicationDefaults(c, s.Image)
 	r.staticUncleanElections(c, s.Image)
 	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
 		r.add(kafkadata.Dropped, "tiered storage", "Kafka does not start with "+config.TieringEnable+"=true unless it has a storage plugin",
 			"leave it out of server.properties")
 	}
-	if !c.WriteCaching {
-		r.add(kafkadata.Changed, "durability", "Kafka acknowledges writes before it flushes them",
-			"add log.flush.interval.messages=1 to server.properties, which lowers the throughput")
-	}
+	r.flushing(c, s.Image)
+	r.defaultRetention(c, s.Image)
+	r.controllerSettings(c, s.Image)
 	return r.findings()
 }
 
 // givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form. It also names those
 // in Kafka's form, because the operator may write a new server.properties.
-func (r *report) givenSettings(c *config.Config) {
+func (r *report) givenSettings(c *config.Config, image *kraft.Image) {
 	readByKafka := map[config.Origin]bool{}
 	for _, note := range c.Notes() {
 		readByKafka[note.Origin] = true
@@ -39,12 +40,15 @@ func (r *report) givenSettings(c *config.Config) {
 	for _, v := range c.Values() {
 		switch name := v.Property.Name; {
 		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
+		case name == minISR && lowersMinISR(c, image), name == flushMessages && !c.WriteCaching: // these get other lines
 		case readByKafka[v.Origin]:
 			if !isOwn(v.Property) {
 				reusable = append(reusable, name)
 			}
 		case isOwn(v.Property):
 			own = append(own, name)
+		case unusable[name] == onlyTiering: // Kafka would compare it with each dynamic retention
+			r.add(kafkadata.Dropped, "static settings", name+", "+onlyTiering, "")
 		case name == "listeners" || name == "listener.security.protocol.map": // the line would replace the controller listener
 			r.add(kafkadata.Changed, "static settings", "Kafka also needs a controller listener, and inter.broker.listener.name unless a listener is named PLAINTEXT",
 				fmt.Sprintf("include %s in the value of %s", v.Shown(), name))
@@ -63,28 +67,36 @@ func (r *report) givenSettings(c *config.Config) {
 
 // replicationDefaults reports the defaults that Chronik derives from the number of brokers.
 func (r *report) replicationDefaults(c *config.Config, image *kraft.Image) {
-	replicas, minISR := min(len(image.Brokers), 3), 1
+	replicas, inSync := min(len(image.Brokers), 3), 1
 	if replicas == 3 {
-		minISR = 2
+		inSync = 2
 	}
-	clusterDefaults := image.Configs[kraft.Resource{Type: int8(config.KindBroker)}]
+	if lowersMinISR(c, image) {
+		r.changedDefault(minISR+"=1 has no effect in this cluster, but Kafka would apply it; remove it", minISR, "2")
+	}
 	for _, d := range []struct {
 		name  string
 		value int
 	}{
 		{"default.replication.factor", replicas},
-		{"min.insync.replicas", minISR},
+		{minISR, inSync},
 		{"offsets.topic.replication.factor", replicas},
 		{"transaction.state.log.replication.factor", replicas},
-		{"transaction.state.log.min.isr", minISR},
+		{"transaction.state.log.min.isr", inSync},
 		{"share.coordinator.state.topic.replication.factor", replicas},
-		{"share.coordinator.state.topic.min.isr", minISR},
+		{"share.coordinator.state.topic.min.isr", inSync},
 	} {
 		kafka, value := config.KindBroker.Lookup(d.name).Kafka, strconv.Itoa(d.value)
-		if kafka != value && !c.Given(d.name) && clusterDefaults[d.name] == "" {
+		if kafka != value && !c.Given(d.name) && clusterDefaults(image)[d.name] == "" {
 			r.changedDefault(fmt.Sprintf("the default of %s changes from %s to %s", d.name, value, kafka), d.name, value)
 		}
 	}
+}
+
+// lowersMinISR reports whether the static minimum ISR is below the one in force. Chronik reads the static value only when it
+// bootstraps a cluster.
+func lowersMinISR(c *config.Config, image *kraft.Image) bool {
+	return c.MinInsyncReplicas == 1 && len(image.Brokers) >= 3 && clusterDefaults(image)[minISR] == ""
 }
 
 func (r *report) changedDefault(detail, name, value string) {

@@ -1,0 +1,88 @@
+package export
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// earlierStart returns the earliest time from which Kafka counts the retention of an offset that Chronik would keep longer.
+// Chronik counts from the commit or from the time at which the group became empty, whichever is later. Kafka uses only the
+// latter for a classic group, and only the commit for the other types.
+func earlierStart(g *kafkadata.StoredGroup) (millis int64, found bool) {
+	var commits []int64
+	for _, c := range g.Offsets {
+		if c.ExpireMillis < 0 { // otherwise both brokers use that time
+			commits = append(commits, c.CommitMillis)
+		}
+	}
+	switch {
+	case len(commits) == 0:
+		return 0, false
+	case len(g.Modern) > 0:
+		return slices.Min(commits), true
+	case g.Classic == nil || len(g.Classic.Members) > 0 || g.Classic.ProtocolType == "" || g.Classic.StateMillis < 0:
+		return 0, false
+	}
+	return g.Classic.StateMillis, slices.Max(commits) > g.Classic.StateMillis
+}
+
+// CheckGroups reports the groups whose positions Kafka would change. It reads this node's replicas of the
+// coordinators' topics. retention is offsets.retention.minutes.
+func (n *Node) CheckGroups(s *Snapshot, retention time.Duration) kafkadata.Findings {
+	var r report
+	n.checkOffsets(&r, s, retention)
+	n.checkShareState(&r, s.Image)
+	return r.findings()
+}
+
+// checkOffsets reports the offsets that Kafka would expire soon after it starts, and earlier than Chronik.
+func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
+	var expiring []string
+	oldest, cutoff := s.Millis, s.Millis-(retention-min(retention/2, 24*time.Hour)).Milliseconds()
+	partitions := s.Image.Topics[s.Image.TopicIDs[metadata.OffsetsTopic]].Partitions
+	for _, index := range slices.Sorted(maps.Keys(partitions)) {
+		groups := kafkadata.StoredGroups{}
+		if _, err := n.walkLed(metadata.OffsetsTopic, partitions[index], groups.Apply); err != nil {
+			r.block(metadata.OffsetsTopic, "Kafka could not load it: "+err.Error(), repairRemedy)
+		}
+		for _, id := range slices.Sorted(maps.Keys(groups)) {
+			g := groups[id]
+			n.checkFailover(r, id, g)
+			if start, found := earlierStart(g); found && start < cutoff {
+				expiring, oldest = append(expiring, id), min(oldest, start)
+			}
+		}
+	}
+	minutes := int64(retention/time.Minute) + (s.Millis-oldest)/time.Minute.Milliseconds() + 1
+	for _, id := range slices.Sorted(slices.Values(expiring)) {
+		r.add(kafkadata.Changed, "group "+id, "Kafka counts the retention of its offsets from an earlier time, and deletes them soon unless it has members",
+			fmt.Sprintf("add offsets.retention.minutes=%d or more to server.properties on all brokers", minutes))
+	}
+}
+
+// checkFailover blocks on the offsets that Chronik lowers to the point of a failover whenever it returns them.
+func (n *Node) checkFailover(r *report, id string, g *kafkadata.StoredGroup) {
+	if n.Metadata == nil { // an earlier run has checked them
+		return
+	}
+	byPartition := func(a, b group.TopicPartition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	}
+	for _, at := range slices.SortedFunc(maps.Keys(g.Offsets), byPartition) {
+		if point, found := group.FindFailoverPoint(n.Metadata.Image, at); found && point.Limits(new(g.Offsets[at])) {
+			r.blockSkipping(id, at.Topic, at.Partition, point.Offset)
+		}
+	}
+}
+
+func (r *report) blockSkipping(id, topic string, partition int32, end int64) {
+	r.block("group "+id, fmt.Sprintf("its position in %s-%d covers records that were lost, so in Kafka it would skip the new ones from offset %d on", topic, partition, end),
+		fmt.Sprintf("start Chronik, and let the group consume, or run 'chronik-server group reset %s --topic %s:%d --to-current --execute'", id, topic, partition))
+}

@@ -1,0 +1,144 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// leaderOf returns a node that has led the only partition of a coordinator's topic.
+func leaderOf(t *testing.T, topic string, records ...coordinator.Record) (*Node, *kraft.Image) {
+	t.Helper()
+	b := record.NewBuilder()
+	for _, r := range records {
+		b.Add(1, r.Key, r.Value)
+	}
+	batch, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, image := &Node{ID: 1, fs: vfstest.NewMem(), dirs: kafkadata.Dirs{Data: "/data"}}, kraft.NewImage()
+	addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: topic, TopicID: [16]byte{1}}}, 1, "0.log", string(batch))
+	return n, image
+}
+
+// addLog gives a node a replica with one file, of a new topic that has a leader.
+func addLog(t *testing.T, n *Node, image *kraft.Image, l storage.ClosedLog, leader int32, file, content string) {
+	t.Helper()
+	n.Logs = append(n.Logs, l)
+	if err := errors.Join(
+		n.fs.MkdirAll(n.path(l.ID.String())), vfs.ReplaceFile(n.fs, n.path(l.ID.String()+"/"+file), []byte(content)),
+		image.Apply(kraft.Record{Data: kraft.Topic{Name: l.ID.Topic, TopicID: l.ID.TopicID}}),
+		image.Apply(kraft.Record{Data: kraft.Partition{TopicID: l.ID.TopicID, ISR: []int32{leader}}}),
+	); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOffsetsThatKafkaExpiresEarlierAreReported(t *testing.T) {
+	const day, now = 24 * 60 * 60 * 1000, 1_000_000_000_000
+	commit := func(age int64) coordinator.Record {
+		return group.OffsetRecord("g", group.Committed{CommitMillis: now - age*day, ExpireMillis: -1})
+	}
+	classic := func(age int64, members int) coordinator.Record {
+		key := kmsg.GroupMetadataKey{Version: 2, Group: "g"}
+		value := kmsg.GroupMetadataValue{
+			Version: 3, ProtocolType: "consumer", CurrentStateTimestamp: now - age*day, Members: make([]kmsg.GroupMetadataValueMember, members),
+		}
+		return coordinator.Record{Key: key.AppendTo(nil), Value: value.AppendTo(nil)}
+	}
+	modern := coordinator.Record{Key: []byte{0, 3, 0, 1, 'g'}, Value: []byte{0}}
+	for name, c := range map[string]struct {
+		records []coordinator.Record
+		minutes int // in the remedy
+	}{
+		"commits without members": {[]coordinator.Record{classic(30, 0), commit(0)}, 37*24*60 + 1},
+		"old modern commit":       {[]coordinator.Record{modern, commit(10)}, 17*24*60 + 1},
+		"recently empty":          {[]coordinator.Record{classic(1, 0), commit(0)}, 0},
+		"members":                 {[]coordinator.Record{classic(30, 1), commit(0)}, 0},
+		"expires in both":         {[]coordinator.Record{commit(31), classic(30, 0)}, 0},
+		"simple":                  {[]coordinator.Record{commit(0)}, 0},
+		"deleted offset":          {[]coordinator.Record{modern, commit(10), {Key: commit(0).Key}}, 0},
+	} {
+		n, image := leaderOf(t, metadata.OffsetsTopic, c.records...)
+		findings := n.CheckGroups(&Snapshot{Millis: now, Image: image}, 7*24*time.Hour)
+		if named := strings.Contains(fmt.Sprint(findings), fmt.Sprintf("minutes=%d ", c.minutes)); c.minutes > 0 && !named || c.minutes == 0 && findings != nil {
+			t.Errorf("%s: findings %v", name, findings)
+		}
+	}
+}
+
+func TestAnOffsetBeyondAFailoverBlocks(t *testing.T) {
+	id := metadata.ID{2}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.TopicRecord(id, "t"),
+		metadata.PartitionRecord(id, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1)}),
+		metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{State: clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER, SinceMs: 100}),
+		metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{Point: &clusterv1.MirrorPoint{Offset: 5}}),
+	})
+	for _, c := range []struct {
+		offset, millis int64
+		want           bool
+	}{{6, 99, true}, {5, 99, false}, {6, 101, false}} {
+		committed := group.Committed{TopicPartition: group.TopicPartition{Topic: "t"}, Offset: c.offset, CommitMillis: c.millis, ExpireMillis: -1}
+		n, image := leaderOf(t, metadata.OffsetsTopic, group.OffsetRecord("g", committed))
+		n.Metadata = &Metadata{Image: img}
+		if err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour)); (err != nil) != c.want {
+			t.Errorf("%+v: got error %v", c, err)
+		}
+	}
+}
+
+func TestShareStateOfLostRecordsBlocks(t *testing.T) {
+	const oneEpoch, twoEpochs = "0\n1\n0 0\n", "0\n2\n0 0\n1 3\n"
+	for name, c := range map[string]struct {
+		start  int64
+		bound  int32
+		epochs string
+		leader int32
+		want   kafkadata.Outcome
+	}{
+		"offsets were reused":      {4, 1, twoEpochs, 2, kafkadata.Blocking},
+		"beyond the leader's end":  {6, 1, oneEpoch, 1, kafkadata.Blocking},
+		"beyond a follower's end":  {6, 1, oneEpoch, 2, kafkadata.Changed},
+		"before the later epoch":   {3, 1, twoEpochs, 1, ""},
+		"written in a later epoch": {5, 2, twoEpochs, 1, ""},
+		"written by Kafka":         {4, 0, twoEpochs, 1, ""},
+	} {
+		l := storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: [16]byte{2}}, End: 5}
+		state := sharestate.State{Snapshot: delivery.Snapshot{StartOffset: c.start, EpochBound: c.bound}}
+		n, image := leaderOf(t, metadata.ShareGroupStateTopic, state.Record(sharestate.Key{Group: "g", Topic: l.ID.TopicID}))
+		addLog(t, n, image, l, c.leader, "leader-epoch-checkpoint", c.epochs)
+		if got := append(n.CheckGroups(&Snapshot{Image: image}, time.Hour), kafkadata.Finding{})[0]; got.Outcome != c.want {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestALeaderChecksItsFollowerCopyOfTheShareState(t *testing.T) {
+	l := storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: [16]byte{2}}, End: 5}
+	state := sharestate.State{Snapshot: delivery.Snapshot{StartOffset: 6, EpochBound: 1}}
+	n, image := leaderOf(t, metadata.ShareGroupStateTopic, state.Record(sharestate.Key{Group: "g", Topic: l.ID.TopicID}))
+	addLog(t, n, image, l, 1, "leader-epoch-checkpoint", "0\n1\n0 0\n")
+	follower := kraft.Partition{TopicID: [16]byte{1}, Replicas: []int32{1, 2}, ISR: []int32{2}}
+	if err := image.Apply(kraft.Record{Data: follower}); err != nil || Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour)) == nil {
+		t.Errorf("the export is not blocked; error %v", err)
+	}
+}

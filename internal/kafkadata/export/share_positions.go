@@ -1,0 +1,97 @@
+package export
+
+import (
+	"cmp"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// shareStates is the state of a partition of __share_group_state.
+type shareStates map[sharestate.Key]delivery.Snapshot
+
+func (all shareStates) apply(r record.Record) error {
+	key, isSnapshot, err := sharestate.ParseKey(r.Key)
+	switch {
+	case err != nil:
+		return err
+	case isSnapshot && r.Value == nil:
+		delete(all, key)
+		return nil
+	case isSnapshot:
+		state, err := sharestate.ParseValue(r.Value)
+		all[key] = state.Snapshot
+		return err
+	}
+	key, isUpdate, err := sharestate.ParseUpdateKey(r.Key)
+	if !isUpdate || r.Value == nil {
+		return err
+	}
+	update, err := sharestate.ParseUpdate(r.Value)
+	state := all[key]
+	state.Amend(update.Snapshot)
+	all[key] = state
+	return err
+}
+
+// checkShareState finds the share partitions whose state covers records that their log has lost, as after an unclean
+// election. Chronik corrects such state when a consumer next uses it. Kafka would take the new records for acknowledged.
+func (n *Node) checkShareState(r *report, image *kraft.Image) {
+	logs := map[storage.LogID]storage.ClosedLog{}
+	for _, l := range n.Logs {
+		logs[l.ID] = l
+	}
+	partitions := image.Topics[image.TopicIDs[metadata.ShareGroupStateTopic]].Partitions
+	for _, index := range slices.Sorted(maps.Keys(partitions)) {
+		states := shareStates{}
+		if _, err := n.walk(metadata.ShareGroupStateTopic, partitions[index], states.apply); err != nil {
+			r.block(metadata.ShareGroupStateTopic, "Kafka could not load it: "+err.Error(), repairRemedy)
+		}
+		for _, key := range slices.SortedFunc(maps.Keys(states), func(a, b sharestate.Key) int { return cmp.Compare(a.String(), b.String()) }) {
+			topic := image.Topics[key.Topic]
+			p, exists := topic.Partitions[key.Partition]
+			if state := states[key]; exists && state.EpochBound > 0 && state.End() > 0 {
+				l := logs[storage.LogID{Topic: topic.Name, Partition: key.Partition, TopicID: key.Topic}]
+				n.checkSharePartition(r, key.Group, state, l, p, partitions[index])
+			}
+		}
+	}
+}
+
+// checkSharePartition compares a state with the local replica l of partition p, which is the zero value if there is none.
+// stored is the partition that has the state. The leader of p decides if it has a replica of that partition.
+func (n *Node) checkSharePartition(r *report, group string, state delivery.Snapshot, l storage.ClosedLog, p, stored kraft.Partition) {
+	leads := slices.Contains(p.ISR, n.ID)
+	hasState := func(id int32) bool { return slices.Contains(stored.Replicas, id) }
+	if !leads && (!slices.Contains(stored.ISR, n.ID) || slices.ContainsFunc(p.ISR, hasState)) {
+		return
+	}
+	switch end, final := n.endBeforeEpoch(l, state.EpochBound); {
+	case state.End() <= end:
+	case l.ID.Known() && (final || leads):
+		r.blockSkipping(group, l.ID.Topic, l.ID.Partition, end)
+	default:
+		r.add(kafkadata.Changed, "group "+group, "its logs are on other nodes; if they have lost records since it last consumed, "+
+			"Kafka skips the new records at those offsets", "after an unclean election or a failover, let the group consume before the export")
+	}
+}
+
+// endBeforeEpoch returns where the records below a leader epoch end in a replica. final is false if the replica has no
+// later records, so that a follower may only be behind.
+func (n *Node) endBeforeEpoch(l storage.ClosedLog, epoch int32) (end int64, final bool) {
+	p, _ := vfs.ReadFile(n.fs, filepath.Join(n.path(l.ID.String()), "leader-epoch-checkpoint")) // Check blocks on a corrupt file
+	epochs, _ := storage.ParseEpochs(p)
+	if i := slices.IndexFunc(epochs, func(e storage.Epoch) bool { return e.Epoch >= epoch }); i >= 0 {
+		return epochs[i].Start, true
+	}
+	return l.End, false
+}
