@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
 	"github.com/chronik-stream/chronik/internal/config/kafkaenv"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
-	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/cgroup"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -139,7 +139,7 @@ func (g *Globals) Sources(cmd *cobra.Command, mode config.Mode) (config.Sources,
 	settings, err := g.Settings(cmd)
 	return config.Sources{
 		Mode: mode, Flags: settings, Environ: g.Environ, File: host.File, Translator: translator, FileDataDirWins: g.dataDirIsUnitDefault(),
-		MemoryGranted: memory.Granted(func(name string) ([]byte, error) { return vfs.ReadFile(vfs.OS{}, name) }),
+		MemoryGranted: cgroup.Memory(func(name string) ([]byte, error) { return vfs.ReadFile(vfs.OS{}, name) }),
 	}, err
 }
 

@@ -1,11 +1,11 @@
-package memory
+package cgroup
 
 import (
 	"errors"
 	"testing"
 )
 
-func TestGranted(t *testing.T) {
+func TestMemory(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		files map[string]string
@@ -52,7 +52,7 @@ func TestGranted(t *testing.T) {
 		}, 0},
 		{"nonsense", map[string]string{ownGroups: "x\n\n::\n0::\n", "/sys/fs/cgroup/memory.max": "-5"}, 0},
 	} {
-		got := Granted(func(name string) ([]byte, error) {
+		got := Memory(func(name string) ([]byte, error) {
 			if text, ok := c.files[name]; ok {
 				return []byte(text), nil
 			}
@@ -60,6 +60,39 @@ func TestGranted(t *testing.T) {
 		})
 		if got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestCPU(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		files map[string]string
+		want  float64
+	}{
+		{"another system", nil, 0},
+		{"no quota", map[string]string{ownGroups: "0::/\n", "/sys/fs/cgroup/cpu.max": "max 100000\n"}, 0},
+		{"a unit within a smaller slice", map[string]string{
+			ownGroups:                                  "0::/a.slice/b.service\n",
+			"/sys/fs/cgroup/a.slice/cpu.max":           "50000 100000\n",
+			"/sys/fs/cgroup/a.slice/b.service/cpu.max": "200000 100000\n",
+		}, 0.5},
+		{"version 1", map[string]string{
+			ownGroups:                                "2:cpu,cpuacct:/a\n",
+			"/sys/fs/cgroup/cpu/cpu.cfs_quota_us":    "-1\n",
+			"/sys/fs/cgroup/cpu/cpu.cfs_period_us":   "100000\n",
+			"/sys/fs/cgroup/cpu/a/cpu.cfs_quota_us":  "75000\n",
+			"/sys/fs/cgroup/cpu/a/cpu.cfs_period_us": "50000\n",
+		}, 1.5},
+	} {
+		got := CPU(func(name string) ([]byte, error) {
+			if text, ok := c.files[name]; ok {
+				return []byte(text), nil
+			}
+			return nil, errors.New("no such file")
+		})
+		if got != c.want {
+			t.Errorf("%s: %v cores, want %v", c.name, got, c.want)
 		}
 	}
 }
