@@ -57,6 +57,13 @@ func (c *cadence) request(now time.Time, span time.Duration) time.Duration {
 	return patienceFactor * c.held
 }
 
+// synchronous reports whether the producer waits for each response before it sends another request.
+func (c *cadence) synchronous() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.outstanding == 1 && c.last.Sub(c.pipelined) >= pipeliningLasts
+}
+
 // response records the response to a request, before it is written.
 func (c *cadence) response(now time.Time) {
 	c.mu.Lock()

@@ -141,6 +141,7 @@ func (s *session) wait() *produceWait {
 // deferResponses puts the responses in a slot, which is complete when all their partitions are acknowledged.
 func (s *session) deferResponses(requests []produceRequest) {
 	s.linger(&requests[0])
+	s.pending.awaited = len(requests) == 1 && s.cadence.synchronous()
 	w := s.wait()
 	first := &requests[0]
 	w.slot, w.numRequests, w.all, w.ended = s.client.Defer(), len(requests), first.body.Acks == acksAll, false

@@ -337,8 +337,12 @@ func (s *session) Waits() {
 // its response.
 func (s *session) Written() {
 	if p := s.pending; p != nil {
-		p.notify.Send()
-		s.pending = nil
+		if p.awaited {
+			p.notify.SendInline()
+		} else {
+			p.notify.Send()
+		}
+		p.awaited, s.pending = false, nil
 		pendingProduces.Put(p)
 	}
 	if s.auth != nil && s.auth.failed != nil {

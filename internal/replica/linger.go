@@ -11,6 +11,9 @@ const (
 	// largeRound is the number of waiting bytes at which a round starts without further delay. At that size, the
 	// fixed cost of a flush and a fetch response no longer matters.
 	largeRound = 256 << 10
+	// inlineRound is the size up to which one goroutine may run a whole round. A larger round gains more from sending
+	// and flushing in parallel than it loses by waking other goroutines.
+	inlineRound = 64 << 10
 	// chanceWeight is the number of appends over which linger.chance averages.
 	chanceWeight = 16
 	// minWait is the shortest sleep of an idle Go process. A shorter wait would be overshot, so it is skipped.
@@ -24,8 +27,9 @@ const (
 // round starts for all waiting appends as soon as the first of their delays expires. Followers never linger, so
 // the nodes need no common clock.
 type linger struct {
-	flush func()       // starts the local flush
-	limit atomic.Int64 // upper bound of any append's patience
+	flush    func()       // starts the local flush
+	runFlush func()       // is like flush, but may run it on the calling goroutine
+	limit    atomic.Int64 // upper bound of any append's patience
 
 	mu        sync.Mutex
 	arrived   time.Time // arrival time of the last append that could be delayed
@@ -58,9 +62,21 @@ type appends struct {
 	followers []Reader
 }
 
-// submit starts the round, or leaves the appends waiting for it. It resets a for reuse.
-func (a *appends) submit() {
-	if g := a.linger; g != nil && g.add(a) {
+// submit starts the round, or leaves the appends waiting for it. With inline, the caller may wait for the disk, so a
+// small round runs on its goroutine. submit resets a for reuse.
+func (a *appends) submit(inline bool) {
+	switch g := a.linger; {
+	case g == nil || !g.add(a):
+	case inline && a.bytes <= inlineRound:
+		for _, f := range a.followers {
+			if s, ok := f.(Sender); ok {
+				s.Send()
+			} else {
+				f.Wake()
+			}
+		}
+		g.runFlush()
+	default:
 		g.flush() // wake the followers last: Go runs the last woken goroutine first, and replication takes longer
 		for _, f := range a.followers {
 			f.Wake()
@@ -71,7 +87,7 @@ func (a *appends) submit() {
 }
 
 // add adds the appends in a to the next round, and reports whether that round must start now. If so, it moves
-// all followers that wait for the round to a.followers, for the caller to wake.
+// the bytes and the followers of the whole round to a, for the caller to wake them.
 func (g *linger) add(a *appends) (due bool) {
 	patience := min(a.patience, time.Duration(g.limit.Load()))
 	g.mu.Lock()
@@ -84,7 +100,7 @@ func (g *linger) add(a *appends) (due bool) {
 	if !g.due.IsZero() {
 		g.timer.Stop()
 	}
-	a.followers = union(a.followers, g.followers...)
+	a.bytes, a.followers = g.bytes, union(a.followers, g.followers...)
 	clear(g.followers)
 	g.due, g.bytes, g.followers = time.Time{}, 0, g.followers[:0]
 	return true
@@ -113,8 +129,8 @@ func (g *linger) delayLocked(patience time.Duration) bool {
 	return true
 }
 
-// start starts a round now.
-func (g *linger) start() { (&appends{linger: g}).submit() }
+// start runs a round on the timer's goroutine.
+func (g *linger) start() { (&appends{linger: g}).submit(true) }
 
 // union appends the readers that are not yet in set. A linear search is enough, because set holds at most two
 // replication streams per broker.

@@ -145,6 +145,7 @@ func New(o Options) (*Manager, error) {
 		unopened:    map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
 	}
 	m.linger.flush = func() { m.dir.StartRound() }
+	m.linger.runFlush = func() { m.dir.RunRound() }
 	m.metrics = newMetrics(o.Registerer, m)
 	m.img.Store(metadata.Empty())
 	return m, nil

@@ -32,6 +32,12 @@ type Reader interface {
 	Wake()
 }
 
+// Sender is a follower's Reader that can send new records on the goroutine that starts their round.
+type Sender interface {
+	// Send replaces Wake. It may wait for the disk, but not for the follower.
+	Send()
+}
+
 // Subscription connects a reader to a partition.
 type Subscription struct {
 	Partition *Partition
@@ -97,7 +103,18 @@ const maxInlineWakes = 16
 
 // Send delivers the collected notifications, and resets n for reuse.
 func (n *Notifications) Send() {
-	n.appends.submit()
+	n.appends.submit(false)
+	n.deliver()
+}
+
+// SendInline is Send for a caller that holds no lock, and has nothing to do until its appends are acknowledged. It may
+// run their round itself, which saves several thread wakeups, and so may wait for the disk.
+func (n *Notifications) SendInline() {
+	n.deliver()
+	n.appends.submit(true)
+}
+
+func (n *Notifications) deliver() {
 	if len(n.completed) == 0 && len(n.readers) == 0 {
 		return
 	}

@@ -79,7 +79,7 @@ func NewLeader(o LeaderOptions) *Leader {
 func (l *Leader) Serve(ctx context.Context, c net.Conn, caller rpc.Caller) {
 	s := &stream{
 		leader: l, conn: c, out: listener.NewConn(c), broker: caller.NodeID, parts: map[uint32]*served{}, wake: make(chan struct{}, 1),
-		watermarks: stoppedTimer(), maxBytes: messageBytes, maxPartitionBytes: partitionBytes,
+		writing: make(chan struct{}, 1), watermarks: stoppedTimer(), maxBytes: messageBytes, maxPartitionBytes: partitionBytes,
 	}
 	s.out.AllowUnsent(streamUnsent)
 	ctx, cancel := context.WithCancel(ctx)

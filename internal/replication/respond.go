@@ -1,12 +1,10 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"runtime"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
@@ -22,21 +20,19 @@ const busyBytes = 32 << 10
 // bulkBytes is the size of a message after which the next one does not linger, because the follower is behind.
 const bulkBytes = 128 << 10
 
-// copyBelow is the length below which cached records are copied into a message instead of being sent from their file.
-const copyBelow = 16 << 10
-
 // write sends a response whenever the follower is ready and there is news for it.
 func (s *stream) write(ctx context.Context) error {
 	tick := time.NewTimer(clock.UntilTick(watermarkEvery))
 	defer tick.Stop()
 	defer s.watermarks.Stop()
+	defer s.endWrites()
 	for ticks := 1; ; {
-		beat := false
+		ticked := false
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-s.wake:
-			if s.lastBytes > busyBytes {
+			if s.busy.Load() {
 				runtime.Gosched() // lets pending produce requests append first, so that they share the message
 			}
 		case <-s.watermarks.C:
@@ -48,12 +44,34 @@ func (s *stream) write(ctx context.Context) error {
 				s.checkStarts()
 			}
 			s.listWatermarks()
-			beat, s.spoken = !s.spoken, false
+			ticked = true
 		}
-		if err := s.respond(beat); err != nil {
+		if err := s.respond(ticked); err != nil {
 			return err
 		}
 	}
+}
+
+// respond finishes the message that Send has left, and sends the next one if it is due. After a tick without any
+// message, that is a heartbeat.
+func (s *stream) respond(ticked bool) error {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+	if rest := s.rest; rest != nil {
+		s.rest = nil
+		if err := s.send(*rest); err != nil {
+			return err
+		}
+	}
+	beat := ticked && !s.spoken
+	if ticked {
+		s.spoken = false
+	}
+	m, err := s.compose(beat)
+	if err != nil {
+		return err
+	}
+	return s.send(m)
 }
 
 // throttled reports whether a partition must wait, because no write depends on its follower and the quota for
@@ -104,13 +122,13 @@ func (s *stream) checkStarts() {
 	}
 }
 
-// respond sends one message, if the follower is ready and there is something to send. With beat, it sends even
-// an empty one, as a heartbeat.
-func (s *stream) respond(beat bool) error {
+// compose returns the next message, which is empty unless the follower is ready and there is news for it. With beat,
+// it returns a message even without news. The caller holds writing, and must send the message.
+func (s *stream) compose(beat bool) (outgoing, error) {
 	s.mu.Lock()
 	if !s.ready || len(s.due) == 0 && !beat {
 		s.mu.Unlock()
-		return nil
+		return outgoing{}, nil
 	}
 	due, maxBytes, maxPartitionBytes := s.due, s.maxBytes, s.maxPartitionBytes
 	s.due, s.ready, s.woken = nil, false, false
@@ -159,13 +177,16 @@ func (s *stream) respond(beat bool) error {
 		s.Wake()
 	}
 	if nothing {
-		return nil
+		return outgoing{}, nil
 	}
 	// A beat does not replace the next one: the replies show that the link works, and rarer ones would leave a
 	// busy follower little time before it counts as silent.
-	s.spoken, s.lastBytes = !beat, cmp.Or(total, s.lastBytes)
+	s.spoken = !beat
+	if total > 0 {
+		s.busy.Store(total > busyBytes)
+	}
 	s.leader.sent.Add(float64(total))
-	return s.send(m, slices)
+	return s.encode(m, slices)
 }
 
 // later schedules another check of a throttled partition. It counts as listed until then, so that nothing else
@@ -238,53 +259,4 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	}
 	p.watermark, p.start = a.Watermark, a.Start
 	return a, records, false
-}
-
-// send writes a message and its records, in one call if they are small and in memory. Other records go from their
-// files to the socket.
-func (s *stream) send(m *replicav1.Records, slices []storage.Slice) error {
-	b, err := appendMessage(s.head[:0], m)
-	for _, r := range slices {
-		cached := false
-		if r.Len < copyBelow {
-			b, cached = r.AppendCached(b)
-		}
-		if err == nil && (!cached || len(b) > keptMessage/2) {
-			err, b = s.writeBytes(b, !cached), b[:0]
-		}
-		if cached || err != nil { // after an error of an earlier slice or of the connection, only release the rest
-			r.Release()
-			continue
-		}
-		err = s.sendFile(r)
-	}
-	if err == nil {
-		err = s.writeBytes(b, false)
-	}
-	s.head = kept(b)
-	return err
-}
-
-// writeBytes writes p. With more, the socket waits for the next write to fill its packet.
-func (s *stream) writeBytes(p []byte, more bool) error {
-	if len(p) == 0 {
-		return nil
-	}
-	_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-	_, err := s.out.Write(p, more, true)
-	return err
-}
-
-// sendFile sends records from their file, and releases them.
-func (s *stream) sendFile(r storage.Slice) (err error) {
-	for sent := 0; sent < r.Len && err == nil; sent += sendPiece {
-		_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-		_, err = s.out.SendFile(listener.FileRange{File: r.File, Off: r.Off + int64(sent), N: min(sendPiece, r.Len-sent)}, true)
-	}
-	if err != nil && listener.Unreadable(err) {
-		r.Sent(err) // marks the range as unreadable, so that the next message stops before it
-	} else {
-		r.Release()
-	}
-	return err
 }

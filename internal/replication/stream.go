@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/listener"
@@ -28,10 +29,14 @@ type stream struct {
 
 	brokerEpoch int64 // only the reader uses it
 
-	// Only the writer uses these.
-	spoken    bool   // a message other than a heartbeat was sent since the last tick
-	lastBytes int    // size of the last message with records
-	head      []byte // the buffer of the last message, for reuse
+	busy atomic.Bool // the last message with records had more than busyBytes
+
+	// writing is held by the writer or by Send while it composes and writes a message. It is a channel because it is
+	// held across I/O.
+	writing chan struct{}
+	spoken  bool      // a message other than a heartbeat was sent since the last tick
+	head    []byte    // the buffer of the last message, for reuse
+	rest    *outgoing // what Send has left to the writer
 
 	mu    sync.Mutex
 	parts map[uint32]*served // keyed by the numbers that the follower assigned

@@ -42,6 +42,7 @@ const flushAgain = 100 * time.Millisecond
 type committer struct {
 	dir        *Directory
 	threads    int
+	onRound    func(quick bool) // may be nil
 	volumeSync volumeSync
 	caching    atomic.Bool // a log has used write caching; never cleared; see tryInline
 	walEnabled atomic.Bool
@@ -55,6 +56,7 @@ type committer struct {
 	entry []byte // the data of one WAL entry
 	quick bool   // the last round with jobs put them all in one WAL commit, which took at most quickRound
 	timed bool   // the timer of committer.run covers the next sync of segments with WAL entries
+	ended bool   // committer.run has returned
 
 	mu       sync.Mutex
 	queue    []*Log        // logs that have requested a flush
@@ -172,6 +174,7 @@ func (c *committer) signal() {
 func (c *committer) run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+	defer c.endInlineRounds()
 	writeBack, held := c.dir.wal.NextDue()
 	for {
 		if c.takeDue() {
@@ -195,6 +198,10 @@ func (c *committer) run(ctx context.Context) {
 		}
 		c.round.Lock()
 		c.doRound()
+		if c.shouldGrowWAL() { // after the round, so that its responses do not wait
+			c.walFailed(c.dir.wal.GrowAhead())
+			c.signal()
+		}
 		writeBack, held = c.dir.wal.NextDue()
 		c.timed = held
 		c.round.Unlock()
@@ -295,6 +302,9 @@ func (c *committer) flushAll(logs []*Log) {
 		*job = flushJob{}
 	}
 	c.dir.metrics.rounds.Inc()
+	if c.onRound != nil {
+		c.onRound(c.quick)
+	}
 	if len(c.moved) > 0 {
 		c.dir.flushed.write()
 		if c.dir.onFlush != nil {

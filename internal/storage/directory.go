@@ -131,7 +131,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d.files.max = cmp.Or(o.MaxOpenFiles, filesKeptOpen(vfs.FileLimit()))
 	d.initWAL(&o)
 	d.trails.parts = make([]*trailMarks, trailParts)
-	d.committer = committer{dir: d, threads: d.flushThreads, wake: make(chan struct{}, 1), round: newIOMutex()}
+	d.committer = committer{dir: d, threads: d.flushThreads, onRound: o.OnRound, wake: make(chan struct{}, 1), round: newIOMutex()}
 	var err error
 	if d.committer.volumeSync, err = openVolumeSync(d.fs, d.path, cmp.Or(o.VolumeSyncLogs, defaultVolumeSyncLogs)); err != nil {
 		return nil, err

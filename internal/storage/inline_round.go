@@ -4,7 +4,7 @@ import "time"
 
 // quickRound is the longest WAL commit after which RunRound may run the next round inline. Next to a longer
 // commit, the cost of waking the committer's goroutine is negligible.
-const quickRound = time.Millisecond
+const quickRound = 5 * time.Millisecond
 
 // RunRound starts a flush round for a caller that would wait for it anyway. If tryInline allows, the round runs
 // on the calling goroutine, which saves two thread wakeups, so RunRound may wait for the disk. Otherwise
@@ -28,12 +28,19 @@ func (c *committer) tryInline() bool {
 		return false
 	}
 	defer c.round.Unlock()
-	if !c.quick {
+	if !c.quick || c.ended {
 		return false
 	}
 	c.doRound()
-	if !c.timed {
+	if !c.timed || c.shouldGrowWAL() {
 		c.signal()
 	}
 	return true
+}
+
+// endInlineRounds waits for a running inline round and prevents further ones, so that none overlaps Close.
+func (c *committer) endInlineRounds() {
+	c.round.Lock()
+	defer c.round.Unlock()
+	c.ended = true
 }

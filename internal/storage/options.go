@@ -112,6 +112,8 @@ type DirectoryOptions struct {
 	// not overlap, and the slice is valid only during the call. OnFlush must not call Flush, TruncateTo or
 	// Close, which may wait for the round.
 	OnFlush func(moved []*Log)
+	// OnRound is called by each round that has flushed a log. quick means that the round needed only one short sync.
+	OnRound func(quick bool)
 	// OnFail is called once for each log that a disk failure has fenced. It runs on any goroutine, which may
 	// hold the log's maint lock, so it must not truncate, trim, delete or close the log. It is not called for
 	// logs that Recover could not recover: their Err is set.

@@ -138,6 +138,9 @@ func (c *committer) addJob(j *flushJob) bool {
 	return true
 }
 
+// shouldGrowWAL reports whether the WAL's file should grow before a commit needs that; the caller holds round.
+func (c *committer) shouldGrowWAL() bool { return c.dir.wal.ShouldGrow() && !c.dir.reserve.Full() }
+
 // walFailed reports err unless it is nil. No log fails, because the segments have all the data.
 func (c *committer) walFailed(err error) {
 	if err != nil {

@@ -18,6 +18,6 @@
 //
 // # Concurrency
 //
-// The package starts no goroutine. One goroutine at a time, the writer, calls Prepare, Add, Commit, Due, Reclaim
-// and Close. Any goroutine may call the other methods.
+// The package starts no goroutine. One goroutine at a time, the writer, calls Prepare, Add, Commit, Due, Reclaim,
+// ShouldGrow, GrowAhead and Close. Any goroutine may call the other methods.
 package wal

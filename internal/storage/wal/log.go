@@ -18,6 +18,8 @@ const (
 	// growStep bounds the zeros that are written ahead of the frames during the first lap. A sync of blocks that
 	// were written before changes no metadata, so it needs no commit of the file system's journal.
 	growStep = 1 << 20
+	// aheadStep is how much one call of GrowAhead writes. A round that becomes due meanwhile waits for it.
+	aheadStep = 256 << 10
 	// retryAfter is the pause after an I/O error.
 	retryAfter = 10 * time.Second
 )
@@ -51,6 +53,7 @@ type Log struct {
 	// These belong to the writer.
 	file      vfs.File
 	allocated int64     // the length of the file
+	goal      int64     // the length that GrowAhead works toward
 	frame     []byte    // the next frame
 	committed int64     // bytes since the last call of Due
 	retryAt   time.Time // no file is created or removed before it
@@ -86,7 +89,7 @@ func (w *Log) Prepare() (err error) {
 	if !create {
 		return nil
 	}
-	w.allocated = 0
+	w.allocated, w.goal = 0, 0
 	if w.file, err = w.opts.FS.Create(filepath.Join(w.opts.Dir, FileName)); err == nil {
 		err = w.grow(0)
 	}
@@ -143,7 +146,31 @@ func (w *Log) grow(end int64) error {
 	if w.allocated >= min(end+blockSize, w.opts.Size) {
 		return nil
 	}
-	from, to := w.allocated, min(end+min(max(end, minSize), growStep), w.opts.Size)
+	return w.extend(end + min(max(end, minSize), growStep))
+}
+
+// ShouldGrow reports whether GrowAhead has work. That starts when frames fill half of the file, and ends when they
+// fill a quarter, so a WAL that is hardly used stays small.
+func (w *Log) ShouldGrow() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.state != active || w.allocated == w.opts.Size {
+		return false
+	}
+	if w.allocated < 2*w.end {
+		w.goal = 4 * w.end
+	}
+	return w.allocated < w.goal
+}
+
+// GrowAhead extends the file by one step, so that Commit does not have to. The caller has checked ShouldGrow.
+func (w *Log) GrowAhead() error {
+	return w.sealOn(w.extend(min(w.allocated+aheadStep, w.goal)))
+}
+
+// extend durably fills the file with zeros up to a length, or up to the size of the ring.
+func (w *Log) extend(length int64) error {
+	from, to := w.allocated, min(length, w.opts.Size)
 	for at := from; at < to; at += growStep {
 		if _, err := w.file.WriteAt(zeros[:min(growStep, to-at)], at); err != nil {
 			return err

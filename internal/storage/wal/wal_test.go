@@ -148,3 +148,32 @@ func TestWriteBackKeepsUpInSmallSteps(t *testing.T) {
 		t.Errorf("after four laps: %d bytes, want %d; %d syncs of %d partitions", info.Size, size, syncs, partitions)
 	}
 }
+
+func TestCommitsDoNotGrowAFileThatGrowsAhead(t *testing.T) {
+	const size = 4 << 20
+	w := create(t, size)
+	length := func() int64 {
+		info, err := w.opts.FS.Stat(FileName)
+		must(t, err)
+		return info.Size
+	}
+	var want []int64
+	for i := range int64(size/blockSize - 1) {
+		before := length()
+		commit(t, w, orders, i, nil)
+		want = append(want, i)
+		if length() != before {
+			t.Fatalf("commit %d grew the file from %d to %d bytes", i, before, length())
+		}
+		if w.ShouldGrow() { // a busy writer has time for only one step
+			must(t, w.GrowAhead())
+		}
+		if limit := min(before+aheadStep, max(minSize, 4*w.end)); length() > limit {
+			t.Fatalf("after commit %d, the file has %d bytes, want at most %d", i, length(), limit)
+		}
+	}
+	if w.ShouldGrow() || length() != size {
+		t.Errorf("after a lap, the file has %d bytes, and ShouldGrow is %v", length(), w.ShouldGrow())
+	}
+	wantEntries(t, w, nil, want...)
+}
