@@ -51,7 +51,7 @@ type benchmark struct {
 	baseline  bool   // whether it compares with -baseline
 }
 
-const keyedScenarios = `"Slow disk", Neighbor, or a load such as "1 MB/s"`
+const keyedScenarios = `"Slow disk", Neighbor, a load such as "1 MB/s", and with a baseline "20 ms", "Half a core", GOMAXPROCS and Tailing`
 
 var benchmarks = []benchmark{
 	{

@@ -53,7 +53,7 @@ func (b *bench) compare(ctx context.Context, l load) (err error) {
 	}
 	var trials []trial
 	for _, broker := range b.brokers() {
-		if broker != b.baseline || slices.Contains(baselineLoads, l) {
+		if broker != b.baseline || !l.java && l != wide {
 			trials = append(trials, trial{broker, l})
 		}
 	}
@@ -86,7 +86,9 @@ func (b *bench) relate(l load, narrow trial, results map[trial][]figures) {
 	}
 	baseline := trial{b.baseline, l}
 	if results[baseline] != nil {
-		b.againstBaseline = append(b.againstBaseline, ratio(baseline, p50), ratio(baseline, cpu), ratio(baseline, diskWrites))
+		for _, index := range []int{p50, cpu, contextSwitches, diskWrites} {
+			b.againstBaseline = append(b.againstBaseline, ratio(baseline, index))
+		}
 	}
 	if l == wide {
 		r := ratio(narrow, cpu)
@@ -155,7 +157,11 @@ func (b *bench) runTrial(ctx context.Context, t trial) (figures, error) {
 	if t.load.java {
 		return b.java.run(t, b.duration)
 	}
-	res, err := b.Load(ctx, t.broker, append(t.load.args(b.duration), "-events")...)
+	args := append(t.load.args(b.duration), "-events")
+	if t.load.secure {
+		args = append(args, t.broker.SecureArgs()...)
+	}
+	res, err := b.Load(ctx, t.broker, args...)
 	if err != nil {
 		return figures{}, err
 	}
@@ -168,7 +174,7 @@ func (b *bench) runTrial(ctx context.Context, t trial) (figures, error) {
 	return f, nil
 }
 
-// fillWAL takes the write-ahead log through its first lap, during which it also writes zeros to allocate its file.
+// fillWAL takes the write-ahead log through its first lap, during which zeros are written to allocate its file.
 func (b *bench) fillWAL(ctx context.Context, broker *rig.Broker) error {
 	const firstLap = 14 * time.Second
 	if err := b.prepare(ctx, trial{broker, typical}); err != nil {
@@ -176,28 +182,4 @@ func (b *bench) fillWAL(ctx context.Context, broker *rig.Broker) error {
 	}
 	_, err := b.Load(ctx, broker, typical.args(firstLap)...)
 	return err
-}
-
-// warmUpKafka runs loads that leave the JVMs enough CPU time to compile their code.
-func (b *bench) warmUpKafka(ctx context.Context) error {
-	paced, synchronous := trial{b.kafka, light}, trial{b.kafka, oneAtATime}
-	for _, t := range []trial{paced, synchronous, {b.kafka, typical}} {
-		if err := b.prepare(ctx, t); err != nil {
-			return err
-		}
-	}
-	var costs []float64
-	for start := time.Now(); len(costs) == 0 || time.Since(start) < b.warmUp; {
-		f, err := b.measure(ctx, paced)
-		if err == nil {
-			_, err = b.measure(ctx, synchronous)
-		}
-		if err != nil {
-			return fmt.Errorf("warm up Kafka: %w", err)
-		}
-		costs = append(costs, f[cpu])
-	}
-	b.Report.Caption(fmt.Sprintf("Kafka warmed up for %.0f s, from %.0f to %.0f CPU-s/GB at 1 MB/s.",
-		b.warmUp.Seconds(), costs[0], costs[len(costs)-1]))
-	return nil
 }

@@ -70,3 +70,19 @@ func TestRegressionsOfALoad(t *testing.T) {
 		})
 	}
 }
+
+func TestWarmUpEndsWhenBothFiguresStopFalling(t *testing.T) {
+	flat, falling := []float64{90, 10, 11, 10, 10, 9, 10}, []float64{90, 12, 11, 11, 10, 12, 10}
+	for _, c := range []struct {
+		latency, cost []float64
+		want          bool
+	}{{flat, flat, true}, {falling, flat, false}, {flat, falling, false}, {flat[2:], flat[2:], false}} {
+		var passes []figures
+		for i := range c.latency {
+			passes = append(passes, figures{p50: c.latency[i], cpu: c.cost[i]})
+		}
+		if got := settled(passes); got != c.want {
+			t.Errorf("p50 %v and CPU %v: settled is %v", c.latency, c.cost, got)
+		}
+	}
+}

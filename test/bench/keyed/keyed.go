@@ -39,7 +39,7 @@ func DefineJournal(flags *flag.FlagSet) rig.Benchmark { return define(flags, &be
 func define(flags *flag.FlagSet, b *bench) rig.Benchmark {
 	flags.BoolVar(&b.withKafka, "kafka", true, "also measure Apache Kafka")
 	flags.DurationVar(&b.duration, "duration", 4*time.Second, "the duration of a load with a fixed rate")
-	flags.DurationVar(&b.warmUp, "warm-up", 4*time.Minute, "how long Kafka runs before it is measured")
+	flags.DurationVar(&b.warmUp, "warm-up", 4*time.Minute, "the shortest warm-up of Kafka; it continues until p50 and CPU stop falling")
 	return b.run
 }
 
@@ -76,10 +76,11 @@ func (b *bench) reportRatios() {
 }
 
 func (b *bench) measureAll(ctx context.Context) error {
-	err := b.Scenarios(ctx,
-		rig.Scenario{Name: "Slow disk", Run: b.slowDisk},
-		rig.Scenario{Name: "Neighbor", Run: b.neighbor},
-	)
+	scenarios := []rig.Scenario{{Name: "Slow disk", Run: b.slowDisk}, {Name: "Neighbor", Run: b.neighbor}}
+	if b.Baseline != nil {
+		scenarios = append(scenarios, b.stressScenarios()...)
+	}
+	err := b.Scenarios(ctx, scenarios...)
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func (b *bench) measureAll(ctx context.Context) error {
 }
 
 func (b *bench) start(ctx context.Context) (err error) {
-	if b.ours, err = b.Cluster(ctx, nodes); err != nil {
+	if b.ours, err = b.ClusterWithSCRAM(ctx, nodes); err != nil {
 		return err
 	}
 	b.ours.Name = "Chronik"
@@ -108,7 +109,7 @@ func (b *bench) start(ctx context.Context) (err error) {
 		return err
 	}
 	if b.Baseline != nil {
-		if b.baseline, err = b.Baseline.Cluster(ctx, nodes); err != nil {
+		if b.baseline, err = b.Baseline.ClusterWithSCRAM(ctx, nodes); err != nil {
 			return err
 		}
 		b.baseline.Name = "Baseline"
@@ -119,11 +120,9 @@ func (b *bench) start(ctx context.Context) (err error) {
 	if !b.withKafka {
 		return nil
 	}
-	kafka, err := b.Kafka(ctx, nodes, 0)
-	if err != nil {
+	if b.kafka, err = b.KafkaWithSCRAM(ctx, nodes); err != nil {
 		return err
 	}
-	b.kafka = kafka.Broker
 	b.kafka.Name = "Kafka " + rig.KafkaVersion
 	return b.warmUpKafka(ctx)
 }

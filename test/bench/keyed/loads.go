@@ -12,6 +12,7 @@ type load struct {
 	rate        int // records per second; 0 is full speed
 	synchronous bool
 	java        bool
+	secure      bool // clients use TLS and SCRAM
 }
 
 var (
@@ -20,14 +21,13 @@ var (
 	typical    = load{partitions: 100, rate: 5000}
 	fullSpeed  = load{partitions: 100}
 	wide       = load{partitions: 1000, rate: 2000}
+	secure     = load{partitions: 12, rate: 1000, secure: true}
 	// The widest load runs last, because its idle partitions would cost CPU during the others.
 	loads = []load{
-		oneAtATime, {partitions: 12, rate: 300}, light, {partitions: 12, rate: 1000, java: true}, typical, fullSpeed, wide,
+		oneAtATime, {partitions: 12, rate: 300}, light, {partitions: 12, rate: 1000, java: true}, secure,
+		typical, {partitions: 100, rate: 5000, secure: true}, fullSpeed, wide,
 	}
 )
-
-// baselineLoads also run on the baseline.
-var baselineLoads = []load{oneAtATime, light, typical, fullSpeed}
 
 const (
 	recordSize = 1024
@@ -51,6 +51,8 @@ func (l load) String() string {
 		return fmt.Sprintf("%d partitions, full speed", l.partitions)
 	case l.java:
 		return load{partitions: l.partitions, rate: l.rate}.String() + ", Java"
+	case l.secure:
+		return load{partitions: l.partitions, rate: l.rate}.String() + ", TLS"
 	}
 	return fmt.Sprintf("%d partitions, %g MB/s", l.partitions, float64(l.rate)/1000)
 }

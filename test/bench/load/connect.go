@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 // anybody is the configuration of a client that trusts every certificate. It keeps no session, so each handshake is a full one.
@@ -17,6 +19,9 @@ func (c *config) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append(opts, kgo.SeedBrokers(c.bootstrap...))
 	if c.TLS {
 		opts = append(opts, kgo.DialTLSConfig(anybody))
+	}
+	if user, password, ok := strings.Cut(c.SCRAM, ":"); ok {
+		opts = append(opts, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
 	}
 	return kgo.NewClient(opts...)
 }

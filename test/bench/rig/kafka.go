@@ -37,9 +37,8 @@ var kafkaSettings = []string{
 // Kafka starts nodes of Apache Kafka with further settings, and waits until they are ready. If flush is not 0,
 // every flush after SlowDown takes that much longer.
 func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration, settings ...string) (*Kafka, error) {
-	dir := r.newDir("kafka")
-	slow := filepath.Join(dir, "slow")
-	config := kafka.Config{Dir: dir, Nodes: nodes, JVM: kafka.ProductionJVM, Settings: slices.Concat(kafkaSettings, settings)}
+	config := r.kafkaConfig(nodes, settings)
+	slow := filepath.Join(config.Dir, "slow")
 	if flush > 0 {
 		library, err := slowFlushes(ctx, r.Dir)
 		if err != nil {
@@ -51,15 +50,25 @@ func (r *Rig) Kafka(ctx context.Context, nodes int, flush time.Duration, setting
 	if err != nil {
 		return nil, err
 	}
-	err = cluster.Boot(ctx)
+	broker, err := boot(ctx, cluster, config.Dir)
 	if err != nil {
 		return nil, err
 	}
-	broker := &Broker{
+	return &Kafka{Broker: broker, Cluster: cluster, slow: slow}, nil
+}
+
+func (r *Rig) kafkaConfig(nodes int, settings []string) kafka.Config {
+	return kafka.Config{Dir: r.newDir("kafka"), Nodes: nodes, JVM: kafka.ProductionJVM, Settings: slices.Concat(kafkaSettings, settings)}
+}
+
+func boot(ctx context.Context, cluster *kafka.Cluster, dir string) (*Broker, error) {
+	if err := cluster.Boot(ctx); err != nil {
+		return nil, err
+	}
+	return &Broker{
 		Name: "kafka", Addr: strings.Join(cluster.Bootstrap(), ","), dir: dir, data: filepath.Join(dir, "kafka-*", "data"),
 		stop: cluster.Kill, pids: func() []int { return running(cluster.Nodes) },
-	}
-	return &Kafka{Broker: broker, Cluster: cluster, slow: slow}, nil
+	}, nil
 }
 
 // KafkaVersion is the release that Rig.Kafka starts.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -70,10 +71,13 @@ type Broker struct {
 	Pid   int
 	TLS   bool
 	Nodes []*proctest.Node // of a cluster of chronik
-	dir   string
-	data  string // the directories with the logs, as a pattern
-	stop  func()
-	pids  func() []int // the processes that the load is charged to
+	// SecureAddr is like Addr, for the listener with TLS and SCRAM. It is empty if there is none.
+	SecureAddr string
+
+	dir  string
+	data string // the directories with the logs, as a pattern
+	stop func()
+	pids func() []int // the processes that the load is charged to
 }
 
 // Stop kills the broker, waits for its end, and removes its files: what it has not written back yet, and the page cache that
@@ -169,10 +173,14 @@ func (r *Rig) cluster(ctx context.Context, c proctest.Config, options []string) 
 		cl.Kill()
 		return nil, err
 	}
-	return &Broker{
+	b := &Broker{
 		Name: "chronik", Addr: strings.Join(cl.Bootstrap(), ","), Pid: cl.Nodes[0].Pid(), Nodes: cl.Nodes,
 		dir: dir, data: filepath.Join(dir, "node-*"), stop: cl.Kill, pids: func() []int { return running(cl.Nodes) },
-	}, nil
+	}
+	if slices.Contains(c.Listeners, secureListener) {
+		b.SecureAddr = strings.Join(cl.BootstrapOf(secureListener), ",")
+	}
+	return b, nil
 }
 
 // Floor starts the floor broker, the least that a Kafka broker can do here.
@@ -222,6 +230,7 @@ func (r *Rig) newDir(name string) string {
 // Latency is a distribution in milliseconds.
 type Latency struct {
 	P50 float64 `json:"p50"`
+	P90 float64 `json:"p90"`
 	P99 float64 `json:"p99"`
 }
 
