@@ -21,7 +21,10 @@ var version = "0.5.0-dev"
 
 func main() {
 	p := cli.Process(version, func(ctx context.Context, cfg *config.Config, logger *slog.Logger, on cli.Events) error {
-		return node.Run(ctx, cfg, node.Env{Logger: logger, Version: version, Ready: func(*node.Node) { on.Ready() }, NoQuorum: on.NoQuorum})
+		return node.Run(ctx, cfg, node.Env{
+			Logger: logger, Version: version, OwnsProcess: true,
+			Ready: func(*node.Node) { on.Ready() }, NoQuorum: on.NoQuorum,
+		})
 	})
 	os.Exit(p.MainAs(context.Background(), os.Args[0], os.Args[1:]))
 }

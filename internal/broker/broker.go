@@ -32,7 +32,6 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +47,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/sysmon"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/registry/validation"
@@ -230,11 +230,11 @@ func New(o Options) (*Broker, error) {
 		o.Quotas = quota.New(quota.Options{})
 	}
 	b := &Broker{opts: o, settings: o.Settings, log: o.Logger, ctl: o.Controller, began: time.Now()}
-	b.openBatches, b.openLargeBatches = memory.New(int64(runtime.GOMAXPROCS(0))), memory.New(1)
+	b.openBatches, b.openLargeBatches = memory.New(int64(sysmon.Procs())), memory.New(1)
 	b.overdraft = memory.New(1)
 	b.topicCreations = semaphore.NewWeighted(maxTopicCreations)
-	b.largeResponses = memory.New(int64(max(1, runtime.GOMAXPROCS(0)/2)))
-	b.hashing = turns.New(runtime.GOMAXPROCS(0) / 2)
+	b.largeResponses = memory.New(int64(max(1, sysmon.Procs()/2)))
+	b.hashing = turns.New(sysmon.Procs() / 2)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.users.Store(sasl.UsersOf(metadata.Empty(), nil))
 	b.sessions = fetchSessions{broker: b, slots: o.Settings.FetchSessions, byID: map[int32]*fetchSet{}, newID: func() int32 { return rand.Int32N(math.MaxInt32) }}

@@ -130,6 +130,7 @@ type Settings struct {
 	LogIndexIntervalBytes    int32         // log.index.interval.bytes
 	LogFlushMessages         int64         // log.flush.interval.messages
 	LogFlushLinger           time.Duration // log.flush.linger.ms
+	LogFlushAnchor           bool          // log.flush.anchor.enable
 	LogFlushSchedulerMillis  int64         // log.flush.scheduler.interval.ms
 	LogFlushMillis           int64         // log.flush.interval.ms, else log.flush.scheduler.interval.ms
 	LogSegmentDeleteDelay    int64         // log.segment.delete.delay.ms, milliseconds

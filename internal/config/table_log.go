@@ -137,6 +137,12 @@ func segmentProperties() []Property {
 			field: func(s *Settings) any { return &s.LogFlushLinger },
 		},
 		{
+			Name: "log.flush.anchor.enable", Type: Boolean, Default: "true", Own: true,
+			Doc: "Whether a lightly loaded node on Linux slows down the Go runtime's monitor thread while it flushes often, which saves CPU. " +
+				"GOMAXPROCS is 3 higher meanwhile.",
+			field: func(s *Settings) any { return &s.LogFlushAnchor },
+		},
+		{
 			Name: "log.flush.scheduler.interval.ms", Type: Long, Default: "9223372036854775807", Limit: atLeast(1),
 			Doc:   "The default of log.flush.interval.ms.",
 			field: func(s *Settings) any { return &s.LogFlushSchedulerMillis },

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/accept"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/sysmon"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 )
 
@@ -111,7 +111,7 @@ func New(o Options, ports ...Port) (*Listener, error) {
 	}
 	l := &Listener{
 		opts: o, began: time.Now(), pool: newPool(o.Memory), account: o.Memory, metrics: newMetrics(o.Registerer, o.Memory),
-		handshaking: turns.New(runtime.GOMAXPROCS(0)),
+		handshaking: turns.New(sysmon.Procs()),
 		clients:     map[*Client]struct{}{}, perIP: map[string]int{}, ratePerIP: map[string]*rate{},
 	}
 	for _, p := range ports {

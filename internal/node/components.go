@@ -8,7 +8,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/broker/telemetry"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/cgroup"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/sysmon"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -71,6 +74,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 			{name: "disk space", run: n.disk.Run, problems: n.disk.Problems},
 			{name: "registration recorder", run: n.notes.Run},
 		},
+		n.anchorComponents(),
 		n.portComponents(),
 		n.storeComponents(),
 		n.mirrors.components(),
@@ -134,7 +138,12 @@ func (n *Node) buildPartitions() (err error) {
 	}
 	n.replicas.SetLinger(n.cfg.LogFlushLinger)
 	n.memory = clientMemory(n.cfg.QueuedMaxRequestBytes, n.cfg.MemoryLimit)
-	if n.storage, err = storage.OpenDirectory(n.storageOptions()); err != nil {
+	options := n.storageOptions()
+	if n.env.OwnsProcess && n.cfg.LogFlushAnchor {
+		n.anchor = sysmon.NewAnchor(cgroup.CPU(func(name string) ([]byte, error) { return vfs.ReadFile(vfs.OS{}, name) }))
+		options.OnRound = n.anchor.Round
+	}
+	if n.storage, err = storage.OpenDirectory(options); err != nil {
 		return err
 	}
 	n.disk.setSpace, n.disk.reclaim = n.storage.SetSpace, n.storage.Reclaim
@@ -159,6 +168,13 @@ func (n *Node) buildBroker(ctx context.Context, clientMetrics *telemetry.Receive
 	}
 	n.listener, err = listener.New(options, ports...)
 	return err
+}
+
+func (n *Node) anchorComponents() []component {
+	if n.anchor == nil {
+		return nil
+	}
+	return []component{{name: "anchor", run: n.anchor.Run}}
 }
 
 // portComponents accept connections before the node is ready, and keep the keys of tokens and TLS current.

@@ -28,6 +28,9 @@ type Env struct {
 	Logger   *slog.Logger         // nil: silent; repeated lines are left out
 	Version  string               // of the program
 
+	// OwnsProcess means that the node is alone in its process and on real time, so it may tune the Go runtime.
+	OwnsProcess bool
+
 	// Ready, if not nil, is called once, when /readyz turns 200 for the first time.
 	Ready func(*Node)
 	// NoQuorum, if not nil, is called at most once, when the start has waited a while for a Raft leader.

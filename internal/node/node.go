@@ -41,6 +41,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/sysmon"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/registry/loss"
@@ -88,6 +89,7 @@ type Node struct {
 	cluster  *cluster.Cluster
 	unclean  *uncleanElections
 	storage  *storage.Directory
+	anchor   *sysmon.Anchor // nil unless the node tunes the runtime
 	replicas *replica.Manager
 	fetchers *replication.Fetchers
 	repairer *repair.Repairer

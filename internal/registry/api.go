@@ -7,8 +7,8 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"runtime"
 
+	"github.com/chronik-stream/chronik/internal/platform/sysmon"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -50,7 +50,7 @@ type API struct {
 }
 
 // NewAPI returns an API.
-func NewAPI(o APIOptions) *API { return &API{o: o, work: turns.New(runtime.GOMAXPROCS(0) / 2)} }
+func NewAPI(o APIOptions) *API { return &API{o: o, work: turns.New(sysmon.Procs() / 2)} }
 
 // call is one request.
 type call struct {
