@@ -77,6 +77,8 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 			s.Replaced = nil
 		}
 		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, start, now.Millis
+	default:
+		s.Batches = s.Condensed()
 	}
 	return m.store(now, key, s, done)
 }
@@ -91,7 +93,7 @@ func (m *Machine) Read(now coordinator.Now, key Key, leaderEpoch int32, done Don
 	case leaderEpoch < s.LeaderEpoch:
 		return reject(key, ErrFencedLeaderEpoch, done)
 	}
-	s.LeaderEpoch = leaderEpoch
+	s.LeaderEpoch, s.Batches = leaderEpoch, s.Condensed()
 	if mirror, mirrored := m.o.Mirror(key); mirrored {
 		mirror.LeaderEpoch = leaderEpoch // this node's metadata may be older than the leader's
 		s.keepCopied(mirror)
@@ -221,6 +223,7 @@ func (m *Machine) Expire(coordinator.Now, any) (res coordinator.Result) {
 		switch exists := m.o.Exists(key); {
 		case exists && m.amended[key]:
 			if again = true; size < sweepBytes {
+				s.Batches = s.Condensed()
 				add(s.Record(key))
 			}
 		case exists && hasDeadLetters(s.Snapshot):

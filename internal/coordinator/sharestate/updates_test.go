@@ -179,3 +179,40 @@ func TestALeadersUpdatesCauseNoSnapshots(t *testing.T) {
 		t.Errorf("the sweep has written %d records, and resumed the dead letters %d times", len(res.Records), r.resumed)
 	}
 }
+
+// Updates can double the batches of the leader's snapshot. A read stores them all in one record, whose size is limited.
+func TestAnAmendedStateIsStoredNoLargerThanTheLeadersSnapshot(t *testing.T) {
+	stored := delivery.Snapshot{Batches: []delivery.Batch{{State: delivery.Available, Deliveries: 1}}}
+	var changes delivery.Snapshot
+	for offset := int64(1); offset < 100; offset += 2 {
+		changes.Batches = append(changes.Batches,
+			delivery.Batch{First: offset, Last: offset, State: delivery.Acknowledged, Deliveries: 1},
+			delivery.Batch{First: offset + 1, Last: offset + 1, State: delivery.Archived})
+	}
+	others := []delivery.Batch{
+		{First: 102, Last: 102, State: delivery.Acknowledged, Deliveries: 2}, // 101 is in flight
+		{First: 103, Last: 103, State: delivery.Archiving, Deliveries: 1},
+	}
+	changes.Batches = append(changes.Batches, others...)
+	want := append([]delivery.Batch{stored.Batches[0], {First: 1, Last: 100, State: delivery.Archived}}, others...)
+	for name, store := range map[string]func(r *rig, snapshot, update coordinator.Record){
+		"a read": func(r *rig, _, _ coordinator.Record) { r.expect(nil, r.m.Read(now, key, 0, r.done)) },
+		"a repeated initialization": func(r *rig, _, _ coordinator.Record) {
+			r.expect(nil, r.m.Initialize(now, key, 0, stored, r.done))
+		},
+		"a load": func(r *rig, snapshot, update coordinator.Record) {
+			r.failOver(snapshot, update)
+			r.sweep()
+		},
+	} {
+		r := newRig(t)
+		r.expect(nil, r.m.Initialize(now, key, 0, stored, r.done))
+		snapshot, amended := r.state.Record(key), r.m.Amend(key, Fence{Sequence: 1}, changes, r.done)
+		r.expect(nil, amended)
+		store(r, snapshot, amended.Records[0])
+		s, err := ParseValue(r.log[string(snapshot.Key)])
+		if err != nil || !slices.Equal(s.Batches, want) {
+			t.Errorf("%s stores %v, want %v; error: %v", name, s.Batches, want, err)
+		}
+	}
+}

@@ -21,6 +21,19 @@ func (s *Snapshot) Amend(update Snapshot) {
 	s.EpochBound, s.DueBelow = update.EpochBound, 0
 }
 
+// Condensed returns a copy of the batches in which complete neighbors are one archived batch. Updates keep their outcomes
+// apart, which can double the size of the leader's snapshot. Only that size is sure to fit into a record.
+func (s *Snapshot) Condensed() (batches []Batch) {
+	for _, b := range s.Batches {
+		if n := len(batches) - 1; n >= 0 && batches[n].State.Terminal() && b.State.Terminal() && batches[n].Last+1 == b.First {
+			batches[n] = Batch{First: batches[n].First, Last: b.Last, State: Archived}
+		} else {
+			batches = append(batches, b)
+		}
+	}
+	return batches
+}
+
 // CompletedAfter returns what Completed would return after Amend. It neither changes nor copies the snapshot.
 func (s *Snapshot) CompletedAfter(update Snapshot) int64 {
 	start := update.StartOffset
