@@ -49,6 +49,8 @@ type TopicSettings struct {
 	ReplicationFactor int16         // offsets.topic.replication.factor; 0 lets the controller choose
 	SegmentBytes      int32         // offsets.topic.segment.bytes
 	WriteTimeout      time.Duration // offsets.commit.timeout.ms
+
+	oversized bool // an event may exceed SegmentBytes
 }
 
 const (
@@ -58,9 +60,9 @@ const (
 	batchOverhead = 1 << 10
 )
 
-// MaxEventBytes returns the limit for the records of one event. They form one batch, which must fit into a segment.
+// MaxEventBytes returns the limit for the records of one event. They form one batch, which should fit into a segment.
 func (s TopicSettings) MaxEventBytes() int {
-	if s.SegmentBytes > 0 {
+	if s.SegmentBytes > 0 && !s.oversized {
 		return min(maxEventBytes, int(s.SegmentBytes)-batchOverhead)
 	}
 	return maxEventBytes

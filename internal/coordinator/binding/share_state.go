@@ -49,6 +49,8 @@ func NewShareState(o Options, minISR int, budget *memory.Budget, ctl Controller,
 		Mirror: func(key sharestate.Key) (sharestate.Mirror, bool) { return shareMirror(s.Image(), key) },
 		Budget: budget,
 	}
+	// A read stores the whole state again. That state may have grown under a larger segment size, here or at its leader.
+	o.Topic.oversized = true
 	s.Coordinator = New(o, sharestate.Topic, func(int32) *sharestate.Machine { return sharestate.New(machine) })
 	s.deltas = compaction.ShareUpdates
 	return s
