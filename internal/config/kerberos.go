@@ -27,7 +27,7 @@ func kerberosProperties() []Property {
 			Name: KerberosRules, Type: List, Default: "DEFAULT", Change: PerBroker,
 			Doc: "The rules that map a Kerberos principal to a user name: DEFAULT or `RULE:[n:format](filter)s/pattern/replacement/`, " +
 				"optionally followed by g, and by /L or /U. The first rule that applies decides, and a principal without one is " +
-				"rejected. DEFAULT maps a principal of the default realm to its first component. As in Kafka, only the value " +
+				"rejected. DEFAULT maps a principal of the default realm to its first component. Only the value " +
 				"at startup applies, so a GSSAPI listener rejects a dynamic change.",
 		},
 		{
@@ -43,6 +43,12 @@ func kerberosProperties() []Property {
 			field: func(s *Settings) any { return &s.KerberosDefaultRealm },
 		},
 	}
+}
+
+// AdmitsKerberosUsers reports whether a setting enables GSSAPI or maps its principals. Kafka can apply such a
+// dynamic setting from its metadata snapshot at a restart, but a node never does.
+func AdmitsKerberosUsers(name, value string) bool {
+	return strings.HasSuffix(name, KerberosRules) || strings.HasSuffix(name, "sasl.enabled.mechanisms") && slices.Contains(Items(value), gssapi)
 }
 
 // EnablesKerberos reports whether a listener offers GSSAPI.

@@ -16,7 +16,7 @@ func kerberosRules(cfg *config.Config, listener string) config.Value {
 
 // newAcceptor reads the Kerberos files of a listener. It returns nil if the listener does not enable GSSAPI.
 func (n *Node) newAcceptor(l *config.Listener) (*kerberos.Acceptor, error) {
-	cfg := n.cfg // without dynamic settings, as in Kafka
+	cfg := n.cfg // without dynamic settings
 	if !cfg.EnablesKerberos(l) {
 		return nil, nil
 	}
@@ -55,8 +55,8 @@ func (n *Node) newAcceptor(l *config.Listener) (*kerberos.Acceptor, error) {
 	return acceptor, nil
 }
 
-// checkKerberosChange rejects the dynamic settings that would decide who a Kerberos client is. Kafka stores them without
-// effect. Applying them would let a user who may alter configurations become any other user.
+// checkKerberosChange rejects the dynamic settings that would decide who a Kerberos client is. Kafka applies them only at a
+// restart. Applying them would let a user who may alter configurations become any other user.
 func (n *Node) checkKerberosChange(now, next *config.Config) error {
 	for _, l := range next.Listeners() {
 		rules := kerberosRules(next, l.Name)

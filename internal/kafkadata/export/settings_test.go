@@ -239,3 +239,12 @@ func TestSafeguardsThatKafkaWouldLackAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestDynamicKerberosRulesAreDropped(t *testing.T) {
+	rules := map[string]string{config.KerberosRules: "RULE:[1:root]", "listener.name.in." + config.KerberosRules: "RULE:[1:root]"}
+	r := metadata.Resource{Type: metadata.ResourceBroker, Name: "1", Configs: rules}
+	s := translate(t, r.Record())
+	if configs := fmt.Sprint(s.Image.Configs); strings.Contains(configs, "root") || !strings.Contains(fmt.Sprint(s.Findings), "Kafka would apply") {
+		t.Errorf("Kafka gets %s; findings %v", configs, s.Findings)
+	}
+}

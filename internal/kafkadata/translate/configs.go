@@ -85,8 +85,9 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
 	case static:
 		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup", "add it to the brokers' configuration files, and "+deleteSetting)
-	case strings.HasSuffix(name, config.KerberosRules):
-		t.add(kafkadata.Dropped, subject, "%s is set dynamically, which has no effect in Kafka or Chronik", name)
+	case config.AdmitsKerberosUsers(name, value):
+		t.block(subject, name+" is set dynamically; Kafka may have applied it to Kerberos clients at a restart, but Chronik would not",
+			"put the value that you want into the brokers' configuration files, and "+deleteSetting)
 	case invalid != nil:
 		t.block(subject, invalid.Error(), "correct it, or "+deleteSetting)
 	case kind == config.KindBroker && of.Name != "" && (name == "min.insync.replicas" || name == "unclean.leader.election.enable"):

@@ -76,10 +76,17 @@ func TestATieredTopicWarnsOfTheSpaceForAMirror(t *testing.T) {
 	}
 }
 
-func TestDynamicKerberosRulesAreDropped(t *testing.T) {
-	_, findings := Metadata(replayed(t, setting(config.KindBroker, "1", config.KerberosRules+"=RULE:[1:root]")), nil)
-	if findings.Err() != nil || !strings.Contains(fmt.Sprint(findings), "has no effect in Kafka or Chronik") {
-		t.Errorf("the findings are %v", findings)
+func TestDynamicKerberosSettingsBlock(t *testing.T) {
+	for given, blocks := range map[string]bool{
+		config.KerberosRules + "=RULE:[1:root]":                      true,
+		"listener.name.in." + config.KerberosRules + "=DEFAULT":      true,
+		"listener.name.in.sasl.enabled.mechanisms=PLAIN,GSSAPI":      true,
+		"listener.name.in.sasl.enabled.mechanisms=PLAIN,OAUTHBEARER": false,
+	} {
+		_, findings := Metadata(replayed(t, setting(config.KindBroker, "1", given)), nil)
+		if has(findings, kafkadata.Blocking, "Kerberos clients") != blocks {
+			t.Errorf("%s: %v", given, findings)
+		}
 	}
 }
 
