@@ -51,9 +51,11 @@ func (l *loader) properties(path string, content []byte) {
 	if err != nil {
 		l.fail(&Error{Why: "cannot read the properties file: " + err.Error()}, path)
 	}
+	isUTF8, hasByteOrderMark := utf8.Valid(content), bytes.HasPrefix(content, []byte("\ufeff"))
 	for _, p := range list {
+		unicode := isUTF8 && p.BeyondASCII || hasByteOrderMark && p.Line == 1
 		origin := Origin{FromFile, fmt.Sprintf("%s:%d", path, p.Line)}
-		l.foreign = append(l.foreign, Foreign{p.Name, Input{Text: strings.TrimSpace(p.Value), Origin: origin}})
+		l.foreign = append(l.foreign, Foreign{p.Name, Input{Text: strings.TrimSpace(p.Value), Origin: origin, Unicode: unicode}})
 	}
 }
 

@@ -2,6 +2,7 @@ package kafkaconf
 
 import (
 	"cmp"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,12 +29,24 @@ var strictKerberosOptions = []struct{ java, harmless, hint string }{
 
 const admitsMore = "is not supported, and ignoring it could admit clients that Kafka rejects"
 
-// isMisspelledKerberos reports whether a Kerberos property is written with its listener in upper case. Kafka ignores
-// such a property, so applying it would change who can connect.
-func isMisspelledKerberos(written, property, value string) bool {
-	isKerberos := strings.Contains(property, "sasl.kerberos.") || strings.HasSuffix(property, config.KerberosModule) ||
-		strings.HasSuffix(property, "sasl.enabled.mechanisms") && strings.Contains(value, "GSSAPI")
-	return isKerberos && written != property
+// IsKerberos reports whether a setting decides which Kerberos clients can connect, or as which user. If Kafka ignores
+// such a setting because of its spelling, a node must ignore it too.
+func IsKerberos(property, value string) bool {
+	return strings.Contains(property, "sasl.kerberos.") || strings.HasSuffix(property, config.KerberosModule) ||
+		strings.HasSuffix(property, kerberosReauth) || config.AdmitsKerberosUsers(property, value)
+}
+
+const kerberosReauth = "gssapi.connections.max.reauth.ms"
+
+// ignoresKerberos returns why Kafka ignores a Kerberos setting that was written under a name, or "".
+func ignoresKerberos(written string, f config.Foreign) string {
+	switch {
+	case written != f.Name && IsKerberos(f.Name, f.Text):
+		return "As in Kafka, the listener must be in lower case"
+	case f.Name == kerberosReauth:
+		return "As in Kafka, the name must start with " + listenerPrefix + "<name>."
+	}
+	return ""
 }
 
 // preferJAASFile drops a login module without a listener, which Kafka ignores in favor of the JAAS file.
@@ -49,14 +62,14 @@ func (s *Set) mechanisms(listener string) []string {
 	return config.Items(strings.ToLower(cmp.Or(in.Text, "gssapi")))
 }
 
-// kerberosListeners returns the names of the listeners that enable GSSAPI.
-func (s *Set) kerberosListeners() []string {
+// KerberosListeners returns the names of the listeners that enable GSSAPI.
+func (s *Set) KerberosListeners() []string {
 	return slices.DeleteFunc(s.SASLListeners(), func(listener string) bool { return !slices.Contains(s.mechanisms(listener), "gssapi") })
 }
 
 // checkKerberos rejects the settings with which Kafka starts, but authenticates fewer Kerberos clients or none.
 func (s *Set) checkKerberos() {
-	listeners := s.kerberosListeners()
+	listeners := s.KerberosListeners()
 	for _, listener := range listeners {
 		module, _ := s.ForListener(listener, config.KerberosModule)
 		options := jaas.Options(module.Text, jaas.Kerberos)
@@ -65,6 +78,13 @@ func (s *Set) checkKerberos() {
 				Place: module.Origin.Place, Name: Scoped(listener, config.KerberosModule),
 				Why:  "Krb5LoginModule lacks storeKey=true, so Kafka rejects all Kerberos clients on listener " + listener,
 				Hint: "add it, or remove GSSAPI from sasl.enabled.mechanisms",
+			})
+		}
+		if rules, _ := s.ForListener(listener, config.KerberosRules); rules.Unicode {
+			s.Fail(&config.Error{
+				Place: rules.Origin.Place, Name: config.KerberosRules,
+				Why:  "has characters outside ASCII, which Kafka reads as ISO-8859-1, so a principal could become another user than in Kafka",
+				Hint: `write each of them as an escape, such as \u00fc, and save the file without a byte order mark`,
 			})
 		}
 		handler := Scoped(listener, "gssapi.sasl.server.callback.handler.class")
@@ -82,7 +102,7 @@ func (s *Set) checkKerberos() {
 
 // readKerberosOptions applies the system properties if a listener uses Kerberos.
 func (s *Set) readKerberosOptions(properties config.Inputs) {
-	if len(s.kerberosListeners()) == 0 {
+	if len(s.KerberosListeners()) == 0 {
 		return
 	}
 	for _, option := range kerberosOptions {
@@ -105,5 +125,24 @@ func (s *Set) readKerberosOptions(properties config.Inputs) {
 		if _, err := s.host.FS.Stat(file); err == nil {
 			s.Default("kerberos.config.file", file)
 		}
+	}
+	if _, hasRealm := properties["java.security.krb5.realm"]; hasRealm { // Kafka then runs without a file
+		s.Default("kerberos.config.file", os.DevNull)
+	}
+	s.checkKerberosIncludes()
+}
+
+// checkKerberosIncludes rejects a krb5.conf of Kafka whose meaning depends on the version of Java. The node reports
+// other errors in the file when it starts.
+func (s *Set) checkKerberosIncludes() {
+	file, isSet := s.inputs["kerberos.config.file"]
+	if !isSet || s.isOwn(file) {
+		return
+	}
+	if krb5, err := krb5conf.Load(s.host.FS, file.Text); err == nil && krb5.Unordered != "" {
+		s.Fail(&config.Error{
+			Place: file.Text, Why: "includes different values of " + krb5.Unordered + ", and Kafka may have used any of them",
+			Hint: "keep only one, or name this file in CHRONIK_KERBEROS_CONFIG_FILE to use the first included file by name",
+		})
 	}
 }

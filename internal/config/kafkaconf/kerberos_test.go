@@ -1,7 +1,10 @@
 package kafkaconf
 
 import (
+	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -59,6 +62,56 @@ func TestStrictKerberosOptions(t *testing.T) {
 		_, err := load(t, kerberized, "KAFKA_OPTS=-D"+option)
 		if (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "could admit clients") {
 			t.Errorf("%s: got %v", option, err)
+		}
+	}
+}
+
+func TestKerberosRulesThatKafkaDecodesDifferently(t *testing.T) {
+	const rules = "sasl.kerberos.principal.to.local.rules=RULE:[1:$1]"
+	for properties, rejected := range map[string]bool{
+		kerberized + rules + "(jürgen)":                             true,
+		"\ufeff" + rules + "\n" + kerberized:                        true,
+		kerberized + rules + `(j\u00fcrgen)` + "\n# für Jürgen":     false,
+		kerberized + rules + "(j\xfcrgen)":                          false,
+		kerberized + rules + "(ü)\nsasl.enabled.mechanisms=PLAIN\n": false,
+	} {
+		if _, err := load(t, properties); (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "ISO-8859-1") {
+			t.Errorf("%q: got %v", properties, err)
+		}
+	}
+}
+
+func TestKerberosSessionLimitNeedsItsListener(t *testing.T) {
+	for prefix, want := range map[string]string{"": "", "listener.name.SASL_PLAINTEXT.": "", "listener.name.sasl_plaintext.": "0"} {
+		cfg, err := load(t, kerberized+prefix+kerberosReauth+"=0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cfg.ForListener("SASL_PLAINTEXT", kerberosReauth).Text; got != want {
+			t.Errorf("with the prefix %q, the limit is %q", prefix, got)
+		}
+	}
+}
+
+func TestKerberosIncludesMustAgree(t *testing.T) {
+	for _, tt := range []struct{ before, other, own, want string }{
+		{"", "default_realm = B", "", "different values of default_realm"},
+		{"", "default_realm = A\nclockskew = 60", "", "<nil>"},
+		{"[libdefaults]\ndefault_realm = C\n", "default_realm = B", "", "<nil>"},
+		{"", "default_realm = B", "CHRONIK_KERBEROS_CONFIG_FILE=", "<nil>"},
+	} {
+		dir := t.TempDir()
+		main := filepath.Join(dir, "krb5.main") // includedir skips this name
+		for name, content := range map[string]string{
+			"krb5.main": tt.before + "includedir " + dir, "a.conf": "[libdefaults]\ndefault_realm = A", "b.conf": "[libdefaults]\n" + tt.other,
+		} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, err := load(t, kerberized, cmp.Or(tt.own, "KAFKA_OPTS=-Djava.security.krb5.conf=")+main)
+		if !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%+v: got %v", tt, err)
 		}
 	}
 }

@@ -40,8 +40,8 @@ func (s *Set) Add(settings ...config.Foreign) {
 		if p := config.Lookup(f.Name); p != nil {
 			f.Name = p.Name
 		}
-		if isMisspelledKerberos(written, f.Name, f.Text) {
-			s.Note(config.Note{Name: written, Origin: f.Origin, Outcome: config.Ignored, Detail: "As in Kafka, the listener must be in lower case"})
+		if why := ignoresKerberos(written, f); why != "" {
+			s.Note(config.Note{Name: written, Origin: f.Origin, Outcome: config.Ignored, Detail: why})
 			continue
 		}
 		s.Note(config.Note{Name: f.Name, Origin: f.Origin})

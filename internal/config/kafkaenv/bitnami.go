@@ -87,6 +87,7 @@ func (r *reader) readSASL() {
 		}
 	}
 	r.readJAASFiles()
+	r.checkBitnamiRules()
 	for _, listener := range r.SASLListeners() {
 		_, hasUsers := r.ForListener(listener, plainUsers)
 		if !hasUsers && !r.Has("initial.users") && !r.Has("initial.users.file") && r.enables(listener, "PLAIN") {
@@ -94,6 +95,21 @@ func (r *reader) readSASL() {
 				Name: "KAFKA_CLIENT_PASSWORDS", Why: "listener " + listener + " has no users, and Bitnami's default password is not applied",
 				Hint: "set KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS",
 			})
+		}
+	}
+}
+
+// checkBitnamiRules rejects Kerberos rules in the style of the other images. Whether Kafka has applied them depends on
+// its image, which the variables do not reliably identify.
+func (r *reader) checkBitnamiRules() {
+	for _, listener := range r.KerberosListeners() {
+		rules, _ := r.ForListener(listener, config.KerberosRules)
+		if _, isVariable := r.variables[rules.Origin.Place]; isVariable && !strings.HasPrefix(rules.Origin.Place, bitnamiPrefix) {
+			r.Fail(&config.Error{
+				Name: rules.Origin.Place, Why: "Bitnami's image ignores it, so a principal could become another user than in Kafka",
+				Hint: "remove it, or start its name with " + bitnamiPrefix + " to apply it",
+			})
+			return
 		}
 	}
 }

@@ -96,13 +96,20 @@ func origin(variable string) config.Origin {
 
 var separators = strings.NewReplacer("scram_sha_", "scram-sha-", "___", "-", "__", "_", "_", ".")
 
-// propertyName returns the property that a variable sets.
-func propertyName(variable string) string {
-	name, ok := strings.CutPrefix(variable, bitnamiPrefix)
-	if !ok {
-		name = strings.TrimPrefix(variable, prefix)
+// bitnamiListeners are the names in which Bitnami's image keeps a single underscore.
+var bitnamiListeners = strings.NewReplacer("name.sasl.ssl.", "name.sasl_ssl.", "name.sasl.plaintext.", "name.sasl_plaintext.")
+
+// imageName returns the name under which an image passes a variable to Kafka.
+func imageName(variable string) string {
+	if name, ok := strings.CutPrefix(variable, bitnamiPrefix); ok {
+		return bitnamiListeners.Replace(separators.Replace(strings.ToLower(name)))
 	}
-	name = separators.Replace(strings.ToLower(name))
+	return separators.Replace(strings.ToLower(strings.TrimPrefix(variable, prefix)))
+}
+
+// propertyName returns the property that a variable is meant to set.
+func propertyName(variable string) string {
+	name := imageName(variable)
 
 	// The name of a listener has no dots, so those before a known property were underscores, as in SASL_SSL.
 	if rest, ok := strings.CutPrefix(name, "listener.name."); ok {
@@ -133,10 +140,13 @@ func (r *reader) readProperties() {
 			r.Fail(&config.Error{Name: variable, Why: err.Error()})
 		case value == "" && !emptyIsValue(name):
 			r.Note(config.Note{Name: name, Origin: origin(variable), Outcome: config.Ignored, Detail: "It is empty"})
+		case name != imageName(variable) && kafkaconf.IsKerberos(name, value):
+			const why = "As in Kafka's images, an underscore in the name of the listener must be doubled"
+			r.Note(config.Note{Name: name, Origin: origin(variable), Outcome: config.Ignored, Detail: why})
 		case twice && other.Text != value:
 			r.Fail(&config.Error{Name: variable, Why: "conflicts with " + other.Origin.Place, Hint: "remove one of them"})
 		default:
-			seen[name] = config.Input{Text: value, Origin: origin(variable)}
+			seen[name] = config.Input{Text: value, Origin: origin(variable), Unicode: !text.IsASCII(r.variables[variable])}
 			settings = append(settings, config.Foreign{Name: name, Input: seen[name]})
 		}
 	}
@@ -145,7 +155,8 @@ func (r *reader) readProperties() {
 
 // emptyIsValue reports whether an empty variable disables something. Other empty variables come from unset placeholders.
 func emptyIsValue(property string) bool {
-	return strings.HasSuffix(property, "ssl.endpoint.identification.algorithm") || property == "log.cleanup.policy"
+	return strings.HasSuffix(property, "ssl.endpoint.identification.algorithm") || strings.HasSuffix(property, config.KerberosRules) ||
+		property == "log.cleanup.policy"
 }
 
 // use returns the first of some setup variables that is set, and records it as translated. NAME_FILE names a file with

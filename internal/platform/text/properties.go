@@ -55,7 +55,8 @@ func readSmall(in io.Reader) (string, error) {
 // Property is a line of a file of properties.
 type Property struct {
 	Name, Value string
-	Line        int // the first one of those that it takes
+	Line        int  // the first one of those that it takes
+	BeyondASCII bool // has other characters that are not written as escapes
 }
 
 // LineError says which line of a file cannot be read.
@@ -76,9 +77,14 @@ func Properties(content string) ([]Property, error) {
 		if err != nil {
 			return nil, &LineError{l.number, err}
 		}
-		list = append(list, Property{name, value, l.number})
+		list = append(list, Property{name, value, l.number, !IsASCII(l.text)})
 	}
 	return list, nil
+}
+
+// IsASCII reports whether a text has only ASCII characters.
+func IsASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf })
 }
 
 // PropertyValue resolves the escapes and continued lines of a single value.

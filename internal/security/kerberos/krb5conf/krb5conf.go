@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -43,11 +44,15 @@ type Config struct {
 	DNSLookupKDC      bool                // whether DNS locates the KDCs of a realm that lists none
 	KDCs              map[string][]string // host:port in the order of preference, by realm
 
+	// Unordered names a setting that has different values in the files of an includedir, if there is one. The first file
+	// by name wins, but Java 17 reads the files in the order of the file system.
+	Unordered string
+
 	domainRealms map[string]string
 }
 
 // Load reads a list of files, separated by colons. The first value of a setting wins, and one of the files must
-// exist. Without paths, Load reads /etc/krb5.conf if it exists.
+// exist. Without paths, Load reads /etc/krb5.conf if it exists. /dev/null stands for an empty file.
 func Load(fsys vfs.FS, paths string) (*Config, error) {
 	exists := func(path string) bool {
 		_, err := fsys.Stat(path)
@@ -56,7 +61,7 @@ func Load(fsys vfs.FS, paths string) (*Config, error) {
 	if paths == "" && exists(DefaultPath) {
 		paths = DefaultPath
 	}
-	files := filepath.SplitList(paths)
+	files := slices.DeleteFunc(filepath.SplitList(paths), func(path string) bool { return path == os.DevNull })
 	if slices.ContainsFunc(files, exists) {
 		files = slices.DeleteFunc(files, func(path string) bool { return !exists(path) })
 	}
@@ -66,13 +71,13 @@ func Load(fsys vfs.FS, paths string) (*Config, error) {
 			return nil, err
 		}
 	}
-	return interpret(p.relations)
+	return p.interpret()
 }
 
-func interpret(relations []relation) (*Config, error) {
-	c := &Config{KDCs: map[string][]string{}, domainRealms: map[string]string{}}
+func (p *parser) interpret() (*Config, error) {
+	c := &Config{KDCs: map[string][]string{}, Unordered: p.unordered, domainRealms: map[string]string{}}
 	defaults := map[string]string{}
-	for _, r := range relations {
+	for _, r := range p.relations {
 		section, name := r.path[0], r.path[1]
 		switch {
 		case section == "libdefaults" && len(r.path) == 2:

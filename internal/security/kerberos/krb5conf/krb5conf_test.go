@@ -120,3 +120,9 @@ func TestErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestNullDeviceIsAnEmptyFile(t *testing.T) {
+	if c, err := Load(vfs.OS{}, os.DevNull); err != nil || c.ClockSkew != defaultClockSkew {
+		t.Errorf("got %+v, error %v", c, err)
+	}
+}

@@ -27,6 +27,7 @@ type relation struct {
 type parser struct {
 	fs        vfs.FS
 	relations []relation
+	unordered string // see Config.Unordered
 }
 
 // readFile skips lines that it does not understand. Its errors do not quote the file, which could be a keytab.
@@ -106,15 +107,33 @@ func (p *parser) readDir(dir string, depth int) error {
 		return err
 	}
 	included := regexp.MustCompile(`^([\w-]+|[^.].*\.conf)$`)
+	start := len(p.relations)
 	for _, entry := range entries {
 		if entry.IsDir || !included.MatchString(entry.Name) {
 			continue
 		}
+		own := len(p.relations)
 		if err := p.readFile(filepath.Join(dir, entry.Name), depth); err != nil {
 			return err
 		}
+		for _, name := range []string{"default_realm", "clockskew", "permitted_enctypes"} {
+			first, value := defaultOf(p.relations[start:], name), defaultOf(p.relations[own:], name)
+			if value != "" && value != first && defaultOf(p.relations[:start], name) == "" {
+				p.unordered = name + " in " + dir
+			}
+		}
 	}
 	return nil
+}
+
+// defaultOf returns the first value of a setting in [libdefaults], or "".
+func defaultOf(relations []relation, name string) string {
+	for _, r := range relations {
+		if slices.Equal(r.path, []string{"libdefaults", name}) {
+			return r.value
+		}
+	}
+	return ""
 }
 
 func unquote(value string) string {
