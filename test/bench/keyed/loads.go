@@ -24,8 +24,14 @@ var (
 	secure     = load{partitions: 12, rate: 1000, secure: true}
 	// The widest load runs last, because its idle partitions would cost CPU during the others.
 	loads = []load{
-		oneAtATime, {partitions: 12, rate: 300}, light, {partitions: 12, rate: 1000, java: true}, secure,
-		typical, {partitions: 100, rate: 5000, secure: true}, fullSpeed, wide,
+		oneAtATime,
+		{partitions: 12, rate: 300},
+		light,
+		{partitions: 12, rate: 1000, java: true},
+		secure,
+		typical,
+		{partitions: 100, rate: 5000, secure: true},
+		fullSpeed, wide,
 	}
 )
 
