@@ -24,21 +24,20 @@ func (g *Groups) restoreShareState(ctx context.Context, key sharestate.Key) erro
 		return err
 	}
 	state := g.settings.ShareState
-	switch err := state.Initialize(ctx, key, restoredEpoch, delivery.NoOffset); {
-	case errors.Is(err, sharestate.ErrFencedStateEpoch): // the state exists
+	err := state.Initialize(ctx, key, restoredEpoch, delivery.NoOffset)
+	if errors.Is(err, sharestate.ErrFencedStateEpoch) { // the state exists
 		return nil
-	case err != nil:
-		return err
 	}
 	if err := g.checkInitialized(ctx, key); errors.Is(err, sharestate.ErrNotInitialized) { // deleted meanwhile
 		return cmp.Or(state.Delete(ctx, key, restoredEpoch), err)
 	}
-	const msg = "share partition has lost its state; restarting at share.auto.offset.reset"
+	// This follows a failed write too, because that may still take effect, and then no later call reports the loss.
 	if t := g.Image().TopicByID(key.Topic); t != nil {
-		state.warnings.Warn(g.o.Logger, msg, msg, "group", key.Group, "topic", t.Name, "partition", key.Partition,
+		g.o.Logger.Warn("share partition has lost its state; restarting at share.auto.offset.reset",
+			"group", key.Group, "topic", t.Name, "partition", key.Partition,
 			"advice", "run 'chronik-server group reset' to choose another position")
 	}
-	return nil
+	return err
 }
 
 // checkInitialized returns sharestate.ErrNotInitialized unless the group has recorded that the key has state.

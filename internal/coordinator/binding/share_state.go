@@ -12,7 +12,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/logging"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
@@ -32,7 +31,6 @@ type ShareState struct {
 	waits  WaitsFunc
 	groups *Groups // set by NewGroups
 
-	warnings  logging.Limiter
 	sequence  atomic.Uint64  // of the last write
 	creating  chan struct{}  // has a token while a call creates the topic
 	reminders sync.WaitGroup // the goroutines of remind; Run waits for them

@@ -87,6 +87,9 @@ func (r *ring) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// RecentLogs returns the last lines that the nodes have logged, unless Options.Logger is set.
+func (c *Cluster) RecentLogs() string { return c.logs.String() }
+
 // String returns the lines.
 func (r *ring) String() string {
 	r.mu.Lock()

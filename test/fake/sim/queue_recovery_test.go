@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -84,6 +85,8 @@ func TestQueueWithoutItsState(t *testing.T) {
 	testcluster.SkipShort(t)
 	withJobQueue(t, 3, func(q *jobQueue) {
 		q.produceN(3)
+		_, err := kadm.NewClient(q.k).CreatePartitions(q.ctx, 1, jobs)
+		q.must(err)
 		for range 2 { // the second loss is that of restored state
 			q.acknowledge(3, kgo.AckAccept)
 			_, err := kadm.NewClient(q.k).DeleteTopic(q.ctx, metadata.ShareGroupStateTopic)
@@ -91,6 +94,11 @@ func TestQueueWithoutItsState(t *testing.T) {
 		}
 		q.acknowledge(3, kgo.AckAccept)
 		q.awaitStart(3)
+		for _, partition := range []string{"0", "1"} {
+			if !regexp.MustCompile(`has lost its state.* partition=` + partition).MatchString(q.c.RecentLogs()) {
+				q.t.Errorf("no warning names partition %s", partition)
+			}
+		}
 
 		// State that an operator has deleted stays deleted.
 		deletion := kmsg.DeleteShareGroupOffsetsRequest{GroupID: jobs, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: jobs}}}
