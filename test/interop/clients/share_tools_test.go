@@ -61,6 +61,7 @@ var shareSession = []typed{
 func TestKafkaToolsOnShareGroups(t *testing.T) {
 	t.Parallel()
 	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: append([]string{
+		"-o", noFailover,
 		"-o", "offsets.topic.num.partitions=1", "-o", "share.coordinator.state.topic.num.partitions=1",
 	}, quickShareGroups...)})
 	segment := func(topic string) string {

@@ -67,10 +67,13 @@ type typed struct {
 	save      string   // the file that gets the first assignment of partitions in the output
 }
 
+// noFailover keeps a busy machine from fencing a node, because the tools print a warning at each change of a leader.
+const noFailover = "broker.session.timeout.ms=9000"
+
 // TestKafkaTools types Kafka's own tools, in an order in which a person might.
 func TestKafkaTools(t *testing.T) {
 	t.Parallel()
-	cl := proctest.Run(t, proctest.Config{Nodes: 3})
+	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: []string{"-o", noFailover}})
 	typeTools(t, cl, strings.Join(cl.Bootstrap(), ","))
 }
 
@@ -78,7 +81,8 @@ func TestKafkaTools(t *testing.T) {
 func TestKafkaToolsLogIn(t *testing.T) {
 	t.Parallel()
 	ca := certstest.New(t, "ca")
-	cl := proctest.Run(t, proctest.Config{Nodes: 3, Listeners: []string{"SASL_SSL"}, Args: append(serverKeys(t, ca), "-o", "sasl.enabled.mechanisms=SCRAM-SHA-512")})
+	args := append(serverKeys(t, ca), "-o", "sasl.enabled.mechanisms=SCRAM-SHA-512", "-o", noFailover)
+	cl := proctest.Run(t, proctest.Config{Nodes: 3, Listeners: []string{"SASL_SSL"}, Args: args})
 	k, err := kgo.NewClient(kgo.SeedBrokers(cl.Bootstrap()...))
 	if err != nil {
 		t.Fatal(err)

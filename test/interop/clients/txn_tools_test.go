@@ -52,7 +52,7 @@ var transactionsSession = []typed{
 // TestKafkaTransactionsTool runs all commands of kafka-transactions, which find and abort a hanging transaction.
 func TestKafkaTransactionsTool(t *testing.T) {
 	t.Parallel()
-	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: []string{"-o", "transaction.partition.verification.enable=false"}})
+	cl := proctest.Run(t, proctest.Config{Nodes: 3, Args: []string{"-o", "transaction.partition.verification.enable=false", "-o", noFailover}})
 	ctx, k := patient(t), timeReader(t, cl)
 	adm := kadm.NewClient(k)
 	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "payments"); err != nil {
