@@ -81,7 +81,14 @@ func (c *clientCluster) latest(node int32, topic string) (int64, int16) {
 // The latest offset never falls, and a consumer that has read everything finds that nothing was truncated.
 func TestClientsAfterAnElection(t *testing.T) {
 	onThreeNodes(t, testcluster.Options{}, func(t *testing.T, c *clientCluster) {
-		c.CreateTopic("t", 1, 3)
+		// The controller leads next, so it learns of the election well before its follower does.
+		controller, _ := c.Nodes[0].Node().Image().Controller()
+		create := kmsg.NewPtrCreateTopicsRequest()
+		create.Topics = []kmsg.CreateTopicsRequestTopic{{
+			Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{controller%3 + 1, controller, (controller+1)%3 + 1}}},
+		}}
+		c.Must(kerr.ErrorForCode(ask[*kmsg.CreateTopicsResponse](c, controller, create).Topics[0].ErrorCode))
 		c.write("t", 0, 10)
 		before := c.partition("t")
 		for _, from := range c.Nodes { // the next leader's high watermark stands still for a while
