@@ -50,6 +50,7 @@ func (r *Rig) KafkaWithSCRAM(ctx context.Context, nodes int) (*Broker, error) {
 		return nil, err
 	}
 	config := r.kafkaConfig(nodes, append(settings,
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL",
 		"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;"))
 	cluster, err := kafka.New(config)
 	if err != nil {
