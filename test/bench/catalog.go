@@ -60,7 +60,7 @@ var benchmarks = []benchmark{
 		scenarios: "produce-16k, fetch-1m, round-trip, tls-, connections and others",
 	},
 	{
-		name: "keyed", takes: "14 min", needs: "root, tracefs, JDK, mvn, strace", measures: "everyday loads on three nodes, beside Apache Kafka",
+		name: "keyed", takes: "12 min", needs: "root, tracefs, JDK, mvn, strace", measures: "everyday loads on three nodes, beside Apache Kafka",
 		define: keyed.Define, isolate: rig.OwnNetwork, page: headlines, rounds: 3, baseline: true, scenarios: keyedScenarios,
 		jars: []string{kafka.Server},
 	},
