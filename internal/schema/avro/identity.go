@@ -79,7 +79,8 @@ func (p *printer) float(text string) bool {
 func (s *Schema) Encoding() []byte { return appendEncoding(nil, s.root, map[*Type]bool{}) }
 
 func appendEncoding(out []byte, t *Type, defined map[*Type]bool) []byte {
-	if out = strconv.AppendQuote(out, t.FullName()); defined[t] {
+	out = strconv.AppendQuote(out, t.FullName())
+	if defined[t] {
 		return out
 	}
 	defined[t] = true

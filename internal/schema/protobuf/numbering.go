@@ -27,7 +27,7 @@ const (
 
 func isEntry(m *descriptorpb.DescriptorProto) bool { return m.GetOptions().GetMapEntry() }
 
-// isGroup reports whether an implicit message is that of a group. Unlike an entry, it can be the type of a record.
+// isGroup reports whether an implicit message belongs to a group. Unlike an entry, it can be the type of a record.
 func isGroup(implicit *descriptorpb.DescriptorProto) bool { return !isEntry(implicit) }
 
 func isPlaceholder(m *descriptorpb.DescriptorProto) bool {

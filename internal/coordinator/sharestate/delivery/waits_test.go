@@ -249,7 +249,8 @@ func TestLaterOffsetsLeaveTheLockLimitToEarlierRetries(t *testing.T) {
 			}
 			p.BeginWrite()
 			p.EndWrite(time.Minute, true)
-			if fetches = append(fetches, a.Records); a.Records != 100 {
+			fetches = append(fetches, a.Records)
+			if a.Records != 100 {
 				break
 			}
 		}
