@@ -43,7 +43,7 @@ type auditor struct {
 	confirmed   int64 // the catalog's objects up to this sequence number were in the store
 
 	histories map[manifest.Partition]*history
-	missing   map[string]bool               // the tiered objects that the last listing lacked
+	missing   map[string]int64              // the tiered objects that the last listing lacked or showed truncated, with their sizes
 	marked    map[string]bool               // the objects that had a marker in the last listing
 	lenders   map[string]error              // the failures of the last listings of other clusters, by prefix
 	faults    map[manifest.Partition]error  // of the tiered objects
@@ -68,11 +68,9 @@ func (c *coordinator) audit(ctx context.Context, img *metadata.Image, logs iter.
 	if err := c.loadHistories(ctx, logs); err != nil {
 		return err
 	}
-	needed, missing := c.neededObjects(), map[string]bool{}
+	needed, missing := c.neededObjects(), map[string]int64{}
 	for _, h := range c.auditor.histories {
-		for key := range h.allKeys {
-			missing[key] = true
-		}
+		maps.Insert(missing, h.allKeys)
 	}
 	var listed time.Duration
 	marked, found := map[string]bool{}, map[string]bool{}
@@ -86,7 +84,9 @@ func (c *coordinator) audit(ctx context.Context, img *metadata.Image, logs iter.
 		if o, isNeeded := needed[info.Key]; isNeeded && info.Size >= o.size {
 			found[info.Key] = true
 		}
-		delete(missing, info.Key)
+		if info.Size >= missing[info.Key] {
+			delete(missing, info.Key)
+		}
 		listed++
 	}
 	listed += c.listLenders(ctx, missing, marked)
@@ -293,8 +293,8 @@ func (c *coordinator) findTieredFaults(ctx context.Context, img *metadata.Image)
 // recheck returns nil unless the last listing showed a fault of a tiered object, and the fault persists.
 func (c *coordinator) recheck(ctx context.Context, key string) error {
 	a := &c.auditor
-	if a.missing[key] {
-		if err := c.probe(ctx, key, 1); err != nil {
+	if size, missed := a.missing[key]; missed {
+		if err := c.probe(ctx, key, size); err != nil {
 			return err
 		}
 		delete(a.missing, key)

@@ -21,7 +21,7 @@ func clusterPrefixOf(key string) string { return key[:strings.IndexByte(key, '/'
 
 // listLenders continues the audit's listing with the other clusters that have some of the missing keys. It returns the
 // number of their objects.
-func (c *coordinator) listLenders(ctx context.Context, missing, marked map[string]bool) (listed time.Duration) {
+func (c *coordinator) listLenders(ctx context.Context, missing map[string]int64, marked map[string]bool) (listed time.Duration) {
 	lenders := map[string]error{}
 	for key := range missing {
 		lenders[clusterPrefixOf(key)] = nil
@@ -36,7 +36,9 @@ func (c *coordinator) listLenders(ctx context.Context, missing, marked map[strin
 			if key, isMarker := strings.CutSuffix(info.Key, corruptSuffix); isMarker {
 				marked[key] = true
 			}
-			delete(missing, info.Key)
+			if info.Size >= missing[info.Key] {
+				delete(missing, info.Key)
+			}
 			listed++
 		}
 	}

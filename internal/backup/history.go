@@ -23,10 +23,11 @@ type history struct {
 	fault   error // the root or a page is unreadable, so there are no keys
 }
 
-func (h *history) allKeys(yield func(string) bool) {
+// allKeys yields each key with the size that its object must have at least.
+func (h *history) allKeys(yield func(string, int64) bool) {
 	for _, keys := range h.keys {
-		for _, key := range keys {
-			if !yield(key) {
+		for _, k := range keys {
+			if !yield(k.Key, k.Size) {
 				return
 			}
 		}

@@ -16,7 +16,7 @@ const (
 
 // The estimated memory of a tiered object's key in a history, and in a map.
 const (
-	tieredKeyBytes   = 128
+	tieredKeyBytes   = 136
 	tieredEntryBytes = 192
 )
 

@@ -12,7 +12,7 @@ import (
 func TestTieredKeysCountTowardTheMemoryLimit(t *testing.T) {
 	c := &coordinator{Manager: &Manager{}, catalog: &catalog{}}
 	c.budget.Limit = 1 << 20
-	c.auditor.histories = map[manifest.Partition]*history{{}: {keys: archive.TieredKeys{{}: make([]string, 5000)}}}
+	c.auditor.histories = map[manifest.Partition]*history{{}: {keys: archive.TieredKeys{{}: make([]archive.TieredKey, 5000)}}}
 	c.account()
 	if warning := c.overdraft(); warning != "" {
 		t.Errorf("within the limit, the warning is %q", warning)

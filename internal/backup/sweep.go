@@ -183,10 +183,8 @@ func (r *references) add(ctx context.Context, a *archive.Archive, cluster string
 		if h.fault != nil {
 			return h.fault
 		}
-		for _, keys := range h.keys {
-			for _, key := range keys {
-				widen(r.tiered, key, name.Sequence)
-			}
+		for key := range h.allKeys {
+			widen(r.tiered, key, name.Sequence)
 		}
 	}
 	return nil

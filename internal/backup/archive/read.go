@@ -54,7 +54,13 @@ func (a *Archive) Tiered(ctx context.Context, l *point.Log) (Tiered, error) {
 }
 
 // TieredKeys has the keys of a tiered history, grouped by manifest page. The zero page stands for the root.
-type TieredKeys map[manifest.Page][]string
+type TieredKeys map[manifest.Page][]TieredKey
+
+// TieredKey is the key of an object, and the size that the object must have at least.
+type TieredKey struct {
+	Key  string
+	Size int64
+}
 
 // TieredKeys returns the keys that Tiered would name, and the leader epochs. It does not read the pages that an earlier
 // result has.
@@ -79,9 +85,12 @@ func (a *Archive) TieredKeys(ctx context.Context, l *point.Log, known TieredKeys
 		if err != nil {
 			return nil, root.Epochs, err
 		}
-		keys[p] = t.Keys[len(part.Pages):] // a page outlives the root with which it was read
+		keys[p] = nil
+		for _, key := range t.Keys[len(part.Pages):] { // a page outlives the root with which it was read
+			keys[p] = append(keys[p], TieredKey{key, 1})
+		}
 		for _, r := range t.Ranges {
-			keys[p] = append(keys[p], r.Key)
+			keys[p] = append(keys[p], TieredKey{r.Key, r.Size})
 		}
 	}
 	return keys, root.Epochs, nil

@@ -44,7 +44,10 @@ func TestTieredKeysReadsOnlyChangedPages(t *testing.T) {
 		before := store.Count(storetest.Get)
 		known, _, err = a.TieredKeys(t.Context(), l, known)
 		must(err)
-		got := slices.Concat(slices.Collect(maps.Values(known))...)
+		var got []string
+		for _, k := range slices.Concat(slices.Collect(maps.Values(known))...) {
+			got = append(got, k.Key)
+		}
 		slices.Sort(got)
 		slices.Sort(want)
 		if requests := store.Count(storetest.Get) - before; !slices.Equal(got, want) || requests != step.requests {

@@ -132,7 +132,7 @@ func (p *Plan) neededBy(ctx context.Context, a *archive.Archive, summary archive
 			return false, err
 		}
 		for _, keys := range history {
-			if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, prefix) }) {
+			if slices.ContainsFunc(keys, func(k archive.TieredKey) bool { return strings.HasPrefix(k.Key, prefix) }) {
 				return true, nil
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -58,5 +59,28 @@ func TestALostTieredObjectIsReported(t *testing.T) {
 		awaitReport(true)
 		testcluster.Must(t, objectstore.PutBytes(w.Ctx, w.store, key, content))
 		awaitReport(false)
+	})
+}
+
+// The leader's next audit is an hour away, so only the coordinator's listing shows the size.
+func TestAPointIsPartialWithATruncatedTieredObject(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false", "remote.storage.sweep.interval.ms=3600000")
+		w.createTiered("history", 1)
+		w.Await("local retention", func() bool {
+			detail, _ := client.DescribeTopic(w.Ctx, w.Kafka, "history")
+			usage, _ := client.DescribeTier(w.Ctx, w.Kafka, detail)
+			return usage[0].LocalStart == 2
+		})
+		w.backUp()
+		tiered, err := w.archive.Tiered(w.Ctx, w.log(w.points()[0], "history", 0))
+		w.Must(err)
+		key := tiered.Ranges[0].Key
+		content := w.store.read(t, key)
+		w.Must(objectstore.PutBytes(w.Ctx, w.store, key, content[:len(content)/2]))
+		if p := w.backUp(); !p.GetPartial() {
+			t.Errorf("point %v is complete", p)
+		}
+		w.awaitStatus(key)
 	})
 }

@@ -192,6 +192,8 @@ func TestAPointIsPartialWithoutItsBorrowedObjects(t *testing.T) {
 		content := backups.read(t, last)
 		backups.remove(t, last)
 		wantPoint(true, last)
+		c.Must(objectstore.PutBytes(c.Ctx, backups, last, content[:len(content)-1]))
+		wantPoint(true, last)
 		c.Must(objectstore.PutBytes(c.Ctx, backups, last, content))
 		wantPoint(false, "")
 		heal := backups.Inject(storetest.Rule{Mode: storetest.Fail, Err: objectstore.ErrDenied})
