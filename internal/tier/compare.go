@@ -67,20 +67,21 @@ func (v *view) saveLastCopies(ctx context.Context, newest *manifest.Root) error 
 	logEnd := min(v.log.RetentionBound(), v.log.End())
 	local := func(e manifest.Extent) bool { return max(e.Start, v.log.LocalStart()) < min(e.End, logEnd) }
 	for o, err := range newest.Objects(local, v.m.pages(ctx, v.id)) {
+		if isFault(err) {
+			return nil // abandonRejected stops at the same page, and names the remedy
+		}
 		if err != nil {
 			return err
 		}
-		if !o.Placeholder() {
-			err := v.m.readBack(ctx, v.id.Key(o.Name, manifest.KindData), o)
-			if err == nil || errors.Is(err, objectstore.ErrArchived) {
-				continue
-			}
-			if !isFault(err) {
-				return err
-			}
+		lost, err := v.confirmLoss(ctx, o)
+		if err != nil {
+			return err
+		}
+		if !lost {
+			continue
 		}
 		start, end := max(o.Start, v.log.LocalStart()), min(o.End, logEnd)
-		err := v.m.uploadRange(ctx, r, start, end, manifest.UndecidedSuffix)
+		err = v.m.uploadRange(ctx, r, start, end, manifest.UndecidedSuffix)
 		if _, corrupt := errors.AsType[*segment.RangeError](err); corrupt {
 			continue
 		}
@@ -92,4 +93,23 @@ func (v *view) saveLastCopies(ctx context.Context, newest *manifest.Root) error 
 			"objects", v.id.Prefix(v.cluster)+"*"+manifest.UndecidedSuffix)
 	}
 	return nil
+}
+
+// confirmLoss reports whether an object is missing or corrupt. It marks a corrupt one, because sweeps keep the other copies of
+// its records only while a listing shows the loss.
+func (v *view) confirmLoss(ctx context.Context, o manifest.Object) (lost bool, err error) {
+	if o.Placeholder() {
+		return true, nil
+	}
+	key := v.id.Key(o.Name, manifest.KindData)
+	switch err := v.m.readBack(ctx, key, o); {
+	case isCorrupt(err):
+		return true, v.m.markCorrupt(ctx, key)
+	case isFault(err):
+		return true, nil
+	case errors.Is(err, objectstore.ErrArchived):
+		return false, nil
+	default:
+		return false, err
+	}
 }

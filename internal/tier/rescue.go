@@ -130,7 +130,7 @@ func (m *Manager) uploadLastCopy(ctx context.Context, r replicaLog, root *manife
 		return nil
 	}
 	if f.corrupt {
-		if err := m.put(ctx, f.key+manifest.CorruptSuffix, nil); err != nil && !errors.Is(err, objectstore.ErrLocked) {
+		if err := m.markCorrupt(ctx, f.key); err != nil {
 			return err
 		}
 	}
@@ -151,6 +151,15 @@ func (m *Manager) uploadLastCopy(ctx context.Context, r replicaLog, root *manife
 		start = stable
 	}
 	return m.uploadUndecided(ctx, r, start, end)
+}
+
+// markCorrupt writes the marker of a corrupt data object.
+func (m *Manager) markCorrupt(ctx context.Context, key string) error {
+	err := m.put(ctx, key+manifest.CorruptSuffix, nil)
+	if errors.Is(err, objectstore.ErrLocked) { // the marker exists
+		return nil
+	}
+	return err
 }
 
 // uploadUndecided saves the records from the first open transaction on. Its marker may be lost too, so no manifest can

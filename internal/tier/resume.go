@@ -135,7 +135,7 @@ func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 	}
 	switch err := v.compare(ctx, inv, newest, logEnd, needed); {
 	case errors.Is(err, errConflict) && v.owner.Prefer == metadata.PreferStore:
-		if err := v.saveLastCopies(ctx, newest); err != nil && !isFault(err) { // abandonRejected reports a lost page
+		if err := v.saveLastCopies(ctx, newest); err != nil {
 			return nil, err
 		}
 		// Both histories may have used the same leader epochs. With an epoch for the last offset that no replica has,
