@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,8 +10,11 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
+
+const futureTimestamps = "retention.future.timestamps"
 
 // topicConfigs returns the configuration of a restored topic, and a warning for each setting that it adds. The topic keeps
 // the defaults of its point where the current ones would delete its records. That also applies to the cluster's own points.
@@ -28,14 +32,26 @@ func (m *Manager) topicConfigs(ctx context.Context, s *source, c *contents, t *m
 		theirs.Policy = "delete"
 	}
 	configs := theirs.Preserving(point.RetentionOf(m.o.Resolve(nil)))
+	overrides := maps.Clone(t.Configs)
+	if m.losesTrust(c, t) {
+		configs[futureTimestamps] = "trust"
+		delete(overrides, futureTimestamps) // it can only be auto
+	}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if _, overridden := t.Configs[name]; !overridden {
+		if _, overridden := overrides[name]; !overridden {
 			warnings = append(warnings, fmt.Sprintf("the topic gets %s=%s, the default at the time of the point, because the "+
 				"current default of this cluster could delete its records", name, configs[name]))
 		}
 	}
-	maps.Copy(configs, t.Configs)
+	maps.Copy(configs, overrides)
 	return configs, warnings, nil
+}
+
+// losesTrust reports whether timestamps in the future delayed a topic's retention at the point, and would not here.
+func (m *Manager) losesTrust(c *contents, t *metadata.Topic) bool {
+	setting := cmp.Or(t.Configs[futureTimestamps], c.image.Config(metadata.ResourceBroker, "")["log."+futureTimestamps], "auto")
+	theirs, ours := config.Topic{FutureTimestamps: setting}, m.o.Resolve(t.Configs)
+	return theirs.TrustsFuture(c.image.KafkaOrigin() != nil) && !ours.TrustsFuture(m.o.Cluster.Image().KafkaOrigin() != nil)
 }
 
 // defaultRetention returns the defaults of the cluster that wrote a point. If its root lacks them, only the dynamic ones

@@ -101,6 +101,24 @@ func TestARestoreKeepsTheEarlierDefaultsOfItsOwnCluster(t *testing.T) {
 	})
 }
 
+func TestARestoredTopicKeepsItsTrustInFutureTimestamps(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const future = "retention.future.timestamps"
+		c := start(t, setup{store: newStore("backups")})
+		c.set("log."+future, "trust")
+		c.CreateTopic("inherits", 1, 1)
+		c.CreateTopic("overrides", 1, 1, future+"=ignore")
+		c.backUp()
+		c.wantWarnings(&restoreRequest{Topic: "inherits", NewName: "unchanged"})
+		c.set("log."+future, "auto")
+		c.wantWarnings(&restoreRequest{Topic: "overrides", NewName: "ignores"})
+		c.wantWarnings(&restoreRequest{Topic: "inherits", NewName: "trusts"}, future+"=trust")
+		if got := c.Image().TopicByName("trusts").Configs; got[future] != "trust" {
+			t.Errorf("the settings are %v", got)
+		}
+	})
+}
+
 func TestTheDefaultsSurviveACorruptRoot(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		w := startWriter(t, 1, "backup.enable=false", "cluster.id=source", "log.cleanup.policy=compact")
