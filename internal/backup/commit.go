@@ -101,9 +101,9 @@ func (c *coordinator) commitPoint(ctx context.Context, cut *cut) (p metadata.Bac
 			e.Stale = true
 		}
 		if h := c.auditor.histories[p.id]; h != nil && !e.Tier.Empty() && h.pointer == e.Tier && len(h.epochs) > 0 {
-			e.TierEpochs = h.epochs
+			e.TierEpochs, e.TierLenders = h.epochs, h.lenders
 		} else if old := cat.logs[p.id]; !e.Tier.Empty() && old.Tier.Manifest == e.Tier.Manifest { // the root is lost since
-			e.TierEpochs = old.TierEpochs
+			e.TierEpochs, e.TierLenders = old.TierEpochs, old.TierLenders
 		}
 		logs[p.id] = &e
 	}

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"iter"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -20,7 +21,8 @@ type history struct {
 	pointer metadata.TierPointer
 	keys    archive.TieredKeys
 	epochs  []manifest.Epoch
-	fault   error // the root or a page is unreadable, so there are no keys
+	lenders []string // see point.Log.TierLenders
+	fault   error    // the root or a page is unreadable, so there are no keys
 }
 
 // allKeys yields each key with the size that its object must have at least.
@@ -32,6 +34,21 @@ func (h *history) allKeys(yield func(string, int64) bool) {
 			}
 		}
 	}
+}
+
+// findLenders returns the sorted clusters, other than that of the manifest, that have some of the objects.
+func (h *history) findLenders() (lenders []string) {
+	if h.pointer.BorrowedEnd <= h.pointer.Start {
+		return nil
+	}
+	for key := range h.allKeys {
+		cluster, _ := manifest.ParseClusterPrefix(clusterPrefixOf(key))
+		if cluster != h.pointer.Manifest.Cluster && !slices.Contains(lenders, cluster) {
+			lenders = append(lenders, cluster)
+		}
+	}
+	slices.Sort(lenders)
+	return lenders
 }
 
 // loadHistories returns the histories of the tiered logs. It reads only the roots and pages that known lacks.
@@ -56,6 +73,7 @@ func loadHistories(ctx context.Context, a *archive.Archive, cluster string, logs
 		readers.Go(func() (err error) {
 			h.pointer, h.fault = l.Tier, nil
 			h.keys, h.epochs, err = a.TieredKeys(ctx, l, h.keys)
+			h.lenders = h.findLenders()
 			switch {
 			case archive.IsFault(err):
 				h.fault, err = err, nil

@@ -1,12 +1,10 @@
 package tier
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -138,27 +136,8 @@ func totalWeight(candidates []candidate) (total int64) {
 	return total
 }
 
-// heaviestChain returns the candidates that do not overlap and have the greatest weight together, in offset order.
-// Among equal objects, it prefers the newest.
-func heaviestChain(all []candidate) (chain []candidate) {
-	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.End, b.End), cmp.Compare(b.Name.Version, a.Name.Version), cmp.Compare(b.Name.Epoch, a.Name.Epoch))
-	})
-	preceding := func(c candidate) int { return sort.Search(len(all), func(i int) bool { return all[i].End > c.Start }) }
-	best := make([]int64, len(all)+1) // the weight that the first n candidates can reach
-	for i, c := range all {
-		best[i+1] = max(best[i], best[preceding(c)]+c.weight)
-	}
-	for n := len(all); n > 0; {
-		if best[n] == best[n-1] {
-			n--
-			continue
-		}
-		chain = append(chain, all[n-1])
-		n = preceding(all[n-1])
-	}
-	slices.Reverse(chain)
-	return chain
+func heaviestChain(all []candidate) []candidate {
+	return manifest.HeaviestChain(all, func(c candidate) (manifest.Object, int64) { return c.Object, c.weight })
 }
 
 // fillGaps returns the objects of a chain, with placeholders for the other offsets of the pointer. A placeholder takes

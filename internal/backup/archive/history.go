@@ -1,18 +1,17 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
@@ -24,7 +23,8 @@ type History struct {
 	Root *manifest.Root
 	// Ranges has an element for each object.
 	Ranges []Range
-	// Faults has the errors of the missing or corrupt root or pages, whose lists were rebuilt from the data objects.
+	// Faults has the errors of the missing or corrupt root or pages, and of the placeholders. Their lists were rebuilt from
+	// the data objects.
 	Faults []*ObjectError
 }
 
@@ -37,6 +37,7 @@ type HistoryReader struct {
 
 	pages     map[manifest.Page][]manifest.Object
 	described map[metadata.ObjectName]described
+	marked    map[string]bool // the keys of the markers in the last listing
 }
 
 // described is a data object as its own content describes it.
@@ -76,14 +77,27 @@ func (r *HistoryReader) Read(ctx context.Context) (History, error) {
 		objects, err := r.page(ctx, key, page)
 		if IsFault(err) {
 			err = r.rebuild(ctx, &h, key, page.Start, page.End, err)
+		} else if err == nil {
+			err = r.addListed(ctx, &h, objects)
 		}
 		if err != nil {
 			return History{}, err
 		}
-		r.add(&h, key, objects)
 	}
-	r.add(&h, "", tail)
-	return h, nil
+	err = r.addListed(ctx, &h, tail)
+	return h, err
+}
+
+// addListed adds the entries of a root or a page. The objects behind a placeholder may have returned since the point.
+func (r *HistoryReader) addListed(ctx context.Context, h *History, objects []manifest.Object) error {
+	for i, o := range objects {
+		if !o.Placeholder() || o.End <= r.log.Tier.Start {
+			r.add(h, "", objects[i:i+1])
+		} else if err := r.rebuild(ctx, h, r.id.Key(o.Name, manifest.KindData), o.Start, o.End, objectstore.ErrNotFound); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *HistoryReader) page(ctx context.Context, key string, page manifest.Page) ([]manifest.Object, error) {
@@ -118,37 +132,34 @@ func (r *HistoryReader) add(h *History, listKey string, objects []manifest.Objec
 
 // rebuild adds the objects that an unreadable manifest object has listed for a range of offsets.
 //
-// The store may also have objects that a former leader never committed, which may overlap. Among those with the records
-// of this history, the latest object that continues the chain wins.
+// The store may also have spares, and objects that a former leader never committed, which may overlap. Among those with the
+// records of this history, the chain with the most offsets wins.
 func (r *HistoryReader) rebuild(ctx context.Context, h *History, key string, start, end int64, cause error) error {
-	if err := r.describeAll(ctx); err != nil {
+	if err := r.describeAll(ctx, h.Root); err != nil {
 		return err
 	}
 	var candidates, chain []manifest.Object
-	history := manifest.History{Epochs: h.Root.Epochs, LeaderEpoch: r.log.LastEpoch}
+	pointer, history := r.log.Tier, manifest.History{Epochs: h.Root.Epochs, LeaderEpoch: r.log.LastEpoch}
+	floor := max(start, pointer.Start)
 	for _, d := range r.described {
-		if history.Includes(d.Object, d.lastOffset, d.lastEpoch) {
+		// Above the borrowed offsets, a lender has continued with other records.
+		foreign := d.Name.Cluster != pointer.Manifest.Cluster && d.End > pointer.BorrowedEnd
+		fits := max(d.Start, pointer.Start) >= floor && floor < d.End && d.End <= end
+		if fits && !foreign && history.Includes(d.Object, d.lastOffset, d.lastEpoch) {
 			candidates = append(candidates, d.Object)
 		}
 	}
-	slices.SortFunc(candidates, func(a, b manifest.Object) int {
-		return cmp.Or(cmp.Compare(b.End, a.End), cmp.Compare(b.Name.Version, a.Name.Version), cmp.Compare(b.Name.Epoch, a.Name.Epoch),
-			cmp.Compare(b.Name.Nonce, a.Name.Nonce))
-	})
-	floor := max(start, r.log.Tier.Start)
+	next := floor
 	skipTo := func(offset int64) {
-		if offset < end {
-			chain = append(chain, manifest.Object{Extent: manifest.Extent{Start: offset, End: end}, RetainFrom: r.log.Tier.RetainFrom})
+		if next < offset {
+			chain = append(chain, manifest.Object{Extent: manifest.Extent{Start: next, End: offset}, RetainFrom: pointer.RetainFrom})
 		}
 	}
-	for _, o := range candidates {
-		if start <= o.Start && floor < o.End && o.End <= end {
-			skipTo(o.End)
-			chain, end = append(chain, o), o.Start
-		}
+	for _, o := range manifest.HeaviestChain(candidates, r.weigh) {
+		skipTo(o.Start)
+		chain, next = append(chain, o), o.End
 	}
-	skipTo(floor)
-	slices.Reverse(chain)
+	skipTo(end)
 	r.add(h, key, chain)
 	fault, named := errors.AsType[*ObjectError](cause)
 	if !named {
@@ -158,24 +169,47 @@ func (r *HistoryReader) rebuild(ctx context.Context, h *History, key string, sta
 	return nil
 }
 
-// describeAll reads the footers of the data objects that the log's manifest can have listed. It omits corrupt ones.
-func (r *HistoryReader) describeAll(ctx context.Context) error {
-	root := r.log.Tier.Manifest
-	var unknown []manifest.Object
-	abandoned := map[string]bool{} // they have the records of another history
-	for info, err := range r.archive.store.List(ctx, r.id.Prefix(root.Cluster)) {
-		if err != nil {
-			return err
-		}
-		if key, isMark := strings.CutSuffix(info.Key, manifest.AbandonedSuffix); isMark {
-			abandoned[key] = true
-		}
-		_, name, kind, ok := manifest.ParseKey(root.Cluster, info.Key)
-		if _, known := r.described[name]; ok && !known && !r.id.Misplaced(name) && kind == manifest.KindData && name.Version <= root.Version {
-			unknown = append(unknown, manifest.Object{Name: name, Size: info.Size})
+// weigh lets an object that is marked as corrupt yield to its spares, which have all that is readable of it.
+func (r *HistoryReader) weigh(o manifest.Object) (manifest.Object, int64) {
+	if r.marked[r.id.Key(o.Name, manifest.KindData)+manifest.CorruptSuffix] {
+		return o, 1
+	}
+	return o, 2 * (o.End - max(o.Start, r.log.Tier.Start))
+}
+
+// listUnknown returns the data objects that the log's manifest can have listed, unless they are described already.
+func (r *HistoryReader) listUnknown(ctx context.Context, root *manifest.Root) (unknown []manifest.Object, _ error) {
+	writer := r.log.Tier.Manifest
+	clusters := append([]string{writer.Cluster}, r.log.TierLenders...)
+	if root.Borrows() && !slices.Contains(clusters, root.Original) {
+		clusters = append(clusters, root.Original)
+	}
+	r.marked = map[string]bool{}
+	for _, cluster := range clusters {
+		for info, err := range r.archive.store.List(ctx, r.id.Prefix(cluster)) {
+			if err != nil {
+				return nil, err
+			}
+			if manifest.TrimSuffix(info.Key) != info.Key {
+				r.marked[info.Key] = true
+			}
+			_, name, kind, ok := manifest.ParseKey(cluster, info.Key)
+			if _, known := r.described[name]; ok && !known && !r.id.Misplaced(name) && kind == manifest.KindData && name.Version <= writer.Version {
+				unknown = append(unknown, manifest.Object{Name: name, Size: info.Size})
+			}
 		}
 	}
-	unknown = slices.DeleteFunc(unknown, func(o manifest.Object) bool { return abandoned[r.id.Key(o.Name, manifest.KindData)] })
+	return slices.DeleteFunc(unknown, func(o manifest.Object) bool { // they have the records of another history
+		return r.marked[r.id.Key(o.Name, manifest.KindData)+manifest.AbandonedSuffix]
+	}), nil
+}
+
+// describeAll reads the footers of the data objects that the log's manifest can have listed. It omits corrupt ones.
+func (r *HistoryReader) describeAll(ctx context.Context, root *manifest.Root) error {
+	unknown, err := r.listUnknown(ctx, root)
+	if err != nil {
+		return err
+	}
 	var mu sync.Mutex
 	readers, ctx := errgroup.WithContext(ctx)
 	readers.SetLimit(parallelReads)

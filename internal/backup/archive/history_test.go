@@ -22,11 +22,13 @@ type storedHistory struct {
 	id      manifest.Partition
 	log     *point.Log
 	keys    map[string]string // by "root", "page0" or "data0"
+	cluster string            // of the next object
 	version int64
 }
 
 func storeHistory(t *testing.T) *storedHistory {
 	h := &storedHistory{t: t, store: storetest.NewFaults(storetest.NewMem()), id: manifest.Partition{Topic: metadata.ID{1}}, keys: map[string]string{}}
+	h.cluster = "c"
 	h.putObject("uncommitted", 1, 4)
 	var objects []manifest.Object
 	for i := range int64(6) {
@@ -52,7 +54,7 @@ func (h *storedHistory) must(err error) {
 
 func (h *storedHistory) put(label string, kind manifest.Kind, content []byte) metadata.ObjectName {
 	h.version++
-	name := metadata.ObjectName{Cluster: "c", Version: h.version}
+	name := metadata.ObjectName{Cluster: h.cluster, Version: h.version}
 	h.keys[label] = h.id.Key(name, kind)
 	h.must(objectstore.PutBytes(h.t.Context(), h.store, h.keys[label], content))
 	return name
@@ -189,6 +191,73 @@ func TestThePointsEpochsExposeADiscardedUpload(t *testing.T) {
 	h.must(err)
 	if got := h.lost(a, history); !slices.Equal(got, []int64{4, 5}) || !slices.Equal(history.Root.Epochs, h.log.TierEpochs) {
 		t.Errorf("the lost offsets are %v, and the epochs %v", got, history.Root.Epochs)
+	}
+}
+
+// wantLost checks the lost offsets of the history.
+func (h *storedHistory) wantLost(want ...int64) History {
+	h.t.Helper()
+	a := New(h.store, "c")
+	history, err := a.HistoryReader(h.log).Read(h.t.Context())
+	h.must(err)
+	if got := h.lost(a, history); !slices.Equal(got, want) {
+		h.t.Errorf("the lost offsets are %v, want %v", got, want)
+	}
+	return history
+}
+
+// A follower has uploaded its part of a lost object, and the whole object has returned since.
+func TestASpareHidesNoIntactObject(t *testing.T) {
+	h := storeHistory(t)
+	h.version = 7
+	h.putObject("spare", 7, 8)
+	h.must(h.store.Delete(t.Context(), h.keys["root"]))
+	h.wantLost()
+
+	h.corrupt("data3", object.ChunkBytes/2+200) // offset 7
+	h.must(objectstore.PutBytes(t.Context(), h.store, h.keys["data3"]+manifest.CorruptSuffix, nil))
+	h.putObject("intact chunk", 6, 7)
+	h.wantLost()
+}
+
+func TestObjectsThatHaveReturnedReplaceAPlaceholder(t *testing.T) {
+	h := storeHistory(t)
+	h.log.Tier.Start = 1
+	h.must(h.store.Delete(t.Context(), h.keys["uncommitted"]))
+	h.must(h.store.Delete(t.Context(), h.keys["data1"]))
+	name := metadata.ObjectName{Cluster: "c", Version: 100}
+	root := &manifest.Root{Start: 1, Tail: []manifest.Object{manifest.NewPlaceholder(name, 1, 10, 0, 0), h.putObject("last", 10, 12)}}
+	h.log.Tier.Manifest = h.put("root", manifest.KindRoot, root.Encode())
+	if history := h.wantLost(2, 3); len(history.Faults) != 1 {
+		t.Errorf("the faults are %v, so a cluster restore would keep the placeholder", history.Faults)
+	}
+}
+
+// Cluster c has copied the offsets below 4 from its source, and has tiered the offsets from 8 on itself.
+func TestARebuildFindsBorrowedObjects(t *testing.T) {
+	for _, lost := range []string{"root", "page"} {
+		t.Run(lost, func(t *testing.T) {
+			h := storeHistory(t)
+			for _, label := range []string{"data2", "data3", "data4", "data5", "later"} {
+				h.must(h.store.Delete(t.Context(), h.keys[label]))
+			}
+			h.cluster = "source"
+			listed := []manifest.Object{h.putObject("borrowed", 4, 6), h.putObject("borrowed", 6, 8)}
+			page := manifest.NewPage(h.put("page", manifest.KindPage, manifest.EncodePage(listed)), listed)
+			h.putObject("after the restore", 8, 10)
+			h.cluster = "c"
+			root := &manifest.Root{
+				Start: 4, Pages: []manifest.Page{page}, Tail: []manifest.Object{h.putObject("own", 8, 10), h.putObject("last", 10, 12)},
+				Original: "source", BorrowedStart: 4, BorrowedEnd: 8,
+			}
+			h.log.Tier.Manifest, h.log.Tier.Start, h.log.Tier.BorrowedEnd = h.put("root", manifest.KindRoot, root.Encode()), 4, 8
+			if lost == "root" {
+				h.log.TierLenders = []string{"source"}
+			}
+			h.must(h.store.Delete(t.Context(), h.keys[lost]))
+			h.must(h.store.Delete(t.Context(), h.keys["own"]))
+			h.wantLost(8, 9)
+		})
 	}
 }
 

@@ -129,6 +129,7 @@ func (x *Index) Encode(base *Base) (p []byte, listed int, err error) {
 		entry := &backupv1.Log{
 			TopicId: l.Topic[:], Index: l.Index, Start: l.Start, End: l.End, LastEpoch: l.LastEpoch, Stale: l.Stale,
 			Excluded: l.Excluded, Borrows: l.Borrows, Outdated: l.Outdated, Chain: l.Chain.message(base.extents(l)),
+			TierLenders: l.TierLenders,
 		}
 		if l.Tier != (metadata.TierPointer{}) {
 			entry.Tier = l.Tier.Message()
@@ -208,6 +209,7 @@ func logOf(m *backupv1.Log, base *Base) (l *Log, err error) {
 	l = &Log{
 		Topic: metadata.ID(m.GetTopicId()), Index: m.GetIndex(), Start: m.GetStart(), End: m.GetEnd(), LastEpoch: m.GetLastEpoch(),
 		Tier: metadata.TierPointerOf(m.GetTier()), Stale: m.GetStale(), Excluded: m.GetExcluded(), Borrows: m.GetBorrows(), Outdated: m.GetOutdated(),
+		TierLenders: m.GetTierLenders(),
 	}
 	for _, e := range m.GetTierEpochs() {
 		l.TierEpochs = append(l.TierEpochs, manifest.Epoch{Epoch: e.GetEpoch(), Start: e.GetStart()})

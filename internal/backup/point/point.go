@@ -45,6 +45,9 @@ type Log struct {
 	// TierEpochs has the leader epochs of those records, which identify their objects if the manifest is lost. It is empty
 	// if the manifest was unreadable, and in the points of release 0.4.0.
 	TierEpochs []manifest.Epoch
+	// TierLenders has the clusters, other than that of the manifest, whose objects the manifest lists. It is empty in the
+	// same cases.
+	TierLenders []string
 	// Stale means that the state is from an earlier cut. It is empty if no cut has included the partition.
 	Stale bool
 	// Excluded means that the topic has backup.exclude=true. Start then equals End.

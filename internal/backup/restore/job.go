@@ -128,7 +128,7 @@ func (j *job) fill(ctx context.Context) (*replica.Copy, error) {
 	}
 	start, ranges, err := j.restoreTier(ctx, p, l)
 	if err != nil {
-		return nil, j.locateBorrowed(err, c)
+		return nil, j.locateBorrowed(err, c, l)
 	}
 	j.setState(stateDownloading)
 	to, err := p.BeginCopy(ctx, j.epoch, start)
@@ -138,7 +138,7 @@ func (j *job) fill(ctx context.Context) (*replica.Copy, error) {
 	j.mayHaveGap = j.mayHaveGap || to.End() > start.End
 	end, err := j.download(ctx, to, ranges, l.End)
 	if err != nil {
-		return nil, j.locateBorrowed(j.explain(ctx, err, ranges, to.End(), l.End), c)
+		return nil, j.locateBorrowed(j.explain(ctx, err, ranges, to.End(), l.End), c, l)
 	}
 	j.update(func(p *progress) { p.position = l.End })
 	return to, j.finish(ctx, to, c, l, end)

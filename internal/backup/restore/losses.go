@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -99,13 +100,20 @@ func (j *job) explain(ctx context.Context, cause error, ranges []archive.Range, 
 
 // locateBorrowed adds where to find a missing object that the point's cluster had yet to copy from its own source. The
 // restore does not read that store, and the operator would skip intact records.
-func (j *job) locateBorrowed(err error, c *contents) error {
+func (j *job) locateBorrowed(err error, c *contents, l *point.Log) error {
 	bad, named := errors.AsType[*archive.ObjectError](err)
 	store := c.image.RestoreOrigin().GetStore()
-	if !named || !archive.IsFault(err) || store == "" || strings.HasPrefix(bad.Key, manifest.ClusterPrefix(j.source.name.Cluster)) {
+	if !named || !archive.IsFault(err) || store == "" {
 		return err
 	}
-	directory, _, _ := strings.Cut(bad.Key, "/")
+	key := bad.Key
+	if strings.HasPrefix(key, manifest.ClusterPrefix(j.source.name.Cluster)) {
+		if !l.Borrows || !errors.Is(err, manifest.ErrCorrupt) { // a lost manifest may have listed borrowed objects
+			return err
+		}
+		key = manifest.ClusterPrefix(c.image.RestoreOrigin().GetClusterId())
+	}
+	directory, _, _ := strings.Cut(key, "/")
 	return fmt.Errorf("%w; cluster %s was restored from %s, which may still have these records; before you skip them, copy its "+
 		"directory %s/ into the store of the point", err, j.source.name.Cluster, store, directory)
 }

@@ -399,7 +399,9 @@ type Log struct {
 	Next      *Chain                 `protobuf:"bytes,11,opt,name=next,proto3" json:"next,omitempty"`
 	Outdated  bool                   `protobuf:"varint,12,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	// The leader epochs in the root of the tier manifest. Release 0.4.0 ignores them.
-	TierEpochs    []*Epoch `protobuf:"bytes,13,rep,name=tier_epochs,json=tierEpochs,proto3" json:"tier_epochs,omitempty"`
+	TierEpochs []*Epoch `protobuf:"bytes,13,rep,name=tier_epochs,json=tierEpochs,proto3" json:"tier_epochs,omitempty"`
+	// The other clusters whose objects that manifest lists. Release 0.4.0 ignores them.
+	TierLenders   []string `protobuf:"bytes,14,rep,name=tier_lenders,json=tierLenders,proto3" json:"tier_lenders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -521,6 +523,13 @@ func (x *Log) GetOutdated() bool {
 func (x *Log) GetTierEpochs() []*Epoch {
 	if x != nil {
 		return x.TierEpochs
+	}
+	return nil
+}
+
+func (x *Log) GetTierLenders() []string {
+	if x != nil {
+		return x.TierLenders
 	}
 	return nil
 }
@@ -899,7 +908,7 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"\x04base\x18\x03 \x01(\v2\x17.chronik.backup.v1.NameR\x04base\"8\n" +
 	"\x04Name\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x03R\bsequence\x12\x14\n" +
-	"\x05nonce\x18\x02 \x01(\x06R\x05nonce\"\xb3\x03\n" +
+	"\x05nonce\x18\x02 \x01(\x06R\x05nonce\"\xd6\x03\n" +
 	"\x03Log\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12\x14\n" +
@@ -916,7 +925,8 @@ const file_chronik_backup_v1_point_proto_rawDesc = "" +
 	"\x04next\x18\v \x01(\v2\x18.chronik.backup.v1.ChainR\x04next\x12\x1a\n" +
 	"\boutdated\x18\f \x01(\bR\boutdated\x129\n" +
 	"\vtier_epochs\x18\r \x03(\v2\x18.chronik.backup.v1.EpochR\n" +
-	"tierEpochs\"3\n" +
+	"tierEpochs\x12!\n" +
+	"\ftier_lenders\x18\x0e \x03(\tR\vtierLenders\"3\n" +
 	"\x05Epoch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\"\xa6\x01\n" +

@@ -202,3 +202,33 @@ func TestAPointIsPartialWithoutItsBorrowedObjects(t *testing.T) {
 		c.Await("a complete point", func() bool { return !c.backUp().GetPartial() })
 	})
 }
+
+func TestAPointOfAnUnfinishedCopySurvivesTheLossOfItsManifest(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		shared := newStore("shared")
+		source := start(t, withProperties(setup{store: shared}, "cluster.id", "source"))
+		keys := source.createTiered("history", 1)
+		stopped := source.stop(shared)
+		// The restore's probe succeeds, and the copy stops after the first object.
+		heal := shared.Inject(storetest.Rule{Ops: storetest.Put, Key: metadata.FormatID(stopped.image.TopicByName("history").ID), Mode: storetest.Fail})
+		c := start(t, withProperties(setup{store: shared, from: shared}, "cluster.id", "copy"))
+		c.awaitRestored()
+		unblock := shared.Inject(storetest.Rule{Ops: storetest.Get, Key: stopped.tiered("history").Ranges[1].Key, Mode: storetest.Fail})
+		heal()
+		c.AwaitImage("the first copy", func(img *metadata.Image) bool {
+			return img.TopicByName("history").Partitions[0].Tier().Manifest.Cluster == "copy"
+		})
+		c.backUp()
+		c.Kill()
+		unblock()
+		for _, key := range shared.keys(t, "copy/") {
+			if strings.HasSuffix(key, ".manifest") {
+				shared.remove(t, key)
+			}
+		}
+
+		c = start(t, withProperties(setup{store: newStore("own"), from: shared}, "restore.cluster.id", "copy"))
+		c.AwaitImage("the copy of the history", func(img *metadata.Image) bool { return !img.NeedsRestoreSource() })
+		c.wantKeys("history", 0, keys...)
+	})
+}
