@@ -55,6 +55,8 @@ func TestMirrorReportsDeletions(t *testing.T) {
 	a.expect(0, "", "consume orders -g billing -n 1")
 	b.setSource("dr", a.at["PLAINTEXT"])
 	b.expect(0, "", "mirror create dr")
+	b.await(0, "^one\ntwo\n$", "consume orders") // until then, a copied offset is capped at the end of the copy
+	b.await(0, `orders +0 +1 +2 `, "group describe billing")
 	b.await(0, "1 group.*no differences", "mirror verify dr")
 	b.expect(0, "^two\n$", "consume orders -g billing")
 	b.await(0, "group-skipped: group billing", "mirror describe dr")
