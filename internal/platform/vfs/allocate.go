@@ -8,6 +8,9 @@ import (
 // Allocate gives the empty file f a length of size bytes and reserves their space on the disk: ENOSPC or EDQUOT if there is not
 // as much. Where the system has no call for that, it writes bytes that no file system can compress.
 func Allocate(f File, size int64) error {
+	if wrapped, ok := f.(*detachableFile); ok { // the descriptor is used directly
+		return wrapped.d.do(func() error { return Allocate(wrapped.file, size) })
+	}
 	err := allocate(f, size)
 	if !errors.Is(err, ErrNotSupported) {
 		return err

@@ -270,6 +270,18 @@ func (w *Watch) Latency() time.Duration {
 	return max(time.Duration(now-oldest-1)*w.tick, w.pace.slowest(time.Now()))
 }
 
+// Blocked reports whether a call that normally only changes memory, such as a write, has been under way for more
+// than one check. That is the case on a frozen file system.
+func (w *Watch) Blocked() bool {
+	now := w.now.Load()
+	for i := range w.calls {
+		if c := w.calls[i].load(); c.began != 0 && c.kind < callRead && now-c.began > 1 {
+			return true
+		}
+	}
+	return false
+}
+
 // Flushing runs call, which syncs the file name without f, and watches it if f is a Watch.
 func Flushing(f FS, name string, call func() error) error {
 	if w, ok := f.(*Watch); ok {
