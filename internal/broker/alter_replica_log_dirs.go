@@ -2,38 +2,38 @@ package broker
 
 import (
 	"path/filepath"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/logdirs"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// AlterReplicaLogDirs (key 34), versions 1 and 2, at any broker, for its own replicas. A broker has one log
-// directory, so nothing ever moves: the response only confirms that each replica is in the requested directory.
-// kafka-reassign-partitions sends this request when its input is a plan that it printed itself.
+// AlterReplicaLogDirs (key 34), versions 1 and 2, at any broker, for its own replicas. It responds when the moves
+// have durably started; DescribeLogDirs shows their progress. A request for the current directory cancels a move.
 //   - 1: throttling after the response (KIP-219).
 //   - 2: flexible.
 func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	rejected := c.session.authorizeCluster(acl.Alter)
-	_, _, failed := b.opts.Replicas.Directory().Usage()
+	dirs := b.opts.Directories()
 	for _, d := range req.Dirs {
+		at := slices.IndexFunc(dirs, func(s logdirs.Status) bool { return s.Path == filepath.Clean(d.Dir) })
 		for _, t := range d.Topics {
 			rt := kmsg.NewAlterReplicaLogDirsResponseTopic()
 			rt.Topic = t.Topic
 			for _, index := range t.Partitions {
 				rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-				p, missing := b.opts.Replicas.ByName([]byte(t.Topic), index)
 				rp.Partition = index
 				switch {
 				case rejected != nil:
 					rp.ErrorCode = code(rejected)
-				case filepath.Clean(d.Dir) != b.logDir():
+				case at < 0:
 					rp.ErrorCode = codeLogDirNotFound
-				case missing != nil || p.LocalLog() == nil && !p.Offline():
-					rp.ErrorCode = codeReplicaNotAvailable // clients retry, since a reassignment may be adding the replica
-				case failed != nil || p.Offline():
-					rp.ErrorCode = codeKafkaStorageError
+				default:
+					rp.ErrorCode = b.moveReplica(t.Topic, index, dirs[at])
 				}
 				rt.Partitions = append(rt.Partitions, rp)
 			}
@@ -41,4 +41,22 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 		}
 	}
 	return resp
+}
+
+// moveReplica starts a move, and returns its error code.
+func (b *Broker) moveReplica(topic string, index int32, to logdirs.Status) int16 {
+	p, missing := b.opts.Replicas.ByName([]byte(topic), index)
+	switch {
+	case missing != nil || p.LocalLog() == nil && !p.Offline():
+		return codeReplicaNotAvailable // clients retry, since a reassignment may be adding the replica
+	case to.Logs == nil || p.Offline():
+		return codeKafkaStorageError
+	}
+	if _, _, err := to.Logs.Usage(); err != nil {
+		return codeKafkaStorageError
+	}
+	if p.LocalLog().Directory() != to.Logs && (to.Logs.Cordoned() || to.Logs.MetadataOnly()) {
+		return metadata.CodeInvalidReplicaAssignment
+	}
+	return code(b.opts.Mover.Request(p, to.Logs))
 }

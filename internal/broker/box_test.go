@@ -27,6 +27,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharerpc"
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/logdirs"
+	"github.com/chronik-stream/chronik/internal/logdirs/moves"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -38,6 +40,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/testutil/vnet"
 	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -169,18 +172,18 @@ func (b *box) start() {
 	live := config.NewLive(cfg)
 	directory := metadata.ID{15: 200}
 	replicas, err := replica.New(replica.Options{
-		NodeID: 1, DirectoryID: directory, Resolve: live.Topic, Created: b.ctl.created, Logger: log, Registerer: reg,
+		NodeID: 1, Resolve: live.Topic, Created: b.ctl.created, Logger: log, Registerer: reg,
 		MaxLag: 10 * time.Second, Follow: func(*replica.Partition, int32, int32) {}, ChangeISRs: func(context.Context, []*replica.ISRChange) error { return nil },
 		Failed: func(context.Context, []replica.FailedLog) error { return nil }, Slow: func() bool { return false }, Lease: func() bool { return !b.superseded },
 	})
 	b.must(err)
 	dir, err := storage.OpenDirectory(storage.DirectoryOptions{
-		FS: b.disk, Path: b.path, Clock: b.clock, Logger: log, Registerer: reg, OnFlush: replicas.OnFlush, OnFail: replicas.OnFail,
+		FS: b.disk, Path: b.path, Clock: b.clock, Logger: log, Registerer: reg, ID: directory, OnFlush: replicas.NewOnFlush(), OnFail: replicas.OnFail,
 		TailBytes: b.tails,
 	})
 	b.must(err)
 	b.must(dir.Recover(b.t.Context()))
-	replicas.Open(dir)
+	replicas.Open(dir.Set())
 	coordinators := binding.Options{NodeID: 1, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Topic: b.offsets}
 	shareState := binding.NewShareState(coordinators, 0, new(memory.Budget), b.ctl, sharerpc.NewStateClient(nil))
 	b.group.Config, b.group.Authorizer, b.group.ShareState = live.Config, b.rights, shareState
@@ -191,6 +194,8 @@ func (b *box) start() {
 	quotas := quota.New(quota.Options{})
 	b.broker, err = New(Options{
 		NodeID: 1, Controller: b.ctl, Groups: groups, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Memory: account, Quotas: quotas,
+		Directories:    func() []logdirs.Status { return []logdirs.Status{{Path: datadir.Absolute(b.path), Logs: dir}} },
+		Mover:          moves.New(moves.Options{NodeID: 1, Replicas: replicas, Logger: log}),
 		TxnCoordinator: txns, Transactions: txns, ShareState: shareState, Shares: shares, ShareLag: localShareLag(shareState, replicas, log),
 		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Authentication: func(c *listener.Client) *Authentication {
 			if c.Endpoint().Name == "OUTSIDE" {

@@ -43,6 +43,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/broker/telemetry"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/logdirs"
+	"github.com/chronik-stream/chronik/internal/logdirs/moves"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -107,15 +109,18 @@ type Options struct {
 	NodeID     int32
 	Controller Controller
 	Balancer   Balancer
-	Groups     *binding.Groups
-	ShareLag   *sharelag.Reader
-	Replicas   *replica.Manager
-	CutOff     func() bool // reports whether this broker may have lost leadership without knowing; may be nil
-	Clock      clock.Clock
-	Logger     *slog.Logger
-	Registerer prometheus.Registerer
-	Memory     *memory.Account // for requests and responses; shared with the listener
-	Quotas     *quota.Quotas   // client quotas; may be nil
+	// Directories returns the data directories, and Mover moves replicas between them.
+	Directories func() []logdirs.Status
+	Mover       *moves.Mover
+	Groups      *binding.Groups
+	ShareLag    *sharelag.Reader
+	Replicas    *replica.Manager
+	CutOff      func() bool // reports whether this broker may have lost leadership without knowing; may be nil
+	Clock       clock.Clock
+	Logger      *slog.Logger
+	Registerer  prometheus.Registerer
+	Memory      *memory.Account // for requests and responses; shared with the listener
+	Quotas      *quota.Quotas   // client quotas; may be nil
 
 	// Transactions connects partition leaders to the transaction coordinators. If it is nil, transactional
 	// batches and markers are rejected.

@@ -3,16 +3,17 @@ package broker
 import (
 	"cmp"
 	"math"
-	"path/filepath"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/logdirs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// DescribeLogDirs (key 35), versions 1 to 5, at any broker, about itself: its data directory and the log size
+// DescribeLogDirs (key 35), versions 1 to 5, at any broker, about itself: its data directories and the log size
 // of each local replica, sorted by topic and partition.
 //   - 1: throttling after the response (KIP-219).
 //   - 2: flexible.
@@ -20,50 +21,70 @@ import (
 //   - 4: total and usable bytes of the volume (KIP-827).
 //   - 5: whether the directory is cordoned (KIP-1066).
 //
-// A null topic list selects all partitions. Partitions without a local replica are omitted. Replicas cannot
-// move between directories, so there are no future replicas.
+// A null topic list selects all partitions. Partitions without a local replica are omitted. A replica that is
+// moving is also listed as a future replica of its destination. Its files are copied, so its lag is an estimate.
 func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	if err := c.session.authorizeCluster(acl.Describe); err != nil {
 		resp.ErrorCode = code(err)
 		return resp
 	}
-	d := kmsg.NewDescribeLogDirsResponseDir()
-	d.Dir, d.IsCordoned = b.logDir(), !b.ctl.Image().NodeState(b.opts.NodeID).AcceptsReplicas()
-	total, free, err := b.opts.Replicas.Directory().Usage()
-	switch {
-	case err != nil:
-		d.ErrorCode = codeKafkaStorageError
-	case total > 0:
-		d.TotalBytes, d.UsableBytes = int64(min(total, math.MaxInt64)), int64(min(free, math.MaxInt64))
+	closed := !b.ctl.Image().NodeState(b.opts.NodeID).AcceptsReplicas()
+	index := map[*storage.Directory]int{}
+	for i, status := range b.opts.Directories() {
+		resp.Dirs = append(resp.Dirs, describeDir(status, closed))
+		if status.Logs != nil {
+			index[status.Logs] = i
+		}
+	}
+	add := func(dir *storage.Directory, topic string, rp kmsg.DescribeLogDirsResponseDirTopicPartition) {
+		if i, online := index[dir]; online {
+			addReplica(&resp.Dirs[i], topic, rp)
+		}
 	}
 	for _, p := range b.replicasHere(req.Topics) {
 		log := p.LocalLog()
 		if log == nil {
 			continue // the replica's log is not open yet, or was lost
 		}
-		if n := len(d.Topics); n == 0 || d.Topics[n-1].Topic != p.Topic {
-			t := kmsg.NewDescribeLogDirsResponseDirTopic()
-			t.Topic = p.Topic
-			d.Topics = append(d.Topics, t)
-		}
 		rp := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		rp.Partition, rp.Size = p.Index, log.Size()
 		rp.OffsetLag = max(0, p.HighWatermark()-log.End())
-		t := &d.Topics[len(d.Topics)-1]
-		t.Partitions = append(t.Partitions, rp)
+		add(log.Directory(), p.Topic, rp)
+		if to, copied := b.opts.Mover.Progress(log); to != nil {
+			left := 1 - float64(copied)/float64(max(rp.Size, 1))
+			rp.IsFuture, rp.Size, rp.OffsetLag = true, copied, int64(left*float64(log.End()-log.LocalStart()))
+			add(to, p.Topic, rp)
+		}
 	}
-	resp.Dirs = append(resp.Dirs, d)
 	return resp
 }
 
-// logDir returns the path of the data directory as it is reported to clients.
-func (b *Broker) logDir() string {
-	path := b.opts.Replicas.Directory().Path()
-	if absolute, err := filepath.Abs(path); err == nil {
-		return absolute
+func describeDir(status logdirs.Status, closed bool) kmsg.DescribeLogDirsResponseDir {
+	d := kmsg.NewDescribeLogDirsResponseDir()
+	d.Dir, d.IsCordoned = status.Path, closed
+	if status.Logs == nil {
+		d.ErrorCode = codeKafkaStorageError
+		return d
 	}
-	return path
+	d.IsCordoned = closed || status.Logs.Cordoned() || status.Logs.MetadataOnly()
+	switch total, free, err := status.Logs.Usage(); {
+	case err != nil:
+		d.ErrorCode = codeKafkaStorageError
+	case total > 0:
+		d.TotalBytes, d.UsableBytes = int64(min(total, math.MaxInt64)), int64(min(free, math.MaxInt64))
+	}
+	return d
+}
+
+func addReplica(d *kmsg.DescribeLogDirsResponseDir, topic string, rp kmsg.DescribeLogDirsResponseDirTopicPartition) {
+	if n := len(d.Topics); n == 0 || d.Topics[n-1].Topic != topic {
+		t := kmsg.NewDescribeLogDirsResponseDirTopic()
+		t.Topic = topic
+		d.Topics = append(d.Topics, t)
+	}
+	t := &d.Topics[len(d.Topics)-1]
+	t.Partitions = append(t.Partitions, rp)
 }
 
 // replicasHere returns the requested partitions that have a replica on this broker, sorted and without

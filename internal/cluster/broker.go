@@ -14,10 +14,12 @@ import (
 type Broker struct {
 	// Directories are the data directories that are online.
 	Directories [][16]byte
+	// Several is true if the node has other directories than Options.DirectoryID, even if they are offline.
+	Several bool
 	// Listeners are the Kafka endpoints. Metadata responses show the first one.
 	Listeners []metadata.Listener
 	Rack      string
-	// Cordoned is true if cordoned.log.dirs is set in this node's static configuration.
+	// Cordoned is true if cordoned.log.dirs in this node's static configuration covers all directories.
 	Cordoned bool
 	// Store is the location of the node's object store, without secrets. If Store is empty because of an error,
 	// StoreError describes that error.
@@ -106,6 +108,9 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 		req.InitialUsers = append(req.InitialUsers, &clusterv1.AlterScramCredentials_Credential{
 			User: c.User, Mechanism: int32(c.Mechanism), Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey,
 		})
+	}
+	if b.Several {
+		req.MetadataDirectory = c.opts.DirectoryID[:]
 	}
 	for _, d := range b.Directories {
 		req.Directories = append(req.Directories, d[:])

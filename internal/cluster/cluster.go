@@ -452,11 +452,7 @@ func (c *Cluster) brokersChanged(from, img *metadata.Image) {
 			c.expectBroker(b)
 			continue
 		}
-		e := rpc.Registration{Entry: rpc.Entry{Address: b.RaftAddr}, Incarnation: b.Incarnation, Epoch: b.Epoch}
-		if len(b.Directories) == 1 {
-			e.Directory = b.Directories[0]
-		}
-		entries[b.ID] = e
+		entries[b.ID] = rpc.Registration{Entry: rpc.Entry{Address: b.RaftAddr, Directory: b.Identity()}, Incarnation: b.Incarnation, Epoch: b.Epoch}
 	}
 	c.book.SetRegistered(entries)
 	if own := img.Broker(c.opts.NodeID); own != nil && own.Incarnation == c.opts.Incarnation {

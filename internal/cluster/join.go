@@ -103,7 +103,7 @@ func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Ti
 	c.book.AddPeer(h.GetNodeId(), m.address)
 	r, err := clusterv1.NewClusterClient(c.peers.Conn(h.GetNodeId(), [16]byte{})).Join(ctx, &clusterv1.JoinRequest{
 		NodeId: c.opts.NodeID, DirectoryId: c.opts.DirectoryID[:], RaftAddress: c.opts.RaftAddr, Features: metadata.AnnouncedFeatures(), ReplaceDisk: c.opts.mayReplaceDisk(),
-		Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.hello().GetKafka(),
+		Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.hello().GetKafka(), KeptDirectories: c.opts.KeptDirectories,
 	})
 	if err != nil {
 		return nil, err

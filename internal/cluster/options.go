@@ -67,6 +67,9 @@ type Options struct {
 	NodeID int32
 	// DirectoryID is generated once per data directory. A wiped disk gets a new id, and has no vote.
 	DirectoryID [16]byte
+	// KeptDirectories are the IDs of the node's other data directories. They keep their replicas when the node
+	// replaces a lost disk.
+	KeptDirectories [][]byte
 	// Incarnation is generated at each start of the process.
 	Incarnation [16]byte
 	// Identity is the cluster identity stored in the data directory.

@@ -68,13 +68,29 @@ func (c *Config) completeAddresses() {
 		c.AdminAddr = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 		c.fill("admin.addr", "")
 	}
-	if c.DataDir == "" {
-		c.DataDir = filepath.Join("chronik-data", fmt.Sprintf("node-%d", c.NodeID))
-		c.fill("data.dir", "")
-	}
+	c.completeDirectories()
 	if c.RaftAddr == "" && c.mode == RaftCluster {
 		c.RaftAddr = "0.0.0.0:5001"
 		c.fill("raft.addr", "")
+	}
+}
+
+func (c *Config) completeDirectories() {
+	switch {
+	case len(c.LogDirs) > 0:
+		c.DataDir = c.LogDirs[0]
+		c.fill("data.dir", "log.dirs")
+	case c.DataDir == "":
+		c.DataDir = filepath.Join("chronik-data", fmt.Sprintf("node-%d", c.NodeID))
+		c.fill("data.dir", "")
+	}
+	if len(c.LogDirs) == 0 {
+		c.LogDirs = []string{c.DataDir}
+		c.fill("log.dirs", "data.dir")
+	}
+	if c.MetadataDir == "" {
+		c.MetadataDir = c.DataDir
+		c.fill("metadata.log.dir", "data.dir")
 	}
 }
 

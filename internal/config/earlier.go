@@ -44,6 +44,7 @@ var gainedEffect = map[Kind][]string{
 		"leader.imbalance.per.broker.percentage",
 		"leader.replication.throttled.rate",
 		"listener.security.protocol.map",
+		"replica.alter.log.dirs.io.max.bytes.per.second",
 		"replica.fetch.backoff.ms",
 		"replica.fetch.max.bytes",
 		"replica.fetch.response.max.bytes",

@@ -12,16 +12,18 @@ const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelec
 // Settings holds the typed value of every broker property. A field's comment names its property, which the table and
 // docs/reference/configuration.md describe.
 type Settings struct {
-	NodeID         int32  // node.id
-	KafkaPort      int32  // kafka.port; 0 takes a free one
-	BindAddr       string // bind.addr; "*" is every address
-	AdvertisedAddr string // advertised.addr as given; Advertised resolves it
-	AdminAddr      string // admin.addr, host:port
-	DataDir        string // data.dir
-	Rack           string // broker.rack
-	Selector       string // replica.selector.class
-	LogLevel       string // log.level: debug, info, warn, error
-	LogFormat      string // log.format: text, json
+	NodeID         int32    // node.id
+	KafkaPort      int32    // kafka.port; 0 takes a free one
+	BindAddr       string   // bind.addr; "*" is every address
+	AdvertisedAddr string   // advertised.addr as given; Advertised resolves it
+	AdminAddr      string   // admin.addr, host:port
+	DataDir        string   // data.dir, which is the first of LogDirs
+	LogDirs        []string // log.dirs
+	MetadataDir    string   // metadata.log.dir; see datadir.Layout for where the metadata is
+	Rack           string   // broker.rack
+	Selector       string   // replica.selector.class
+	LogLevel       string   // log.level: debug, info, warn, error
+	LogFormat      string   // log.format: text, json
 
 	ListenerList        []string // listeners; Config.Listeners has them with their protocols and addresses
 	AdvertisedList      []string // advertised.listeners
@@ -172,6 +174,8 @@ type Settings struct {
 	ReplicaCopyRate              int64         // replica.copy.rate, bytes a second
 	AutoBalance                  bool          // cluster.balance.auto, if it is given
 	CordonedLogDirs              []string      // cordoned.log.dirs
+	DrainedLogDirs               []string      // drained.log.dirs
+	LogDirMoveRate               int64         // replica.alter.log.dirs.io.max.bytes.per.second
 
 	TransactionMaxTimeout             time.Duration // transaction.max.timeout.ms
 	TransactionalIDExpiration         time.Duration // transactional.id.expiration.ms

@@ -7,7 +7,11 @@ import (
 // derivedProperties are those of Kafka that Chronik has in another form. They are shown, because tools read
 // them, and cannot be set.
 func derivedProperties() []Property {
-	rows := []Property{
+	return []Property{
+		{
+			Name: "log.dir", Type: String, Instead: "use data.dir (--data-dir) or log.dirs", Doc: "The same as data.dir.",
+			derived: func(c *Config) string { return c.DataDir },
+		},
 		{
 			Name: "broker.id", Type: Int, Instead: "use node.id (--node-id)", Doc: "The same as node.id.",
 			derived: func(c *Config) string { return c.values[c.index["node.id"]].Text },
@@ -36,13 +40,4 @@ func derivedProperties() []Property {
 			derived: func(*Config) string { return "4.4" },
 		},
 	}
-	for name, doc := range map[string]string{
-		"log.dir": "The same as data.dir.", "log.dirs": "The same as data.dir.", "metadata.log.dir": "The same as data.dir, which also holds the metadata log.",
-	} {
-		rows = append(rows, Property{
-			Name: name, Type: String, Instead: "use data.dir (--data-dir); each node has one directory", Doc: doc,
-			derived: func(c *Config) string { return c.DataDir },
-		})
-	}
-	return rows
 }

@@ -44,6 +44,18 @@ func nodeProperties() []Property {
 			field: func(s *Settings) any { return &s.DataDir },
 		},
 		{
+			Name: "log.dirs", Type: List, Unset: true,
+			Doc: "The data directories, usually one for each disk, in any order. Use it instead of data.dir. " +
+				"A node can gain directories at a restart. If unset: data.dir.",
+			field: func(s *Settings) any { return &s.LogDirs },
+		},
+		{
+			Name: "metadata.log.dir", Type: String, Unset: true,
+			Doc: "The directory in which a new node stores its identity and the metadata log. A node that has them in one of " +
+				"log.dirs keeps them there. If unset: the first of log.dirs.",
+			field: func(s *Settings) any { return &s.MetadataDir },
+		},
+		{
 			Name: "broker.rack", Type: String, Unset: true,
 			Doc: "The rack or availability zone of this broker. Replicas of a partition are placed in different racks, and the " +
 				"rack is reported to clients.",
@@ -112,7 +124,7 @@ func membershipProperties() []Property {
 			Name: "replace.disk.auto", Type: Boolean, Own: true, Default: "false",
 			Doc: "Allows an empty data directory to replace a lost one without replace.disk, unless the lost disk had the last " +
 				"complete copy of a partition. It can stay set, and does not prevent the bootstrap. A volume that is merely " +
-				"not mounted is then replaced too.",
+				"not mounted is then replaced too. With several directories, it also takes the place of 'node replace-disk'.",
 			field: func(s *Settings) any { return &s.ReplaceDiskAuto },
 		},
 		{
@@ -196,7 +208,7 @@ func clusterProperties() []Property {
 			Name: "disk.stall.timeout.ms", Type: Int, Default: "10000", Limit: between(100, 600_000), Own: true,
 			Doc: "How long disk writes may stall. Within this time the node closes its connections and ports and exits, so " +
 				"that other nodes take over. /livez and /readyz fail after half of it. A slow disk that still completes " +
-				"flushes does not count as stalled.",
+				"flushes does not count as stalled. A stalled directory other than the metadata directory goes offline instead.",
 			field: func(s *Settings) any { return &s.DiskStallTimeout },
 		},
 		{

@@ -2,10 +2,10 @@ package config
 
 // Reasons why properties of Kafka's replicas have no effect.
 const (
-	noFetchWait   = "Leaders send records to followers immediately, over one connection for all partitions" + shownOnly
-	noReplicaSize = "The operating system sizes socket buffers and closes unresponsive connections" + shownOnly
-	noOtherDir    = "A node has one data directory, so replicas never move within a node" + shownOnly
-	noQuotaWindow = "Replication quotas are always measured over one second" + shownOnly
+	noFetchWait    = "Leaders send records to followers immediately, over one connection for all partitions" + shownOnly
+	noReplicaSize  = "The operating system sizes socket buffers and closes unresponsive connections" + shownOnly
+	oneMoveAtATime = "A node moves one replica at a time between its directories, at an even rate" + shownOnly
+	noQuotaWindow  = "Replication quotas are always measured over one second" + shownOnly
 )
 
 // replicationProperties declares how replicas follow their leaders.
@@ -72,9 +72,20 @@ func replicationProperties() []Property {
 		},
 		{
 			Name: "cordoned.log.dirs", Type: List, Unset: true, Empty: true, Change: PerBroker,
-			Doc: "The data directories that receive no new replicas, or * for all. A node has one data directory, so any value " +
-				"cordons the node, as 'node cordon' does.",
+			Doc: "The data directories that receive no new replicas, or * for all. If that leaves none, the node is cordoned, " +
+				"as by 'node cordon'. Any value cordons a node with one directory.",
 			field: func(s *Settings) any { return &s.CordonedLogDirs },
+		},
+		{
+			Name: "drained.log.dirs", Type: List, Unset: true, Empty: true, Own: true, Change: PerBroker,
+			Doc: "The data directories whose replicas move to the node's other directories. Those of an offline directory are " +
+				"copied from other nodes. 'node drain --dir' sets it.",
+			field: func(s *Settings) any { return &s.DrainedLogDirs },
+		},
+		{
+			Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Default: "9223372036854775807", Limit: atLeast(0), Change: ClusterWide,
+			Doc:   "The maximum rate of moves between the data directories of a node, in bytes per second. 0 means no limit.",
+			field: func(s *Settings) any { return &s.LogDirMoveRate },
 		},
 	}
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,14 +42,18 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 	if d.img.BrokerPartitionCount(old.ID, metadata.RoleLeader) > 0 {
 		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "the partitions of node %d are still moving to other leaders", old.ID)
 	}
-	if last := d.lastCopies(old.ID); len(last) > 0 {
+	kept := func(p *metadata.Partition) bool {
+		dir, _ := p.Directory(old.ID)
+		return slices.ContainsFunc(req.GetKeptDirectories(), func(id []byte) bool { return bytes.Equal(id, dir[:]) })
+	}
+	if last := d.lastCopies(old.ID, kept); len(last) > 0 {
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,
 			"the lost disk of node %d had the last complete copy of %s; restore the disk, or run 'chronik-server cluster status' on another "+
 				"node to see how to accept the data loss",
 			old.ID, someOf(last))
 	}
 	for t, p := range d.img.BrokerPartitions(old.ID, metadata.RoleReplica) {
-		if n := withoutRecords(p, old.ID); n != nil && !d.change(t, p, n) {
+		if n := withoutRecords(p, old.ID); n != nil && !kept(p) && !d.change(t, p, n) {
 			break
 		}
 	}
@@ -96,14 +101,10 @@ func featureRanges(list []*clusterv1.FeatureRange) (ranges []metadata.FeatureRan
 }
 
 // lastCopies lists the partitions with a replica on broker for which no other broker is known to have every
-// committed record. The names have the form topic:index, which the command line accepts.
-func (d *decision) lastCopies(broker int32) (names []string) {
+// committed record, except the kept ones. The names have the form topic:index, which the command line accepts.
+func (d *decision) lastCopies(broker int32, kept func(*metadata.Partition) bool) (names []string) {
 	for t, p := range d.img.BrokerPartitions(broker, metadata.RoleReplica) {
-		complete := slices.Concat(p.ISR, p.ELR)
-		if len(complete) == 0 {
-			complete = p.LastKnownELR
-		}
-		if !slices.ContainsFunc(complete, func(b int32) bool { return b != broker }) {
+		if p.LastCopy(broker) && !kept(p) {
 			names = append(names, fmt.Sprintf("%s:%d", t.Name, p.Index))
 		}
 	}

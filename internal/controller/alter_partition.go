@@ -132,7 +132,7 @@ func (d *decision) settled(t *metadata.Topic, p, n *metadata.Partition) *metadat
 	// if its disk is healthy.
 	if n.Balancing && !reassigning(n) {
 		preferred := d.img.Broker(n.Replicas[0])
-		n.Balancing, e.preferred = false, preferred != nil && preferred.Sound()
+		n.Balancing, e.preferred = false, preferred != nil && preferred.SoundFor(p)
 	}
 	elected, _ := e.next(n)
 	if len(inOrder(elected.Replicas, p.Replicas)) < len(p.Replicas) && elected.LeaderEpoch == p.LeaderEpoch {

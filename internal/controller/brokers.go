@@ -149,7 +149,7 @@ func (d *decision) amendRegistration(old, b *metadata.Broker) (*clusterv1.Answer
 }
 
 func sameRegistration(a, b *metadata.Broker) bool {
-	return slices.Equal(a.Directories, b.Directories) && slices.Equal(a.Listeners, b.Listeners) &&
+	return slices.Equal(a.Directories, b.Directories) && a.MetadataDirectory == b.MetadataDirectory && slices.Equal(a.Listeners, b.Listeners) &&
 		slices.Equal(a.Features, b.Features) && a.RaftAddr == b.RaftAddr && a.Rack == b.Rack && a.BootID == b.BootID && a.Cordoned == b.Cordoned
 }
 
@@ -210,11 +210,14 @@ func (d *decision) registration(req *clusterv1.RegisterRequest) (*metadata.Broke
 	if err := d.img.CheckSupported(b.Features); err != nil {
 		return nil, metadata.Errorf(metadata.CodeUnsupportedVersion, "broker %d cannot register: %v", b.ID, err)
 	}
-	dirs, why := d.directories(req)
+	dirs, why := d.directories(req.GetNodeId(), req.GetDirectories())
 	if why != "" {
 		return invalid("%s", why)
 	}
 	b.Directories = dirs
+	if d.img.HasDirectories() {
+		b.MetadataDirectory, _ = toID(req.GetMetadataDirectory())
+	}
 	return b, nil
 }
 
@@ -229,9 +232,9 @@ func validTexts(req *clusterv1.RegisterRequest) bool {
 	return !slices.ContainsFunc(texts, func(s string) bool { return !utf8.ValidString(s) })
 }
 
-// directories returns the sorted data directory ids of a registration, or the reason why they are invalid.
-func (d *decision) directories(req *clusterv1.RegisterRequest) (dirs []metadata.ID, why string) {
-	for _, raw := range req.GetDirectories() {
+// directories returns the sorted data directory ids of a node, or the reason why they are invalid.
+func (d *decision) directories(node int32, ids [][]byte) (dirs []metadata.ID, why string) {
+	for _, raw := range ids {
 		dir, ok := toID(raw)
 		if !ok || metadata.ReservedID(dir) {
 			return nil, fmt.Sprintf("%x is not a valid data directory id", raw)
@@ -240,7 +243,7 @@ func (d *decision) directories(req *clusterv1.RegisterRequest) (dirs []metadata.
 			return nil, fmt.Sprintf("it lists data directory %x twice", dir)
 		}
 		for _, b := range d.img.Brokers() {
-			if b.ID != req.GetNodeId() && slices.Contains(b.Directories, dir) {
+			if b.ID != node && slices.Contains(b.Directories, dir) {
 				return nil, fmt.Sprintf("data directory %x belongs to broker %d; each node needs its own directory, not a copy of another", dir, b.ID)
 			}
 		}

@@ -87,6 +87,10 @@ var commands = map[reflect.Type]Traits{
 		Class: ClassBroker, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetAssignDirectories().GetBrokerId() },
 	},
+	kind[clusterv1.Command_SetDirectories](): {
+		Class: ClassUrgent, Forwarded: true,
+		sender: func(c *clusterv1.Command) int32 { return c.GetSetDirectories().GetBrokerId() },
+	},
 	kind[clusterv1.Command_AlterPartition](): {
 		Class: ClassUrgent, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetAlterPartition().GetBrokerId() },

@@ -200,6 +200,8 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.alterPartition(k.AlterPartition)
 	case *clusterv1.Command_FailReplicas:
 		return d.failReplicas(k.FailReplicas)
+	case *clusterv1.Command_SetDirectories:
+		return d.setDirectories(k.SetDirectories)
 	case *clusterv1.Command_SetStorage:
 		return d.setStorage(k.SetStorage)
 	case *clusterv1.Command_CommitTier:

@@ -56,7 +56,7 @@ func (d *decision) electLeader(t *metadata.Topic, p *metadata.Partition, unclean
 	switch {
 	case unclean && p.Leader != metadata.NoLeader, !unclean && p.Leader == p.Replicas[0]:
 		return metadata.CodeElectionNotNeeded
-	case !unclean && (!e.inSync(p, p.Replicas[0]) || !d.img.Broker(p.Replicas[0]).Sound() && e.inSync(p, p.Leader) && d.img.Broker(p.Leader).Sound()):
+	case !unclean && (!e.inSync(p, p.Replicas[0]) || !d.img.Broker(p.Replicas[0]).SoundFor(p) && e.inSync(p, p.Leader) && d.img.Broker(p.Leader).SoundFor(p)):
 		return metadata.CodePreferredLeaderNotAvailable
 	}
 	n, changed := e.next(p)

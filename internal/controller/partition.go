@@ -139,14 +139,14 @@ func lastKnownLeader(p *metadata.Partition) []int32 {
 }
 
 func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
-	sound := func(b int32) bool { return e.inSync(p, b) && e.broker(b).Sound() }
+	sound := func(b int32) bool { return e.inSync(p, b) && e.broker(b).SoundFor(p) }
 	leads := slices.Contains(p.ISR, p.Leader) && !e.leaderDeposed(p)
 	compare := p.Leader == metadata.NoLeader && e.logEnds != nil
 	switch {
 	case compare:
 	case e.preferred && e.inSync(p, p.Replicas[0]):
 		return p.Replicas[0], false
-	case leads && e.available(p, p.Leader) && (e.broker(p.Leader).Sound() || !slices.ContainsFunc(p.Replicas, sound)):
+	case leads && e.available(p, p.Leader) && (e.broker(p.Leader).SoundFor(p) || !slices.ContainsFunc(p.Replicas, sound)):
 		return p.Leader, false
 	}
 	for _, may := range []func(int32) bool{sound, func(b int32) bool { return e.inSync(p, b) }} {
@@ -209,7 +209,7 @@ func (e election) electComplete(p *metadata.Partition, available []int32, down i
 	}
 	leader = available[0]
 	for _, b := range available[1:] {
-		if e.better(ends, b, leader) {
+		if e.better(p, ends, b, leader) {
 			leader = b
 		}
 	}
@@ -225,7 +225,7 @@ func (e election) electComplete(p *metadata.Partition, available []int32, down i
 // better reports whether broker a is a better leader than broker b. In order of priority, it prefers a broker
 // that has reported a usable log, has LogEnd.Kept set, has the higher log end, and has a healthy disk. Log ends
 // are not compared if both have Kept set, because both logs then have every committed record.
-func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
+func (e election) better(p *metadata.Partition, ends map[int32]LogEnd, a, b int32) bool {
 	x, responded := ends[a]
 	y, other := ends[b]
 	x.Failed, y.Failed = x.Failed || !responded, y.Failed || !other
@@ -237,7 +237,7 @@ func (e election) better(ends map[int32]LogEnd, a, b int32) bool {
 	case !x.Kept && x.compareMembers(y) != 0:
 		return x.compareMembers(y) > 0
 	}
-	return e.broker(a).Sound() && !e.broker(b).Sound()
+	return e.broker(a).SoundFor(p) && !e.broker(b).SoundFor(p)
 }
 
 // electLongest runs an unclean election. It compares the logs of all replicas that may lead, not only those in
@@ -316,7 +316,8 @@ func (e election) activeISR(p *metadata.Partition) []int32 {
 		return b != p.Leader && (broker == nil || !broker.Active())
 	})
 	for i := len(isr) - 1; i >= 0 && len(isr) > max(e.minISR, 1); i-- {
-		if slow := isr[i]; slow != p.Leader && !e.broker(slow).KeepsUp() {
+		slow := isr[i]
+		if dir, _ := p.Directory(slow); slow != p.Leader && !e.broker(slow).KeepsUpAt(dir) {
 			isr = without(isr, func(b int32) bool { return b == slow })
 		}
 	}

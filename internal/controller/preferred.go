@@ -28,7 +28,7 @@ func Misplaced(img *metadata.Image, percent int) (list []*clusterv1.ElectLeaders
 		var due []int32
 		for _, p := range t.Partitions {
 			first := p.Replicas[0]
-			if p.Leader != first && p.Leader != metadata.NoLeader && len(p.Adding)+len(p.Removing) == 0 && e.inSync(p, first) && img.Broker(first).Sound() &&
+			if p.Leader != first && p.Leader != metadata.NoLeader && len(p.Adding)+len(p.Removing) == 0 && e.inSync(p, first) && img.Broker(first).SoundFor(p) &&
 				100*elsewhere[first] > percent*prefer[first] {
 				due = append(due, p.Index)
 			}

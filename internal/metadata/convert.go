@@ -45,6 +45,7 @@ func brokerOf(r *metadatav1.Broker) *Broker {
 		Incarnation:          toID(r.GetIncarnation()),
 		Epoch:                r.GetEpoch(),
 		Directories:          sortedIDs(r.GetDirectories()),
+		MetadataDirectory:    toID(r.GetMetadataDirectory()),
 		BootID:               r.GetBootId(),
 		RaftAddr:             r.GetRaftAddress(),
 		Rack:                 r.GetRack(),
@@ -56,6 +57,9 @@ func brokerOf(r *metadatav1.Broker) *Broker {
 		Store:                r.GetStore(),
 		StoreError:           r.GetStoreError(),
 		Registry:             r.GetRegistry(),
+	}
+	for _, s := range r.GetImpaired() {
+		b.Impaired = append(b.Impaired, DirectoryState{toID(s.GetId()), s.GetStorage()})
 	}
 	for _, l := range r.GetListeners() {
 		b.Listeners = append(b.Listeners, Listener{
@@ -87,6 +91,12 @@ func BrokerRecord(b *Broker) *Record {
 		Store:                b.Store,
 		StoreError:           b.StoreError,
 		Registry:             b.Registry,
+	}
+	if b.HasSeveralDirectories() {
+		r.MetadataDirectory = b.MetadataDirectory[:]
+	}
+	for _, s := range b.Impaired {
+		r.Impaired = append(r.Impaired, &clusterv1.DirectoryState{Id: s.ID[:], Storage: s.Storage})
 	}
 	for _, l := range b.Listeners {
 		r.Listeners = append(r.Listeners, &clusterv1.Listener{

@@ -161,6 +161,13 @@ func hashBroker(b *Broker) uint64 {
 	c.flag(14, b.Cordoned)
 	c.str(15, b.Store)
 	c.str(16, b.StoreError)
+	if b.HasSeveralDirectories() {
+		c.id(17, b.MetadataDirectory)
+	}
+	for _, s := range b.Impaired {
+		c.id(18, s.ID)
+		c.num(19, int64(s.Storage))
+	}
 	c.flag(80, b.Registry)
 	return c.sum()
 }

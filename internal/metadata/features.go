@@ -42,6 +42,9 @@ const MembershipVersion = "chronik.membership.version"
 // Level 2 adds version 2 of meta.properties, which Apache Kafka rejects.
 const StorageVersion = "chronik.storage.version"
 
+// LevelDirectories is the level of StorageVersion that adds nodes with several data directories.
+const LevelDirectories int32 = 3
+
 // The levels of metadata.version. A new record or field needs a new level, and is written only when the cluster has reached that level.
 const (
 	// LevelBase is the level of clusters without a FeatureLevel record: 4.2-IV1.
@@ -68,7 +71,7 @@ func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
 		{Name: MembershipVersion, Max: 1},
-		{Name: StorageVersion, Max: 2},
+		{Name: StorageVersion, Max: LevelDirectories},
 		{Name: TieredVersion, Max: 1},
 		{Name: BackupVersion, Max: LevelKeptPoints},
 		{Name: RegistryVersion, Max: LevelUnparsedSchemas},

@@ -33,8 +33,8 @@ func (s NodeState) Drains() bool { return s == NodeDraining || s == NodeDecommis
 // AcceptsReplicas reports whether a node in this state may get new replicas.
 func (s NodeState) AcceptsReplicas() bool { return s == NodeActive || s == NodeEmptied }
 
-// CordonedLogDirs is Kafka's broker property for cordoning (KIP-1066). A node has one log directory, so any value
-// but an empty one cordons the node.
+// CordonedLogDirs is Kafka's broker property for cordoning (KIP-1066). Any value but an empty one cordons a node
+// with one directory. A node with several compares the paths itself, and reports the result.
 const CordonedLogDirs = "cordoned.log.dirs"
 
 // NodeState returns the state of a node id, which is NodeActive for an unknown one.
@@ -53,7 +53,7 @@ func (i *Image) CordonedByConfig(id int32) bool {
 	if b == nil || !i.HasMembership() {
 		return false
 	}
-	if dirs, set := i.Config(ResourceBroker, strconv.Itoa(int(id)))[CordonedLogDirs]; set {
+	if dirs, set := i.Config(ResourceBroker, strconv.Itoa(int(id)))[CordonedLogDirs]; set && !b.HasSeveralDirectories() {
 		return strings.TrimSpace(dirs) != ""
 	}
 	return b.Cordoned

@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 	"math"
+	"slices"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -262,7 +263,14 @@ func checkBroker(b *metadatav1.Broker) error {
 			return err
 		}
 	}
-	for _, d := range b.GetDirectories() {
+	dirs := slices.Clone(b.GetDirectories())
+	if len(b.GetMetadataDirectory()) > 0 {
+		dirs = append(dirs, b.GetMetadataDirectory())
+	}
+	for _, s := range b.GetImpaired() {
+		dirs = append(dirs, s.GetId())
+	}
+	for _, d := range dirs {
 		if err := checkID("directory", d); err != nil {
 			return err
 		}

@@ -65,8 +65,12 @@ type Broker struct {
 	// Epoch is the index of the entry that registered this incarnation. It is 0
 	// in a Draft that has the registration and does not know its index yet.
 	Epoch int64
-	// Directories are the data directories that were online at registration, sorted.
+	// Directories are the data directories that are online, sorted.
 	Directories []ID
+	// MetadataDirectory is the one with the node's identity. It is zero unless the node has several.
+	MetadataDirectory ID
+	// Impaired has the directories whose disks are slow or nearly full, sorted. Storage applies to all directories.
+	Impaired []DirectoryState
 	// BootID changes whenever the host's page cache is lost; it is only compared.
 	BootID string
 	// Listeners has at least one, unless the node is only a controller or is Awaited. Nodes of earlier versions know only the first, and tell it to all clients.
@@ -82,7 +86,7 @@ type Broker struct {
 	// Storage is the state of the broker's disk, unspecified if it is well.
 	Storage clusterv1.Storage
 	Roles   Roles
-	// Cordoned: the node was started with cordoned.log.dirs. Image.NodeState takes that into account.
+	// Cordoned: the node was started with cordoned.log.dirs, or none of its several directories accepts replicas. Image.NodeState takes that into account.
 	Cordoned bool
 	// Store is the location of the node's object store, without secrets. If it is empty, StoreError may have the reason.
 	Store, StoreError string
@@ -115,9 +119,7 @@ func (b *Broker) Active() bool { return !b.Fenced && !b.InControlledShutdown }
 func (b *Broker) Sound() bool { return b.Storage == clusterv1.Storage_STORAGE_UNSPECIFIED }
 
 // KeepsUp reports whether the broker's disk takes records in time, so that its replicas do not delay those of others.
-func (b *Broker) KeepsUp() bool {
-	return b.Storage != clusterv1.Storage_STORAGE_SUSPECT && b.Storage != clusterv1.Storage_STORAGE_FULL
-}
+func (b *Broker) KeepsUp() bool { return keepsUp(b.Storage) }
 
 // DiskProblem says in a word or two what is wrong with the broker's disk; "" if nothing is.
 func (b *Broker) DiskProblem() string {

@@ -14,7 +14,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/certs"
-	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // A stage is a point in the startup at which components start to run.
@@ -71,7 +70,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 		[]component{
 			{name: "audit", run: n.audit.Run},
 			{name: "admin", run: n.net.admin.Run},
-			{name: "disk space", run: n.disk.Run, problems: n.disk.Problems},
+			{problems: n.dirs.Problems},
 			{name: "registration recorder", run: n.notes.Run},
 		},
 		n.anchorComponents(),
@@ -86,10 +85,11 @@ func (n *Node) build(ctx context.Context) (err error) {
 			{name: "reconfigure", stage: reconciled, run: reconfigurer.Run, images: reconfigurer},
 			{images: n.quotas},
 
-			{name: "storage", stage: recovered, run: n.storage.Run},
+			{images: n.dirs},
 			{name: "replication", stage: recovered, run: n.fetchers.Run},
-			{name: "replicas", stage: recovered, run: n.replicas.Run, images: n.replicas, problems: n.replicas.Problems},
+			{name: "replicas", stage: recovered, run: n.runReplicas, images: n.replicas, problems: n.replicas.Problems},
 			{name: "repair", stage: recovered, run: n.repairer.Run, problems: n.repairer.Problems},
+			{name: "moves", stage: unfenced, run: n.mover.Run, problems: n.mover.Problems},
 			{images: n.fetchers, problems: n.fetchers.Problems},
 		},
 		// The coordinators follow the replicas, because a partition must be led here before a coordinator loads it.
@@ -143,12 +143,9 @@ func (n *Node) buildPartitions() (err error) {
 		n.anchor = sysmon.NewAnchor(cgroup.CPU(func(name string) ([]byte, error) { return vfs.ReadFile(vfs.OS{}, name) }))
 		options.OnRound = n.anchor.Round
 	}
-	if n.storage, err = storage.OpenDirectory(options); err != nil {
+	if err := n.buildDirectories(options); err != nil {
 		return err
 	}
-	n.disk.setSpace, n.disk.reclaim = n.storage.SetSpace, n.storage.Reclaim
-	n.disk.limitCopies = n.storage.LimitCopies
-	n.disk.mirrorReserve = func() int64 { return n.live.Config().MirrorDiskReserve }
 	n.replicate()
 	return nil
 }

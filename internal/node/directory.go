@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-// dataDirectory is this node's locked data directory, with the identity that is stored in it.
+// dataDirectory is this node's locked metadata directory, with the identity that is stored in it.
 type dataDirectory struct {
 	fs   vfs.FS
 	path string
@@ -144,6 +144,8 @@ func (d *dataDirectory) checkCluster(node int32, mode config.Mode) error {
 
 // identity returns the cluster that the directory belongs to.
 func (d *dataDirectory) identity() cluster.Identity {
+	d.saving <- struct{}{}
+	defer func() { <-d.saving }()
 	id := cluster.Identity{ClusterID: d.meta.ClusterID, Joined: d.meta.Joined, Generation: d.meta.Generation, ForkedFrom: d.meta.ForkedFrom}
 	for _, f := range d.meta.InitialVoters {
 		id.InitialVoters = append(id.InitialVoters, metadata.InitialVoter{Node: f.NodeID, Directory: f.DirectoryID})

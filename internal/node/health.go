@@ -4,26 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/node/adminhttp"
-	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// logFailed is called when a disk failure has fenced a log. Other logs go on until they fail themselves. When all
-// have failed, the node ends, unless some can be copied anew from other nodes.
-func (n *Node) logFailed(l *storage.Log, err error) {
-	n.replicas.OnFail(l, err)
-	for _, other := range n.storage.Logs() {
-		if other.Err() == nil || other.Replicated() {
-			return
-		}
-	}
+// storageFailed ends the node, because it has no directory left that it can use.
+func (n *Node) storageFailed(err error) {
 	n.life.storageErr.Store(&err)
-	n.life.parts.fail("storage", fmt.Errorf("every log in %s has failed; the last error was: %w", n.dir.path, err))
+	n.life.parts.fail("storage", err)
 }
 
 // storageError returns why the data directory has failed; nil if it works.
@@ -34,22 +25,13 @@ func (n *Node) storageError() error {
 	return nil
 }
 
-// slowFlush is how long a flush takes on a disk that is slow.
-const slowFlush = time.Second
-
-// slow reports whether the disk is slow.
-func (n *Node) slow() bool { return n.watch.Latency() >= slowFlush }
-
 // health is called before each heartbeat. A broker that cannot store anything must not look alive only because its process
 // still sends heartbeats.
 func (n *Node) health() cluster.Health {
-	h := cluster.Health{Storage: n.disk.storage(), Flush: n.watch.Latency()}
-	switch {
-	case n.life.storageErr.Load() != nil:
+	var h cluster.Health
+	if h.Storage, h.Flush = n.dirs.Health(); n.life.storageErr.Load() != nil {
 		h.Storage = clusterv1.Storage_STORAGE_FAILED
 		h.FailedDirectories = [][16]byte{n.dir.id}
-	case h.Flush >= slowFlush && h.Storage == clusterv1.Storage_STORAGE_OK: // a lack of space counts in any case, slowness only where others are better off
-		h.Storage = clusterv1.Storage_STORAGE_SUSPECT
 	}
 	return h
 }

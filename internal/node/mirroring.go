@@ -81,7 +81,7 @@ func (n *Node) buildMirrorSync() {
 func (n *Node) buildMirrorService() {
 	n.mirrors.service = service.New(service.Options{
 		NodeID: n.cfg.NodeID, Cluster: n.cluster, Sources: n.mirrors.sources, Resolve: n.live.Topic,
-		Room: n.disk.copyRoom.Load, DefaultFactor: int32(n.cfg.DefaultReplicationFactor),
+		Room: n.dirs.MirrorRoom, DefaultFactor: int32(n.cfg.DefaultReplicationFactor),
 		Local: func(mirror string) *mirrorv1.StatusResponse {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},

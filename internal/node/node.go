@@ -6,10 +6,10 @@
 //  1. The ports are bound, so that a port conflict is detected before anything else starts. From here on the
 //     admin port responds. Connections to the Kafka port wait a few seconds, and are closed if the node is
 //     still not ready.
-//  2. The data directory is locked and its identity is read. With kafka.import, a Kafka directory is converted first.
+//  2. The metadata directory is locked and its identity is read. With kafka.import, a Kafka directory is converted first.
 //  3. Concurrently, the logs are recovered, and the Raft node bootstraps or rejoins its cluster and catches up.
-//  4. The broker registers in the fenced state. The partitions are reconciled with the image that contains the
-//     registration.
+//  4. The broker registers in the fenced state, and formats new data directories. The partitions are reconciled
+//     with the image that contains the registration.
 //  5. The heartbeats request unfencing.
 //  6. When the node's own image shows the broker as unfenced, the Kafka port is served and /readyz returns 200.
 //
@@ -37,6 +37,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/logdirs"
+	"github.com/chronik-stream/chronik/internal/logdirs/moves"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/logging"
@@ -81,14 +83,17 @@ type Node struct {
 	memory        *memory.Account             // of the memory that clients make this node hold
 	quotas        *quota.Quotas               // of clients
 
-	dir   *dataDirectory
-	notes *registrationNotes
-	disk  *diskSpace
-	watch *vfs.Watch
+	dir     *dataDirectory
+	notes   *registrationNotes
+	layout  datadir.Layout
+	reserve *datadir.Reserve // of the metadata directory
+	watch   *vfs.Watch       // of the metadata directory
 
 	cluster  *cluster.Cluster
 	unclean  *uncleanElections
-	storage  *storage.Directory
+	dirs     *logdirs.Manager
+	storage  *storage.Directories
+	mover    *moves.Mover
 	anchor   *sysmon.Anchor // nil unless the node tunes the runtime
 	replicas *replica.Manager
 	fetchers *replication.Fetchers
@@ -122,6 +127,7 @@ type lifecycle struct {
 	incarnation [16]byte // drawn at the start
 	components  []component
 	parts       *parts
+	placeable   chan struct{}          // closed when the controller knows the new data directories, so that logs can be placed
 	reconciled  atomic.Bool            // the partitions have been reconciled with the metadata once
 	phase       atomic.Pointer[string] // the step of the start that is in progress; "" when the node is ready
 	epoch       int64                  // the broker epoch of this run, 0 before it is registered
@@ -134,12 +140,16 @@ type lifecycle struct {
 // process after an error.
 func Run(ctx context.Context, cfg *config.Config, env Env) error {
 	env.setDefaults()
-	watch := vfs.NewWatch(env.FS, cfg.DataDir, cfg.DiskStallTimeout)
+	layout, err := datadir.Survey(env.FS, cfg.MetadataDir, cfg.LogDirs, cfg.DiskStallTimeout)
+	if err != nil {
+		return mistake{err}
+	}
+	watch := vfs.NewWatch(env.FS, layout.Metadata, cfg.DiskStallTimeout)
 	env.unwatchedFS, env.FS = env.FS, watch
 	// This goroutine must never wait for the disk, not even to write a log line, so that it can return when the disk hangs. Everything
 	// else runs on a second goroutine, and a third one watches the disk.
 	ended, hung := make(chan error, 1), make(chan error, 1)
-	go func() { ended <- run(ctx, cfg, env, watch) }()
+	go func() { ended <- run(ctx, cfg, env, layout, watch) }()
 	watched, unwatch := context.WithCancel(context.Background()) // not ctx: a stop writes to the disk too
 	defer unwatch()
 	go func() { hung <- watch.Run(watched) }()
@@ -154,9 +164,9 @@ func Run(ctx context.Context, cfg *config.Config, env Env) error {
 	}
 }
 
-func run(ctx context.Context, cfg *config.Config, env Env, watch *vfs.Watch) error {
+func run(ctx context.Context, cfg *config.Config, env Env, layout datadir.Layout, watch *vfs.Watch) error {
 	n := newNode(cfg, env)
-	n.watch = watch
+	n.layout, n.watch = layout, watch
 	n.setPhase("the ports are bound")
 	if err := n.bind(ctx); err != nil {
 		n.release()
@@ -174,10 +184,9 @@ func run(ctx context.Context, cfg *config.Config, env Env, watch *vfs.Watch) err
 func newNode(cfg *config.Config, env Env) *Node {
 	n := &Node{
 		cfg: cfg, live: config.NewLive(cfg), env: env, log: env.Logger, loggers: logging.Of(env.Logger),
-		life:          lifecycle{incarnation: newID(), parts: newParts()},
+		life:          lifecycle{incarnation: newID(), parts: newParts(), placeable: make(chan struct{})},
 		net:           network{certificates: make(chan struct{}, 1)},
 		authorization: cfg.Rights(), quotas: newQuotas(cfg),
-		disk:    newDiskSpace(env.FS, cfg.DataDir, cfg.NodeID, env.Logger),
 		unclean: &uncleanElections{clock: env.Clock},
 	}
 	n.audit = audit.New(n.loggers.Logger("audit").With(auditLog))
@@ -202,13 +211,13 @@ func (n *Node) bind(ctx context.Context) (err error) {
 	if err := n.convertKafka(ctx); err != nil {
 		return err
 	}
-	if n.dir, err = claimDirectory(n.env.FS, n.cfg.DataDir, n.cfg.NodeID); err != nil {
+	if err := n.claimDirectories(); err != nil {
 		return err
 	}
 	if err := n.dir.checkCluster(n.cfg.NodeID, n.cfg.Mode()); err != nil {
 		return err
 	}
-	n.disk.reserve = datadir.OpenReserve(n.env.FS, n.dir.path, n.loggers.Logger("storage"))
+	n.reserve = datadir.OpenReserve(n.env.FS, n.dir.path, n.loggers.Logger("storage"))
 	n.notes = n.newRegistrationNotes()
 	options := n.clusterOptions()
 	if err := n.offerKafkaData(&options); err != nil {
@@ -308,10 +317,9 @@ func (n *Node) start(parent context.Context) error {
 func (n *Node) startSteps(ctx context.Context) error {
 	began := time.Now()
 	n.setPhase("the logs are recovered")
-	if err := n.storage.Recover(ctx); err != nil {
-		return fmt.Errorf("recover the logs in %s: %w", n.dir.path, err)
+	if err := n.dirs.Recover(ctx); err != nil {
+		return err
 	}
-	n.replicas.Open(n.storage)
 	n.startComponents(recovered)
 
 	n.setPhase("the controller accepts the broker's registration")
@@ -333,6 +341,8 @@ func (n *Node) startSteps(ctx context.Context) error {
 		return err
 	}
 	n.life.epoch = epoch
+	n.dirs.Start(ctx, epoch)
+	close(n.life.placeable)
 	n.setPhase("the partitions are reconciled with the metadata")
 	if err := n.replicas.SetStraysAside(n.cluster.Image()); err != nil {
 		return err
@@ -381,15 +391,17 @@ func (n *Node) stop(clean bool) error {
 
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	err := n.storage.Close(ctx)
+	err := n.dirs.Close(ctx)
 	noted.Wait()
 	if errors.Is(err, storage.ErrNotRecovered) {
 		err, clean = nil, false // the start was cancelled before it had changed anything
 	}
 	errs = append(errs, err, n.life.parts.stopAbove("admin"))
 	if clean && n.life.epoch > 0 && errors.Join(errs...) == nil {
-		errs = append(errs, n.disk.reserve.Room(func() error { return datadir.WriteCleanShutdown(n.dir.fs, n.dir.path, n.life.epoch) }))
+		n.dirs.MarkClean(n.life.epoch)
+		errs = append(errs, n.reserve.Room(func() error { return datadir.WriteCleanShutdown(n.dir.fs, n.dir.path, n.life.epoch) }))
 	}
+	n.dirs.Release()
 	errs = append(errs, n.life.parts.stopAbove(""), n.dir.lock.Close())
 	n.closePorts() // the listener has closed them, unless that never ran
 	return errors.Join(errs...)
@@ -409,11 +421,13 @@ func (n *Node) setPhase(s string) { n.life.phase.Store(&s) }
 // registration describes this node for its registration as a broker.
 func (n *Node) registration() cluster.Broker {
 	store, storeError := n.registeredStore()
+	directories, epochs := n.dirs.Registration()
 	return cluster.Broker{
-		Directories:   [][16]byte{n.dir.id},
+		Directories:   directories,
+		Several:       n.storage.Several(),
 		Listeners:     n.registeredListeners(),
 		Rack:          n.cfg.Rack,
-		Cordoned:      len(n.cfg.CordonedLogDirs) > 0,
+		Cordoned:      n.dirs.Cordoned(),
 		PreviousEpoch: n.dir.previousEpoch,
 		BootID:        n.dir.bootID,
 		Store:         store,
@@ -421,7 +435,7 @@ func (n *Node) registration() cluster.Broker {
 		Registry:      len(n.cfg.RegistryListenerList) > 0,
 		SchemasLost:   loss.Marked(n.dir.fs, n.dir.path),
 
-		DirectoryEpochs: []int64{n.dir.registered.Epoch},
+		DirectoryEpochs: append([]int64{n.dir.registered.Epoch}, epochs...),
 		Interrupted:     n.dir.registered.Begun,
 
 		InitialUsers: n.users,

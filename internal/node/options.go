@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,8 +32,9 @@ import (
 
 func (n *Node) clusterOptions() cluster.Options {
 	o := n.configuredClusterOptions()
-	o.DirectoryID, o.Identity, o.SaveIdentity = n.dir.id, n.dir.identity(), n.dir.saveIdentity
-	o.NoteEpoch, o.MakeRoom, o.Registerer = n.notes.registered, n.disk.reserve.MakeRoom, n.env.Registry
+	o.DirectoryID, o.Identity, o.SaveIdentity = n.dir.id, n.dir.identity(), n.saveIdentity
+	o.KeptDirectories = n.keptDirectories()
+	o.NoteEpoch, o.MakeRoom, o.Registerer = n.noteEpoch, n.reserve.MakeRoom, n.env.Registry
 	return o
 }
 
@@ -49,7 +51,7 @@ func (n *Node) configuredClusterOptions() cluster.Options {
 		Version:     n.env.Version,
 		Authorizer:  n.authorization.Digest(),
 		FS:          n.env.FS,
-		Path:        filepath.Join(c.DataDir, metadataLog),
+		Path:        filepath.Join(cmp.Or(n.layout.Metadata, c.DataDir), metadataLog),
 		OpenStores:  n.env.Stores,
 		Quotas:      n.quotas,
 		Clock:       n.env.Clock,
@@ -139,17 +141,10 @@ const metadataLog = "__raft_metadata-0"
 func (n *Node) storageOptions() storage.DirectoryOptions {
 	c := n.cfg
 	return storage.DirectoryOptions{
-		FS:                 n.env.FS,
-		Path:               n.dir.path,
 		Clock:              n.env.Clock,
 		Logger:             n.loggers.Logger("storage"),
-		Registerer:         n.env.Registry,
-		OnFlush:            n.replicas.OnFlush,
-		OnFail:             n.logFailed,
 		OnCorruption:       func() { n.repairer.Wake() },
 		Needed:             n.replicas.Needed,
-		Clean:              n.dir.clean,
-		Reserve:            n.disk.reserve,
 		BootID:             n.dir.bootID,
 		RecoveryThreads:    int(c.RecoveryThreadsPerDir),
 		RetentionInterval:  c.LogRetentionCheck,
@@ -170,15 +165,15 @@ func cleanerOptions(c *config.Config) storage.CleanerOptions {
 func (n *Node) replicaOptions() replica.Options {
 	return replica.Options{
 		NodeID:       n.cfg.NodeID,
-		DirectoryID:  n.dir.id,
 		Kept:         n.dir.kept(),
 		Resolve:      n.live.Topic,
 		RestorePause: n.restorePause,
 		Created:      n.assignDirectories,
+		Moved:        n.assignMoved,
 		Follow:       func(p *replica.Partition, leader, epoch int32) { n.fetchers.Follow(p, leader, epoch) },
 		ChangeISRs:   n.changeISRs,
 		Failed:       n.failReplicas,
-		Slow:         n.slow,
+		Slow:         func() bool { return n.dirs.Slow() },
 		Lease:        func() bool { return n.cluster.Lease() },
 		Deposed:      func() bool { return n.cluster.Deposed() },
 		Isolated:     func() bool { return n.cluster.Isolated() },
@@ -189,23 +184,6 @@ func (n *Node) replicaOptions() replica.Options {
 
 		MaxTransactionTimeout: n.cfg.TransactionMaxTimeout,
 	}
-}
-
-// assignDirectories reports to the controller that the logs of new partitions are durable in this node's directory. If such
-// a log is missing later, the replica counts as lost.
-func (n *Node) assignDirectories(ctx context.Context, created []replica.Created) error {
-	b := n.cluster.Image().Broker(n.cfg.NodeID)
-	if b == nil {
-		return errNotRegistered
-	}
-	cmd := &clusterv1.AssignDirectories{BrokerId: b.ID, BrokerEpoch: b.Epoch}
-	for _, c := range created {
-		cmd.Assignments = append(cmd.Assignments, &clusterv1.AssignDirectories_Assignment{
-			TopicId: c.TopicID[:], Partition: c.Partition, DirectoryId: n.dir.id[:],
-		})
-	}
-	_, err := n.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AssignDirectories{AssignDirectories: cmd}})
-	return err
 }
 
 // submit sends a command to the controller. A refusal is an error too.
@@ -262,6 +240,8 @@ func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 		Groups:         n.groups,
 		ShareLag:       n.newShareLag(),
 		Replicas:       n.replicas,
+		Directories:    n.dirs.Describe,
+		Mover:          n.mover,
 		CutOff:         n.cluster.CutOff,
 		Clock:          n.env.Clock,
 		Logger:         n.loggers.Logger("broker"),
@@ -287,6 +267,7 @@ func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 			NodeID: c.NodeID, Image: n.cluster.Image, Clock: n.env.Clock,
 			Problems: n.problems, ProblemsOf: n.cluster.ProblemsOf,
 			Tier: n.stores.tier, Restores: n.brokerRestores(), Backups: n.stores.backup, Mirrors: n.mirrors.service,
+			ReplaceDisk: n.dirs.Replace,
 		},
 
 		Settings: broker.Settings{

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -33,12 +32,4 @@ func (n *Node) problemChecks() (checks []adminhttp.Check) {
 		}})
 	}
 	return checks
-}
-
-// Problems implements problem.Source.
-func (d *diskSpace) Problems() []problem.Problem {
-	if err := d.err(); err != nil {
-		return []problem.Problem{{Kind: problem.DiskSpace, Message: fmt.Sprintf("on node %d, %v", d.node, err)}}
-	}
-	return nil
 }

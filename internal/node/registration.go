@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/logdirs"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -27,7 +28,7 @@ type registrationNotes struct {
 func (n *Node) newRegistrationNotes() *registrationNotes {
 	return &registrationNotes{
 		save: func(r datadir.Registration) error {
-			return n.disk.reserve.Room(func() error { return datadir.SaveRegistration(n.dir.fs, n.dir.path, r) })
+			return n.reserve.Room(func() error { return datadir.SaveRegistration(n.dir.fs, n.dir.path, r) })
 		},
 		incarnation: n.life.incarnation, log: n.log, refused: make(chan struct{}, 1), saving: make(chan struct{}, 1), latest: n.dir.registered,
 	}
@@ -76,7 +77,7 @@ func (r *registrationNotes) Run(ctx context.Context) error {
 }
 
 // noteRetry is how often a note is tried again. It is less than a node takes to notice that it has space, and to enter in-sync sets.
-const noteRetry = diskCheckEvery / 4
+const noteRetry = logdirs.CheckInterval / 4
 
 func (r *registrationNotes) retry() error {
 	r.saving <- struct{}{}

@@ -151,7 +151,7 @@ func (n *Node) buildRemoteReads() (err error) {
 	}
 	n.stores.tier.OnRepair(n.stores.remote.Repaired)
 	n.replicas.SetRemote(n.stores.remote)
-	n.storage.SetCache(n.stores.remote.DropCache)
+	n.dirs.Metadata().SetCache(n.stores.remote.DropCache)
 	return nil
 }
 
@@ -169,7 +169,7 @@ func (n *Node) buildBackup() {
 		NodeID: n.cfg.NodeID, Cluster: n.cluster, Replicas: n.replicas,
 		Settings: func() config.Backup { return n.live.Config().Backup },
 		Resolve:  n.live.Topic,
-		DiskFull: func() bool { return n.disk.err() != nil },
+		DiskFull: n.dirs.LacksSpace,
 
 		CatalogBytes: n.cfg.MemoryLimit / 16,
 

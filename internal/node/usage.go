@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -19,9 +18,7 @@ func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageR
 		return nil, errors.New("the node is still opening its logs")
 	}
 	resp := &clusterv1.DiskUsageResponse{Volume: &clusterv1.DiskUsageResponse_Volume{}}
-	if total, free, err := n.env.FS.Usage(n.cfg.DataDir); err == nil {
-		resp.Volume.Capacity, resp.Volume.Free = int64(min(total, math.MaxInt64)), int64(min(free, math.MaxInt64))
-	}
+	resp.Volume.Capacity, resp.Volume.Free = n.dirs.Usage()
 	type key struct {
 		topic string
 		index int32

@@ -62,7 +62,7 @@ func (p *Partition) BeginCopy(ctx context.Context, epoch int32, start storage.Pr
 		if inherits {
 			cut[0].Prefix = &start
 		}
-		p.manager.dir.TruncateTo(cut)
+		p.manager.dirs.TruncateTo(cut)
 		if cut[0].Err != nil {
 			return nil, cut[0].Err
 		}
@@ -115,12 +115,12 @@ func (c *Copy) Append(batches []record.Batch) (PendingWrite, error) {
 	}
 	appends := []storage.Replicated{{Log: c.log, Batches: bridged(batches, c.log.End(), lastEpoch(c.log)), LeaderEpoch: c.epoch}}
 	before := c.log.Size()
-	p.manager.dir.AppendReplicated(appends, func() {})
+	p.manager.dirs.AppendReplicated(appends, func() {})
 	var n Notifications
 	n.appends.linger = &p.manager.linger
 	p.note(appended{end: c.log.End(), bytes: max(c.log.Size()-before, 1)}, false, &n)
 	n.Send()
-	p.manager.dir.StartRound()
+	p.manager.dirs.StartRound()
 	return PendingWrite{partition: p, epoch: c.epoch, end: c.log.End()}, appends[0].Err
 }
 

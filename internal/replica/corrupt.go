@@ -37,7 +37,7 @@ func (p *Partition) spareLocked() bool {
 // repairState reports whether a partition's offline log still awaits a repair (pending), and whether a repair
 // has changed its files so that it can be reopened (restored).
 func (m *Manager) repairState(p *Partition) (pending, restored bool) {
-	log := m.dir.Log(p.Topic, p.Index)
+	log := m.dirs.Log(p.Topic, p.Index)
 	if log == nil || log.ID().TopicID != p.TopicID || log.Err() == nil {
 		return false, false
 	}
@@ -48,8 +48,11 @@ func (m *Manager) repairState(p *Partition) (pending, restored bool) {
 
 // reopenRestored recovers a log whose files have been repaired, and reports whether it is usable.
 func (m *Manager) reopenRestored(p *Partition) bool {
-	old := m.dir.Log(p.Topic, p.Index)
-	log := m.dir.Reopen(old)
+	old := m.dirs.Log(p.Topic, p.Index)
+	if old == nil {
+		return false // its directory has just failed
+	}
+	log := old.Directory().Reopen(old)
 	if log == old {
 		m.unopened[p] = "" // Run retries it later
 	}

@@ -29,7 +29,7 @@ func (m *Manager) DeleteRecords(ctx context.Context, list []DeleteRecords) {
 	if len(trims) == 0 {
 		return
 	}
-	m.dir.TrimBefore(trims)
+	m.dirs.TrimBefore(trims)
 	n := new(Notifications)
 	waiting := of[:0]
 	for i, t := range trims {

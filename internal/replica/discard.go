@@ -44,12 +44,12 @@ func hasTiered(img *metadata.Image, log *storage.Log) bool {
 // TieredLogs returns the logs of partitions with uploads, including those of removed replicas that await their verification.
 func (m *Manager) TieredLogs() []*storage.Log {
 	img := m.img.Load()
-	return slices.DeleteFunc(slices.Clone(m.dir.Logs()), func(log *storage.Log) bool { return !hasTiered(img, log) })
+	return slices.DeleteFunc(slices.Clone(m.dirs.Logs()), func(log *storage.Log) bool { return !hasTiered(img, log) })
 }
 
 // UnverifiedStrayBytes returns the size of the stray logs that may have records that the object store has lost.
 func (m *Manager) UnverifiedStrayBytes() (bytes int64) {
-	for _, s := range m.dir.Strays() {
+	for _, s := range m.dirs.Strays() {
 		if m.tier != nil && m.tier.NeedsStray(s) {
 			bytes += s.Bytes
 		}
@@ -77,12 +77,12 @@ func (m *Manager) mayTruncate(log *storage.Log, w *want) bool {
 	return w.state.Tier().Adopting || m.checkDiscard(m.img.Load(), log) == nil // an adoption needs an open log
 }
 
-// retryTruncations queues the partitions whose failback waits for mayTruncate.
-func (m *Manager) retryTruncations() {
-	for p := range m.untruncated {
+// retryPostponed queues the partitions in m.postponed.
+func (m *Manager) retryPostponed() {
+	for p := range m.postponed {
 		m.mark(p)
 	}
-	clear(m.untruncated)
+	clear(m.postponed)
 }
 
 // retain reports whether the log of a removed replica must remain for now. If so, Run deletes it later.

@@ -19,6 +19,11 @@
 // seconds. An existing log that fails stays offline until a restart recovers it. If another replica has all
 // records, that replica becomes the leader instead, and the failed log is recovered or recreated (failed.go).
 //
+// # Data directories
+//
+// A broker may have several data directories. directories.go finds each log by the directory that the metadata
+// names, and handles directories that fail or return. move.go switches a replica to a copy in another directory.
+//
 // # The high watermark
 //
 // The high watermark is the lowest offset acknowledged by the ISR members: the flushed offset of each, or its

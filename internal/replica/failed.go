@@ -121,7 +121,7 @@ func (m *Manager) failedLogs() (list []FailedLog) {
 	for _, p := range parts {
 		p.mu.Lock()
 		due := replicates && (p.failed != nil || p.corrupt != nil && p.spareLocked()) && !p.want.deleted && len(p.want.state.Replicas) > 1 && !p.renewableLocked()
-		if due {
+		if due && !p.awaitsDirectoryLocked() {
 			list = append(list, FailedLog{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, Usable: p.failed == nil, partition: p})
 		} else {
 			m.mu.Lock()
@@ -202,28 +202,28 @@ func (m *Manager) reopen(p *Partition) bool {
 	p.mu.Lock()
 	log, corrupt := p.log, p.corrupt != nil
 	p.mu.Unlock()
-	if found := m.dir.Log(p.Topic, p.Index); found != nil && errors.Is(found.Err(), storage.ErrIncomplete) {
+	if found := m.dirs.Log(p.Topic, p.Index); found != nil && errors.Is(found.Err(), storage.ErrIncomplete) {
 		log = found // the log was offline from startup because it lacks its last records; Reopen keeps the rest
 	}
 	if r := m.renewals[p]; log == nil || corrupt || errors.Is(log.Err(), storage.ErrCorrupt) || r != nil && r.behind {
 		return false
 	}
 	m.forget(log)
-	log = m.dir.Reopen(log)
+	log = log.Directory().Reopen(log)
 	return log != nil && log.Err() == nil
 }
 
 // setAside removes the failed log, if there is one, from the data directory. Its files are kept for a while,
 // unless they are only an incomplete copy of the leader's log.
 func (m *Manager) setAside(p *Partition) error {
-	log := m.dir.Log(p.Topic, p.Index)
+	log := m.dirs.Log(p.Topic, p.Index)
 	if log == nil {
 		return nil
 	}
 	m.forget(log)
-	remove := m.dir.Stray
+	remove := log.Directory().Stray
 	if r := m.renewals[p]; r != nil && r.behind && r.empty && log.ID().TopicID == p.TopicID {
-		remove = m.dir.Delete
+		remove = log.Directory().Delete
 	}
 	if err := remove(log); err != nil {
 		return fmt.Errorf("%w: move the failed log of %s-%d aside: %w", storage.ErrStorage, p.Topic, p.Index, err)
@@ -231,7 +231,7 @@ func (m *Manager) setAside(p *Partition) error {
 	return nil
 }
 
-// forget makes OnFlush and OnFail ignore a log.
+// forget makes the callbacks of its directory ignore a log.
 func (m *Manager) forget(log *storage.Log) {
 	m.table.Lock()
 	delete(m.byLog, log)

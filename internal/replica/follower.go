@@ -36,7 +36,7 @@ func (p *Partition) Position(leaderEpoch int32) (FollowerFetch, bool) {
 // they are already durable or need no flush. do must not wait for the disk.
 func (p *Partition) WhenFlushed(do func()) {
 	if log := p.LocalLog(); log != nil {
-		p.manager.dir.WhenFlushed(log, do)
+		log.Directory().WhenFlushed(log, do)
 	}
 }
 
@@ -69,17 +69,17 @@ type Fetched struct {
 
 // TakeFetched applies fetch responses: each log appends the records, or is truncated where it diverges from the
 // leader's. A partition may appear only once in list. TakeFetched reports whether a flush is pending. If so,
-// flushed is called once, as in storage.Directory.AppendReplicated.
+// flushed is called as in storage.Directories.AppendReplicated.
 //
 // It may wait for the disk, with no lock held. If a log enters a later leader epoch meanwhile, the rest of its
 // response is rejected.
 func (m *Manager) TakeFetched(list []Fetched, flushed func()) (waiting bool) {
-	defer m.dir.StartRound()
+	defer m.dirs.StartRound()
 	return m.QueueFetched(list, flushed)
 }
 
 // QueueFetched is TakeFetched for a caller that starts the flush itself, for example with
-// storage.Directory.StartRound.
+// storage.Directories.StartRound.
 func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 	defer releaseLogs(list)
 	appends, appendOf := make([]storage.Replicated, 0, len(list)), make([]*Fetched, 0, len(list))
@@ -114,14 +114,14 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 		}
 	}
 	if len(appends) > 0 { // append before truncating, so that the flush runs during the truncations
-		waiting = m.dir.AppendReplicated(appends, flushed)
+		waiting = m.dirs.AppendReplicated(appends, flushed)
 	}
 	for i := range appends {
 		appendOf[i].end(appends[i].Err)
 	}
 	if len(cuts) > 0 { // a failover may cause thousands of truncations, so start the flush before them
-		m.dir.StartRound()
-		m.dir.TruncateTo(cuts)
+		m.dirs.StartRound()
+		m.dirs.TruncateTo(cuts)
 	}
 	for i := range cuts {
 		cutOf[i].end(cuts[i].Err)

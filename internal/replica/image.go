@@ -43,6 +43,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if d.HasResource(metadata.ResourceBroker, "") || previous.GroupsRestore() != img.GroupsRestore() {
 		m.Reconfigure()
 	}
+	m.applied.Store(img.Index())
 	m.starts.signal()
 	chans.Signal(m.wake)
 }

@@ -120,7 +120,7 @@ func joinersChanged(before, img *metadata.Image) bool {
 	may := func(b *metadata.Broker) bool { return b != nil && b.Active() && b.KeepsUp() }
 	return slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
 		old := before.Broker(b.ID)
-		return may(b) != may(old) || may(b) && b.Epoch != old.Epoch
+		return may(b) != may(old) || may(b) && (b.Epoch != old.Epoch || !slices.Equal(b.Directories, old.Directories) || !slices.Equal(b.Impaired, old.Impaired))
 	})
 }
 
@@ -134,6 +134,7 @@ func (m *Manager) scanISRs(keep bool) {
 			moment := p.momentLocked(v)
 			moment.slow = slow
 			p.lead.noteEarly(&moment)
+			p.lead.forgetOffline(&moment)
 			p.advanceLocked(n)
 			p.changeISRLocked(&moment, keep)
 		}

@@ -57,10 +57,11 @@ type leadership struct {
 // follower is the state of another replica, as reported by its fetches.
 type follower struct {
 	id          int32
-	brokerEpoch int64 // identifies the follower's process whose fetches the other fields describe
-	end         int64 // log end offset; -1 until the first fetch in this leader epoch
-	synced      int64 // flushed offset
-	start       int64 // durable log start offset
+	directory   metadata.ID // where the follower has its log
+	brokerEpoch int64       // identifies the follower's process whose fetches the other fields describe
+	end         int64       // log end offset; -1 until the first fetch in this leader epoch
+	synced      int64       // flushed offset
+	start       int64       // durable log start offset
 
 	// caughtUp is the last time at which the follower had all of the leader's records. endAtFetch is the
 	// leader's log end offset at an earlier fetch, and fetched is the time of that fetch. A fetch that reaches
@@ -141,6 +142,7 @@ func (l *leadership) follow(p *metadata.Partition, minISR int) {
 		if i := slices.IndexFunc(known, func(f follower) bool { return f.id == id }); i >= 0 {
 			f = known[i]
 		}
+		f.directory, _ = p.Directory(id)
 		if slices.Contains(before, id) && !slices.Contains(l.isr, id) {
 			f.outOfSync()
 		}
@@ -245,7 +247,24 @@ func (l *leadership) keepsUp(f *follower, m *moment) bool {
 // progress belongs to its current process. A follower with a slow disk is admitted only below the minimum ISR.
 func (l *leadership) eligible(f *follower, m *moment) bool {
 	b := m.img.Broker(f.id)
-	return b != nil && b.Active() && b.Epoch == f.brokerEpoch && (b.KeepsUp() || len(l.isr) < l.minISR) && !slices.Contains(m.silent, f.id)
+	return b != nil && b.Active() && b.Epoch == f.brokerEpoch && !f.offline(b) && (b.KeepsUpAt(f.directory) || len(l.isr) < l.minISR) &&
+		!slices.Contains(m.silent, f.id)
+}
+
+// offline reports whether the follower's directory has failed while its broker continues.
+func (f *follower) offline(b *metadata.Broker) bool {
+	return b != nil && b.HasSeveralDirectories() && !b.Online(f.directory) && f.directory != metadata.LostDirectory
+}
+
+// forgetOffline drops the progress of followers whose directories have failed, because they may return with fewer
+// records in the same broker epoch.
+func (l *leadership) forgetOffline(m *moment) {
+	for i := range l.followers {
+		if f := &l.followers[i]; f.offline(m.img.Broker(f.id)) {
+			f.end, f.synced = -1, -1
+			f.outOfSync()
+		}
+	}
 }
 
 // waitsFor reports whether the high watermark waits for a follower: it is in the ISR, is in the proposed ISR,

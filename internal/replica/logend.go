@@ -18,7 +18,7 @@ type LogEnd struct {
 func (p *Partition) LogEnd() (LogEnd, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.log == nil || p.failed != nil || p.want.deleted {
+	if p.log == nil || p.failed != nil || p.want.deleted || p.log.Directory().Err() != nil {
 		return LogEnd{}, false
 	}
 	return LogEnd{Epoch: lastEpoch(p.log), Offset: p.log.End(), Start: p.log.DurableStart(), Kept: p.wasInSync || p.manager.opts.Kept && p.log.Intact()}, true

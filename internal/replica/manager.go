@@ -19,8 +19,6 @@ import (
 // Options configure a Manager. New lists the required fields.
 type Options struct {
 	NodeID int32
-	// DirectoryID is the id of the data directory, from its meta.properties.
-	DirectoryID metadata.ID
 	// Kept means that the last shutdown was clean and the logs are unchanged since then.
 	Kept bool
 	// Resolve returns a topic's settings: its overrides applied to the broker's defaults.
@@ -28,9 +26,12 @@ type Options struct {
 	// RestorePause returns how long retention pauses after a restore. It may be nil if no topic is restored.
 	RestorePause func() time.Duration
 	// Created reports to the controller (AssignDirectories) that the logs of new partitions are durable in
-	// DirectoryID. One goroutine of Run calls it, and it may block. After an error it is called again a second
+	// their directories. One goroutine of Run calls it, and it may block. After an error it is called again a second
 	// later.
 	Created func(ctx context.Context, created []Created) error
+	// Moved reports the directory of a paused log to the controller, which starts a new leader epoch. It returns the
+	// metadata index of the result. It may be nil on a node with one directory.
+	Moved func(ctx context.Context, moved Created) (index uint64, err error)
 	// Follow is called by Run to start fetching a partition from its leader, or with leader -1 to stop. It must
 	// not block.
 	Follow func(p *Partition, leader, leaderEpoch int32)
@@ -61,24 +62,26 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// Created names a partition whose log was created.
+// Created names a partition and the directory that has its log.
 type Created struct {
 	Topic     string
 	TopicID   metadata.ID
 	Partition int32
+	Directory metadata.ID
 }
 
 // Manager keeps the partitions of which this broker has a replica.
 type Manager struct {
 	opts    Options
-	dir     *storage.Directory
+	dirs    *storage.Directories
 	metrics *metrics
 
 	tier     Tier     // nil without an object store
 	retained sync.Map // has the logs of removed replicas as its keys; see discard.go
 
-	img  atomic.Pointer[metadata.Image] // the newest image passed to OnImage
-	busy atomic.Bool                    // true while the field done is not nil, so that Busy needs no lock
+	img     atomic.Pointer[metadata.Image] // the newest image passed to OnImage
+	applied atomic.Uint64                  // the index of the last image for which OnImage has returned
+	busy    atomic.Bool                    // true while the field done is not nil, so that Busy needs no lock
 
 	urgent atomic.Bool // clients are waiting for Run to reconcile an open log; see hurry
 	rescan atomic.Bool // brokers or links have changed in a way that affects ISRs
@@ -113,14 +116,14 @@ type Manager struct {
 
 	starts broadcast // signals DeleteRecords that a follower's log start or the image may have changed
 
-	flush Notifications // reused by OnFlush, which only one goroutine calls at a time
+	tasks chan func() // what other goroutines need Run to do; see onRun
 
 	// unopened holds the partitions whose logs Run will try to open again, with the last error. Only Run uses
 	// it.
 	unopened map[*Partition]string
-	// untruncated holds the partitions whose failback waits for the object store. Only Run uses it.
-	untruncated map[*Partition]struct{}
-	renewals    map[*Partition]*renewal // only Run uses it
+	// postponed holds the partitions whose failback waits for the object store, or whose disk is blocked. Only Run uses it.
+	postponed map[*Partition]struct{}
+	renewals  map[*Partition]*renewal // only Run uses it
 }
 
 // topic holds this broker's replicas of one topic.
@@ -130,7 +133,7 @@ type topic struct {
 	partitions []*Partition // by index; nil where this broker has no replica
 }
 
-// New returns a manager. The data directory is passed to Open later, because it needs the manager's callbacks.
+// New returns a manager. The data directories are passed to Open later, because they need the manager's callbacks.
 func New(o Options) (*Manager, error) {
 	if o.Resolve == nil || o.Created == nil || o.Follow == nil || o.ChangeISRs == nil || o.Failed == nil || o.Slow == nil || o.Lease == nil || o.MaxLag <= 0 || o.Logger == nil || o.Registerer == nil {
 		return nil, errors.New("replica: Resolve, Created, Follow, ChangeISRs, Failed, Slow, Lease, MaxLag, Logger and Registerer are required")
@@ -141,24 +144,25 @@ func New(o Options) (*Manager, error) {
 		dirty: map[*Partition]struct{}{}, unreported: map[*Partition]struct{}{}, failed: map[*Partition]struct{}{}, trims: map[*Partition]leaderStart{},
 		wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1), isrWake: make(chan struct{}, 1), failedWake: make(chan struct{}, 1), trimWake: make(chan struct{}, 1),
 		sourceStarts: map[*Copy]int64{}, sourceWake: make(chan struct{}, 1),
-		untruncated: map[*Partition]struct{}{},
-		unopened:    map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
+		tasks:     make(chan func()),
+		postponed: map[*Partition]struct{}{},
+		unopened:  map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
 	}
-	m.linger.flush = func() { m.dir.StartRound() }
-	m.linger.runFlush = func() { m.dir.RunRound() }
+	m.linger.flush = func() { m.dirs.StartRound() }
+	m.linger.runFlush = func() { m.dirs.RunRound() }
 	m.metrics = newMetrics(o.Registerer, m)
 	m.img.Store(metadata.Empty())
 	return m, nil
 }
 
-// Open gives the manager its data directory. The directory's logs must have been recovered, and its OnFlush and
-// OnFail must be the manager's. Open must be called before the first OnImage.
-func (m *Manager) Open(dir *storage.Directory) {
-	m.dir = dir
+// Open gives the manager its data directories. Their OnFlush and OnFail must be the manager's. Open must be called
+// before the first OnImage, and their logs must be recovered by then.
+func (m *Manager) Open(dirs *storage.Directories) {
+	m.dirs = dirs
 }
 
-// Directory returns the data directory that holds the logs.
-func (m *Manager) Directory() *storage.Directory { return m.dir }
+// Directory returns the data directories that hold the logs.
+func (m *Manager) Directory() *storage.Directories { return m.dirs }
 
 // Appended returns how many bytes of batches this broker has appended as leader.
 func (m *Manager) Appended() uint64 { return m.metrics.appendedBytes.Load() }
@@ -257,18 +261,21 @@ func (m *Manager) Wait(ctx context.Context) error {
 	}
 }
 
-// OnFlush is the directory's callback after a flush: it moves the high watermarks of the logs, and notifies the waiters and
-// the readers.
-func (m *Manager) OnFlush(moved []*storage.Log) {
-	for _, l := range moved {
-		m.table.RLock()
-		p := m.byLog[l]
-		m.table.RUnlock()
-		if p != nil {
-			p.advance(&m.flush)
+// NewOnFlush returns the callback of one directory after a flush. It moves the high watermarks of the logs, and
+// notifies the waiters and the readers.
+func (m *Manager) NewOnFlush() func(moved []*storage.Log) {
+	var n Notifications // reused, because the calls of one directory do not overlap
+	return func(moved []*storage.Log) {
+		for _, l := range moved {
+			m.table.RLock()
+			p := m.byLog[l]
+			m.table.RUnlock()
+			if p != nil {
+				p.advance(&n)
+			}
 		}
+		n.Send()
 	}
-	m.flush.Send()
 }
 
 // OnFail is the directory's callback for a log that accepts no more appends after a disk failure. It takes the
@@ -278,6 +285,10 @@ func (m *Manager) OnFail(l *storage.Log, err error) {
 	p := m.byLog[l]
 	m.table.RUnlock()
 	if p == nil {
+		return
+	}
+	if l.Directory().Err() != nil { // the failure of a whole directory is logged once
+		p.fail(errOffline(l.Directory().ID()))
 		return
 	}
 	text := "partition log failed; the replica is offline until a restart recovers it"

@@ -90,7 +90,7 @@ func (m *Manager) MoveCopies(ctx context.Context, moves []Move) {
 			of = append(of, move)
 		}
 	}
-	m.dir.TruncateTo(cuts)
+	m.dirs.TruncateTo(cuts)
 	var n Notifications
 	defer n.Send()
 	for i, cut := range cuts {
@@ -119,8 +119,8 @@ func (c *Copy) FollowStart(offset int64) {
 	}
 }
 
-// Room returns how many bytes the copies on this broker may append now. See storage.Directory.CopyRoom.
-func (c *Copy) Room() int64 { return c.partition.manager.dir.CopyRoom() }
+// Room returns how many bytes the copies in the log's directory may append now. See storage.Directory.CopyRoom.
+func (c *Copy) Room() int64 { return c.log.Directory().CopyRoom() }
 
 // WriteMarker appends a transaction marker to a mirrored partition whose copy has ended and whose open
 // transactions are being aborted (metadata.AccessSealing). It does not wait for the flush.
@@ -186,12 +186,12 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 	var of []*Partition
 	for _, p := range partitions {
 		p.mu.Lock()
-		w, log, done := p.want, p.log, p.truncated != NotTruncated || p.failed != nil
+		w, log, done := p.want, p.log, p.truncated != NotTruncated || p.failed != nil || p.released
 		p.mu.Unlock()
 		if w.state.Access() == metadata.AccessTruncating && !w.deleted && log != nil && !done {
 			log.Follow(w.epoch) // from now on, the log rejects appends of earlier epochs
 			if !m.mayTruncate(log, &w) {
-				m.untruncated[p] = struct{}{}
+				m.postponed[p] = struct{}{}
 				continue
 			}
 			cut, outcome := m.failbackCut(log, &w)
@@ -203,7 +203,7 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 	if len(cuts) == 0 {
 		return
 	}
-	m.dir.TruncateTo(cuts)
+	m.dirs.TruncateTo(cuts)
 	for i, cut := range cuts {
 		p := of[i]
 		if cut.Err != nil {

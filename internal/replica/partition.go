@@ -37,6 +37,9 @@ type Partition struct {
 	want             want        // the desired state, from the newest image
 	lead             *leadership // nil unless this broker leads and the log has started the leader epoch
 	log              *storage.Log
+	released         bool         // log was closed for a move, or its directory has failed; Run opens the log again
+	move             *pause       // nil unless a move has paused the replica; see move.go
+	strandedIn       metadata.ID  // the directory that was not online when Run last looked for the log; see directories.go
 	applyingFetch    bool         // a fetch response is changing the log
 	alignment        *alignment   // nil unless a new leader had to align its log with the object store; see tier_align.go
 	copyBegun        bool         // BeginCopy has prepared the log for the current leader epoch
@@ -127,7 +130,7 @@ func (p *Partition) LocalLog() *storage.Log {
 func (p *Partition) hasLog() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.log != nil && !p.renewableLocked()
+	return p.log != nil && !p.released && !p.renewableLocked()
 }
 
 // LeaderEpoch returns the leader and the leader epoch in this broker's newest image.

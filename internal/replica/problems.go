@@ -20,7 +20,11 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 }
 
 func (p *Partition) appendProblems(problems []problem.Problem) []problem.Problem {
-	if p.Offline() {
+	if errors.Is(p.failure(), ErrDirectoryOffline) {
+		offline := problem.OfflineLog(p.Topic, p.Index)
+		offline.Message = fmt.Sprintf("with a replica in an offline data directory of node %d", p.manager.opts.NodeID)
+		problems = append(problems, offline)
+	} else if p.Offline() {
 		problems = append(problems, p.byRole(p.offlineProblem(), "with an offline replica"))
 	}
 	if waits, err := p.awaitsStore(); waits {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
@@ -53,16 +52,18 @@ func (m *Manager) Run(ctx context.Context) error {
 			return nil
 		case <-m.wake:
 		case <-release:
+		case task := <-m.tasks:
+			task()
 		case <-again.due:
 			again.due = nil
 			m.tryUnopened()
 		}
-		m.retryTruncations()
+		m.retryPostponed()
 		for m.pass(ctx) && ctx.Err() == nil {
 		}
 		again.arm(len(m.unopened) > 0)
 		release = nil
-		if m.releaseRetained() || len(m.untruncated) > 0 {
+		if m.releaseRetained() || len(m.postponed) > 0 {
 			release = time.After(releaseInterval)
 		}
 	}
@@ -93,7 +94,7 @@ func (m *Manager) pass(ctx context.Context) bool {
 	m.releaseRetained() // a recreated topic needs their names
 	var there, missing []*Partition
 	for _, p := range closed {
-		if p.LocalLog() == nil && m.dir.Log(p.Topic, p.Index) != nil {
+		if p.LocalLog() == nil && m.dirs.Log(p.Topic, p.Index) != nil {
 			there = append(there, p)
 		} else {
 			missing = append(missing, p) // the log must be created, or has failed and must be recovered or replaced
@@ -149,25 +150,21 @@ func (m *Manager) delete(p *Partition) {
 	delete(m.unopened, p)
 	delete(m.renewals, p)
 	m.opts.Follow(p, metadata.NoLeader, 0)
-	p.mu.Lock()
-	log := p.log
-	p.mu.Unlock()
-	if log == nil {
-		// The partition was removed before its log was opened. An earlier run of the broker may have left the log.
-		if log = m.dir.Log(p.Topic, p.Index); log == nil || log.ID().Known() && log.ID().TopicID != p.TopicID {
-			return
-		}
+	if log := p.LocalLog(); log != nil {
+		m.forget(log)
 	}
-	m.forget(log)
-	if !m.retain(m.img.Load(), log) {
-		m.deleteLog(log)
+	// An earlier run of the broker may have left a log that this one has not opened.
+	for _, log := range m.dirs.Copies(p.Topic, p.Index) {
+		if ours := !log.ID().Known() || log.ID().TopicID == p.TopicID; ours && !m.retain(m.img.Load(), log) {
+			m.deleteLog(log)
+		}
 	}
 }
 
 func (m *Manager) deleteLog(log *storage.Log) {
-	id, remove := log.ID(), m.dir.Delete
+	id, remove := log.ID(), log.Directory().Delete
 	if state := m.img.Load().Partition(id.TopicID, id.Partition); state != nil && !state.Tier().Empty() && log.Err() != nil {
-		remove = m.dir.Stray // tiered storage verifies a failed log only there
+		remove = log.Directory().Stray // tiered storage verifies a failed log only there
 	}
 	if err := remove(log); err != nil {
 		m.opts.Logger.Error("cannot delete partition log", "topic", id.Topic, "partition", id.Partition, "error", err)
@@ -179,8 +176,14 @@ func (m *Manager) deleteLog(log *storage.Log) {
 
 // reconcile brings one partition to its state in the newest image.
 func (m *Manager) reconcile(p *Partition) {
+	if m.dirs.Several() && !m.locate(p) {
+		return
+	}
 	p.mu.Lock()
 	w, log, failed, renew := p.want, p.log, p.failed != nil, p.renewableLocked()
+	if p.released {
+		log = nil
+	}
 	p.mu.Unlock()
 	_, again := m.unopened[p]
 	repairing, restored := m.repairState(p)
@@ -212,16 +215,25 @@ func (m *Manager) reconcile(p *Partition) {
 		}
 		m.opened(p, log, renew)
 		p.restored = restored && !renew
-		m.enqueueNew(p, &w)
+		m.enqueueNew(p, &w, log)
 	} else {
 		log.SetOptions(m.logOptions(p.Topic, &w))
 		// An open log must be reported again in two cases: the replica was removed and added while this broker
 		// was down, or a repair finished before the report of the log's failure took effect. The first report of
 		// an imported log may also be outstanding.
-		if w.directory == (metadata.ID{}) || w.directory == metadata.ImportedDirectory || p.restored {
-			m.enqueueNew(p, &w)
+		if w.directory != metadata.LostDirectory || p.restored {
+			m.enqueueNew(p, &w, log)
 		}
 	}
+	// With several directories, a log gets records only once the metadata says where it is. Otherwise the failure of
+	// its directory would leave a replica that looks new, and could lead with an empty log.
+	if created(w.directory) || !m.dirs.Several() {
+		m.serve(p, w, log)
+	}
+}
+
+// serve makes a partition whose log is open lead or follow.
+func (m *Manager) serve(p *Partition, w want, log *storage.Log) {
 	log.SetReplicated(len(w.state.Replicas) > 1)
 	log.SetProducerBarrier(storage.ProducerBarrier(w.state.Barrier))
 	log.SetOwnEpoch(w.state.Mirror().GetOwnEpoch())
@@ -307,145 +319,4 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 	n.moved(p.subs, Everything) // the watermark may have moved while no reader was notified
 	p.mu.Unlock()
 	n.Send()
-}
-
-// open finds or creates the log of a partition. If renew is set, it recovers a failed log or replaces it with an
-// empty one. If restored is set, the log has already been reopened after a repair. After an error, again reports
-// that a retry may succeed: the log does not exist yet, so creating it later loses nothing.
-func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storage.Log, again bool, err error) {
-	id := storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID}
-	if renew && !restored && !m.reopen(p) {
-		if err := m.setAside(p); err != nil {
-			return nil, true, err
-		}
-	}
-	log = m.dir.Log(p.Topic, p.Index)
-	if log != nil && log.ID().Known() && log.ID().TopicID != p.TopicID {
-		if !renew && created(w.directory) {
-			return nil, false, fmt.Errorf("%w: partition.metadata of %s has topic id %s instead of %s; correct that file or restore the log, and restart this node",
-				storage.ErrStorage, id, metadata.FormatID(log.ID().TopicID), metadata.FormatID(p.TopicID))
-		}
-		m.opts.Logger.Warn("moving aside log of an earlier topic with the same name",
-			"topic", p.Topic, "partition", p.Index, "log_topic_id", metadata.FormatID(log.ID().TopicID))
-		if err := m.dir.Stray(log); err != nil {
-			return nil, true, fmt.Errorf("move the log of an earlier %s-%d aside: %w", p.Topic, p.Index, err)
-		}
-		log = nil
-	}
-	outdated := !renew && m.outdatesLog(w.state, w.directory)
-	if log != nil && outdated {
-		m.opts.Logger.Warn("moving aside log that predates a truncation of the mirrored topic", "topic", p.Topic, "partition", p.Index)
-		if err := m.dir.Stray(log); err != nil {
-			return nil, true, fmt.Errorf("move the outdated log of %s-%d aside: %w", p.Topic, p.Index, err)
-		}
-		log = nil
-	}
-	if log == nil {
-		// The log is lost if it existed before: either the metadata has its directory, or it was never reported
-		// but had records at the last checkpoint.
-		there := w.directory != metadata.ID{} || !outdated && slices.Contains(m.dir.Missing(), id)
-		if there && !renew {
-			return nil, false, m.lost(p, w)
-		}
-		if log, err = m.dir.Create(id, m.logOptions(p.Topic, w)); err != nil {
-			return nil, true, err
-		}
-		if !renew && w.state.Mirror() == nil { // a recopied or mirrored log may get records of producers that wrote before it was created
-			log.SetNewProducers(m.img.Load().NextProducerID())
-		}
-		m.metrics.created.Inc()
-	} else {
-		if err := log.Err(); err != nil {
-			return nil, false, err
-		}
-		log.SetOptions(m.logOptions(p.Topic, w))
-	}
-	log.LimitPurges(p.purgeLimit)
-	m.table.Lock()
-	m.byLog[log] = p
-	m.table.Unlock()
-	p.mu.Lock()
-	p.log = log
-	p.followPointerLocked()
-	if renew {
-		p.hw.Store(min(p.hw.Load(), log.End()))
-	}
-	known := log.Flushed()
-	if len(w.state.Replicas) > 1 {
-		known = log.RetentionBound() // the checkpointed high watermark; raising it requires the other replicas
-	}
-	p.hw.Store(max(p.hw.Load(), known))
-	log.SetRetentionBound(p.hw.Load())
-	p.mu.Unlock()
-	return log, false, nil
-}
-
-// created reports whether the metadata has a directory for a replica, which shows that this broker has created
-// the log. The broker removed any earlier log of that name before it did so. If the log now has a different
-// topic id, it is therefore not a leftover of a deleted topic, and must not be moved aside.
-func created(directory metadata.ID) bool { return directory != metadata.ID{} }
-
-// enqueueNew queues a report of the log's directory, if the controller does not know it. Any earlier failure of
-// the partition must be cleared first. Otherwise, the image with the new directory would trigger another
-// failure report for a healthy log.
-func (m *Manager) enqueueNew(p *Partition, w *want) {
-	if w.directory != (metadata.ID{}) && w.directory != metadata.LostDirectory && w.directory != metadata.ImportedDirectory {
-		return
-	}
-	if w.directory == metadata.ImportedDirectory && w.state.Leader == metadata.NoLeader {
-		return // the report would allow an unclean election while this broker may still be fenced
-	}
-	m.mu.Lock()
-	m.unreported[p] = struct{}{}
-	m.mu.Unlock()
-	chans.Signal(m.reportWake)
-}
-
-// lost logs that the log of a partition is missing, and returns the error for it.
-func (m *Manager) lost(p *Partition, w *want) error {
-	m.metrics.lost.Inc()
-	attrs := []any{"topic", p.Topic, "partition", p.Index, "directory", metadata.FormatID(w.directory), "this_directory", metadata.FormatID(m.opts.DirectoryID)}
-	if len(w.state.Replicas) > 1 {
-		m.opts.Logger.Error("partition log is missing; another replica takes over while the log is copied again", attrs...)
-	} else {
-		name := fmt.Sprintf("%s:%d", p.Topic, p.Index)
-		advice := fmt.Sprintf("restore the log's files and restart this node; the log is not recreated, because an empty log would hide the loss. "+
-			"To accept the loss, stop this node and run 'chronik-server partition move %s --from %d', then "+
-			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", name, m.opts.NodeID, name)
-		m.opts.Logger.Error("partition log is missing; the partition is offline", append(attrs, "advice", advice)...)
-	}
-	return fmt.Errorf("%w: the log of %s-%d is missing from its data directory", storage.ErrStorage, p.Topic, p.Index)
-}
-
-// SetStraysAside sets aside the logs that img does not assign to this broker, such as those of topics that were
-// deleted while it was down. img must be at least as new as this broker's registration. Three kinds of logs stay
-// in place: a log without a topic id, an operator's copy of a log under another name, and a log with the wrong
-// topic id that has the name of a replica that this broker has created (see created). A log with
-// uploaded records is deleted later; see discard.go.
-func (m *Manager) SetStraysAside(img *metadata.Image) error {
-	for _, log := range m.dir.Logs() {
-		id := log.ID()
-		if !id.Known() {
-			continue
-		}
-		if t := img.TopicByID(id.TopicID); t != nil && t.Name != id.Topic {
-			m.opts.Logger.Warn("ignoring log that is a copy of another topic's log", "log", id.String(), "topic", t.Name)
-			continue
-		}
-		if m.assigned(img, id) || m.retain(img, log) {
-			continue
-		}
-		if t := img.TopicByName(id.Topic); t != nil {
-			if namesake := img.Partition(t.ID, id.Partition); namesake != nil {
-				if directory, here := namesake.Directory(m.opts.NodeID); here && created(directory) {
-					continue
-				}
-			}
-		}
-		m.opts.Logger.Warn("log is not assigned to this broker; moving it aside for later deletion", "log", id.String(), "topic_id", metadata.FormatID(id.TopicID))
-		if err := m.dir.Stray(log); err != nil {
-			return fmt.Errorf("move log %s aside: %w", id, err)
-		}
-	}
-	return nil
 }

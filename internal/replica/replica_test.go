@@ -92,7 +92,7 @@ func (b *bed) start() {
 	b.must(err)
 	logger := slog.New(slog.NewTextHandler(b.log, nil))
 	b.m, err = New(Options{
-		NodeID: 1, DirectoryID: here, Resolve: cfg.Topic, Logger: logger, Registerer: prometheus.NewRegistry(),
+		NodeID: 1, Resolve: cfg.Topic, Logger: logger, Registerer: prometheus.NewRegistry(),
 		MaxLag: 10 * time.Second, ChangeISRs: func(context.Context, []*ISRChange) error { return nil },
 		Failed: func(context.Context, []FailedLog) error { return nil }, Slow: func() bool { return false }, Lease: func() bool { return true },
 		Follow: func(p *Partition, _, epoch int32) {
@@ -113,11 +113,11 @@ func (b *bed) start() {
 	})
 	b.must(err)
 	b.dir, err = storage.OpenDirectory(storage.DirectoryOptions{
-		FS: b.disk, Path: "/data", Clock: clock.NewManual(1_700_000_000_000), OnFlush: b.m.OnFlush, OnFail: b.m.OnFail,
+		FS: b.disk, Path: "/data", Clock: clock.NewManual(1_700_000_000_000), ID: here, OnFlush: b.m.NewOnFlush(), OnFail: b.m.OnFail,
 	})
 	b.must(err)
 	b.must(b.dir.Recover(b.t.Context()))
-	b.m.Open(b.dir)
+	b.m.Open(b.dir.Set())
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = b.dir.Run(ctx) })

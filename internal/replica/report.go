@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/chans"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // reportPause is how long the reporter waits before it tries again.
@@ -41,24 +42,45 @@ func (m *Manager) report(ctx context.Context) bool {
 	if len(parts) == 0 {
 		return true
 	}
-	if err := m.dir.SyncCreated(); err != nil {
-		m.opts.Logger.Error("cannot sync new logs; they stay unassigned", "logs", len(parts), "error", err)
-		return false
-	}
-	created := make([]Created, len(parts))
-	for i, p := range parts {
-		created[i] = Created{p.Topic, p.TopicID, p.Index}
-	}
-	if err := m.opts.Created(ctx, created); err != nil {
-		if ctx.Err() == nil {
-			m.opts.Logger.Warn("cannot report new logs to the controller; retrying", "logs", len(parts), "error", err, "retry_in", reportPause)
-		}
-		return false
-	}
-	m.mu.Lock()
+	var created []Created
+	reported := map[*Partition]*storage.Log{} // also has the logs of failed directories, which need no report
+	syncs := map[*storage.Directory]error{}
 	for _, p := range parts {
-		delete(m.unreported, p)
+		log := p.LocalLog()
+		dir := log.Directory()
+		err, synced := syncs[dir]
+		if !synced {
+			if err = dir.SyncCreated(); err != nil && dir.Err() == nil {
+				m.opts.Logger.Error("cannot sync new logs; they stay unassigned", "data_dir", dir.Path(), "error", err)
+			}
+			syncs[dir] = err
+		}
+		if err == nil {
+			created = append(created, Created{p.Topic, p.TopicID, p.Index, dir.ID()})
+		} else if dir.Err() == nil {
+			continue
+		}
+		reported[p] = log
 	}
-	m.mu.Unlock()
-	return true
+	if len(created) > 0 {
+		if err := m.opts.Created(ctx, created); err != nil {
+			if ctx.Err() == nil {
+				m.opts.Logger.Warn("cannot report new logs to the controller; retrying", "logs", len(created), "error", err, "retry_in", reportPause)
+			}
+			return false
+		}
+	}
+	done := len(reported) == len(parts)
+	for p, log := range reported {
+		p.mu.Lock()
+		if p.log == log {
+			m.mu.Lock()
+			delete(m.unreported, p)
+			m.mu.Unlock()
+		} else {
+			done = false // another log has replaced the reported one
+		}
+		p.mu.Unlock()
+	}
+	return done
 }

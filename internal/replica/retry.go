@@ -71,20 +71,25 @@ func (m *Manager) opened(p *Partition, log *storage.Log, renew bool) {
 	p.mu.Lock()
 	p.wasInSync = p.wasInSync && !renew // a recovered or replaced log may lack committed records
 	failed := p.failed != nil
-	p.failed, p.corrupt, p.irreplaceable = nil, nil, false
-	if failed && !p.want.deleted {
-		v := *p.view.Load()
-		v.err, v.offline = ErrNotLeader, false
-		if p.want.leader == m.opts.NodeID {
-			v.err = ErrOpening
-		}
-		p.showLocked(&v)
-	}
+	p.clearFailureLocked()
 	p.mu.Unlock()
 	switch {
 	case renew:
 		m.renewed(p, log)
 	case failed:
 		m.opts.Logger.Info("opened partition log after retrying", "topic", p.Topic, "partition", p.Index)
+	}
+}
+
+func (p *Partition) clearFailureLocked() {
+	failed := p.failed != nil
+	p.failed, p.corrupt, p.irreplaceable = nil, nil, false
+	if failed && !p.want.deleted {
+		v := *p.view.Load()
+		v.err, v.offline = ErrNotLeader, false
+		if p.want.leader == p.manager.opts.NodeID {
+			v.err = ErrOpening
+		}
+		p.showLocked(&v)
 	}
 }

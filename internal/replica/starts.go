@@ -66,7 +66,7 @@ func (m *Manager) trim() (done bool) {
 		}
 		p.mu.Unlock()
 	}
-	m.dir.TrimBefore(trims)
+	m.dirs.TrimBefore(trims)
 	var failed error
 	var n Notifications
 	defer n.Send()

@@ -154,7 +154,7 @@ func (p *Partition) align(ctx context.Context, log *storage.Log, w *want) error 
 		}
 		prefix := &storage.Prefix{End: state.End, Epochs: state.Epochs, Producers: state.Producers}
 		cut := []storage.Truncation{{Log: log, Prefix: prefix, LeaderEpoch: w.epoch}}
-		p.manager.dir.TruncateTo(cut)
+		p.manager.dirs.TruncateTo(cut)
 		if cut[0].Err != nil {
 			return cut[0].Err
 		}

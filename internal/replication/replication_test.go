@@ -150,7 +150,7 @@ func (b *brokers) start(id int32, fsys *vfstest.Mem) {
 	b.must(err)
 	logger := slog.New(slog.DiscardHandler)
 	n.replicas, err = replica.New(replica.Options{
-		NodeID: id, DirectoryID: directory(id), Resolve: cfg.Topic, Logger: logger, Registerer: n.registry,
+		NodeID: id, Resolve: cfg.Topic, Logger: logger, Registerer: n.registry,
 		Created:    func(_ context.Context, c []replica.Created) error { return b.created(id, c) },
 		Follow:     func(p *replica.Partition, leader, epoch int32) { n.fetchers.Follow(p, leader, epoch) },
 		ChangeISRs: func(_ context.Context, c []*replica.ISRChange) error { return b.changeISRs(id, c) },
@@ -162,11 +162,11 @@ func (b *brokers) start(id int32, fsys *vfstest.Mem) {
 	b.must(err)
 	b.must(fsys.MkdirAll("/data"))
 	n.dir, err = storage.OpenDirectory(storage.DirectoryOptions{
-		Needed: n.replicas.Needed, FS: n.disk, Path: "/data", Clock: b.clock, OnFlush: n.replicas.OnFlush, OnFail: n.replicas.OnFail,
+		Needed: n.replicas.Needed, FS: n.disk, Path: "/data", Clock: b.clock, ID: directory(id), OnFlush: n.replicas.NewOnFlush(), OnFail: n.replicas.OnFail,
 	})
 	b.must(err)
 	b.must(n.dir.Recover(b.t.Context()))
-	n.replicas.Open(n.dir)
+	n.replicas.Open(n.dir.Set())
 	throttle := func(rate *int64) *quota.Throttle { return quota.NewThrottle(func() int64 { return *rate }) }
 	n.leader = NewLeader(LeaderOptions{NodeID: id, Replicas: n.replicas, Throttle: throttle(&b.leaderRate), Logger: logger, Registerer: n.registry})
 	n.fetchers = NewFetchers(Options{

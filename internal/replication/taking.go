@@ -92,22 +92,23 @@ func (f *fetcher) take(ctx context.Context, a *response) {
 	if !f.catchUp {
 		f.all.followed.Add(uint64(a.bytes))
 	}
-	flushed := make(chan struct{})
+	flushed := make(chan struct{}, 1)
 	waiting := f.apply(&records, func() {
 		f.all.acknowledge(records.partitions)
-		close(flushed)
+		chans.Signal(flushed)
 	})
-	if dir := f.opts.Replicas.Directory(); waiting && a.bytes < bulkBytes {
-		dir.RunRound()
+	dirs := f.opts.Replicas.Directory()
+	if waiting && a.bytes < bulkBytes {
+		dirs.RunRound()
 	} else {
-		dir.StartRound()
+		dirs.StartRound()
 	}
-	if waiting {
+	if waiting && (f.catchUp || !dirs.Several()) { // a slow disk must not delay the next records for another one
 		f.awaitFlush(ctx, flushed)
 	}
 }
 
-// awaitFlush waits until flushed is closed, or until the next fetch is due without it.
+// awaitFlush waits for a token on flushed, or until the next fetch is due without it.
 func (f *fetcher) awaitFlush(ctx context.Context, flushed <-chan struct{}) {
 	select {
 	case <-flushed:

@@ -103,17 +103,32 @@ func (c *cleaner) run(ctx context.Context) {
 func (c *cleaner) cleanAll(ctx context.Context) {
 	c.seal(ctx)
 	skip := map[*Log]bool{}
-	for ctx.Err() == nil && (c.watch == nil || c.watch.reliable()) && !c.dir.reserve.Full() {
-		c.applyOptions()
-		p := c.filthiest(ctx, skip)
-		if p == nil {
-			return
-		}
-		if err := c.clean(ctx, p); err != nil {
-			skip[p.log] = true
-			c.failed(p.log, err)
-		}
+	for c.cleanNext(ctx, skip) {
 	}
+}
+
+// cleanNext runs one pass, and reports false if there was none. The directories of a node take turns, so that the
+// cleaner's memory and rate limit apply to the node.
+func (c *cleaner) cleanNext(ctx context.Context, skip map[*Log]bool) bool {
+	select {
+	case c.dir.set.cleaning <- struct{}{}:
+	case <-ctx.Done():
+		return false
+	}
+	defer c.dir.set.cleaning.Unlock()
+	if ctx.Err() != nil || c.watch != nil && !c.watch.reliable() || c.dir.reserve.Full() {
+		return false
+	}
+	c.applyOptions()
+	p := c.filthiest(ctx, skip)
+	if p == nil {
+		return false
+	}
+	if err := c.clean(ctx, p); err != nil {
+		skip[p.log] = true
+		c.failed(p.log, err)
+	}
+	return true
 }
 
 // seal rolls the active segments that are worth cleaning (see sealForCleaning). It then flushes and
@@ -151,7 +166,7 @@ func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPl
 			best = p
 		}
 	}
-	c.dir.metrics.dirtyRatio.Set(most)
+	c.dir.set.noteDirtyRatio(c.dir, most)
 	return best
 }
 
@@ -160,7 +175,7 @@ func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPl
 // failed stops the compaction of the log until a repair or restart.
 func (c *cleaner) failed(l *Log, err error) {
 	switch {
-	case errors.Is(err, errLogChanged), errors.Is(err, ErrClosed), errors.Is(err, context.Canceled):
+	case errors.Is(err, errLogChanged), errors.Is(err, ErrClosed), errors.Is(err, context.Canceled), c.dir.Err() != nil:
 		c.dir.logger.Debug("compaction interrupted; retrying later", "log", l.id.String(), "reason", err)
 	case vfs.OutOfSpace(err), tooManyFiles(err):
 		c.dir.logger.Warn("cannot compact log: disk full or too many open files; retrying", "log", l.id.String(), "error", err, "retry_in", c.opts.Backoff)

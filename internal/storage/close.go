@@ -129,3 +129,14 @@ func (l *Log) shut() {
 		s.retire()
 	}
 }
+
+// Abandon fences and closes all logs of a directory whose disk has failed (see Err), without calling OnFail. It
+// replaces Close, and writes nothing. Run must have returned.
+func (d *Directory) Abandon() {
+	for _, l := range d.Logs() {
+		l.health.announced.Store(true)
+		_ = l.fence("use the data directory", d.Err())
+		l.shut()
+	}
+	d.committer.endWaits()
+}

@@ -157,13 +157,15 @@ func (c *committer) enqueueAt(l *Log, due time.Duration) {
 // StartRound wakes the committer if any log is queued for a flush, or any caller waits for one. It does not
 // wait for the round.
 func (d *Directory) StartRound() {
-	c := &d.committer
-	c.mu.Lock()
-	queued := len(c.queue) > 0 || len(c.waits) > 0
-	c.mu.Unlock()
-	if queued {
+	if c := &d.committer; c.hasWork() {
 		c.signal()
 	}
+}
+
+func (c *committer) hasWork() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.queue) > 0 || len(c.waits) > 0
 }
 
 func (c *committer) signal() {

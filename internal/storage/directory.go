@@ -29,6 +29,12 @@ import (
 type Directory struct {
 	fs           vfs.FS
 	path         string
+	id           [16]byte
+	set          *Directories
+	failure      func() error
+	blocked      func() bool
+	metadataOnly bool
+	cordoned     atomic.Bool
 	clock        clock.Clock
 	logger       *slog.Logger
 	metrics      *metrics
@@ -110,7 +116,13 @@ func (d *Directory) SetProducerExpiration(after time.Duration) {
 // OpenDirectory reads the recovery points of a data directory, or creates their file in a new directory. It
 // starts no goroutine and opens no log. The caller must hold the directory's lock (datadir.Lock).
 func OpenDirectory(o DirectoryOptions) (*Directory, error) {
+	set := o.Set
+	if set == nil {
+		set = NewDirectories(1, o.Registerer)
+	}
+	o.TailBytes /= int64(set.shares)
 	d := &Directory{
+		id: o.ID, set: set, failure: o.Failure, blocked: o.Blocked, metadataOnly: o.MetadataOnly, metrics: set.metrics, searches: set.searches,
 		fs: o.FS, path: o.Path, clock: o.Clock, logger: o.Logger, onFlush: o.OnFlush, onFail: o.OnFail, onCorruption: o.OnCorruption, needed: o.Needed,
 		opened: time.Now(), clean: o.Clean, bootID: o.BootID, reserve: o.Reserve, retainNow: make(chan struct{}, 1), defaults: o.Defaults,
 		reclaims:        make(chan int64, 1),
@@ -118,7 +130,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 		recoveryThreads: cmp.Or(o.RecoveryThreads, 8), flushThreads: cmp.Or(o.FlushThreads, 8),
 		retentionEvery: cmp.Or(o.RetentionInterval, 5*time.Minute),
 		strayDelay:     cmp.Or(o.StrayDelay, 10*time.Minute),
-		maxProducers:   maxAllProducers,
+		maxProducers:   maxAllProducers / int64(set.shares),
 		logs:           map[logKey]*Log{}, missing: map[string]checkpointEntry{}, deleted: map[string]uint64{},
 	}
 	d.SetProducerExpiration(cmp.Or(o.ProducerExpiration, 24*time.Hour))
@@ -128,7 +140,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	if d.logger == nil {
 		d.logger = slog.New(slog.DiscardHandler)
 	}
-	d.files.max = cmp.Or(o.MaxOpenFiles, filesKeptOpen(vfs.FileLimit()))
+	d.files.max = cmp.Or(o.MaxOpenFiles, max(1, filesKeptOpen(vfs.FileLimit())/set.shares))
 	d.initWAL(&o)
 	d.trails.parts = make([]*trailMarks, trailParts)
 	d.committer = committer{dir: d, threads: d.flushThreads, onRound: o.OnRound, wake: make(chan struct{}, 1), round: newIOMutex()}
@@ -147,9 +159,10 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d.inheritedPurges = newInheritedPurges(d)
 	d.imports = newImports(d)
 	d.preallocator = newPreallocator(d)
-	d.searches = newSearches()
 	d.clockWatch = newClockWatch(d)
-	d.metrics = newMetrics(o.Registerer, d)
+	if o.Set == nil {
+		set.Add(d)
+	}
 	if d.flushed, err = openFlushed(d.fs, d.path); err != nil {
 		d.logger.Warn("cannot read the flushed offsets of the last run; recovering from the recovery points only", "error", err)
 		// The next start must not find offsets that this run has not kept up to date.
@@ -245,6 +258,23 @@ func (d *Directory) Log(topic string, partition int32) *Log {
 // Path returns the data directory.
 func (d *Directory) Path() string { return d.path }
 
+// ID returns the directory's ID.
+func (d *Directory) ID() [16]byte { return d.id }
+
+// Set returns the directories of the node.
+func (d *Directory) Set() *Directories { return d.set }
+
+// Err returns why the directory's disk can no longer be used, or nil.
+func (d *Directory) Err() error {
+	if d.failure == nil {
+		return nil
+	}
+	return d.failure()
+}
+
+// Blocked reports whether writes to the disk are waiting, so that a call that locks one of its logs may wait too.
+func (d *Directory) Blocked() bool { return d.blocked != nil && d.blocked() }
+
 // Usage returns the total and the free bytes of the file system that holds the directory; zeros where unknown.
 func (d *Directory) Usage() (total, free uint64, err error) { return d.fs.Usage(d.path) }
 
@@ -259,6 +289,23 @@ func (d *Directory) Missing() []LogID {
 		ids = append(ids, e.id)
 	}
 	return ids
+}
+
+// Expected returns the recovery point that a log had in this directory at startup, if the directory had the log.
+func (d *Directory) Expected(id LogID) (offset int64, known bool) {
+	e := d.loaded.line(id)
+	return e.point.offset, e.id == id
+}
+
+// ForgetMissing removes a log from Missing, because it was found elsewhere or a new log replaces it.
+func (d *Directory) ForgetMissing(id LogID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, missing := d.missing[id.String()]; missing {
+		delete(d.missing, id.String())
+		d.deletions++
+		d.deleted[id.String()] = d.deletions
+	}
 }
 
 func (d *Directory) count() int {
@@ -327,27 +374,10 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	if d.reserve.LacksInodes() {
 		return nil, fmt.Errorf("%w: create log %s: out of inodes: %w", ErrStorage, id, errDiskFull)
 	}
+	if err := d.forgetEarlier(id); err != nil {
+		return nil, err
+	}
 	path := filepath.Join(d.path, id.String())
-	d.mu.Lock()
-	if _, missing := d.missing[id.String()]; missing { // the new log permanently replaces the missing one
-		delete(d.missing, id.String())
-		d.deletions++
-		d.deleted[id.String()] = d.deletions
-	}
-	_, again := d.deleted[id.String()]
-	d.mu.Unlock()
-	// Remove the old log from the recovery points first. Otherwise recovery could mistake the new log for the
-	// old one, and report missing records.
-	if again {
-		if err := d.checkpoints.save(true); err != nil {
-			return nil, fmt.Errorf("%w: recreate log %s: %w", ErrStorage, id, err)
-		}
-	}
-	for _, f := range d.offsetFiles() {
-		if err := f.forget(id.String()); err != nil {
-			return nil, fmt.Errorf("create log %s: %w", id, err)
-		}
-	}
 	l := newLog(d, id, path, o)
 	l.mu.flush.newLog, l.mu.flush.filesMade = true, 1
 	l.beginAt(0)
@@ -383,6 +413,26 @@ func (d *Directory) Create(id LogID, o LogOptions) (*Log, error) {
 	}
 	d.checkpoints.enqueue(l)
 	return l, nil
+}
+
+// forgetEarlier removes an earlier log with the same name from the recovery points and the offset files. Otherwise
+// recovery could mistake a new log for the old one, and report missing records.
+func (d *Directory) forgetEarlier(id LogID) error {
+	d.ForgetMissing(id)
+	d.mu.RLock()
+	_, again := d.deleted[id.String()]
+	d.mu.RUnlock()
+	if again {
+		if err := d.checkpoints.save(true); err != nil {
+			return fmt.Errorf("%w: recreate log %s: %w", ErrStorage, id, err)
+		}
+	}
+	for _, f := range d.offsetFiles() {
+		if err := f.forget(id.String()); err != nil {
+			return fmt.Errorf("create log %s: %w", id, err)
+		}
+	}
+	return nil
 }
 
 // beginAt makes the log start and end at offset, with one empty segment whose file does not exist yet.

@@ -16,6 +16,10 @@
 // atomics, and a Slice keeps its file open even if the log is truncated or deleted. A Snapshot does the same
 // for a range of segments.
 //
+// A node has one or more directories, which form a set of Directories. They share metrics, memory and the
+// cleaner's turn, but each has its own committer, write-ahead log and recovery points. A Move copies a log from
+// one to another.
+//
 // A tiered log has a local start above its log start, and the records between them are in an object store
 // (tiered.go). A new replica of such a log starts from a Prefix.
 //

@@ -206,6 +206,9 @@ func newLog(d *Directory, id LogID, path string, o LogOptions) *Log {
 // ID returns the log's topic, partition and topic id.
 func (l *Log) ID() LogID { return l.id }
 
+// Directory returns the data directory that holds the log.
+func (l *Log) Directory() *Directory { return l.dir }
+
 // String returns topic-partition.
 func (l *Log) String() string { return l.id.String() }
 
@@ -304,9 +307,11 @@ func (l *Log) announce() {
 		return
 	}
 	l.dir.metrics.failures.Inc()
-	l.dir.logger.Error("log failed; it rejects appends until a restart recovers it",
-		"log", l.id.String(), "op", f.Op, "error", f.Err, "flushed", l.Flushed(), "end", l.End(),
-		"advice", "check the disk")
+	if l.dir.Err() == nil { // the failure of a whole directory is logged once
+		l.dir.logger.Error("log failed; it rejects appends until a restart recovers it",
+			"log", l.id.String(), "op", f.Op, "error", f.Err, "flushed", l.Flushed(), "end", l.End(),
+			"advice", "check the disk")
+	}
 	if l.dir.onFail != nil {
 		l.dir.onFail(l, f)
 	}

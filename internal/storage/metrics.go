@@ -4,7 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are a directory's metrics. None is labeled by topic or partition.
+// metrics are the metrics of all directories. None is labeled by topic or partition.
 type metrics struct {
 	fsync       prometheus.Histogram
 	volumeSync  prometheus.Histogram
@@ -45,7 +45,7 @@ const (
 	recoveredClean, recoveredScanned, recoveredOffline = "clean", "scanned", "offline"
 )
 
-func newMetrics(r prometheus.Registerer, d *Directory) *metrics {
+func newMetrics(r prometheus.Registerer, set *Directories) *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "chronik", Subsystem: "log", Name: name, Help: help})
 	}
@@ -95,28 +95,36 @@ func newMetrics(r prometheus.Registerer, d *Directory) *metrics {
 		m.recovered.WithLabelValues(how)
 	}
 	if r != nil {
-		m.register(r, d)
+		m.register(r, set)
 	}
 	return m
 }
 
 // register adds the metrics to a registry, with gauges that are computed when they are read.
-func (m *metrics) register(r prometheus.Registerer, d *Directory) {
+func (m *metrics) register(r prometheus.Registerer, set *Directories) {
 	gauge := func(name, help string, value func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "chronik", Subsystem: "log", Name: name, Help: help}, value)
 	}
-	sum := func(f func(*Log) int64) func() float64 {
+	total := func(f func(*Directory) int64) func() float64 {
 		return func() float64 {
 			var n int64
-			for _, l := range d.Logs() {
-				n += f(l)
+			for _, d := range set.All() {
+				n += f(d)
 			}
 			return float64(n)
 		}
 	}
+	sum := func(f func(*Log) int64) func() float64 {
+		return total(func(d *Directory) (n int64) {
+			for _, l := range d.Logs() {
+				n += f(l)
+			}
+			return n
+		})
+	}
 	r.MustRegister(m.fsync, m.volumeSync, m.walSync, m.walFailures, m.walBypasses, m.rounds, m.checkpoint, m.appendedBatches, m.appendedBytes, m.duplicates, m.rolls, m.failures,
 		m.readErrors, m.corruptions, m.repairs, m.indexRebuilds, m.cleanings, m.cleanerSeconds, m.cleanerRead, m.cleanerWrote, m.cleanerRemoved, m.dirtyRatio, m.deleted, m.recovered, m.recoveryScanned, m.recoveryCut, m.recoverySeconds,
-		gauge("partitions", "Logs in the data directory.", sum(func(*Log) int64 { return 1 })),
+		gauge("partitions", "Logs in the online data directories.", sum(func(*Log) int64 { return 1 })),
 		gauge("partitions_offline", "Logs that reject appends because of a disk failure or corrupt data.", sum(func(l *Log) int64 {
 			if l.health.failure.Load() != nil {
 				return 1
@@ -135,19 +143,19 @@ func (m *metrics) register(r prometheus.Registerer, d *Directory) {
 			}
 			return 0
 		})),
-		gauge("producer_ids", "Idempotent producers tracked for duplicate detection.", func() float64 { return float64(d.producers.Load()) }),
+		gauge("producer_ids", "Idempotent producers tracked for duplicate detection.", total(func(d *Directory) int64 { return d.producers.Load() })),
 		gauge("segments", "Segment files.", sum(func(l *Log) int64 { return int64(l.Segments()) })),
 		gauge("bytes", "Bytes in segment files.", sum((*Log).Size)),
-		gauge("preallocated_bytes", "Bytes that are preallocated for segment files and hold no records yet.", func() float64 { return float64(d.preallocator.unused()) }),
-		gauge("wal_bytes", "Bytes of the write-ahead log that a recovery would read.", func() float64 { return float64(d.wal.Used()) }),
-		gauge("open_segments", "Open segment files.", func() float64 { return float64(d.files.len()) }),
-		gauge("dir_free_bytes", "Free space of the file system that holds the data directory.", func() float64 {
-			_, free, _ := d.fs.Usage(d.path)
+		gauge("preallocated_bytes", "Bytes that are preallocated for segment files and hold no records yet.", total(func(d *Directory) int64 { return d.preallocator.unused() })),
+		gauge("wal_bytes", "Bytes of the write-ahead log that a recovery would read.", total(func(d *Directory) int64 { return d.wal.Used() })),
+		gauge("open_segments", "Open segment files.", total(func(d *Directory) int64 { return int64(d.files.len()) })),
+		gauge("dir_free_bytes", "Free space of the file system that holds the data directory, or the fullest of several.", func() float64 {
+			_, free := set.fullest()
 			return float64(free)
 		}),
-		gauge("dir_total_bytes", "Size of the file system that holds the data directory.", func() float64 {
-			total, _, _ := d.fs.Usage(d.path)
-			return float64(total)
+		gauge("dir_total_bytes", "Size of the file system that holds the data directory, or the fullest of several.", func() float64 {
+			size, _ := set.fullest()
+			return float64(size)
 		}),
 	)
 }

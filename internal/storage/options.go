@@ -102,7 +102,18 @@ type LogOptions struct {
 // DirectoryOptions are the options of a Directory.
 type DirectoryOptions struct {
 	FS   vfs.FS
-	Path string // the data directory; it must exist
+	Path string   // the data directory; it must exist
+	ID   [16]byte // from its meta.properties
+
+	// Set has the budgets and metrics that the directories of a node share. The caller adds the directory to it. If
+	// Set is nil, the directory is the only one of a new set, which uses Registerer.
+	Set *Directories
+	// Failure returns why the disk can no longer be used, or nil. It must not block, and may be nil.
+	Failure func() error
+	// Blocked reports whether writes to the disk are waiting. It may be nil.
+	Blocked func() bool
+	// MetadataOnly means that the directory gets no new logs.
+	MetadataOnly bool
 
 	Clock      clock.Clock           // nil for the wall clock
 	Logger     *slog.Logger          // nil to discard log output

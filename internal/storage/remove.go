@@ -22,6 +22,7 @@ type remover struct {
 
 	mu     sync.Mutex
 	due    []removal
+	busy   bool            // the removals of the last take include a log, and have not ended
 	strays map[string]bool // the paths of the stray logs, until they are removed
 }
 
@@ -76,6 +77,7 @@ func (r *remover) take() (now []removal, wait time.Duration) {
 		now = append(now, d)
 		return true
 	})
+	r.busy = slices.ContainsFunc(now, func(d removal) bool { return d.tree })
 	return now, wait
 }
 
@@ -91,6 +93,9 @@ func (r *remover) run(ctx context.Context) {
 		}
 		due, wait := r.take()
 		r.remove(ctx, due)
+		r.mu.Lock()
+		r.busy = false
+		r.mu.Unlock()
 		timer.Reset(wait)
 	}
 }
@@ -186,6 +191,18 @@ func (d *Directory) replaceFile(name string, p []byte) error {
 // log's FileDeleteDelay, or sooner if disk space is short. Readers' slices stay valid.
 func (d *Directory) Delete(l *Log) error {
 	return d.removeLog(l, deleteDirSuffix, l.Options().FileDeleteDelay)
+}
+
+// Discard is Delete without the delay, for a log that has a complete copy in another directory.
+func (d *Directory) Discard(l *Log) error { return d.removeLog(l, deleteDirSuffix, 0) }
+
+// Freeing reports whether the files of a deleted log are being removed, or are about to be.
+func (d *Directory) Freeing() bool {
+	r := &d.remover
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	return r.busy || slices.ContainsFunc(r.due, func(due removal) bool { return due.tree && !due.at.After(now) })
 }
 
 // Stray closes a log and sets it aside, for example because it is not assigned to this broker or is outdated.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/logdirs"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
@@ -43,6 +44,8 @@ type Server struct {
 	Restores Restores
 	Backups  Backups
 	Mirrors  Mirrors
+	// ReplaceDisk is logdirs.Manager.Replace.
+	ReplaceDisk func(ctx context.Context, path string, validateOnly bool) (logdirs.Replacement, error)
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.
@@ -64,6 +67,7 @@ var Operations = map[string]Operation{
 	"describe_tier": {Needs: acl.Describe, handle: (*Server).describeTier, local: true},
 	"adopt_store":   {Needs: acl.Alter, handle: (*Server).adoptStore},
 	"finish_import": {Needs: acl.Alter, handle: (*Server).finishImport},
+	"replace_disk":  {Needs: acl.Alter, handle: (*Server).replaceDisk},
 
 	"restore_topic":     {Needs: acl.Alter, handle: (*Server).restoreTopic},
 	"skip_lost":         {Needs: acl.Alter, handle: (*Server).skipLost, local: true},

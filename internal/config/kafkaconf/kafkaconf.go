@@ -80,15 +80,19 @@ func (s *Set) translateLogDirs() {
 	}
 	if in, ok := s.inputs[name]; ok {
 		switch dirs := config.Items(in.Text); {
-		case s.isOwn(s.inputs["data.dir"]) && s.outranked("data.dir", in):
+		case s.isOwn(s.inputs["data.dir"]) && s.outranked("data.dir", in), in.Missing != nil:
+			s.rename(name, "data.dir")
 		case len(dirs) == 0:
 			s.Reject(name, "is empty", "set it to the data directory")
-		case len(dirs) > 1:
-			s.Reject(name, "lists several directories, but a node has only one", "combine the disks with RAID or LVM, or run one node per disk")
+		case len(dirs) > 1 && s.hasRole(config.RoleBroker):
+			s.Put("data.dir", config.Input{Text: dirs[0], Origin: in.Origin})
+			if name != "log.dirs" {
+				s.rename(name, "log.dirs")
+			}
 		default:
 			s.replace(name, dirs[0])
+			s.rename(name, "data.dir")
 		}
-		s.rename(name, "data.dir")
 		s.Ignore("logs.dir", "It names the directory of Kafka's application logs; Chronik logs to standard error")
 	}
 	if s.Text("metadata.log.dir") == "" {
@@ -97,7 +101,11 @@ func (s *Set) translateLogDirs() {
 		s.Ignore("data.dir", "A controller stores only metadata, in metadata.log.dir")
 		s.rename("metadata.log.dir", "data.dir")
 	}
-	s.rename("metadata.log.dir", "kafka.metadata.dir")
+	if in, ok := s.inputs["metadata.log.dir"]; ok && in.Missing == nil && s.hasRole(config.RoleBroker) && !s.isOwn(s.inputs["data.dir"]) || s.isOwn(in) {
+		s.Fill("kafka.metadata.dir", in.Text, in.Origin)
+		return
+	}
+	s.rename("metadata.log.dir", "kafka.metadata.dir") // a node with its own data.dir does not write to Kafka's directories
 }
 
 // translateRenamed handles what Kafka itself has replaced, and a default that another property depends on.

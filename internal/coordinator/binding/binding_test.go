@@ -59,7 +59,7 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 		cfg, err := config.Load(config.Sources{})
 		b.must(err)
 		b.replicas, err = replica.New(replica.Options{
-			NodeID: 1, DirectoryID: metadata.ID{15: 200}, Resolve: config.NewLive(cfg).Topic, Logger: log, Registerer: reg,
+			NodeID: 1, Resolve: config.NewLive(cfg).Topic, Logger: log, Registerer: reg,
 			MaxLag:     time.Hour,
 			Created:    func(context.Context, []replica.Created) error { return nil },
 			Follow:     func(*replica.Partition, int32, int32) {},
@@ -72,11 +72,11 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 		fs := vfstest.NewMem()
 		b.must(fs.MkdirAll("/data"))
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{
-			FS: fs, Path: "/data", Clock: wall, Logger: log, OnFlush: b.replicas.OnFlush, OnFail: b.replicas.OnFail,
+			FS: fs, Path: "/data", Clock: wall, Logger: log, ID: metadata.ID{15: 200}, OnFlush: b.replicas.NewOnFlush(), OnFail: b.replicas.OnFail,
 		})
 		b.must(err)
 		b.must(dir.Recover(t.Context()))
-		b.replicas.Open(dir)
+		b.replicas.Open(dir.Set())
 		o := Options{NodeID: 1, Replicas: b.replicas, Clock: wall, Logger: log, Registerer: reg}
 		b.tables = New(o, tableTopic, func(int32) table { return table{} })
 

@@ -87,7 +87,7 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 		cfg, err := defaults()
 		b.must(err)
 		b.replicas, err = replica.New(replica.Options{
-			NodeID: 1, DirectoryID: metadata.ID{15: 201}, Resolve: cfg.Topic, MaxLag: time.Hour, Logger: logger, Registerer: registry,
+			NodeID: 1, Resolve: cfg.Topic, MaxLag: time.Hour, Logger: logger, Registerer: registry,
 			Created:    func(context.Context, []replica.Created) error { return nil },
 			Follow:     func(*replica.Partition, int32, int32) {},
 			ChangeISRs: func(context.Context, []*replica.ISRChange) error { return nil },
@@ -99,11 +99,11 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 		fs := vfstest.NewMem()
 		b.must(fs.MkdirAll("/data"))
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{
-			FS: fs, Path: "/data", Clock: clock.Wall{}, Logger: logger, OnFlush: b.replicas.OnFlush, OnFail: b.replicas.OnFail,
+			FS: fs, Path: "/data", Clock: clock.Wall{}, Logger: logger, ID: metadata.ID{15: 201}, OnFlush: b.replicas.NewOnFlush(), OnFail: b.replicas.OnFail,
 		})
 		b.must(err)
 		b.must(dir.Recover(t.Context()))
-		b.replicas.Open(dir)
+		b.replicas.Open(dir.Set())
 		sources := source.New(source.Options{
 			NodeID: 1, Dial: b.source.dial, Logger: logger,
 			Locate:   func(mirror string) (string, error) { return mirror + ".properties", nil },

@@ -56,7 +56,7 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 		cfg, err := defaults()
 		b.must(err)
 		b.replicas, err = replica.New(replica.Options{
-			NodeID: 1, DirectoryID: metadata.ID{15: 201}, Resolve: cfg.Topic, MaxLag: time.Hour, Logger: logger, Registerer: registry,
+			NodeID: 1, Resolve: cfg.Topic, MaxLag: time.Hour, Logger: logger, Registerer: registry,
 			Created:    func(context.Context, []replica.Created) error { return nil },
 			Follow:     func(*replica.Partition, int32, int32) {},
 			ChangeISRs: func(context.Context, []*replica.ISRChange) error { return nil },
@@ -68,11 +68,11 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 		fs := vfstest.NewMem()
 		b.must(fs.MkdirAll("/data"))
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{
-			FS: fs, Path: "/data", Clock: clock.Wall{}, Logger: logger, OnFlush: b.replicas.OnFlush, OnFail: b.replicas.OnFail,
+			FS: fs, Path: "/data", Clock: clock.Wall{}, Logger: logger, ID: metadata.ID{15: 201}, OnFlush: b.replicas.NewOnFlush(), OnFail: b.replicas.OnFail,
 		})
 		b.must(err)
 		b.must(dir.Recover(t.Context()))
-		b.replicas.Open(dir)
+		b.replicas.Open(dir.Set())
 		b.manager = New(Options{
 			NodeID: 1, Replicas: b.replicas, Store: b.coordinator, DeadLetters: b.letters, Image: b.img.Load,
 			Settings: func(overrides map[string]string) config.ShareGroup {

@@ -20,6 +20,9 @@ import (
 // metaName is the file that identifies the directory's node and cluster.
 const metaName = "meta.properties"
 
+// MetaPath returns the path of a directory's meta.properties.
+func MetaPath(dir string) string { return filepath.Join(dir, metaName) }
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
@@ -47,12 +50,21 @@ type Meta struct {
 	// Guarded selects version 2, which Apache Kafka and Chronik 0.3.0 reject. Kafka would accept version 1, start
 	// without metadata, and set every log aside.
 	Guarded bool
+	// Owner is the ID of the node's metadata directory, or zero in that directory itself. It selects version 3, which
+	// Apache Kafka and all releases without several directories reject.
+	Owner [16]byte
 }
+
+// Secondary reports whether the directory holds only logs, and another one has the node's identity and metadata.
+func (m *Meta) Secondary() bool { return m.Owner != [16]byte{} }
 
 // encode returns Kafka's properties, the initial voters, and a checksum of all preceding lines.
 func (m *Meta) encode() []byte {
 	version := 1
-	if m.Guarded {
+	switch {
+	case m.Secondary():
+		version = 3
+	case m.Guarded:
 		version = 2
 	}
 	var b strings.Builder
@@ -63,6 +75,9 @@ func (m *Meta) encode() []byte {
 		voters[i] = fmt.Sprintf("%d@%s", f.NodeID, encodeID(f.DirectoryID))
 	}
 	fmt.Fprintf(&b, "founders=%s\n", strings.Join(voters, ","))
+	if m.Secondary() {
+		fmt.Fprintf(&b, "metadata.directory.id=%s\n", encodeID(m.Owner))
+	}
 	if m.Joined {
 		b.WriteString("joined=true\n")
 	}
@@ -89,8 +104,8 @@ func decodeMeta(p []byte) (*Meta, error) {
 			fields[name] = value
 		}
 	}
-	if v := fields["version"]; v != "1" && v != "2" {
-		return nil, fmt.Errorf("unsupported version %q, expected 1 or 2", v)
+	if v := fields["version"]; v != "1" && v != "2" && v != "3" {
+		return nil, fmt.Errorf("unsupported version %q, expected 1 to 3", v)
 	}
 	m := &Meta{ClusterID: fields["cluster.id"], Joined: fields["joined"] == "true", Guarded: fields["version"] == "2"}
 	var err error
@@ -99,6 +114,11 @@ func decodeMeta(p []byte) (*Meta, error) {
 	}
 	if m.DirectoryID, err = decodeID(fields["directory.id"]); err != nil {
 		return nil, err
+	}
+	if fields["version"] == "3" {
+		if m.Owner, err = decodeID(fields["metadata.directory.id"]); err != nil {
+			return nil, err
+		}
 	}
 	for voter := range strings.SplitSeq(fields["founders"], ",") {
 		if voter == "" {

@@ -14,7 +14,7 @@ var layers = [][]string{
 	{"objectstore", "record", "schema", "security"},
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
 	{"quota", "raftrpc", "replica", "sasl"},
-	{"client", "controller", "coordinator", "replication", "tier"},
+	{"client", "controller", "coordinator", "logdirs", "replication", "tier"},
 	{"backup", "cluster", "console", "kafkadata", "mirror", "registry", "share"},
 	{"broker"},
 	{"node"},

@@ -67,6 +67,8 @@ type Options struct {
 	Flush time.Duration
 	// Capacity is the size of each node's disk in bytes; 0 is no limit. Raft's store does not count.
 	Capacity uint64
+	// Drives is how many data directories each node has besides its first one, each on its own Drive.
+	Drives int
 	// RaftWrite is how long a transaction of a Raft store takes.
 	RaftWrite time.Duration
 	// Properties are further ones of every node, by name. An empty value takes away one that nodes have otherwise.
@@ -109,15 +111,16 @@ type Node struct {
 	// Properties override those of Options from the next start on.
 	Properties map[string]string
 
-	c     *Cluster
-	first string  // the host that the nodes' peers name
-	peers []*Node // of a clone of the whole cluster; nil: the cluster's Nodes
-	disk  *vfstest.Mem
-	boots int // of the machine
-	raft  *raftstore.Memory
-	lost  bool // the disk was replaced by an empty one
-	run   *running
-	bound sync.WaitGroup // of all that ran so far
+	c      *Cluster
+	first  string  // the host that the nodes' peers name
+	peers  []*Node // of a clone of the whole cluster; nil: the cluster's Nodes
+	disk   *vfstest.Mem
+	drives []*Drive
+	boots  int // of the machine
+	raft   *raftstore.Memory
+	lost   bool // the disk was replaced by an empty one
+	run    *running
+	bound  sync.WaitGroup // of all that ran so far
 }
 
 // running is one life of a node.
@@ -125,6 +128,7 @@ type running struct {
 	net    *lifeline
 	disk   *vfstest.Mem
 	faults *vfstest.Faults // of disk
+	mounts *vfstest.Mounts // nil without drives
 	cancel context.CancelFunc
 	done   chan struct{}
 	err    error // valid after done
@@ -160,6 +164,9 @@ func New(t testing.TB, o Options) *Cluster {
 		n := &Node{ID: id, Name: name, first: name, c: c, disk: vfstest.NewMem(), raft: raftstore.NewMemory()}
 		c.Net.Host(n.Name).Down()
 		n.disk.SetCapacity(o.Capacity, 0)
+		for i := range o.Drives {
+			n.NewDrive().Mount(DrivePath(i + 1))
+		}
 		n.HealRaft()
 		c.Nodes = append(c.Nodes, n)
 	}
@@ -390,7 +397,7 @@ func (n *Node) Start() {
 		logger = slog.New(slog.NewTextHandler(n.c.logs, nil))
 	}
 	env := node.Env{
-		FS:      r.faults,
+		FS:      n.mountDrives(r),
 		Network: r.net,
 		Machine: &config.Machine{
 			Hostname:   func() (string, error) { return n.Name, nil },
@@ -422,6 +429,9 @@ func (n *Node) sources() config.Sources {
 	set := map[string]string{
 		"node.id": strconv.Itoa(int(n.ID)), "kafka.port": strconv.Itoa(kafkaPort), "bind.addr": n.Name, "advertised.addr": n.Name,
 		"admin.addr": net.JoinHostPort(n.Name, strconv.Itoa(adminPort)), "data.dir": dataDir,
+	}
+	if n.c.o.Drives > 0 {
+		set["log.dirs"] = n.c.logDirs()
 	}
 	mode := config.Standalone
 	if len(n.c.Nodes) > 1 && !n.Standalone {
@@ -523,6 +533,7 @@ func (n *Node) end(crash func(*vfstest.Mem) *vfstest.Mem) *running {
 		return nil
 	}
 	n.disk = crash(r.disk)
+	n.crashDrives(crash)
 	n.raft.Crash(n.c.o.Rand)
 	r.net.cut.Store(true)
 	n.c.Net.Host(n.Name).Down()

@@ -36,6 +36,7 @@ type Request struct {
 	//	*Request_DescribeTier
 	//	*Request_AdoptStore
 	//	*Request_FinishImport
+	//	*Request_ReplaceDisk
 	//	*Request_BackupStatus
 	//	*Request_CreateBackup
 	//	*Request_ListBackups
@@ -130,6 +131,15 @@ func (x *Request) GetFinishImport() *FinishImportRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*Request_FinishImport); ok {
 			return x.FinishImport
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetReplaceDisk() *ReplaceDiskRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ReplaceDisk); ok {
+			return x.ReplaceDisk
 		}
 	}
 	return nil
@@ -344,6 +354,10 @@ type Request_FinishImport struct {
 	FinishImport *FinishImportRequest `protobuf:"bytes,20,opt,name=finish_import,json=finishImport,proto3,oneof"`
 }
 
+type Request_ReplaceDisk struct {
+	ReplaceDisk *ReplaceDiskRequest `protobuf:"bytes,21,opt,name=replace_disk,json=replaceDisk,proto3,oneof"`
+}
+
 type Request_BackupStatus struct {
 	BackupStatus *BackupStatusRequest `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
 }
@@ -436,6 +450,8 @@ func (*Request_AdoptStore) isRequest_Operation() {}
 
 func (*Request_FinishImport) isRequest_Operation() {}
 
+func (*Request_ReplaceDisk) isRequest_Operation() {}
+
 func (*Request_BackupStatus) isRequest_Operation() {}
 
 func (*Request_CreateBackup) isRequest_Operation() {}
@@ -490,6 +506,7 @@ type Response struct {
 	//	*Response_RestoreTopic
 	//	*Response_DescribeRestores
 	//	*Response_AdoptStore
+	//	*Response_ReplaceDisk
 	//	*Response_BackupStatus
 	//	*Response_CreateBackup
 	//	*Response_ListBackups
@@ -596,6 +613,15 @@ func (x *Response) GetAdoptStore() *AdoptStoreResponse {
 	if x != nil {
 		if x, ok := x.Result.(*Response_AdoptStore); ok {
 			return x.AdoptStore
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetReplaceDisk() *ReplaceDiskResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ReplaceDisk); ok {
+			return x.ReplaceDisk
 		}
 	}
 	return nil
@@ -715,6 +741,10 @@ type Response_AdoptStore struct {
 	AdoptStore *AdoptStoreResponse `protobuf:"bytes,5,opt,name=adopt_store,json=adoptStore,proto3,oneof"`
 }
 
+type Response_ReplaceDisk struct {
+	ReplaceDisk *ReplaceDiskResponse `protobuf:"bytes,21,opt,name=replace_disk,json=replaceDisk,proto3,oneof"`
+}
+
 type Response_BackupStatus struct {
 	BackupStatus *BackupStatusResponse `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
 }
@@ -764,6 +794,8 @@ func (*Response_RestoreTopic) isResponse_Result() {}
 func (*Response_DescribeRestores) isResponse_Result() {}
 
 func (*Response_AdoptStore) isResponse_Result() {}
+
+func (*Response_ReplaceDisk) isResponse_Result() {}
 
 func (*Response_BackupStatus) isResponse_Result() {}
 
@@ -1297,17 +1329,127 @@ func (x *AdoptStoreResponse) GetAdopted() bool {
 	return false
 }
 
+// ReplaceDiskRequest gives up an offline data directory of the receiving node. Its replicas are copied from other
+// nodes. If the path is in log.dirs, it must be empty, and becomes a new directory.
+type ReplaceDiskRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Only check the request, and report its effect.
+	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceDiskRequest) Reset() {
+	*x = ReplaceDiskRequest{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceDiskRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceDiskRequest) ProtoMessage() {}
+
+func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceDiskRequest.ProtoReflect.Descriptor instead.
+func (*ReplaceDiskRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ReplaceDiskRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ReplaceDiskRequest) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
+type ReplaceDiskResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of replicas in the offline directory.
+	Replicas int32 `protobuf:"varint,1,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	// The partitions among them, as topic:index, of which no other node is known to have all records. They stay offline.
+	LastCopies    []string `protobuf:"bytes,2,rep,name=last_copies,json=lastCopies,proto3" json:"last_copies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceDiskResponse) Reset() {
+	*x = ReplaceDiskResponse{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceDiskResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceDiskResponse) ProtoMessage() {}
+
+func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceDiskResponse.ProtoReflect.Descriptor instead.
+func (*ReplaceDiskResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ReplaceDiskResponse) GetReplicas() int32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return 0
+}
+
+func (x *ReplaceDiskResponse) GetLastCopies() []string {
+	if x != nil {
+		return x.LastCopies
+	}
+	return nil
+}
+
 var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xd0\x0f\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\x9b\x10\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
 	"\vadopt_store\x18\x03 \x01(\v2#.chronik.admin.v1.AdoptStoreRequestH\x00R\n" +
 	"adoptStore\x12L\n" +
-	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImport\x12L\n" +
+	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImport\x12I\n" +
+	"\freplace_disk\x18\x15 \x01(\v2$.chronik.admin.v1.ReplaceDiskRequestH\x00R\vreplaceDisk\x12L\n" +
 	"\rbackup_status\x18E \x01(\v2%.chronik.admin.v1.BackupStatusRequestH\x00R\fbackupStatus\x12L\n" +
 	"\rcreate_backup\x18F \x01(\v2%.chronik.admin.v1.CreateBackupRequestH\x00R\fcreateBackup\x12I\n" +
 	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
@@ -1331,7 +1473,7 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\vread_source\x18w \x01(\v2#.chronik.admin.v1.ReadSourceRequestH\x00R\n" +
 	"readSource\x12I\n" +
 	"\fundo_cutover\x18( \x01(\v2$.chronik.admin.v1.UndoCutoverRequestH\x00R\vundoCutoverB\v\n" +
-	"\toperation\"\xaa\n" +
+	"\toperation\"\xf6\n" +
 	"\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
@@ -1342,7 +1484,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\rrestore_topic\x18I \x01(\v2&.chronik.admin.v1.RestoreTopicResponseH\x00R\frestoreTopic\x12Y\n" +
 	"\x11describe_restores\x18J \x01(\v2*.chronik.admin.v1.DescribeRestoresResponseH\x00R\x10describeRestores\x12G\n" +
 	"\vadopt_store\x18\x05 \x01(\v2$.chronik.admin.v1.AdoptStoreResponseH\x00R\n" +
-	"adoptStore\x12M\n" +
+	"adoptStore\x12J\n" +
+	"\freplace_disk\x18\x15 \x01(\v2%.chronik.admin.v1.ReplaceDiskResponseH\x00R\vreplaceDisk\x12M\n" +
 	"\rbackup_status\x18E \x01(\v2&.chronik.admin.v1.BackupStatusResponseH\x00R\fbackupStatus\x12M\n" +
 	"\rcreate_backup\x18F \x01(\v2&.chronik.admin.v1.CreateBackupResponseH\x00R\fcreateBackup\x12J\n" +
 	"\flist_backups\x18G \x01(\v2%.chronik.admin.v1.ListBackupsResponseH\x00R\vlistBackups\x12f\n" +
@@ -1393,7 +1536,14 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x06prefer\x18\x02 \x01(\tR\x06prefer\x12%\n" +
 	"\x0edelete_unknown\x18\x03 \x01(\bR\rdeleteUnknown\".\n" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
-	"\aadopted\x18\x01 \x01(\bR\aadopted2f\n" +
+	"\aadopted\x18\x01 \x01(\bR\aadopted\"M\n" +
+	"\x12ReplaceDiskRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
+	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\"R\n" +
+	"\x13ReplaceDiskResponse\x12\x1a\n" +
+	"\breplicas\x18\x01 \x01(\x05R\breplicas\x12\x1f\n" +
+	"\vlast_copies\x18\x02 \x03(\tR\n" +
+	"lastCopies2f\n" +
 	"\x05Relay\x12]\n" +
 	"\fListProblems\x12%.chronik.admin.v1.ListProblemsRequest\x1a&.chronik.admin.v1.ListProblemsResponseB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
@@ -1409,7 +1559,7 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*Request)(nil),                      // 0: chronik.admin.v1.Request
 	(*Response)(nil),                     // 1: chronik.admin.v1.Response
@@ -1422,90 +1572,94 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*TierUsage)(nil),                    // 8: chronik.admin.v1.TierUsage
 	(*AdoptStoreRequest)(nil),            // 9: chronik.admin.v1.AdoptStoreRequest
 	(*AdoptStoreResponse)(nil),           // 10: chronik.admin.v1.AdoptStoreResponse
-	(*BackupStatusRequest)(nil),          // 11: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),          // 12: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),           // 13: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),          // 14: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),          // 15: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),      // 16: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),              // 17: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),            // 18: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),         // 19: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),  // 20: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),          // 21: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),           // 22: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),          // 23: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),          // 24: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),       // 25: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),      // 26: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),         // 27: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),          // 28: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),         // 29: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),            // 30: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),           // 31: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),         // 32: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),     // 33: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),         // 34: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),         // 35: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),          // 36: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil), // 37: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),         // 38: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),      // 39: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),     // 40: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),        // 41: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),        // 42: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),           // 43: chronik.admin.v1.ReadSourceResponse
+	(*ReplaceDiskRequest)(nil),           // 11: chronik.admin.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),          // 12: chronik.admin.v1.ReplaceDiskResponse
+	(*BackupStatusRequest)(nil),          // 13: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),          // 14: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),           // 15: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),          // 16: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),          // 17: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),      // 18: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),              // 19: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),            // 20: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),         // 21: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),  // 22: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),          // 23: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),           // 24: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),          // 25: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),          // 26: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),       // 27: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),      // 28: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),         // 29: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),          // 30: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),         // 31: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),            // 32: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),           // 33: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),         // 34: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),     // 35: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),         // 36: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),         // 37: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),          // 38: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil), // 39: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),         // 40: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),      // 41: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),     // 42: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),        // 43: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),        // 44: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),           // 45: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
 	6,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
 	9,  // 2: chronik.admin.v1.Request.adopt_store:type_name -> chronik.admin.v1.AdoptStoreRequest
 	4,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
-	11, // 4: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
-	12, // 5: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
-	13, // 6: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
-	14, // 7: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	15, // 8: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
-	16, // 9: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	17, // 10: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
-	18, // 11: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	19, // 12: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	20, // 13: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	21, // 14: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	22, // 15: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	23, // 16: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	24, // 17: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	25, // 18: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	26, // 19: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	27, // 20: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	28, // 21: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	29, // 22: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	30, // 23: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	31, // 24: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
-	3,  // 25: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 26: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	32, // 27: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	33, // 28: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	10, // 29: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	34, // 30: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	35, // 31: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	36, // 32: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	37, // 33: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	38, // 34: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	39, // 35: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	40, // 36: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	41, // 37: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	42, // 38: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	43, // 39: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	5,  // 40: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 41: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 42: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 43: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	43, // [43:44] is the sub-list for method output_type
-	42, // [42:43] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	11, // 4: chronik.admin.v1.Request.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskRequest
+	13, // 5: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	14, // 6: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	15, // 7: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	16, // 8: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	17, // 9: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	18, // 10: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	19, // 11: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	20, // 12: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	21, // 13: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	22, // 14: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	23, // 15: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	24, // 16: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	25, // 17: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	26, // 18: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	27, // 19: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	28, // 20: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	29, // 21: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	30, // 22: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	31, // 23: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	32, // 24: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	33, // 25: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	3,  // 26: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 27: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	34, // 28: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	35, // 29: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	10, // 30: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	12, // 31: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
+	36, // 32: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	37, // 33: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	38, // 34: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	39, // 35: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	40, // 36: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	41, // 37: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	42, // 38: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	43, // 39: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	44, // 40: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	45, // 41: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	5,  // 42: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 43: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 44: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 45: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	45, // [45:46] is the sub-list for method output_type
+	44, // [44:45] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1521,6 +1675,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_DescribeTier)(nil),
 		(*Request_AdoptStore)(nil),
 		(*Request_FinishImport)(nil),
+		(*Request_ReplaceDisk)(nil),
 		(*Request_BackupStatus)(nil),
 		(*Request_CreateBackup)(nil),
 		(*Request_ListBackups)(nil),
@@ -1549,6 +1704,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Response_RestoreTopic)(nil),
 		(*Response_DescribeRestores)(nil),
 		(*Response_AdoptStore)(nil),
+		(*Response_ReplaceDisk)(nil),
 		(*Response_BackupStatus)(nil),
 		(*Response_CreateBackup)(nil),
 		(*Response_ListBackups)(nil),
@@ -1567,7 +1723,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1348,11 +1348,13 @@ type JoinRequest struct {
 	// The node was a member before, and its disk is lost.
 	ReplaceDisk bool `protobuf:"varint,5,opt,name=replace_disk,json=replaceDisk,proto3" json:"replace_disk,omitempty"`
 	// A member passes the request on. It is not passed on a second time.
-	Forwarded     bool       `protobuf:"varint,6,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
-	Roles         Roles      `protobuf:"varint,7,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
-	Kafka         *KafkaData `protobuf:"bytes,8,opt,name=kafka,proto3" json:"kafka,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Forwarded bool       `protobuf:"varint,6,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Roles     Roles      `protobuf:"varint,7,opt,name=roles,proto3,enum=chronik.cluster.v1.Roles" json:"roles,omitempty"`
+	Kafka     *KafkaData `protobuf:"bytes,8,opt,name=kafka,proto3" json:"kafka,omitempty"`
+	// With replace_disk: the node's other data directories, which still have their logs.
+	KeptDirectories [][]byte `protobuf:"bytes,9,rep,name=kept_directories,json=keptDirectories,proto3" json:"kept_directories,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JoinRequest) Reset() {
@@ -1437,6 +1439,13 @@ func (x *JoinRequest) GetRoles() Roles {
 func (x *JoinRequest) GetKafka() *KafkaData {
 	if x != nil {
 		return x.Kafka
+	}
+	return nil
+}
+
+func (x *JoinRequest) GetKeptDirectories() [][]byte {
+	if x != nil {
+		return x.KeptDirectories
 	}
 	return nil
 }
@@ -1882,6 +1891,8 @@ type RegisterRequest struct {
 	InitialUsers []*AlterScramCredentials_Credential `protobuf:"bytes,15,rep,name=initial_users,json=initialUsers,proto3" json:"initial_users,omitempty"`
 	// The node was started with cordoned.log.dirs.
 	Cordoned bool `protobuf:"varint,20,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	// Set if the node has several directories: the one with its identity.
+	MetadataDirectory []byte `protobuf:"bytes,21,opt,name=metadata_directory,json=metadataDirectory,proto3" json:"metadata_directory,omitempty"`
 	// The location of the node's object store, without secrets, or else the reason why it has none.
 	Store      string     `protobuf:"bytes,25,opt,name=store,proto3" json:"store,omitempty"`
 	StoreError string     `protobuf:"bytes,26,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
@@ -2035,6 +2046,13 @@ func (x *RegisterRequest) GetCordoned() bool {
 		return x.Cordoned
 	}
 	return false
+}
+
+func (x *RegisterRequest) GetMetadataDirectory() []byte {
+	if x != nil {
+		return x.MetadataDirectory
+	}
+	return nil
 }
 
 func (x *RegisterRequest) GetStore() string {
@@ -2632,6 +2650,7 @@ type Command struct {
 	//	*Command_AlterPartition
 	//	*Command_FailReplicas
 	//	*Command_SetStorage
+	//	*Command_SetDirectories
 	//	*Command_CompleteRestore
 	//	*Command_CommitTier
 	//	*Command_TrimTier
@@ -2982,6 +3001,15 @@ func (x *Command) GetSetStorage() *SetStorage {
 	return nil
 }
 
+func (x *Command) GetSetDirectories() *SetDirectories {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetDirectories); ok {
+			return x.SetDirectories
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetCompleteRestore() *CompleteRestore {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_CompleteRestore); ok {
@@ -3261,6 +3289,10 @@ type Command_SetStorage struct {
 	SetStorage *SetStorage `protobuf:"bytes,37,opt,name=set_storage,json=setStorage,proto3,oneof"`
 }
 
+type Command_SetDirectories struct {
+	SetDirectories *SetDirectories `protobuf:"bytes,38,opt,name=set_directories,json=setDirectories,proto3,oneof"`
+}
+
 type Command_CompleteRestore struct {
 	CompleteRestore *CompleteRestore `protobuf:"bytes,74,opt,name=complete_restore,json=completeRestore,proto3,oneof"`
 }
@@ -3389,6 +3421,8 @@ func (*Command_AlterPartition) isCommand_Kind() {}
 func (*Command_FailReplicas) isCommand_Kind() {}
 
 func (*Command_SetStorage) isCommand_Kind() {}
+
+func (*Command_SetDirectories) isCommand_Kind() {}
 
 func (*Command_CompleteRestore) isCommand_Kind() {}
 
@@ -5815,6 +5849,131 @@ func (x *AssignDirectories) GetAssignments() []*AssignDirectories_Assignment {
 	return nil
 }
 
+// DirectoryState is the state of one data directory's disk.
+type DirectoryState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Unspecified if the disk is healthy.
+	Storage       Storage `protobuf:"varint,2,opt,name=storage,proto3,enum=chronik.cluster.v1.Storage" json:"storage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DirectoryState) Reset() {
+	*x = DirectoryState{}
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DirectoryState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DirectoryState) ProtoMessage() {}
+
+func (x *DirectoryState) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DirectoryState.ProtoReflect.Descriptor instead.
+func (*DirectoryState) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *DirectoryState) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *DirectoryState) GetStorage() Storage {
+	if x != nil {
+		return x.Storage
+	}
+	return Storage_STORAGE_UNSPECIFIED
+}
+
+// SetDirectories replaces the online data directories of a running broker. It requires chronik.storage.version 3.
+type SetDirectories struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	BrokerId    int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
+	BrokerEpoch int64                  `protobuf:"varint,2,opt,name=broker_epoch,json=brokerEpoch,proto3" json:"broker_epoch,omitempty"`
+	// The first is the metadata directory.
+	Directories []*DirectoryState `protobuf:"bytes,3,rep,name=directories,proto3" json:"directories,omitempty"`
+	// None of the directories accepts new replicas.
+	Cordoned      bool `protobuf:"varint,4,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetDirectories) Reset() {
+	*x = SetDirectories{}
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetDirectories) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetDirectories) ProtoMessage() {}
+
+func (x *SetDirectories) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetDirectories.ProtoReflect.Descriptor instead.
+func (*SetDirectories) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *SetDirectories) GetBrokerId() int32 {
+	if x != nil {
+		return x.BrokerId
+	}
+	return 0
+}
+
+func (x *SetDirectories) GetBrokerEpoch() int64 {
+	if x != nil {
+		return x.BrokerEpoch
+	}
+	return 0
+}
+
+func (x *SetDirectories) GetDirectories() []*DirectoryState {
+	if x != nil {
+		return x.Directories
+	}
+	return nil
+}
+
+func (x *SetDirectories) GetCordoned() bool {
+	if x != nil {
+		return x.Cordoned
+	}
+	return false
+}
+
 // AssignDirectoriesAnswer lists what was refused, in the order of the command.
 type AssignDirectoriesAnswer struct {
 	state         protoimpl.MessageState             `protogen:"open.v1"`
@@ -5825,7 +5984,7 @@ type AssignDirectoriesAnswer struct {
 
 func (x *AssignDirectoriesAnswer) Reset() {
 	*x = AssignDirectoriesAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5837,7 +5996,7 @@ func (x *AssignDirectoriesAnswer) String() string {
 func (*AssignDirectoriesAnswer) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5850,7 +6009,7 @@ func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AssignDirectoriesAnswer) GetRefused() []*AssignDirectoriesAnswer_Refused {
@@ -5873,7 +6032,7 @@ type AlterPartition struct {
 
 func (x *AlterPartition) Reset() {
 	*x = AlterPartition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5885,7 +6044,7 @@ func (x *AlterPartition) String() string {
 func (*AlterPartition) ProtoMessage() {}
 
 func (x *AlterPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5898,7 +6057,7 @@ func (x *AlterPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition.ProtoReflect.Descriptor instead.
 func (*AlterPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AlterPartition) GetBrokerId() int32 {
@@ -5932,7 +6091,7 @@ type AlterPartitionAnswer struct {
 
 func (x *AlterPartitionAnswer) Reset() {
 	*x = AlterPartitionAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5944,7 +6103,7 @@ func (x *AlterPartitionAnswer) String() string {
 func (*AlterPartitionAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5957,7 +6116,7 @@ func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AlterPartitionAnswer) GetPartitions() []*AlterPartitionAnswer_Partition {
@@ -5981,7 +6140,7 @@ type FailReplicas struct {
 
 func (x *FailReplicas) Reset() {
 	*x = FailReplicas{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5993,7 +6152,7 @@ func (x *FailReplicas) String() string {
 func (*FailReplicas) ProtoMessage() {}
 
 func (x *FailReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6006,7 +6165,7 @@ func (x *FailReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas.ProtoReflect.Descriptor instead.
 func (*FailReplicas) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *FailReplicas) GetBrokerId() int32 {
@@ -6041,7 +6200,7 @@ type FailReplicasAnswer struct {
 
 func (x *FailReplicasAnswer) Reset() {
 	*x = FailReplicasAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6053,7 +6212,7 @@ func (x *FailReplicasAnswer) String() string {
 func (*FailReplicasAnswer) ProtoMessage() {}
 
 func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6066,7 +6225,7 @@ func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicasAnswer.ProtoReflect.Descriptor instead.
 func (*FailReplicasAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *FailReplicasAnswer) GetCodes() []int32 {
@@ -6090,7 +6249,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6102,7 +6261,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6115,7 +6274,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SetStorage) GetBrokerId() int32 {
@@ -6153,7 +6312,7 @@ type FormCluster struct {
 
 func (x *FormCluster) Reset() {
 	*x = FormCluster{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6165,7 +6324,7 @@ func (x *FormCluster) String() string {
 func (*FormCluster) ProtoMessage() {}
 
 func (x *FormCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6178,7 +6337,7 @@ func (x *FormCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormCluster.ProtoReflect.Descriptor instead.
 func (*FormCluster) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{75}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *FormCluster) GetClusterId() string {
@@ -6220,7 +6379,7 @@ type ActivateController struct {
 
 func (x *ActivateController) Reset() {
 	*x = ActivateController{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6232,7 +6391,7 @@ func (x *ActivateController) String() string {
 func (*ActivateController) ProtoMessage() {}
 
 func (x *ActivateController) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6245,7 +6404,7 @@ func (x *ActivateController) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateController.ProtoReflect.Descriptor instead.
 func (*ActivateController) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{76}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ActivateController) GetNode() int32 {
@@ -6274,7 +6433,7 @@ type RepairPartitions struct {
 
 func (x *RepairPartitions) Reset() {
 	*x = RepairPartitions{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6286,7 +6445,7 @@ func (x *RepairPartitions) String() string {
 func (*RepairPartitions) ProtoMessage() {}
 
 func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6299,7 +6458,7 @@ func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairPartitions.ProtoReflect.Descriptor instead.
 func (*RepairPartitions) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{77}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 // UnregisterBroker removes the registration of a dead broker without replicas.
@@ -6315,7 +6474,7 @@ type UnregisterBroker struct {
 
 func (x *UnregisterBroker) Reset() {
 	*x = UnregisterBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6486,7 @@ func (x *UnregisterBroker) String() string {
 func (*UnregisterBroker) ProtoMessage() {}
 
 func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6499,7 @@ func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBroker.ProtoReflect.Descriptor instead.
 func (*UnregisterBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{78}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *UnregisterBroker) GetBrokerId() int32 {
@@ -6376,7 +6535,7 @@ type AdmitNode struct {
 
 func (x *AdmitNode) Reset() {
 	*x = AdmitNode{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6388,7 +6547,7 @@ func (x *AdmitNode) String() string {
 func (*AdmitNode) ProtoMessage() {}
 
 func (x *AdmitNode) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6401,7 +6560,7 @@ func (x *AdmitNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitNode.ProtoReflect.Descriptor instead.
 func (*AdmitNode) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{79}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AdmitNode) GetRequest() *JoinRequest {
@@ -6428,7 +6587,7 @@ type LogEndsRequest_Partition struct {
 
 func (x *LogEndsRequest_Partition) Reset() {
 	*x = LogEndsRequest_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6440,7 +6599,7 @@ func (x *LogEndsRequest_Partition) String() string {
 func (*LogEndsRequest_Partition) ProtoMessage() {}
 
 func (x *LogEndsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6487,7 +6646,7 @@ type LogEndsResponse_LogEnd struct {
 
 func (x *LogEndsResponse_LogEnd) Reset() {
 	*x = LogEndsResponse_LogEnd{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +6658,7 @@ func (x *LogEndsResponse_LogEnd) String() string {
 func (*LogEndsResponse_LogEnd) ProtoMessage() {}
 
 func (x *LogEndsResponse_LogEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6560,7 +6719,7 @@ type HighWatermarksRequest_Partition struct {
 
 func (x *HighWatermarksRequest_Partition) Reset() {
 	*x = HighWatermarksRequest_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6572,7 +6731,7 @@ func (x *HighWatermarksRequest_Partition) String() string {
 func (*HighWatermarksRequest_Partition) ProtoMessage() {}
 
 func (x *HighWatermarksRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6614,7 +6773,7 @@ type BacklogsRequest_Position struct {
 
 func (x *BacklogsRequest_Position) Reset() {
 	*x = BacklogsRequest_Position{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6626,7 +6785,7 @@ func (x *BacklogsRequest_Position) String() string {
 func (*BacklogsRequest_Position) ProtoMessage() {}
 
 func (x *BacklogsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6675,7 +6834,7 @@ type BacklogsResponse_Backlog struct {
 
 func (x *BacklogsResponse_Backlog) Reset() {
 	*x = BacklogsResponse_Backlog{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6687,7 +6846,7 @@ func (x *BacklogsResponse_Backlog) String() string {
 func (*BacklogsResponse_Backlog) ProtoMessage() {}
 
 func (x *BacklogsResponse_Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6730,7 +6889,7 @@ type RestoreOffer_Broker struct {
 
 func (x *RestoreOffer_Broker) Reset() {
 	*x = RestoreOffer_Broker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6742,7 +6901,7 @@ func (x *RestoreOffer_Broker) String() string {
 func (*RestoreOffer_Broker) ProtoMessage() {}
 
 func (x *RestoreOffer_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6797,7 +6956,7 @@ type CreateTopics_Topic struct {
 
 func (x *CreateTopics_Topic) Reset() {
 	*x = CreateTopics_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +6968,7 @@ func (x *CreateTopics_Topic) String() string {
 func (*CreateTopics_Topic) ProtoMessage() {}
 
 func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6881,7 +7040,7 @@ type CreateTopicsAnswer_Topic struct {
 
 func (x *CreateTopicsAnswer_Topic) Reset() {
 	*x = CreateTopicsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6893,7 +7052,7 @@ func (x *CreateTopicsAnswer_Topic) String() string {
 func (*CreateTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6962,7 +7121,7 @@ type DeleteTopics_Topic struct {
 
 func (x *DeleteTopics_Topic) Reset() {
 	*x = DeleteTopics_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6974,7 +7133,7 @@ func (x *DeleteTopics_Topic) String() string {
 func (*DeleteTopics_Topic) ProtoMessage() {}
 
 func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7016,7 +7175,7 @@ type DeleteTopicsAnswer_Topic struct {
 
 func (x *DeleteTopicsAnswer_Topic) Reset() {
 	*x = DeleteTopicsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7028,7 +7187,7 @@ func (x *DeleteTopicsAnswer_Topic) String() string {
 func (*DeleteTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7086,7 +7245,7 @@ type CreatePartitions_Topic struct {
 
 func (x *CreatePartitions_Topic) Reset() {
 	*x = CreatePartitions_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7098,7 +7257,7 @@ func (x *CreatePartitions_Topic) String() string {
 func (*CreatePartitions_Topic) ProtoMessage() {}
 
 func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7146,7 +7305,7 @@ type CreatePartitionsAnswer_Topic struct {
 
 func (x *CreatePartitionsAnswer_Topic) Reset() {
 	*x = CreatePartitionsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7158,7 +7317,7 @@ func (x *CreatePartitionsAnswer_Topic) String() string {
 func (*CreatePartitionsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7207,7 +7366,7 @@ type AlterConfigs_Change struct {
 
 func (x *AlterConfigs_Change) Reset() {
 	*x = AlterConfigs_Change{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7219,7 +7378,7 @@ func (x *AlterConfigs_Change) String() string {
 func (*AlterConfigs_Change) ProtoMessage() {}
 
 func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7270,7 +7429,7 @@ type AlterConfigs_Resource struct {
 
 func (x *AlterConfigs_Resource) Reset() {
 	*x = AlterConfigs_Resource{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7282,7 +7441,7 @@ func (x *AlterConfigs_Resource) String() string {
 func (*AlterConfigs_Resource) ProtoMessage() {}
 
 func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7338,7 +7497,7 @@ type AlterConfigsAnswer_Resource struct {
 
 func (x *AlterConfigsAnswer_Resource) Reset() {
 	*x = AlterConfigsAnswer_Resource{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7350,7 +7509,7 @@ func (x *AlterConfigsAnswer_Resource) String() string {
 func (*AlterConfigsAnswer_Resource) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7404,7 +7563,7 @@ type AlterClientQuotas_Entry struct {
 
 func (x *AlterClientQuotas_Entry) Reset() {
 	*x = AlterClientQuotas_Entry{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7416,7 +7575,7 @@ func (x *AlterClientQuotas_Entry) String() string {
 func (*AlterClientQuotas_Entry) ProtoMessage() {}
 
 func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +7615,7 @@ type AlterClientQuotasAnswer_Result struct {
 
 func (x *AlterClientQuotasAnswer_Result) Reset() {
 	*x = AlterClientQuotasAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7468,7 +7627,7 @@ func (x *AlterClientQuotasAnswer_Result) String() string {
 func (*AlterClientQuotasAnswer_Result) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7508,7 +7667,7 @@ type AlterScramCredentials_Removal struct {
 
 func (x *AlterScramCredentials_Removal) Reset() {
 	*x = AlterScramCredentials_Removal{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7520,7 +7679,7 @@ func (x *AlterScramCredentials_Removal) String() string {
 func (*AlterScramCredentials_Removal) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7564,7 +7723,7 @@ type AlterScramCredentials_Credential struct {
 
 func (x *AlterScramCredentials_Credential) Reset() {
 	*x = AlterScramCredentials_Credential{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7576,7 +7735,7 @@ func (x *AlterScramCredentials_Credential) String() string {
 func (*AlterScramCredentials_Credential) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7645,7 +7804,7 @@ type AlterScramCredentialsAnswer_Result struct {
 
 func (x *AlterScramCredentialsAnswer_Result) Reset() {
 	*x = AlterScramCredentialsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7657,7 +7816,7 @@ func (x *AlterScramCredentialsAnswer_Result) String() string {
 func (*AlterScramCredentialsAnswer_Result) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7708,7 +7867,7 @@ type SyncMirrorEntries_Change struct {
 
 func (x *SyncMirrorEntries_Change) Reset() {
 	*x = SyncMirrorEntries_Change{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7720,7 +7879,7 @@ func (x *SyncMirrorEntries_Change) String() string {
 func (*SyncMirrorEntries_Change) ProtoMessage() {}
 
 func (x *SyncMirrorEntries_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7774,7 +7933,7 @@ type CreateAclsAnswer_Result struct {
 
 func (x *CreateAclsAnswer_Result) Reset() {
 	*x = CreateAclsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7786,7 +7945,7 @@ func (x *CreateAclsAnswer_Result) String() string {
 func (*CreateAclsAnswer_Result) ProtoMessage() {}
 
 func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7832,7 +7991,7 @@ type DeleteAcls_Filter struct {
 
 func (x *DeleteAcls_Filter) Reset() {
 	*x = DeleteAcls_Filter{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7844,7 +8003,7 @@ func (x *DeleteAcls_Filter) String() string {
 func (*DeleteAcls_Filter) ProtoMessage() {}
 
 func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7921,7 +8080,7 @@ type DeleteAclsAnswer_Result struct {
 
 func (x *DeleteAclsAnswer_Result) Reset() {
 	*x = DeleteAclsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7933,7 +8092,7 @@ func (x *DeleteAclsAnswer_Result) String() string {
 func (*DeleteAclsAnswer_Result) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7981,7 +8140,7 @@ type UpdateFeatures_Update struct {
 
 func (x *UpdateFeatures_Update) Reset() {
 	*x = UpdateFeatures_Update{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8152,7 @@ func (x *UpdateFeatures_Update) String() string {
 func (*UpdateFeatures_Update) ProtoMessage() {}
 
 func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8040,7 +8199,7 @@ type ElectLeaders_Topic struct {
 
 func (x *ElectLeaders_Topic) Reset() {
 	*x = ElectLeaders_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8052,7 +8211,7 @@ func (x *ElectLeaders_Topic) String() string {
 func (*ElectLeaders_Topic) ProtoMessage() {}
 
 func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8092,7 +8251,7 @@ type ElectLeadersAnswer_Partition struct {
 
 func (x *ElectLeadersAnswer_Partition) Reset() {
 	*x = ElectLeadersAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8104,7 +8263,7 @@ func (x *ElectLeadersAnswer_Partition) String() string {
 func (*ElectLeadersAnswer_Partition) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8144,7 +8303,7 @@ type ElectLeadersAnswer_Topic struct {
 
 func (x *ElectLeadersAnswer_Topic) Reset() {
 	*x = ElectLeadersAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8156,7 +8315,7 @@ func (x *ElectLeadersAnswer_Topic) String() string {
 func (*ElectLeadersAnswer_Topic) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8201,7 +8360,7 @@ type AlterPartitionReassignments_Partition struct {
 
 func (x *AlterPartitionReassignments_Partition) Reset() {
 	*x = AlterPartitionReassignments_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8213,7 +8372,7 @@ func (x *AlterPartitionReassignments_Partition) String() string {
 func (*AlterPartitionReassignments_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8267,7 +8426,7 @@ type AlterPartitionReassignments_Topic struct {
 
 func (x *AlterPartitionReassignments_Topic) Reset() {
 	*x = AlterPartitionReassignments_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8279,7 +8438,7 @@ func (x *AlterPartitionReassignments_Topic) String() string {
 func (*AlterPartitionReassignments_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8320,7 +8479,7 @@ type AlterPartitionReassignmentsAnswer_Partition struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8332,7 +8491,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) String() string {
 func (*AlterPartitionReassignmentsAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8379,7 +8538,7 @@ type AlterPartitionReassignmentsAnswer_Topic struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8391,7 +8550,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) String() string {
 func (*AlterPartitionReassignmentsAnswer_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8422,17 +8581,19 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) GetPartitions() []*AlterPartit
 }
 
 type AssignDirectories_Assignment struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	DirectoryId   []byte                 `protobuf:"bytes,3,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	TopicId     []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Partition   int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	DirectoryId []byte                 `protobuf:"bytes,3,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
+	// The broker has closed the log to move it. A new leader epoch starts, even if the directory is rejected.
+	Paused        bool `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AssignDirectories_Assignment) Reset() {
 	*x = AssignDirectories_Assignment{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8444,7 +8605,7 @@ func (x *AssignDirectories_Assignment) String() string {
 func (*AssignDirectories_Assignment) ProtoMessage() {}
 
 func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8481,6 +8642,13 @@ func (x *AssignDirectories_Assignment) GetDirectoryId() []byte {
 	return nil
 }
 
+func (x *AssignDirectories_Assignment) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
 type AssignDirectoriesAnswer_Refused struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -8493,7 +8661,7 @@ type AssignDirectoriesAnswer_Refused struct {
 
 func (x *AssignDirectoriesAnswer_Refused) Reset() {
 	*x = AssignDirectoriesAnswer_Refused{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8505,7 +8673,7 @@ func (x *AssignDirectoriesAnswer_Refused) String() string {
 func (*AssignDirectoriesAnswer_Refused) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8518,7 +8686,7 @@ func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer_Refused.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer_Refused) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71, 0}
 }
 
 func (x *AssignDirectoriesAnswer_Refused) GetTopicId() []byte {
@@ -8561,7 +8729,7 @@ type AlterPartition_Member struct {
 
 func (x *AlterPartition_Member) Reset() {
 	*x = AlterPartition_Member{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8573,7 +8741,7 @@ func (x *AlterPartition_Member) String() string {
 func (*AlterPartition_Member) ProtoMessage() {}
 
 func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8586,7 +8754,7 @@ func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Member.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Member) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72, 0}
 }
 
 func (x *AlterPartition_Member) GetBrokerId() int32 {
@@ -8623,7 +8791,7 @@ type AlterPartition_Partition struct {
 
 func (x *AlterPartition_Partition) Reset() {
 	*x = AlterPartition_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8635,7 +8803,7 @@ func (x *AlterPartition_Partition) String() string {
 func (*AlterPartition_Partition) ProtoMessage() {}
 
 func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8648,7 +8816,7 @@ func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72, 1}
 }
 
 func (x *AlterPartition_Partition) GetTopicId() []byte {
@@ -8716,7 +8884,7 @@ type AlterPartitionAnswer_Partition struct {
 
 func (x *AlterPartitionAnswer_Partition) Reset() {
 	*x = AlterPartitionAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8728,7 +8896,7 @@ func (x *AlterPartitionAnswer_Partition) String() string {
 func (*AlterPartitionAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8741,7 +8909,7 @@ func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73, 0}
 }
 
 func (x *AlterPartitionAnswer_Partition) GetTopicId() []byte {
@@ -8793,7 +8961,7 @@ type FailReplicas_Partition struct {
 
 func (x *FailReplicas_Partition) Reset() {
 	*x = FailReplicas_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8805,7 +8973,7 @@ func (x *FailReplicas_Partition) String() string {
 func (*FailReplicas_Partition) ProtoMessage() {}
 
 func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8818,7 +8986,7 @@ func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas_Partition.ProtoReflect.Descriptor instead.
 func (*FailReplicas_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74, 0}
 }
 
 func (x *FailReplicas_Partition) GetTopicId() []byte {
@@ -8946,7 +9114,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vimage_index\x18\x05 \x01(\x04R\n" +
 	"imageIndex\x12\x16\n" +
 	"\x06leader\x18\x06 \x01(\x05R\x06leader\x12\x18\n" +
-	"\agoodbye\x18\a \x01(\bR\agoodbye\"\xd1\x02\n" +
+	"\agoodbye\x18\a \x01(\bR\agoodbye\"\xfc\x02\n" +
 	"\vJoinRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\x12!\n" +
@@ -8955,7 +9123,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\freplace_disk\x18\x05 \x01(\bR\vreplaceDisk\x12\x1c\n" +
 	"\tforwarded\x18\x06 \x01(\bR\tforwarded\x12/\n" +
 	"\x05roles\x18\a \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x123\n" +
-	"\x05kafka\x18\b \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\"\xa4\x02\n" +
+	"\x05kafka\x18\b \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\x12)\n" +
+	"\x10kept_directories\x18\t \x03(\fR\x0fkeptDirectories\"\xa4\x02\n" +
 	"\fJoinResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1d\n" +
@@ -8989,7 +9158,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\xfa\x06\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\xa9\a\n" +
 	"\x0fRegisterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12 \n" +
@@ -9010,7 +9179,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vinterrupted\x18\r \x01(\fR\vinterrupted\x12-\n" +
 	"\x12interrupted_before\x18\x0e \x03(\fR\x11interruptedBefore\x12Y\n" +
 	"\rinitial_users\x18\x0f \x03(\v24.chronik.cluster.v1.AlterScramCredentials.CredentialR\finitialUsers\x12\x1a\n" +
-	"\bcordoned\x18\x14 \x01(\bR\bcordoned\x12\x14\n" +
+	"\bcordoned\x18\x14 \x01(\bR\bcordoned\x12-\n" +
+	"\x12metadata_directory\x18\x15 \x01(\fR\x11metadataDirectory\x12\x14\n" +
 	"\x05store\x18\x19 \x01(\tR\x05store\x12\x1f\n" +
 	"\vstore_error\x18\x1a \x01(\tR\n" +
 	"storeError\x12/\n" +
@@ -9059,7 +9229,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xa0\x1e\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xef\x1e\n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -9100,7 +9270,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x0falter_partition\x18# \x01(\v2\".chronik.cluster.v1.AlterPartitionH\x00R\x0ealterPartition\x12G\n" +
 	"\rfail_replicas\x18$ \x01(\v2 .chronik.cluster.v1.FailReplicasH\x00R\ffailReplicas\x12A\n" +
 	"\vset_storage\x18% \x01(\v2\x1e.chronik.cluster.v1.SetStorageH\x00R\n" +
-	"setStorage\x12P\n" +
+	"setStorage\x12M\n" +
+	"\x0fset_directories\x18& \x01(\v2\".chronik.cluster.v1.SetDirectoriesH\x00R\x0esetDirectories\x12P\n" +
 	"\x10complete_restore\x18J \x01(\v2#.chronik.cluster.v1.CompleteRestoreH\x00R\x0fcompleteRestore\x12A\n" +
 	"\vcommit_tier\x18( \x01(\v2\x1e.chronik.cluster.v1.CommitTierH\x00R\n" +
 	"commitTier\x12;\n" +
@@ -9410,16 +9581,25 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"P\n" +
 	"\x0eShutdownBroker\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
-	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\x91\x02\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\xaa\x02\n" +
 	"\x11AssignDirectories\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12R\n" +
-	"\vassignments\x18\x03 \x03(\v20.chronik.cluster.v1.AssignDirectories.AssignmentR\vassignments\x1ah\n" +
+	"\vassignments\x18\x03 \x03(\v20.chronik.cluster.v1.AssignDirectories.AssignmentR\vassignments\x1a\x80\x01\n" +
 	"\n" +
 	"Assignment\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12!\n" +
-	"\fdirectory_id\x18\x03 \x01(\fR\vdirectoryId\"\xda\x01\n" +
+	"\fdirectory_id\x18\x03 \x01(\fR\vdirectoryId\x12\x16\n" +
+	"\x06paused\x18\x04 \x01(\bR\x06paused\"W\n" +
+	"\x0eDirectoryState\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x125\n" +
+	"\astorage\x18\x02 \x01(\x0e2\x1b.chronik.cluster.v1.StorageR\astorage\"\xb2\x01\n" +
+	"\x0eSetDirectories\x12\x1b\n" +
+	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12D\n" +
+	"\vdirectories\x18\x03 \x03(\v2\".chronik.cluster.v1.DirectoryStateR\vdirectories\x12\x1a\n" +
+	"\bcordoned\x18\x04 \x01(\bR\bcordoned\"\xda\x01\n" +
 	"\x17AssignDirectoriesAnswer\x12M\n" +
 	"\arefused\x18\x01 \x03(\v23.chronik.cluster.v1.AssignDirectoriesAnswer.RefusedR\arefused\x1ap\n" +
 	"\aRefused\x12\x19\n" +
@@ -9561,7 +9741,7 @@ func file_chronik_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
+var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 120)
 var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
 	(Roles)(0),                                          // 1: chronik.cluster.v1.Roles
@@ -9640,100 +9820,102 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*UnfenceBroker)(nil),                               // 74: chronik.cluster.v1.UnfenceBroker
 	(*ShutdownBroker)(nil),                              // 75: chronik.cluster.v1.ShutdownBroker
 	(*AssignDirectories)(nil),                           // 76: chronik.cluster.v1.AssignDirectories
-	(*AssignDirectoriesAnswer)(nil),                     // 77: chronik.cluster.v1.AssignDirectoriesAnswer
-	(*AlterPartition)(nil),                              // 78: chronik.cluster.v1.AlterPartition
-	(*AlterPartitionAnswer)(nil),                        // 79: chronik.cluster.v1.AlterPartitionAnswer
-	(*FailReplicas)(nil),                                // 80: chronik.cluster.v1.FailReplicas
-	(*FailReplicasAnswer)(nil),                          // 81: chronik.cluster.v1.FailReplicasAnswer
-	(*SetStorage)(nil),                                  // 82: chronik.cluster.v1.SetStorage
-	(*FormCluster)(nil),                                 // 83: chronik.cluster.v1.FormCluster
-	(*ActivateController)(nil),                          // 84: chronik.cluster.v1.ActivateController
-	(*RepairPartitions)(nil),                            // 85: chronik.cluster.v1.RepairPartitions
-	(*UnregisterBroker)(nil),                            // 86: chronik.cluster.v1.UnregisterBroker
-	(*AdmitNode)(nil),                                   // 87: chronik.cluster.v1.AdmitNode
-	(*LogEndsRequest_Partition)(nil),                    // 88: chronik.cluster.v1.LogEndsRequest.Partition
-	(*LogEndsResponse_LogEnd)(nil),                      // 89: chronik.cluster.v1.LogEndsResponse.LogEnd
-	(*HighWatermarksRequest_Partition)(nil),             // 90: chronik.cluster.v1.HighWatermarksRequest.Partition
-	(*BacklogsRequest_Position)(nil),                    // 91: chronik.cluster.v1.BacklogsRequest.Position
-	(*BacklogsResponse_Backlog)(nil),                    // 92: chronik.cluster.v1.BacklogsResponse.Backlog
-	(*RestoreOffer_Broker)(nil),                         // 93: chronik.cluster.v1.RestoreOffer.Broker
-	(*CreateTopics_Topic)(nil),                          // 94: chronik.cluster.v1.CreateTopics.Topic
-	(*CreateTopicsAnswer_Topic)(nil),                    // 95: chronik.cluster.v1.CreateTopicsAnswer.Topic
-	(*DeleteTopics_Topic)(nil),                          // 96: chronik.cluster.v1.DeleteTopics.Topic
-	(*DeleteTopicsAnswer_Topic)(nil),                    // 97: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	(*CreatePartitions_Topic)(nil),                      // 98: chronik.cluster.v1.CreatePartitions.Topic
-	(*CreatePartitionsAnswer_Topic)(nil),                // 99: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	(*AlterConfigs_Change)(nil),                         // 100: chronik.cluster.v1.AlterConfigs.Change
-	(*AlterConfigs_Resource)(nil),                       // 101: chronik.cluster.v1.AlterConfigs.Resource
-	(*AlterConfigsAnswer_Resource)(nil),                 // 102: chronik.cluster.v1.AlterConfigsAnswer.Resource
-	(*AlterClientQuotas_Entry)(nil),                     // 103: chronik.cluster.v1.AlterClientQuotas.Entry
-	(*AlterClientQuotasAnswer_Result)(nil),              // 104: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	(*AlterScramCredentials_Removal)(nil),               // 105: chronik.cluster.v1.AlterScramCredentials.Removal
-	(*AlterScramCredentials_Credential)(nil),            // 106: chronik.cluster.v1.AlterScramCredentials.Credential
-	(*AlterScramCredentialsAnswer_Result)(nil),          // 107: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	(*SyncMirrorEntries_Change)(nil),                    // 108: chronik.cluster.v1.SyncMirrorEntries.Change
-	(*CreateAclsAnswer_Result)(nil),                     // 109: chronik.cluster.v1.CreateAclsAnswer.Result
-	(*DeleteAcls_Filter)(nil),                           // 110: chronik.cluster.v1.DeleteAcls.Filter
-	(*DeleteAclsAnswer_Result)(nil),                     // 111: chronik.cluster.v1.DeleteAclsAnswer.Result
-	(*UpdateFeatures_Update)(nil),                       // 112: chronik.cluster.v1.UpdateFeatures.Update
-	(*ElectLeaders_Topic)(nil),                          // 113: chronik.cluster.v1.ElectLeaders.Topic
-	(*ElectLeadersAnswer_Partition)(nil),                // 114: chronik.cluster.v1.ElectLeadersAnswer.Partition
-	(*ElectLeadersAnswer_Topic)(nil),                    // 115: chronik.cluster.v1.ElectLeadersAnswer.Topic
-	(*AlterPartitionReassignments_Partition)(nil),       // 116: chronik.cluster.v1.AlterPartitionReassignments.Partition
-	(*AlterPartitionReassignments_Topic)(nil),           // 117: chronik.cluster.v1.AlterPartitionReassignments.Topic
-	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	(*AssignDirectories_Assignment)(nil),                // 120: chronik.cluster.v1.AssignDirectories.Assignment
-	(*AssignDirectoriesAnswer_Refused)(nil),             // 121: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	(*AlterPartition_Member)(nil),                       // 122: chronik.cluster.v1.AlterPartition.Member
-	(*AlterPartition_Partition)(nil),                    // 123: chronik.cluster.v1.AlterPartition.Partition
-	(*AlterPartitionAnswer_Partition)(nil),              // 124: chronik.cluster.v1.AlterPartitionAnswer.Partition
-	(*FailReplicas_Partition)(nil),                      // 125: chronik.cluster.v1.FailReplicas.Partition
-	(*KafkaData)(nil),                                   // 126: chronik.cluster.v1.KafkaData
-	(*SetNodeStates)(nil),                               // 127: chronik.cluster.v1.SetNodeStates
-	(*SetRebalancing)(nil),                              // 128: chronik.cluster.v1.SetRebalancing
-	(*FinishImport)(nil),                                // 129: chronik.cluster.v1.FinishImport
-	(*AdoptStore)(nil),                                  // 130: chronik.cluster.v1.AdoptStore
-	(*RestoreTopic)(nil),                                // 131: chronik.cluster.v1.RestoreTopic
-	(*PutMirror)(nil),                                   // 132: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),                                // 133: chronik.cluster.v1.DeleteMirror
-	(*ChangeMirror)(nil),                                // 134: chronik.cluster.v1.ChangeMirror
-	(*ReverseMirrorTopic)(nil),                          // 135: chronik.cluster.v1.ReverseMirrorTopic
-	(*CompleteRestore)(nil),                             // 136: chronik.cluster.v1.CompleteRestore
-	(*CommitTier)(nil),                                  // 137: chronik.cluster.v1.CommitTier
-	(*TrimTier)(nil),                                    // 138: chronik.cluster.v1.TrimTier
-	(*RegisterStore)(nil),                               // 139: chronik.cluster.v1.RegisterStore
-	(*RenewStoreOwner)(nil),                             // 140: chronik.cluster.v1.RenewStoreOwner
-	(*CommitBackup)(nil),                                // 141: chronik.cluster.v1.CommitBackup
-	(*SyncMirrorTopic)(nil),                             // 142: chronik.cluster.v1.SyncMirrorTopic
-	(*FinishPromotion)(nil),                             // 143: chronik.cluster.v1.FinishPromotion
-	(*ReportMirror)(nil),                                // 144: chronik.cluster.v1.ReportMirror
-	(*SetOffsetsAhead)(nil),                             // 145: chronik.cluster.v1.SetOffsetsAhead
+	(*DirectoryState)(nil),                              // 77: chronik.cluster.v1.DirectoryState
+	(*SetDirectories)(nil),                              // 78: chronik.cluster.v1.SetDirectories
+	(*AssignDirectoriesAnswer)(nil),                     // 79: chronik.cluster.v1.AssignDirectoriesAnswer
+	(*AlterPartition)(nil),                              // 80: chronik.cluster.v1.AlterPartition
+	(*AlterPartitionAnswer)(nil),                        // 81: chronik.cluster.v1.AlterPartitionAnswer
+	(*FailReplicas)(nil),                                // 82: chronik.cluster.v1.FailReplicas
+	(*FailReplicasAnswer)(nil),                          // 83: chronik.cluster.v1.FailReplicasAnswer
+	(*SetStorage)(nil),                                  // 84: chronik.cluster.v1.SetStorage
+	(*FormCluster)(nil),                                 // 85: chronik.cluster.v1.FormCluster
+	(*ActivateController)(nil),                          // 86: chronik.cluster.v1.ActivateController
+	(*RepairPartitions)(nil),                            // 87: chronik.cluster.v1.RepairPartitions
+	(*UnregisterBroker)(nil),                            // 88: chronik.cluster.v1.UnregisterBroker
+	(*AdmitNode)(nil),                                   // 89: chronik.cluster.v1.AdmitNode
+	(*LogEndsRequest_Partition)(nil),                    // 90: chronik.cluster.v1.LogEndsRequest.Partition
+	(*LogEndsResponse_LogEnd)(nil),                      // 91: chronik.cluster.v1.LogEndsResponse.LogEnd
+	(*HighWatermarksRequest_Partition)(nil),             // 92: chronik.cluster.v1.HighWatermarksRequest.Partition
+	(*BacklogsRequest_Position)(nil),                    // 93: chronik.cluster.v1.BacklogsRequest.Position
+	(*BacklogsResponse_Backlog)(nil),                    // 94: chronik.cluster.v1.BacklogsResponse.Backlog
+	(*RestoreOffer_Broker)(nil),                         // 95: chronik.cluster.v1.RestoreOffer.Broker
+	(*CreateTopics_Topic)(nil),                          // 96: chronik.cluster.v1.CreateTopics.Topic
+	(*CreateTopicsAnswer_Topic)(nil),                    // 97: chronik.cluster.v1.CreateTopicsAnswer.Topic
+	(*DeleteTopics_Topic)(nil),                          // 98: chronik.cluster.v1.DeleteTopics.Topic
+	(*DeleteTopicsAnswer_Topic)(nil),                    // 99: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	(*CreatePartitions_Topic)(nil),                      // 100: chronik.cluster.v1.CreatePartitions.Topic
+	(*CreatePartitionsAnswer_Topic)(nil),                // 101: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	(*AlterConfigs_Change)(nil),                         // 102: chronik.cluster.v1.AlterConfigs.Change
+	(*AlterConfigs_Resource)(nil),                       // 103: chronik.cluster.v1.AlterConfigs.Resource
+	(*AlterConfigsAnswer_Resource)(nil),                 // 104: chronik.cluster.v1.AlterConfigsAnswer.Resource
+	(*AlterClientQuotas_Entry)(nil),                     // 105: chronik.cluster.v1.AlterClientQuotas.Entry
+	(*AlterClientQuotasAnswer_Result)(nil),              // 106: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	(*AlterScramCredentials_Removal)(nil),               // 107: chronik.cluster.v1.AlterScramCredentials.Removal
+	(*AlterScramCredentials_Credential)(nil),            // 108: chronik.cluster.v1.AlterScramCredentials.Credential
+	(*AlterScramCredentialsAnswer_Result)(nil),          // 109: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	(*SyncMirrorEntries_Change)(nil),                    // 110: chronik.cluster.v1.SyncMirrorEntries.Change
+	(*CreateAclsAnswer_Result)(nil),                     // 111: chronik.cluster.v1.CreateAclsAnswer.Result
+	(*DeleteAcls_Filter)(nil),                           // 112: chronik.cluster.v1.DeleteAcls.Filter
+	(*DeleteAclsAnswer_Result)(nil),                     // 113: chronik.cluster.v1.DeleteAclsAnswer.Result
+	(*UpdateFeatures_Update)(nil),                       // 114: chronik.cluster.v1.UpdateFeatures.Update
+	(*ElectLeaders_Topic)(nil),                          // 115: chronik.cluster.v1.ElectLeaders.Topic
+	(*ElectLeadersAnswer_Partition)(nil),                // 116: chronik.cluster.v1.ElectLeadersAnswer.Partition
+	(*ElectLeadersAnswer_Topic)(nil),                    // 117: chronik.cluster.v1.ElectLeadersAnswer.Topic
+	(*AlterPartitionReassignments_Partition)(nil),       // 118: chronik.cluster.v1.AlterPartitionReassignments.Partition
+	(*AlterPartitionReassignments_Topic)(nil),           // 119: chronik.cluster.v1.AlterPartitionReassignments.Topic
+	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 120: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 121: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	(*AssignDirectories_Assignment)(nil),                // 122: chronik.cluster.v1.AssignDirectories.Assignment
+	(*AssignDirectoriesAnswer_Refused)(nil),             // 123: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	(*AlterPartition_Member)(nil),                       // 124: chronik.cluster.v1.AlterPartition.Member
+	(*AlterPartition_Partition)(nil),                    // 125: chronik.cluster.v1.AlterPartition.Partition
+	(*AlterPartitionAnswer_Partition)(nil),              // 126: chronik.cluster.v1.AlterPartitionAnswer.Partition
+	(*FailReplicas_Partition)(nil),                      // 127: chronik.cluster.v1.FailReplicas.Partition
+	(*KafkaData)(nil),                                   // 128: chronik.cluster.v1.KafkaData
+	(*SetNodeStates)(nil),                               // 129: chronik.cluster.v1.SetNodeStates
+	(*SetRebalancing)(nil),                              // 130: chronik.cluster.v1.SetRebalancing
+	(*FinishImport)(nil),                                // 131: chronik.cluster.v1.FinishImport
+	(*AdoptStore)(nil),                                  // 132: chronik.cluster.v1.AdoptStore
+	(*RestoreTopic)(nil),                                // 133: chronik.cluster.v1.RestoreTopic
+	(*PutMirror)(nil),                                   // 134: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),                                // 135: chronik.cluster.v1.DeleteMirror
+	(*ChangeMirror)(nil),                                // 136: chronik.cluster.v1.ChangeMirror
+	(*ReverseMirrorTopic)(nil),                          // 137: chronik.cluster.v1.ReverseMirrorTopic
+	(*CompleteRestore)(nil),                             // 138: chronik.cluster.v1.CompleteRestore
+	(*CommitTier)(nil),                                  // 139: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 140: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 141: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 142: chronik.cluster.v1.RenewStoreOwner
+	(*CommitBackup)(nil),                                // 143: chronik.cluster.v1.CommitBackup
+	(*SyncMirrorTopic)(nil),                             // 144: chronik.cluster.v1.SyncMirrorTopic
+	(*FinishPromotion)(nil),                             // 145: chronik.cluster.v1.FinishPromotion
+	(*ReportMirror)(nil),                                // 146: chronik.cluster.v1.ReportMirror
+	(*SetOffsetsAhead)(nil),                             // 147: chronik.cluster.v1.SetOffsetsAhead
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
-	88,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
-	89,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
-	90,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
-	91,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
-	92,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
+	90,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
+	91,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
+	92,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
+	93,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
+	94,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
 	0,   // 5: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
 	18,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
 	34,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
 	1,   // 8: chronik.cluster.v1.Hello.roles:type_name -> chronik.cluster.v1.Roles
-	126, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
+	128, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
 	20,  // 10: chronik.cluster.v1.Hello.restore:type_name -> chronik.cluster.v1.RestoreOffer
-	93,  // 11: chronik.cluster.v1.RestoreOffer.brokers:type_name -> chronik.cluster.v1.RestoreOffer.Broker
+	95,  // 11: chronik.cluster.v1.RestoreOffer.brokers:type_name -> chronik.cluster.v1.RestoreOffer.Broker
 	19,  // 12: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
 	28,  // 13: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
 	1,   // 14: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
-	126, // 15: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	128, // 15: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
 	18,  // 16: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
 	34,  // 17: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
 	27,  // 18: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
 	28,  // 19: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	106, // 20: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	108, // 20: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
 	1,   // 21: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
-	126, // 22: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	128, // 22: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
 	2,   // 23: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
 	3,   // 24: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
 	34,  // 25: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
@@ -9751,139 +9933,142 @@ var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
 	55,  // 37: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
 	62,  // 38: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
 	64,  // 39: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	127, // 40: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
-	128, // 41: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
-	129, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
-	130, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
-	131, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
-	132, // 45: chronik.cluster.v1.Command.put_mirror:type_name -> chronik.cluster.v1.PutMirror
-	133, // 46: chronik.cluster.v1.Command.delete_mirror:type_name -> chronik.cluster.v1.DeleteMirror
-	134, // 47: chronik.cluster.v1.Command.change_mirror:type_name -> chronik.cluster.v1.ChangeMirror
-	135, // 48: chronik.cluster.v1.Command.reverse_mirror_topic:type_name -> chronik.cluster.v1.ReverseMirrorTopic
+	129, // 40: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
+	130, // 41: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
+	131, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
+	132, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
+	133, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
+	134, // 45: chronik.cluster.v1.Command.put_mirror:type_name -> chronik.cluster.v1.PutMirror
+	135, // 46: chronik.cluster.v1.Command.delete_mirror:type_name -> chronik.cluster.v1.DeleteMirror
+	136, // 47: chronik.cluster.v1.Command.change_mirror:type_name -> chronik.cluster.v1.ChangeMirror
+	137, // 48: chronik.cluster.v1.Command.reverse_mirror_topic:type_name -> chronik.cluster.v1.ReverseMirrorTopic
 	59,  // 49: chronik.cluster.v1.Command.adopt_mirror_entries:type_name -> chronik.cluster.v1.AdoptMirrorEntries
 	71,  // 50: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
 	73,  // 51: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
 	74,  // 52: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
 	75,  // 53: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
 	76,  // 54: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	78,  // 55: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	80,  // 56: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	82,  // 57: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	136, // 58: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
-	137, // 59: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
-	138, // 60: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
-	139, // 61: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
-	140, // 62: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
-	141, // 63: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
-	30,  // 64: chronik.cluster.v1.Command.announce_registry:type_name -> chronik.cluster.v1.AnnounceRegistry
-	142, // 65: chronik.cluster.v1.Command.sync_mirror_topic:type_name -> chronik.cluster.v1.SyncMirrorTopic
-	143, // 66: chronik.cluster.v1.Command.finish_promotion:type_name -> chronik.cluster.v1.FinishPromotion
-	144, // 67: chronik.cluster.v1.Command.report_mirror:type_name -> chronik.cluster.v1.ReportMirror
-	145, // 68: chronik.cluster.v1.Command.set_offsets_ahead:type_name -> chronik.cluster.v1.SetOffsetsAhead
-	83,  // 69: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	84,  // 70: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	85,  // 71: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	87,  // 72: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	86,  // 73: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	60,  // 74: chronik.cluster.v1.Command.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntries
-	42,  // 75: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	44,  // 76: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	46,  // 77: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	48,  // 78: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	50,  // 79: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	54,  // 80: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	68,  // 81: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	70,  // 82: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	61,  // 83: chronik.cluster.v1.Answer.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntriesAnswer
-	56,  // 84: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	63,  // 85: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	65,  // 86: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	72,  // 87: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	77,  // 88: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	79,  // 89: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	81,  // 90: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	94,  // 91: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	95,  // 92: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	96,  // 93: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	97,  // 94: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	98,  // 95: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	99,  // 96: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	101, // 97: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	102, // 98: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	103, // 99: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	104, // 100: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	105, // 101: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	106, // 102: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	107, // 103: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	57,  // 104: chronik.cluster.v1.MirrorEntry.acl:type_name -> chronik.cluster.v1.Acl
-	51,  // 105: chronik.cluster.v1.MirrorEntry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	58,  // 106: chronik.cluster.v1.AdoptMirrorEntries.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	108, // 107: chronik.cluster.v1.SyncMirrorEntries.changes:type_name -> chronik.cluster.v1.SyncMirrorEntries.Change
-	57,  // 108: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	109, // 109: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	110, // 110: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	111, // 111: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	112, // 112: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	113, // 113: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	115, // 114: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	117, // 115: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 116: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	119, // 117: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	29,  // 118: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 119: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	120, // 120: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	121, // 121: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	123, // 122: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	124, // 123: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	125, // 124: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 125: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 126: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	22,  // 127: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	40,  // 128: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	39,  // 129: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	40,  // 130: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 131: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	100, // 132: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	51,  // 133: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	52,  // 134: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	58,  // 135: chronik.cluster.v1.SyncMirrorEntries.Change.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	57,  // 136: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 137: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	114, // 138: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	116, // 139: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	118, // 140: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	122, // 141: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 142: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 143: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	21,  // 144: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	25,  // 145: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	29,  // 146: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	32,  // 147: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	37,  // 148: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 149: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 150: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 151: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 152: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	22,  // 153: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	24,  // 154: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 155: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 156: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	21,  // 157: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	26,  // 158: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	31,  // 159: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	33,  // 160: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	38,  // 161: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 162: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 163: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 164: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 165: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	23,  // 166: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	38,  // 167: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	155, // [155:168] is the sub-list for method output_type
-	142, // [142:155] is the sub-list for method input_type
-	142, // [142:142] is the sub-list for extension type_name
-	142, // [142:142] is the sub-list for extension extendee
-	0,   // [0:142] is the sub-list for field type_name
+	80,  // 55: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	82,  // 56: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	84,  // 57: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	78,  // 58: chronik.cluster.v1.Command.set_directories:type_name -> chronik.cluster.v1.SetDirectories
+	138, // 59: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
+	139, // 60: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
+	140, // 61: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
+	141, // 62: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
+	142, // 63: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
+	143, // 64: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
+	30,  // 65: chronik.cluster.v1.Command.announce_registry:type_name -> chronik.cluster.v1.AnnounceRegistry
+	144, // 66: chronik.cluster.v1.Command.sync_mirror_topic:type_name -> chronik.cluster.v1.SyncMirrorTopic
+	145, // 67: chronik.cluster.v1.Command.finish_promotion:type_name -> chronik.cluster.v1.FinishPromotion
+	146, // 68: chronik.cluster.v1.Command.report_mirror:type_name -> chronik.cluster.v1.ReportMirror
+	147, // 69: chronik.cluster.v1.Command.set_offsets_ahead:type_name -> chronik.cluster.v1.SetOffsetsAhead
+	85,  // 70: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	86,  // 71: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	87,  // 72: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	89,  // 73: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	88,  // 74: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	60,  // 75: chronik.cluster.v1.Command.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntries
+	42,  // 76: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	44,  // 77: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	46,  // 78: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	48,  // 79: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	50,  // 80: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	54,  // 81: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	68,  // 82: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	70,  // 83: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	61,  // 84: chronik.cluster.v1.Answer.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntriesAnswer
+	56,  // 85: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	63,  // 86: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	65,  // 87: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	72,  // 88: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	79,  // 89: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	81,  // 90: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	83,  // 91: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	96,  // 92: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	97,  // 93: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	98,  // 94: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	99,  // 95: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	100, // 96: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	101, // 97: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	103, // 98: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	104, // 99: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	105, // 100: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	106, // 101: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	107, // 102: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	108, // 103: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	109, // 104: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	57,  // 105: chronik.cluster.v1.MirrorEntry.acl:type_name -> chronik.cluster.v1.Acl
+	51,  // 106: chronik.cluster.v1.MirrorEntry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	58,  // 107: chronik.cluster.v1.AdoptMirrorEntries.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	110, // 108: chronik.cluster.v1.SyncMirrorEntries.changes:type_name -> chronik.cluster.v1.SyncMirrorEntries.Change
+	57,  // 109: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	111, // 110: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	112, // 111: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	113, // 112: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	114, // 113: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	115, // 114: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	117, // 115: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	119, // 116: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 117: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	121, // 118: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	29,  // 119: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 120: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	122, // 121: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	3,   // 122: chronik.cluster.v1.DirectoryState.storage:type_name -> chronik.cluster.v1.Storage
+	77,  // 123: chronik.cluster.v1.SetDirectories.directories:type_name -> chronik.cluster.v1.DirectoryState
+	123, // 124: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	125, // 125: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	126, // 126: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	127, // 127: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 128: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 129: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	22,  // 130: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	40,  // 131: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	39,  // 132: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	40,  // 133: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 134: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	102, // 135: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	51,  // 136: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	52,  // 137: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	58,  // 138: chronik.cluster.v1.SyncMirrorEntries.Change.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	57,  // 139: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 140: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	116, // 141: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	118, // 142: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	120, // 143: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	124, // 144: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 145: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 146: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	21,  // 147: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	25,  // 148: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	29,  // 149: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	32,  // 150: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	37,  // 151: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 152: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 153: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 154: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 155: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	22,  // 156: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	24,  // 157: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 158: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 159: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	21,  // 160: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	26,  // 161: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	31,  // 162: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	33,  // 163: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	38,  // 164: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 165: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 166: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 167: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 168: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	23,  // 169: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	38,  // 170: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	158, // [158:171] is the sub-list for method output_type
+	145, // [145:158] is the sub-list for method input_type
+	145, // [145:145] is the sub-list for extension type_name
+	145, // [145:145] is the sub-list for extension extendee
+	0,   // [0:145] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -9929,6 +10114,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_AlterPartition)(nil),
 		(*Command_FailReplicas)(nil),
 		(*Command_SetStorage)(nil),
+		(*Command_SetDirectories)(nil),
 		(*Command_CompleteRestore)(nil),
 		(*Command_CommitTier)(nil),
 		(*Command_TrimTier)(nil),
@@ -9967,15 +10153,15 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 	}
 	file_chronik_cluster_v1_cluster_proto_msgTypes[43].OneofWrappers = []any{}
 	file_chronik_cluster_v1_cluster_proto_msgTypes[44].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[102].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[108].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[104].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[110].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_cluster_proto_rawDesc), len(file_chronik_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   118,
+			NumMessages:   120,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1117,6 +1117,10 @@ type Broker struct {
 	// As in RegisterRequest. Written from chronik.tiered.version 1 on.
 	Store      string `protobuf:"bytes,15,opt,name=store,proto3" json:"store,omitempty"`
 	StoreError string `protobuf:"bytes,16,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	// Set if the node has several directories. Both are written from chronik.storage.version 3 on.
+	MetadataDirectory []byte `protobuf:"bytes,17,opt,name=metadata_directory,json=metadataDirectory,proto3" json:"metadata_directory,omitempty"`
+	// The directories whose disks are slow or nearly full.
+	Impaired []*v1.DirectoryState `protobuf:"bytes,18,rep,name=impaired,proto3" json:"impaired,omitempty"`
 	// The node has registry.listeners. Written from chronik.registry.version 1 on.
 	Registry      bool `protobuf:"varint,80,opt,name=registry,proto3" json:"registry,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1263,6 +1267,20 @@ func (x *Broker) GetStoreError() string {
 		return x.StoreError
 	}
 	return ""
+}
+
+func (x *Broker) GetMetadataDirectory() []byte {
+	if x != nil {
+		return x.MetadataDirectory
+	}
+	return nil
+}
+
+func (x *Broker) GetImpaired() []*v1.DirectoryState {
+	if x != nil {
+		return x.Impaired
+	}
+	return nil
 }
 
 func (x *Broker) GetRegistry() bool {
@@ -3586,7 +3604,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\"8\n" +
 	"\fFeatureLevel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\x05R\x05level\"\xe1\x04\n" +
+	"\x05level\x18\x02 \x01(\x05R\x05level\"\xd0\x05\n" +
 	"\x06Broker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x14\n" +
@@ -3605,7 +3623,9 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\bcordoned\x18\x0e \x01(\bR\bcordoned\x12\x14\n" +
 	"\x05store\x18\x0f \x01(\tR\x05store\x12\x1f\n" +
 	"\vstore_error\x18\x10 \x01(\tR\n" +
-	"storeError\x12\x1a\n" +
+	"storeError\x12-\n" +
+	"\x12metadata_directory\x18\x11 \x01(\fR\x11metadataDirectory\x12>\n" +
+	"\bimpaired\x18\x12 \x03(\v2\".chronik.cluster.v1.DirectoryStateR\bimpaired\x12\x1a\n" +
 	"\bregistry\x18P \x01(\bR\bregistry\"\xe4\x01\n" +
 	"\fBrokerChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x1b\n" +
@@ -3880,17 +3900,18 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*v1.FeatureRange)(nil),             // 48: chronik.cluster.v1.FeatureRange
 	(v1.Storage)(0),                     // 49: chronik.cluster.v1.Storage
 	(v1.Roles)(0),                       // 50: chronik.cluster.v1.Roles
-	(v1.AdminState)(0),                  // 51: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 52: chronik.cluster.v1.KafkaPosition
-	(*v1.BackupPoint)(nil),              // 53: chronik.cluster.v1.BackupPoint
-	(*v1.MirrorTopic)(nil),              // 54: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),          // 55: chronik.cluster.v1.MirrorPartition
-	(*v1.TierPointer)(nil),              // 56: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 57: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 58: chronik.cluster.v1.QuotaValue
-	(*v1.MirrorEntry)(nil),              // 59: chronik.cluster.v1.MirrorEntry
-	(*v1.RequestId)(nil),                // 60: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 61: chronik.cluster.v1.Answer
+	(*v1.DirectoryState)(nil),           // 51: chronik.cluster.v1.DirectoryState
+	(v1.AdminState)(0),                  // 52: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 53: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 54: chronik.cluster.v1.BackupPoint
+	(*v1.MirrorTopic)(nil),              // 55: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),          // 56: chronik.cluster.v1.MirrorPartition
+	(*v1.TierPointer)(nil),              // 57: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 58: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 59: chronik.cluster.v1.QuotaValue
+	(*v1.MirrorEntry)(nil),              // 60: chronik.cluster.v1.MirrorEntry
+	(*v1.RequestId)(nil),                // 61: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 62: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	5,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -3933,42 +3954,43 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	48, // 37: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
 	49, // 38: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
 	50, // 39: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	49, // 40: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	51, // 41: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	52, // 42: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	8,  // 43: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	37, // 44: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	38, // 45: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
-	39, // 46: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
-	0,  // 47: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	21, // 48: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	53, // 49: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
-	40, // 50: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	41, // 51: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	40, // 52: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 53: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 54: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	40, // 55: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 56: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 57: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	21, // 58: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	54, // 59: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
-	55, // 60: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	56, // 61: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 62: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	42, // 63: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	57, // 64: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	58, // 65: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	59, // 66: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	3,  // 67: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
-	2,  // 68: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	60, // 69: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	61, // 70: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	51, // 40: chronik.metadata.v1.Broker.impaired:type_name -> chronik.cluster.v1.DirectoryState
+	49, // 41: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	52, // 42: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	53, // 43: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	8,  // 44: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	37, // 45: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	38, // 46: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
+	39, // 47: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
+	0,  // 48: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	21, // 49: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	54, // 50: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	40, // 51: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	41, // 52: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	40, // 53: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 54: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 55: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	40, // 56: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 57: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 58: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	21, // 59: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	55, // 60: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
+	56, // 61: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	57, // 62: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 63: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	42, // 64: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	58, // 65: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	59, // 66: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	60, // 67: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	3,  // 68: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
+	2,  // 69: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	61, // 70: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	62, // 71: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	72, // [72:72] is the sub-list for method output_type
+	72, // [72:72] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }

@@ -1,4 +1,4 @@
-package node
+package logdirs
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -17,15 +16,15 @@ import (
 )
 
 const (
-	// diskCheckEvery is how often the free space of the data directory is checked, and diskLogEvery how often a lack of it is
+	// CheckInterval is how often the free space of the data directory is checked, and spaceLogInterval how often a lack of it is
 	// logged.
-	diskCheckEvery = time.Second
-	diskLogEvery   = time.Minute
+	CheckInterval    = time.Second
+	spaceLogInterval = time.Minute
 )
 
-// diskSpace watches the free space of the data directory. A full disk fences no log, because writes go on when there is
+// space watches the free space of the data directory. A full disk fences no log, because writes go on when there is
 // space again. So these warnings are where an operator learns that producers are, or soon will be, refused.
-type diskSpace struct {
+type space struct {
 	fs   vfs.FS
 	path string
 	log  *slog.Logger
@@ -38,30 +37,30 @@ type diskSpace struct {
 	lacking  bool                  // there was too little at the last check
 	loggedAt time.Time             // when that was last logged
 
-	// Set before Run.
+	// Set before run.
 	reserve  *datadir.Reserve
 	setSpace func(storage.Space, error)
 	reclaim  func(free int64) // see storage.Directory.Reclaim
-	// limitCopies is storage.Directory.LimitCopies, and mirrorReserve returns mirror.disk.reserve.bytes. Both may be nil.
-	limitCopies   func(free, reserve int64, why error)
+	// limitCopies calls storage.Directory.LimitCopies, and mirrorReserve returns mirror.disk.reserve.bytes. Both may be nil.
+	limitCopies   func(free, reserve int64)
 	mirrorReserve func() int64
 }
 
-func newDiskSpace(fs vfs.FS, path string, node int32, log *slog.Logger) *diskSpace {
-	d := &diskSpace{fs: fs, path: path, node: node, log: log, setSpace: func(storage.Space, error) {}, reclaim: func(int64) {}}
+func newSpace(fs vfs.FS, path string, node int32, log *slog.Logger) *space {
+	d := &space{fs: fs, path: path, node: node, log: log, setSpace: func(storage.Space, error) {}, reclaim: func(int64) {}}
 	d.state.Store(new(error))
 	return d
 }
 
-// Run checks the free space regularly until ctx ends.
-func (d *diskSpace) Run(ctx context.Context) error {
-	t := time.NewTicker(diskCheckEvery)
+// run checks the free space regularly until ctx ends.
+func (d *space) run(ctx context.Context) {
+	t := time.NewTicker(CheckInterval)
 	defer t.Stop()
 	for {
 		d.check()
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-t.C:
 		}
 	}
@@ -77,7 +76,7 @@ const (
 // check compares the free space with 5 % of the disk, or with 5 GiB if that is less. Below that the heartbeats say so, and others lead the partitions that
 // they can lead. What clients send for the rest is refused from the next check on, if the partition has several replicas. Below 1 %, or 512 MiB, followers are
 // refused too. After a lack of space, there must be a fifth more than that, so that the state does not flap.
-func (d *diskSpace) check() {
+func (d *space) check() {
 	d.checkInodes()
 	total, free, err := d.fs.Usage(d.path)
 	if err != nil || total == 0 {
@@ -114,14 +113,14 @@ func (d *diskSpace) check() {
 	lack := fmt.Errorf("the disk of %s has %s free of %s; %s", d.path, text.FormatBytes(int64(free)), text.FormatBytes(int64(total)), whenFull)
 	d.state.Store(&lack)
 	d.lacking = true
-	if time.Since(d.loggedAt) >= diskLogEvery { // at once when the lack is new
+	if time.Since(d.loggedAt) >= spaceLogInterval { // at once when the lack is new
 		d.loggedAt = time.Now()
 		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", text.FormatBytes(int64(free)), "total", text.FormatBytes(int64(total)), "advice", whenFull)
 	}
 }
 
 // checkCopies makes mirrored topics stop before the lack of space affects other topics.
-func (d *diskSpace) checkCopies(total, free int64) {
+func (d *space) checkCopies(total, free int64) {
 	if d.limitCopies == nil {
 		return
 	}
@@ -130,11 +129,11 @@ func (d *diskSpace) checkCopies(total, free int64) {
 		reserve = min(total/10, 10<<30)
 	}
 	d.copyRoom.Store(new(max(free-reserve, 0)))
-	d.limitCopies(free, reserve, mirror.NoRoomError{Node: d.node, Reserve: reserve})
+	d.limitCopies(free, reserve)
 }
 
 // checkInodes treats a disk that is running out of inodes as full.
-func (d *diskSpace) checkInodes() {
+func (d *space) checkInodes() {
 	lacks := d.reserve.LacksInodes()
 	if before := d.noInodes.Swap(lacks); lacks && !before {
 		d.log.Error("disk is out of inodes", "data_dir", d.path, "advice", inodeRelief)
@@ -145,13 +144,13 @@ func (d *diskSpace) checkInodes() {
 }
 
 // refusal is what clients and leaders are told whose records are refused.
-func (d *diskSpace) refusal(free, total uint64) error {
+func (d *space) refusal(free, total uint64) error {
 	return fmt.Errorf("the disk of node %d is nearly full, with %s free of %s; writes are rejected until you delete topics or add space: %w",
 		d.node, text.FormatBytes(int64(free)), text.FormatBytes(int64(total)), syscall.ENOSPC)
 }
 
 // storage returns the state that the heartbeats report.
-func (d *diskSpace) storage() clusterv1.Storage {
+func (d *space) storage() clusterv1.Storage {
 	switch {
 	case d.full.Load(), d.noInodes.Load(), d.reserve.Full(): // the last also for lack of a quota, which the free space does not show
 		return clusterv1.Storage_STORAGE_FULL
@@ -162,7 +161,7 @@ func (d *diskSpace) storage() clusterv1.Storage {
 }
 
 // err returns the lack of space; nil if there is enough.
-func (d *diskSpace) err() error {
+func (d *space) err() error {
 	if d.noInodes.Load() {
 		return fmt.Errorf("the disk of %s is full: it is out of inodes, and produce requests are rejected; %s", d.path, inodeRelief)
 	}

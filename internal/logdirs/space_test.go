@@ -1,4 +1,4 @@
-package node
+package logdirs
 
 import (
 	"bytes"
@@ -38,10 +38,10 @@ func TestDiskSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out lines
 		fs := vfstest.NewFaults(vfstest.NewMem())
-		d := newDiskSpace(fs, "data", 1, slog.New(slog.NewTextHandler(&out, nil)))
+		d := newSpace(fs, "data", 1, slog.New(slog.NewTextHandler(&out, nil)))
 		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error)
-		go func() { done <- d.Run(ctx) }()
+		var running sync.WaitGroup
+		running.Go(func() { d.run(ctx) })
 		step := func(what string, free uint64, last time.Duration, well bool, want int) {
 			t.Helper()
 			fs.SetUsage(100<<20, free)
@@ -62,8 +62,6 @@ func TestDiskSpace(t *testing.T) {
 		step("a little above", 5<<20+1, time.Minute, false, 1)
 		step("well again", 7<<20, time.Minute, true, 1)
 		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		running.Wait()
 	})
 }

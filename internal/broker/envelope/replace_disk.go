@@ -1,0 +1,24 @@
+package envelope
+
+import (
+	"strconv"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// replaceDisk responds when the directory is given up. Its replicas are copied afterward.
+func (s *Server) replaceDisk(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	q := req.GetReplaceDisk()
+	result, err := s.ReplaceDisk(c.ctx, q.GetPath(), q.GetValidateOnly())
+	if !q.GetValidateOnly() {
+		c.Audit("replace disk", acl.ClusterName, err, "node", strconv.Itoa(int(s.NodeID)), "path", metadata.Clip(q.GetPath()))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &adminv1.Response{Result: &adminv1.Response_ReplaceDisk{ReplaceDisk: &adminv1.ReplaceDiskResponse{
+		Replicas: int32(result.Replicas), LastCopies: result.LastCopies,
+	}}}, nil
+}

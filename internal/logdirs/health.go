@@ -1,0 +1,142 @@
+package logdirs
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// slowFlush is how long a flush takes on a disk that is slow.
+const slowFlush = time.Second
+
+func (d *disk) slow() bool { return d.watch.Latency() >= slowFlush }
+
+// suspect reports whether the disk has recently been slow while another one was not.
+func (d *disk) suspect() bool {
+	at := d.slowAt.Load()
+	return at != nil && time.Since(*at) < trustAfter
+}
+
+// Slow reports whether any disk that is online is slow.
+func (m *Manager) Slow() bool {
+	return slices.ContainsFunc(m.disks(), func(d *disk) bool { return d.logs.Err() == nil && d.slow() })
+}
+
+// Health returns the state and the flush latency of the node's best disk. The others are reported individually.
+func (m *Manager) Health() (state clusterv1.Storage, flush time.Duration) {
+	disks := m.logDisks()
+	if len(disks) == 0 {
+		return clusterv1.Storage_STORAGE_FAILED, 0
+	}
+	order := []clusterv1.Storage{clusterv1.Storage_STORAGE_OK, clusterv1.Storage_STORAGE_LOW, clusterv1.Storage_STORAGE_FULL}
+	best, flush := len(order)-1, time.Duration(math.MaxInt64)
+	for _, d := range disks {
+		best, flush = min(best, slices.Index(order, d.space.storage())), min(flush, d.watch.Latency())
+	}
+	if state = order[best]; state == clusterv1.Storage_STORAGE_OK && flush >= slowFlush { // a lack of space counts in any case
+		state = clusterv1.Storage_STORAGE_SUSPECT
+	}
+	return state, flush
+}
+
+// LacksSpace reports whether any disk is full or nearly full.
+func (m *Manager) LacksSpace() bool {
+	return slices.ContainsFunc(m.disks(), func(d *disk) bool { return d.space.err() != nil })
+}
+
+// volumes returns one online directory of each file system that holds log.dirs.
+func (m *Manager) volumes() (disks []*disk) {
+	seen := map[uint64]bool{}
+	for _, d := range m.logDisks() {
+		if info, err := d.fs.Stat(d.path); err != nil || info.ID.Device == 0 || !seen[info.ID.Device] {
+			seen[info.ID.Device], disks = true, append(disks, d)
+		}
+	}
+	return disks
+}
+
+// Usage returns the total and the free bytes of the file systems that hold log.dirs; zeros where unknown.
+func (m *Manager) Usage() (total, free int64) {
+	for _, d := range m.volumes() {
+		if t, f, err := d.logs.Usage(); err == nil {
+			total += int64(min(t, uint64(math.MaxInt64-total)))
+			free += int64(min(f, uint64(math.MaxInt64-free)))
+		}
+	}
+	return total, free
+}
+
+// MirrorRoom returns the free bytes that mirrored topics may use, or nil if that is unknown.
+func (m *Manager) MirrorRoom() (room *int64) {
+	for _, d := range m.volumes() {
+		if own := d.space.copyRoom.Load(); own != nil {
+			room = new(*cmp.Or(room, new(int64)) + *own)
+		}
+	}
+	return room
+}
+
+// Status describes a data directory.
+type Status struct {
+	Path string             // absolute
+	Logs *storage.Directory // nil if it is offline
+}
+
+// Describe returns the directories in the order of log.dirs, followed by the missing ones that are no longer listed.
+// A separate metadata directory comes first, if it has logs.
+func (m *Manager) Describe() (list []Status) {
+	if p := m.primary; p.logs.MetadataOnly() && len(p.logs.Logs()) > 0 {
+		list = append(list, Status{datadir.Absolute(p.path), p.logs})
+	}
+	for _, path := range m.o.Config().LogDirs {
+		status := Status{Path: datadir.Absolute(path)}
+		if s := m.slotAt(path); s == nil {
+			status.Logs = m.primary.logs
+		} else if d := s.disk.Load(); d != nil && d.logs.Err() == nil {
+			status.Logs = d.logs
+		}
+		list = append(list, status)
+	}
+	for _, d := range m.members.missing() {
+		if !slices.ContainsFunc(list, func(s Status) bool { return s.Path == d.Path }) {
+			list = append(list, Status{Path: d.Path})
+		}
+	}
+	return list
+}
+
+// Problems implements problem.Source.
+func (m *Manager) Problems() (problems []problem.Problem) {
+	add := func(kind problem.Kind, warning bool, format string, args ...any) {
+		problems = append(problems, problem.Problem{Kind: kind, Warning: warning, Message: fmt.Sprintf(format, args...)})
+	}
+	for _, d := range m.disks() {
+		if err := d.space.err(); err != nil && d.logs.Err() == nil {
+			add(problem.DiskSpace, false, "on node %d, %v", m.node, err)
+		}
+		if d.suspect() && d.logs.Err() == nil {
+			add(problem.Logs, true, "the disk of %s on node %d is slow; other nodes lead its partitions where possible", d.path, m.node)
+		}
+	}
+	for _, s := range m.slots {
+		if cause := s.cause(); cause != nil && !errors.Is(cause, errNotOpened) {
+			harmless := errors.Is(cause, errNoLevel) || m.Drained(s.path)
+			add(problem.Logs, harmless, "data directory %s of node %d is offline (%v); %s", s.path, m.node, cause, s.advice())
+		}
+	}
+	for _, d := range m.members.missing() {
+		if s := m.slotAt(d.Path); m.epoch.Load() > 0 && (s == nil || s.cause() == nil) {
+			add(problem.Logs, m.Drained(d.Path), "the data directory that node %d had at %s is missing; add its disk to log.dirs, or run "+
+				"'chronik-server node replace-disk %[1]d %[2]s' to copy its replicas from other nodes", m.node, d.Path)
+		}
+	}
+	return problems
+}

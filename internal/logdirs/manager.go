@@ -1,0 +1,254 @@
+package logdirs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// Primary is the metadata directory, which the node has locked.
+type Primary struct {
+	Path    string
+	ID      metadata.ID
+	Watch   *vfs.Watch // its file system
+	Reserve *datadir.Reserve
+	Clean   bool // the last shutdown was clean
+	// Owns returns an error unless a secondary directory with this identity belongs to the node.
+	Owns func(*datadir.Meta) error
+}
+
+// Options configure a Manager. All fields are required.
+type Options struct {
+	FS      vfs.FS // without the detection of stalls
+	Primary Primary
+	Layout  datadir.Layout
+	// Config returns the current configuration.
+	Config func() *config.Config
+	// Storage has the options that all directories share. The manager sets those that differ.
+	Storage  storage.DirectoryOptions
+	Replicas *replica.Manager
+	// NoCopyRoom returns the error of a mirrored topic that has reached the reserve of a disk.
+	NoCopyRoom func(reserve int64) error
+
+	Image func() *metadata.Image
+	// Submit sends a command to the controller. A rejection is an error.
+	Submit func(context.Context, *clusterv1.Command) (*clusterv1.Answer, error)
+	// Opened is called for each directory that is opened while the node runs.
+	Opened func(*storage.Directory)
+	// Fail makes the node exit.
+	Fail func(error)
+
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+// Manager runs the data directories of a node. Call Recover, Start after the registration, and Close.
+type Manager struct {
+	o       Options
+	node    int32
+	timeout time.Duration // disk.stall.timeout.ms
+	set     *storage.Directories
+	primary *disk
+	slots   []*slot
+	members *members
+
+	epoch   atomic.Int64  // the broker epoch; 0 before the registration
+	changed chan struct{} // capacity 1: wakes the reporter
+	report  report
+
+	stopKeeping context.CancelFunc // nil before Start
+	keepers     sync.WaitGroup
+}
+
+// New opens the metadata directory, and starts no goroutine.
+func New(o Options) (*Manager, error) {
+	c := o.Config()
+	m := &Manager{o: o, node: c.NodeID, timeout: c.DiskStallTimeout, changed: make(chan struct{}, 1)}
+	for _, path := range c.LogDirs {
+		if !datadir.SamePath(path, o.Primary.Path) {
+			m.slots = append(m.slots, newSlot(m, path))
+		}
+	}
+	m.set = storage.NewDirectories(len(m.slots)+1, o.Registerer)
+	p := o.Primary
+	m.primary = &disk{m: m, path: p.Path, id: p.ID, fs: p.Watch, watch: p.Watch, reserve: p.Reserve, clean: p.Clean}
+	var err error
+	if m.members, err = loadMembers(m); err != nil {
+		return nil, err
+	}
+	if err := m.primary.open(len(m.slots) == len(c.LogDirs)); err != nil {
+		return nil, err
+	}
+	m.set.Add(m.primary.logs)
+	if len(m.slots) > 0 || m.members.several() {
+		m.set.SetAwaited(m.members.awaited())
+	}
+	o.Registerer.MustRegister(newCollector(m))
+	return m, nil
+}
+
+// Set returns the directories that are online.
+func (m *Manager) Set() *storage.Directories { return m.set }
+
+// Metadata returns the metadata directory.
+func (m *Manager) Metadata() *storage.Directory { return m.primary.logs }
+
+// disks returns the open directories, the metadata directory first. Some may just have failed.
+func (m *Manager) disks() []*disk {
+	disks := []*disk{m.primary}
+	for _, s := range m.slots {
+		if d := s.disk.Load(); d != nil {
+			disks = append(disks, d)
+		}
+	}
+	return disks
+}
+
+// logDisks returns the online directories that are among log.dirs.
+func (m *Manager) logDisks() []*disk {
+	return slices.DeleteFunc(m.disks(), func(d *disk) bool { return d.logs.MetadataOnly() || d.logs.Err() != nil })
+}
+
+// Recover opens the logs of all directories concurrently. A secondary directory that cannot be opened is offline.
+func (m *Manager) Recover(ctx context.Context) error {
+	m.primary.startWatching()
+	errs := make([]error, len(m.slots)+1)
+	var opening sync.WaitGroup
+	for i, s := range m.slots {
+		// A node without logs needs one directory whatever the feature level. The others wait for Start.
+		first := i == 0 && m.primary.logs.MetadataOnly() && !m.members.several()
+		opening.Go(func() {
+			if err := s.open(ctx, first); errors.Is(err, vfs.ErrLocked) || errors.Is(err, errForeign) {
+				errs[i+1] = err
+			}
+		})
+	}
+	if err := m.primary.logs.Recover(ctx); err != nil {
+		errs[0] = fmt.Errorf("recover the logs in %s: %w", m.primary.path, err)
+	} else {
+		m.primary.startServing()
+	}
+	opening.Wait()
+	if err := errors.Join(errs...); err != nil || ctx.Err() != nil {
+		return errors.Join(err, ctx.Err())
+	}
+	m.applyCordons()
+	return m.checkAnyOnline()
+}
+
+// Registration returns the online directories, the metadata directory first, and the broker epochs that the
+// secondary ones have recorded.
+func (m *Manager) Registration() (ids [][16]byte, secondaryEpochs []int64) {
+	for _, d := range m.disks() {
+		ids = append(ids, d.id)
+		if d != m.primary {
+			secondaryEpochs = append(secondaryEpochs, d.registered)
+		}
+	}
+	return ids, secondaryEpochs
+}
+
+// NoteEpoch records the broker epoch in the secondary directories. The metadata directory must record it afterward,
+// so that a crash in between does not make them look like older copies.
+func (m *Manager) NoteEpoch(epoch int64) {
+	for _, d := range m.disks()[1:] {
+		d.noteEpoch(epoch)
+	}
+}
+
+// Start formats the new directories of a registered broker, reports them, and keeps watching all of them until Close.
+func (m *Manager) Start(ctx context.Context, epoch int64) {
+	m.epoch.Store(epoch)
+	if !m.set.Several() {
+		return
+	}
+	var registered []metadata.ID
+	for _, d := range m.disks() {
+		registered = append(registered, d.id)
+	}
+	m.report.listed.Store(&registered)
+	var opening sync.WaitGroup
+	for _, s := range m.slots {
+		opening.Go(func() { s.start(ctx) })
+	}
+	opening.Wait()
+	m.synchronize(ctx)
+	keeping, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	m.stopKeeping = cancel
+	for _, s := range m.slots {
+		m.keepers.Go(func() { s.keep(keeping) })
+	}
+	m.keepers.Go(func() { m.runReporter(keeping) })
+}
+
+// OnImage implements metadata.Subscriber.
+func (m *Manager) OnImage(*metadata.Image, *metadata.Delta) { chans.Signal(m.changed) }
+
+// checkAnyOnline returns an error if none of log.dirs is online.
+func (m *Manager) checkAnyOnline() error {
+	if len(m.logDisks()) > 0 {
+		return nil
+	}
+	errs := []error{errors.New("all data directories have failed")}
+	for _, s := range m.slots {
+		errs = append(errs, fmt.Errorf("%s: %w", s.path, s.cause()))
+	}
+	return errors.Join(errs...)
+}
+
+// Close flushes and closes all logs. An error means that the shutdown is not clean; it is storage.ErrNotRecovered if
+// Recover has not finished. Call Release afterward.
+func (m *Manager) Close(ctx context.Context) error {
+	if m.stopKeeping != nil {
+		m.stopKeeping()
+		m.keepers.Wait()
+	}
+	disks := m.disks()
+	errs := make([]error, len(disks))
+	var closing sync.WaitGroup
+	for i, d := range disks {
+		closing.Go(func() { errs[i] = d.close(ctx) })
+	}
+	closing.Wait()
+	if errs[0] != nil {
+		return errs[0]
+	}
+	for _, id := range m.set.Offline() {
+		if self := m.o.Image().Broker(m.node); m.epoch.Load() > 0 && self != nil && self.Online(id) {
+			errs = append(errs, fmt.Errorf("data directory %s has failed, and the controller does not know it yet", metadata.FormatID(id)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// MarkClean writes the clean shutdown marker of the secondary directories, after Close has succeeded.
+func (m *Manager) MarkClean(epoch int64) {
+	for _, d := range m.disks()[1:] {
+		if err := d.reserve.Room(func() error { return datadir.WriteCleanShutdown(d.fs, d.path, epoch) }); err != nil && d.logs.Err() == nil {
+			m.o.Logger.Warn("cannot mark data directory as clean; the next start recovers its logs", "data_dir", d.path, "error", err)
+		}
+	}
+}
+
+// Release unlocks the secondary directories, and ends the remaining goroutines.
+func (m *Manager) Release() {
+	for _, d := range m.disks() {
+		d.release()
+	}
+}

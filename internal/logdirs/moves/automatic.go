@@ -1,0 +1,86 @@
+package moves
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// plan starts the next automatic move, if one is needed.
+func (m *Mover) plan(set *storage.Directories) {
+	if time.Since(m.failedAt) < failurePause {
+		return
+	}
+	if time.Since(m.failedAt) > problemAge {
+		m.failure.Store(nil)
+	}
+	dirs := set.All()
+	disks := make([]disk, len(dirs))
+	partitions := make([][]*replica.Partition, len(dirs))
+	for i, dir := range dirs {
+		disks[i] = m.measure(dir)
+	}
+	balance := m.o.Balance()
+	for i, dir := range dirs {
+		if dir.Freeing() { // the free space does not show the last move yet
+			return
+		}
+		if needsLogs(disks, i, balance) {
+			partitions[i], disks[i].logs = m.movable(dir)
+		}
+	}
+	m.stuck.Store(nil)
+	if c, ok := plan(disks, balance); ok {
+		if err := m.Request(partitions[c.from][c.log], dirs[c.to]); err != nil {
+			m.o.Logger.Warn("cannot start to move log; retrying", "to", dirs[c.to].Path(), "error", err, "retry_in", failurePause)
+			m.failedAt = time.Now()
+		}
+		return
+	}
+	for i, d := range disks {
+		if d.drained && len(d.logs) > 0 {
+			m.stuck.Store(new(fmt.Sprintf("node %d cannot drain %s, because its other directories are cordoned, offline or too full; "+
+				"add space, or move partitions to other nodes", m.o.NodeID, dirs[i].Path())))
+		}
+	}
+}
+
+// problemAge is how long a canceled move is reported.
+const problemAge = time.Hour
+
+// needsLogs reports whether a log may have to leave a disk. It saves listing the logs of balanced disks.
+func needsLogs(disks []disk, from int, balance bool) bool {
+	use := disks[from].use(0)
+	for _, other := range disks {
+		if balance && other.accepts && use-other.use(0) > uneven {
+			return true
+		}
+	}
+	return disks[from].drained || use > crowded
+}
+
+func (m *Mover) measure(dir *storage.Directory) disk {
+	total, free, err := dir.Usage()
+	if err != nil {
+		return disk{}
+	}
+	return disk{
+		total: int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
+		drained: m.o.Drained(dir.Path()),
+		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace(),
+	}
+}
+
+// movable returns the replicas in a directory that can start to move, with the sizes of their logs.
+func (m *Mover) movable(dir *storage.Directory) (partitions []*replica.Partition, sizes []int64) {
+	for _, log := range dir.Logs() {
+		id := log.ID()
+		if p, err := m.o.Replicas.ByID(id.TopicID, id.Partition); err == nil && p.MovableLog() == log && m.find(id.MoveID()) == nil {
+			partitions, sizes = append(partitions, p), append(sizes, log.Size())
+		}
+	}
+	return partitions, sizes
+}

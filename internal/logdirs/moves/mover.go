@@ -1,0 +1,299 @@
+// Package moves moves replicas between the data directories of a node: on request, to drain a directory, to relieve
+// a disk that is filling up, and to keep the disks evenly used. One replica is copied at a time, while it serves.
+package moves
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/rate"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+const (
+	// interval is the pause between two plans, and before a move is retried.
+	interval = time.Second
+	// caughtUp is the most that a pass may have copied for the move to finish. The replica pauses for about as much.
+	caughtUp = 2 << 20
+	// maxFailures is how many consecutive attempts may fail before a move is canceled.
+	maxFailures = 10
+	// failurePause is how long automatic moves wait after one has failed.
+	failurePause = time.Minute
+)
+
+// Options configure a Mover. All fields are required.
+type Options struct {
+	NodeID   int32
+	Replicas *replica.Manager
+	// Rate returns the limit in bytes per second, or 0 for none.
+	Rate func() int64
+	// Drained reports whether all replicas must leave the directory at a path.
+	Drained func(path string) bool
+	// Balance reports whether the disks are to be evenly used.
+	Balance func() bool
+	Logger  *slog.Logger
+}
+
+// Mover runs the moves of a node.
+type Mover struct {
+	o     Options
+	pacer rate.Pacer
+	wake  chan struct{} // capacity 1
+
+	// changing is held while a move starts or ends, which waits for a disk. It is locked by sending.
+	changing chan struct{}
+
+	mu   sync.Mutex
+	jobs []*job // in the order in which they run
+
+	failedAt time.Time              // when a move was last canceled after a failure; only Run uses it
+	failure  atomic.Pointer[string] // why, until a move succeeds
+	stuck    atomic.Pointer[string] // a drained directory whose replicas fit nowhere
+}
+
+// job is one move.
+type job struct {
+	move   *storage.Move
+	copied atomic.Int64
+	// running is held while the move copies or finishes. It is locked by sending.
+	running  chan struct{}
+	ctx      context.Context // ends when the move is canceled
+	cancel   context.CancelFunc
+	failures int
+}
+
+// New returns a mover.
+func New(o Options) *Mover {
+	return &Mover{o: o, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1)}
+}
+
+func (m *Mover) list() []*job {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.jobs)
+}
+
+func (m *Mover) find(id storage.MoveID) *job {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if i := slices.IndexFunc(m.jobs, func(j *job) bool { return j.move.ID == id }); i >= 0 {
+		return m.jobs[i]
+	}
+	return nil
+}
+
+func (m *Mover) add(move *storage.Move) {
+	j := &job{move: move, running: make(chan struct{}, 1)}
+	j.ctx, j.cancel = context.WithCancel(context.Background())
+	m.mu.Lock()
+	m.jobs = append(m.jobs, j)
+	m.mu.Unlock()
+	chans.Signal(m.wake)
+}
+
+// endLocked stops a move, and removes its files. The caller holds changing.
+func (m *Mover) endLocked(j *job) error {
+	j.cancel()
+	j.running <- struct{}{}
+	defer func() { <-j.running }()
+	m.mu.Lock()
+	at := slices.Index(m.jobs, j)
+	if at >= 0 {
+		m.jobs = slices.Delete(m.jobs, at, at+1)
+	}
+	m.mu.Unlock()
+	if at < 0 || j.move.Destination().Err() != nil {
+		return nil
+	}
+	return j.move.End()
+}
+
+func (m *Mover) end(j *job) {
+	m.changing <- struct{}{}
+	defer func() { <-m.changing }()
+	if err := m.endLocked(j); err != nil {
+		m.o.Logger.Warn("cannot remove the files of a move; the next start retries", "data_dir", j.move.Destination().Path(), "error", err)
+	}
+}
+
+// Request durably starts to move a replica, whose log must have been opened, to a directory. It cancels a move to
+// any other directory, so a request for the current directory only cancels.
+func (m *Mover) Request(p *replica.Partition, to *storage.Directory) error {
+	m.changing <- struct{}{}
+	defer func() { <-m.changing }()
+	if j := m.find(p.LocalLog().ID().MoveID()); j != nil {
+		if j.move.Destination() == to {
+			return nil
+		}
+		if err := m.endLocked(j); err != nil {
+			return fmt.Errorf("%w: cancel the earlier move: %w", storage.ErrStorage, err)
+		}
+	}
+	log := p.LocalLog() // the earlier move may just have finished
+	if log.Directory() == to {
+		return nil
+	}
+	move, err := to.BeginMove(log.ID())
+	if err == nil {
+		m.o.Logger.Info("moving log to another data directory", "log", log.String(), "from", log.Directory().Path(), "to", to.Path(), "bytes", log.Size())
+		m.add(move)
+	}
+	return err
+}
+
+// Resume continues the moves into a directory that was just opened.
+func (m *Mover) Resume(dir *storage.Directory) {
+	m.changing <- struct{}{}
+	defer func() { <-m.changing }()
+	moves, err := dir.Moves()
+	for _, move := range moves {
+		switch j := m.find(move.ID); {
+		case j == nil:
+			m.add(move)
+		case j.move.Destination() != dir: // a later request has replaced it
+			err = errors.Join(err, move.End())
+		}
+	}
+	if err != nil {
+		m.o.Logger.Warn("cannot resume all moves into data directory", "data_dir", dir.Path(), "error", err)
+	}
+}
+
+// Progress returns the destination of a log's move and how many bytes were copied, or nil if it is not moving.
+func (m *Mover) Progress(log *storage.Log) (to *storage.Directory, copied int64) {
+	j := m.find(log.ID().MoveID())
+	if j == nil || j.move.Destination() == log.Directory() {
+		return nil, 0
+	}
+	return j.move.Destination(), min(j.copied.Load(), log.Size())
+}
+
+// Run moves replicas until ctx ends. The partitions must have been reconciled with the metadata.
+func (m *Mover) Run(ctx context.Context) error {
+	dirs := m.o.Replicas.Directory()
+	for _, dir := range dirs.All() {
+		m.Resume(dir)
+	}
+	var tick <-chan time.Time
+	if dirs.Several() {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		tick = ticker.C
+	}
+	for {
+		busy, copying := false, false
+		for _, j := range m.list() {
+			if ctx.Err() == nil {
+				ran, again := m.step(ctx, j)
+				copying, busy = copying || ran, busy || again
+			}
+		}
+		if busy && ctx.Err() == nil {
+			continue
+		}
+		if !copying && dirs.Several() {
+			m.plan(dirs)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-m.wake:
+		case <-tick:
+		}
+	}
+}
+
+// step runs one pass of a move, and finishes the move if it has caught up. It reports whether the log could be copied,
+// and whether there is more to do immediately.
+func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
+	to := j.move.Destination()
+	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
+	if err != nil || to.Err() != nil {
+		m.end(j)
+		return false, false
+	}
+	log := p.MovableLog()
+	switch {
+	case log == nil:
+		return false, false
+	case log.Directory() == to:
+		m.end(j)
+		return false, true
+	}
+	finished, err := m.advance(ctx, j, p, log)
+	switch {
+	case ctx.Err() != nil, j.ctx.Err() != nil, errors.Is(err, replica.ErrNotMovable):
+		return true, false
+	case err != nil:
+		m.failed(j, log, err)
+		return true, false
+	case finished:
+		m.finished(j, p, log)
+	}
+	j.failures = 0
+	return true, true
+}
+
+func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *storage.Log) (finished bool, err error) {
+	j.running <- struct{}{}
+	defer func() { <-j.running }()
+	if err := j.ctx.Err(); err != nil {
+		return false, err
+	}
+	copying, cancel := context.WithCancel(j.ctx)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	copied, err := j.move.Copy(copying, log, func(bytes int) error {
+		j.copied.Add(int64(bytes))
+		return m.pacer.Admit(copying, int64(bytes), m.rate)
+	})
+	if err != nil || copied > caughtUp {
+		return false, err
+	}
+	return true, m.o.Replicas.FinishMove(ctx, p, log, j.move)
+}
+
+func (m *Mover) rate() int64 { return cmp.Or(m.o.Rate(), math.MaxInt64) }
+
+func (m *Mover) finished(j *job, p *replica.Partition, from *storage.Log) {
+	if to := j.move.Destination(); p.LocalLog().Directory() == to {
+		m.o.Logger.Info("moved log to another data directory", "log", from.String(), "from", from.Directory().Path(), "to", to.Path())
+		m.failure.Store(nil)
+		m.end(j)
+	}
+}
+
+// failed cancels a move that keeps failing, or that would fill its destination.
+func (m *Mover) failed(j *job, log *storage.Log, err error) {
+	if j.failures++; j.failures < maxFailures && !vfs.OutOfSpace(err) {
+		m.o.Logger.Debug("move of log interrupted; retrying", "log", log.String(), "error", err)
+		return
+	}
+	to := j.move.Destination().Path()
+	m.o.Logger.Error("cannot move log; it stays in its directory", "log", log.String(), "to", to, "error", err)
+	m.failure.Store(new(fmt.Sprintf("node %d canceled the move of %s to %s: %v", m.o.NodeID, log, to, err)))
+	m.failedAt = time.Now()
+	m.end(j)
+}
+
+// Problems implements problem.Source.
+func (m *Mover) Problems() (problems []problem.Problem) {
+	for _, text := range []*string{m.failure.Load(), m.stuck.Load()} {
+		if text != nil {
+			problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: *text})
+		}
+	}
+	return problems
+}

@@ -1,0 +1,98 @@
+package moves
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+const (
+	// crowded is the share of a disk above which replicas move away, well before writes are rejected at 95%.
+	crowded = 0.85
+	// uneven is the difference in use between two disks above which they are balanced.
+	uneven = 0.10
+	// minGain is the least difference for which a crowded disk is relieved.
+	minGain = 0.02
+	// ceiling is the share of a disk that no move exceeds.
+	ceiling = 0.90
+)
+
+// disk is the input to plan about one online directory.
+type disk struct {
+	total, free int64   // zeros if unknown
+	count       int     // of all its logs
+	logs        []int64 // the size of each log that can move now
+	drained     bool    // all logs must leave
+	accepts     bool    // logs may move here
+}
+
+// use returns the used share of the disk after it has gained some bytes, or 0 if its size is unknown.
+func (d *disk) use(gained int64) float64 {
+	if d.total == 0 {
+		return 0
+	}
+	return float64(d.total-d.free+gained) / float64(d.total)
+}
+
+// choice has indexes into the disks, and into the logs of the disk from.
+type choice struct{ from, log, to int }
+
+// plan chooses the next move. Draining comes first, then the relief of crowded disks, and then, with balance, even
+// use. The destination is the emptiest disk.
+func plan(disks []disk, balance bool) (choice, bool) {
+	order := make([]int, len(disks))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Or(cmp.Compare(disks[a].use(0), disks[b].use(0)), cmp.Compare(disks[a].count, disks[b].count))
+	})
+	targets := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !disks[i].accepts })
+	for from := range disks {
+		if c, ok := drain(disks, from, targets); ok {
+			return c, true
+		}
+	}
+	if len(targets) == 0 {
+		return choice{}, false
+	}
+	to := targets[0]
+	for _, from := range slices.Backward(order) {
+		use, gap := disks[from].use(0), disks[from].use(0)-disks[to].use(0)
+		if disks[to].total == 0 || !(use > crowded && gap > minGain || balance && gap > uneven) {
+			continue
+		}
+		if log := bestToMove(&disks[from], &disks[to]); log >= 0 {
+			return choice{from, log, to}, true
+		}
+	}
+	return choice{}, false
+}
+
+// drain returns a move of the largest log that fits elsewhere, if a disk is drained.
+func drain(disks []disk, from int, targets []int) (best choice, found bool) {
+	if !disks[from].drained {
+		return best, false
+	}
+	logs := disks[from].logs
+	for log, size := range logs {
+		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].use(size) <= ceiling })
+		if at >= 0 && (!found || size > logs[best.log]) {
+			best, found = choice{from, log, targets[at]}, true
+		}
+	}
+	return best, found
+}
+
+// bestToMove returns the log whose move leaves the fuller of two disks emptiest, or -1 if no move helps. A move must
+// close the gap by at least half of the log's size, so that a growing log does not move back and forth.
+func bestToMove(from, to *disk) int {
+	best, least := -1, math.Inf(1)
+	for log, size := range from.logs {
+		after := max(from.use(-size), to.use(size))
+		if size > 0 && after <= from.use(-size/2) && to.use(size) <= ceiling && after < least {
+			best, least = log, after
+		}
+	}
+	return best
+}

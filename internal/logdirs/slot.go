@@ -1,0 +1,351 @@
+package logdirs
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+// Bounds of the pause before a failed directory is opened again. It doubles while the disk keeps failing.
+const (
+	firstReturn = 5 * time.Second
+	lastReturn  = 10 * time.Minute
+)
+
+// Reasons for which a path has no open directory.
+var (
+	errForeign   = errors.New("the directory does not belong to this node")
+	errEmpty     = errors.New("the directory is empty, so its disk is not mounted or was replaced")
+	errNoLevel   = errors.New("the directory is new, and the cluster does not support several directories yet")
+	errNotOpened = errors.New("the directory has not been opened yet")
+	errStalled   = errors.New("the disk has still not completed an earlier call")
+)
+
+// slot is a path in log.dirs other than that of the metadata directory. After Start, only its keep goroutine opens
+// and closes directories.
+type slot struct {
+	m    *Manager
+	path string
+
+	disk     atomic.Pointer[disk]  // nil while no directory is open
+	why      atomic.Pointer[error] // why none is open
+	requests chan replacement
+
+	last     *vfs.Detachable // of the last attempt, whose calls must end before the next one
+	pause    time.Duration
+	failedAt time.Time
+}
+
+// replacement asks a slot to format its path.
+type replacement struct {
+	validateOnly bool
+	result       chan error
+}
+
+func newSlot(m *Manager, path string) *slot {
+	s := &slot{m: m, path: path, requests: make(chan replacement)}
+	s.why.Store(&errNotOpened)
+	return s
+}
+
+// cause returns why the path has no usable directory, or nil if it has one.
+func (s *slot) cause() error {
+	if d := s.disk.Load(); d != nil {
+		return d.logs.Err()
+	}
+	return *s.why.Load()
+}
+
+// start completes the identity of a directory that Recover has opened, or else formats a new one.
+func (s *slot) start(ctx context.Context) {
+	switch d := s.disk.Load(); {
+	case d != nil:
+		if err := s.writeMeta(d); err != nil && !vfs.OutOfSpace(err) {
+			d.guard.Detach(err)
+		}
+	case errors.Is(s.cause(), errNoLevel), errors.Is(s.cause(), errEmpty):
+		_ = s.open(ctx, s.mayFormat()) // open logs the error
+	}
+}
+
+// keep takes the directory offline when it fails, and opens the next one, until ctx ends.
+func (s *slot) keep(ctx context.Context) {
+	ticker := time.NewTicker(CheckInterval)
+	defer ticker.Stop()
+	for {
+		var failed <-chan struct{}
+		var retry <-chan time.Time
+		d := s.disk.Load()
+		if d != nil {
+			failed = d.guard.Detached()
+		} else {
+			retry = ticker.C
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-failed:
+			s.takeOffline(ctx, d)
+		case <-retry:
+			if time.Since(s.failedAt) >= s.pause && s.open(ctx, s.mayFormat()) == nil {
+				s.announce(ctx)
+			}
+		case r := <-s.requests:
+			r.result <- s.replace(ctx, r.validateOnly)
+		}
+	}
+}
+
+func (s *slot) takeOffline(ctx context.Context, d *disk) {
+	m, cause := s.m, d.guard.Err()
+	m.o.Logger.Error("data directory failed; its replicas are offline", "data_dir", s.path, "logs", len(d.logs.Logs()), "error", cause,
+		"advice", s.advice())
+	s.why.Store(&cause)
+	m.o.Replicas.DirectoriesChanged()
+	chans.Signal(m.changed)
+	_ = d.close(ctx) // it fails only for a directory that is online
+	m.set.Remove(d.logs)
+	s.disk.Store(nil)
+	d.release()
+	s.backOff()
+	if err := m.checkAnyOnline(); err != nil {
+		m.o.Fail(err)
+	}
+}
+
+func (s *slot) backOff() {
+	if time.Since(s.failedAt) > 2*lastReturn {
+		s.pause = 0
+	}
+	s.pause, s.failedAt = min(max(2*s.pause, firstReturn), lastReturn), time.Now()
+}
+
+// announce tells the other components of a directory that was opened while the node runs.
+func (s *slot) announce(ctx context.Context) {
+	m, d := s.m, s.disk.Load()
+	m.o.Logger.Info("data directory is online", "data_dir", s.path, "directory_id", metadata.FormatID(d.id), "logs", len(d.logs.Logs()))
+	if err := m.o.Replicas.DirectoryAdded(ctx, d.logs); err != nil && ctx.Err() == nil {
+		m.o.Logger.Warn("cannot remove obsolete logs; the next start retries", "data_dir", s.path, "error", err)
+	}
+	m.o.Opened(d.logs)
+	chans.Signal(m.changed)
+}
+
+// mayFormat reports whether an empty path may become a new directory without an operator's request.
+func (s *slot) mayFormat() bool {
+	m := s.m
+	if len(m.members.missingAt(s.path)) > 0 && !m.o.Config().ReplaceDiskAuto {
+		return false
+	}
+	return m.o.Image().HasDirectories()
+}
+
+// replace formats the path at an operator's request.
+func (s *slot) replace(ctx context.Context, validateOnly bool) error {
+	if s.disk.Load() != nil {
+		return nil // another directory has taken the path
+	}
+	if validateOnly {
+		d, err := s.begin()
+		if err != nil {
+			return err
+		}
+		defer d.release()
+		return s.checkEmpty(d)
+	}
+	err := s.open(ctx, true)
+	if err == nil {
+		s.announce(ctx)
+	}
+	return err
+}
+
+// begin starts an attempt to use the path.
+func (s *slot) begin() (*disk, error) {
+	if s.last != nil && !s.last.Idle() {
+		return nil, errStalled
+	}
+	d := newSecondary(s.m, s.path)
+	s.last = d.guard
+	return d, nil
+}
+
+// open opens the directory at the path and recovers its logs. With format, an empty path becomes a new directory.
+func (s *slot) open(ctx context.Context, format bool) error {
+	d, err := s.begin()
+	if err != nil {
+		return err // the cause of the stall remains the reason
+	}
+	if err = s.claim(d, format); err == nil {
+		if err = s.recover(ctx, d); err != nil {
+			s.backOff()
+		}
+	}
+	if err != nil {
+		d.release()
+		if before := *s.why.Swap(&err); before.Error() != err.Error() && ctx.Err() == nil && (s.m.epoch.Load() > 0 || !errors.Is(err, errNoLevel)) {
+			s.m.o.Logger.Error("data directory is offline", "data_dir", s.path, "error", err, "advice", s.advice())
+		}
+		return err
+	}
+	s.m.set.Add(d.logs)
+	d.startServing()
+	s.disk.Store(d)
+	return nil
+}
+
+// claim identifies and locks the directory at the path.
+func (s *slot) claim(d *disk, format bool) error {
+	m := s.m
+	meta, err := d.loadMeta()
+	switch {
+	case errors.Is(err, datadir.ErrNoMeta) && format:
+		return s.format(d)
+	case errors.Is(err, datadir.ErrNoMeta) && len(m.members.missingAt(s.path)) > 0:
+		return errEmpty
+	case errors.Is(err, datadir.ErrNoMeta):
+		return errNoLevel
+	case errors.Is(err, datadir.ErrIdentity), errors.Is(err, datadir.ErrExporting):
+		if kafka := datadir.CheckNotKafka(d.fs, s.path); kafka != nil {
+			return fmt.Errorf("%w: %w", errForeign, kafka)
+		}
+		return err
+	case err != nil:
+		return err
+	}
+	if err := errors.Join(datadir.CheckNotKafka(d.fs, s.path), m.o.Primary.Owns(meta)); err != nil {
+		return fmt.Errorf("%w: %w", errForeign, err)
+	}
+	d.id = meta.DirectoryID
+	if err := m.checkReturn(d.id); err != nil {
+		return err
+	}
+	d.guard.Require(datadir.MetaPath(s.path))
+	if d.lock, err = datadir.Lock(d.fs, s.path); err != nil {
+		return err
+	}
+	return m.members.found(d.id, s.path, s.mounted(d))
+}
+
+// checkEmpty returns an error unless the path can be formatted.
+func (s *slot) checkEmpty(d *disk) error {
+	if _, err := d.loadMeta(); !errors.Is(err, datadir.ErrNoMeta) {
+		return errors.Join(errors.New("the directory is not empty, or cannot be read"), err)
+	}
+	if err := datadir.CheckNotKafka(d.fs, s.path); err != nil {
+		return fmt.Errorf("%w: %w", errForeign, err)
+	}
+	for _, missing := range s.m.members.missingAt(s.path) {
+		if missing.Mounted && !s.mounted(d) {
+			return fmt.Errorf("%w: the path is on the root file system, and the old directory was not", errEmpty)
+		}
+	}
+	return nil
+}
+
+// format makes an empty path a new directory.
+func (s *slot) format(d *disk) (err error) {
+	m := s.m
+	if err := s.checkEmpty(d); err != nil {
+		return err
+	}
+	if err := vfs.MkdirAllDurable(d.fs, s.path); err != nil {
+		return err
+	}
+	if d.lock, err = datadir.Lock(d.fs, s.path); err != nil {
+		return err
+	}
+	rand.Read(d.id[:])
+	if err := s.writeMeta(d); err != nil {
+		return err
+	}
+	d.guard.Require(datadir.MetaPath(s.path))
+	m.o.Logger.Info("formatted data directory", "data_dir", s.path, "directory_id", metadata.FormatID(d.id))
+	return m.members.found(d.id, s.path, s.mounted(d))
+}
+
+// writeMeta writes meta.properties, unless it is current. The cluster ID is unknown until the node has registered,
+// and changes in a clone of the cluster.
+func (s *slot) writeMeta(d *disk) error {
+	m := s.m
+	want := &datadir.Meta{NodeID: m.node, ClusterID: m.o.Image().ClusterID(), DirectoryID: d.id, Owner: m.primary.id}
+	if meta, err := d.loadMeta(); err == nil && meta.ClusterID == want.ClusterID && meta.Owner == want.Owner {
+		return nil
+	}
+	return datadir.SaveMeta(d.fs, s.path, want)
+}
+
+// mounted reports whether the path, or its closest existing parent, is on another file system than the root.
+func (s *slot) mounted(d *disk) bool {
+	root, err := d.fs.Stat(string(filepath.Separator))
+	if err != nil {
+		return false
+	}
+	for path := datadir.Absolute(s.path); path != filepath.Dir(path); path = filepath.Dir(path) {
+		if info, err := d.fs.Stat(path); err == nil {
+			return info.ID.Device != root.ID.Device
+		}
+	}
+	return false
+}
+
+// recover opens the logs of a claimed directory.
+func (s *slot) recover(ctx context.Context, d *disk) error {
+	m, epoch := s.m, s.m.epoch.Load()
+	d.reserve = datadir.OpenReserve(d.fs, s.path, m.o.Storage.Logger)
+	registration, err := datadir.LoadRegistration(d.fs, s.path)
+	if err != nil {
+		return err
+	}
+	_, clean, err := datadir.LoadCleanShutdown(d.fs, s.path)
+	if err != nil {
+		return err
+	}
+	d.registered, d.clean = registration.Epoch, clean && epoch == 0 // a log that returns later proves nothing by being intact
+	if err := datadir.RemoveCleanShutdown(d.fs, s.path); err != nil {
+		return err
+	}
+	if err := d.open(false); err != nil {
+		return err
+	}
+	d.check(true)
+	d.startWatching()
+	if err = d.logs.Recover(ctx); err == nil && epoch > 0 {
+		d.noteEpoch(epoch)
+		d.logs.SetCordoned(m.cordoned(s.path))
+		if err = s.writeMeta(d); vfs.OutOfSpace(err) {
+			err = nil
+		}
+	}
+	if failure := d.guard.Err(); failure != nil {
+		err = failure
+	}
+	if err != nil {
+		d.guard.Detach(err)
+		_ = d.close(ctx) // it fails only for a directory that is online
+	}
+	return err
+}
+
+// advice returns the remedy for a path without a usable directory.
+func (s *slot) advice() string {
+	switch cause := s.cause(); {
+	case errors.Is(cause, errNoLevel):
+		return "upgrade all nodes, then run 'chronik-server cluster upgrade'"
+	case errors.Is(cause, errForeign):
+		return "mount the right disk"
+	case s.disk.Load() == nil && len(s.m.members.missingAt(s.path)) == 0:
+		return "check the disk and the permissions of the directory"
+	}
+	return fmt.Sprintf("repair or mount the disk, and it returns by itself; after mounting an empty one, run 'chronik-server node replace-disk %d %s'",
+		s.m.node, datadir.Absolute(s.path))
+}

@@ -1,0 +1,57 @@
+package metadata
+
+import (
+	"slices"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// DirectoryState is the state of the disk of one data directory.
+type DirectoryState struct {
+	ID      ID
+	Storage clusterv1.Storage
+}
+
+// HasDirectories reports whether the cluster has reached LevelDirectories.
+func (i *Image) HasDirectories() bool { return i.FeatureLevel(StorageVersion) >= LevelDirectories }
+
+// HasSeveralDirectories reports whether the broker has registered as a node with several data directories.
+func (b *Broker) HasSeveralDirectories() bool { return b.MetadataDirectory != ID{} }
+
+// Identity returns the directory that has the node's identity, or zero if that is unknown.
+func (b *Broker) Identity() ID {
+	if len(b.Directories) == 1 {
+		return b.Directories[0]
+	}
+	return b.MetadataDirectory
+}
+
+// storageAt returns the state of the disk of one directory, apart from Broker.Storage.
+func (b *Broker) storageAt(dir ID) clusterv1.Storage {
+	if i := slices.IndexFunc(b.Impaired, func(s DirectoryState) bool { return s.ID == dir }); i >= 0 {
+		return b.Impaired[i].Storage
+	}
+	return clusterv1.Storage_STORAGE_UNSPECIFIED
+}
+
+// SoundFor is Sound for the disk with the broker's replica of a partition.
+func (b *Broker) SoundFor(p *Partition) bool {
+	dir, _ := p.Directory(b.ID)
+	return b.Sound() && b.storageAt(dir) == clusterv1.Storage_STORAGE_UNSPECIFIED
+}
+
+// KeepsUpAt is KeepsUp for the disk of one directory.
+func (b *Broker) KeepsUpAt(dir ID) bool { return b.KeepsUp() && keepsUp(b.storageAt(dir)) }
+
+func keepsUp(s clusterv1.Storage) bool {
+	return s != clusterv1.Storage_STORAGE_SUSPECT && s != clusterv1.Storage_STORAGE_FULL
+}
+
+// LastCopy reports whether no other broker is known to have every committed record of the partition.
+func (p *Partition) LastCopy(broker int32) bool {
+	complete := slices.Concat(p.ISR, p.ELR)
+	if len(complete) == 0 {
+		complete = p.LastKnownELR
+	}
+	return !slices.ContainsFunc(complete, func(b int32) bool { return b != broker })
+}

@@ -1,0 +1,153 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/cluster"
+	decisions "github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/logdirs"
+	"github.com/chronik-stream/chronik/internal/logdirs/moves"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// claimDirectories locks the metadata directory, and checks that the other directories belong to it.
+func (n *Node) claimDirectories() (err error) {
+	path, secondaries := n.layout.Metadata, n.layout.Secondaries()
+	if n.layout.Found[path] == nil && len(secondaries) > 0 && !n.cfg.ReplaceDisk && !n.cfg.ReplaceDiskAuto {
+		if _, err := datadir.LoadMeta(n.env.FS, path); err != nil { // an import may have written it since
+			return mistake{fmt.Errorf("%s has logs of this node, but its metadata directory is missing (%w); mount that disk or, if it is "+
+				"permanently lost, start the node with --replace-disk", secondaries[0], err)}
+		}
+	}
+	if n.dir, err = claimDirectory(n.env.FS, path, n.cfg.NodeID); err != nil {
+		return err
+	}
+	for _, path := range secondaries {
+		if err := n.ownsDirectory(n.layout.Found[path]); err != nil {
+			return mistake{fmt.Errorf("cannot use the data directory %s: %w; mount the right disk, or remove the path from log.dirs", path, err)}
+		}
+	}
+	return nil
+}
+
+// ownsDirectory returns an error unless a secondary directory belongs to this node. After the loss of the metadata
+// directory, the cluster is unknown until the node has joined it; saveIdentity checks it then.
+func (n *Node) ownsDirectory(meta *datadir.Meta) error {
+	own := n.dir.identity()
+	switch {
+	case !meta.Secondary():
+		return fmt.Errorf("it is the metadata directory of node %d", meta.NodeID)
+	case meta.NodeID != n.cfg.NodeID:
+		return fmt.Errorf("it belongs to node %d, but this is node %d", meta.NodeID, n.cfg.NodeID)
+	case meta.Owner == n.dir.id, own.ClusterID == "":
+		return nil
+	}
+	return sameCluster(meta, own)
+}
+
+func sameCluster(meta *datadir.Meta, own cluster.Identity) error {
+	if meta.ClusterID != "" && meta.ClusterID != own.ClusterID && !slices.Contains(own.ForkedFrom, meta.ClusterID) {
+		return fmt.Errorf("it belongs to cluster %s, but this is cluster %s", meta.ClusterID, own.ClusterID)
+	}
+	return nil
+}
+
+// saveIdentity keeps a new metadata directory from taking the node's logs into another cluster, which would delete
+// them.
+func (n *Node) saveIdentity(id cluster.Identity) error {
+	for _, path := range n.layout.Secondaries() {
+		if meta := n.layout.Found[path]; meta.Owner != n.dir.id {
+			if err := sameCluster(meta, id); err != nil {
+				return fmt.Errorf("cannot use the data directory %s: %w; mount the node's metadata directory, or empty this one", path, err)
+			}
+		}
+	}
+	return n.dir.saveIdentity(id)
+}
+
+// keptDirectories returns the IDs of the secondary directories that were found at startup.
+func (n *Node) keptDirectories() (ids [][]byte) {
+	for _, path := range n.layout.Secondaries() {
+		ids = append(ids, n.layout.Found[path].DirectoryID[:])
+	}
+	return ids
+}
+
+// noteEpoch records the broker epoch in all directories.
+func (n *Node) noteEpoch(epoch int64) error {
+	n.dirs.NoteEpoch(epoch)
+	return n.notes.registered(epoch)
+}
+
+// buildDirectories creates the manager of the data directories, and the mover.
+func (n *Node) buildDirectories(options storage.DirectoryOptions) (err error) {
+	n.dirs, err = logdirs.New(logdirs.Options{
+		FS: n.env.unwatchedFS, Layout: n.layout, Config: n.live.Config, Storage: options, Replicas: n.replicas,
+		Primary:    logdirs.Primary{Path: n.dir.path, ID: n.dir.id, Watch: n.watch, Reserve: n.reserve, Clean: n.dir.clean, Owns: n.ownsDirectory},
+		NoCopyRoom: func(reserve int64) error { return mirror.NoRoomError{Node: n.cfg.NodeID, Reserve: reserve} },
+		Image:      n.cluster.Image, Submit: n.submit, Fail: n.storageFailed,
+		Opened: func(dir *storage.Directory) { n.mover.Resume(dir) },
+		Logger: n.log, Registerer: n.env.Registry,
+	})
+	if err != nil {
+		return err
+	}
+	n.storage = n.dirs.Set()
+	n.replicas.Open(n.storage)
+	var static *bool
+	if n.cfg.Given("cluster.balance.auto") {
+		static = &n.cfg.AutoBalance
+	}
+	n.mover = moves.New(moves.Options{
+		NodeID: n.cfg.NodeID, Replicas: n.replicas, Drained: n.dirs.Drained, Logger: n.loggers.Logger("storage"),
+		Rate:    func() int64 { return n.live.Config().LogDirMoveRate },
+		Balance: func() bool { return decisions.AutoBalance(n.cluster.Image(), static) },
+	})
+	return nil
+}
+
+// runReplicas runs the replicas. With several directories, it waits until the new ones are formatted, because a
+// restore or a reassignment may already have given the node all its replicas.
+func (n *Node) runReplicas(ctx context.Context) error {
+	if n.storage.Several() {
+		select {
+		case <-n.life.placeable:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return n.replicas.Run(ctx)
+}
+
+// assignDirectories reports to the controller that the logs of new partitions are durable in their directories. If such
+// a log is missing later, the replica counts as lost.
+func (n *Node) assignDirectories(ctx context.Context, created []replica.Created) error {
+	_, err := n.submitAssignments(ctx, created, false)
+	return err
+}
+
+// assignMoved reports the directory of a paused log, and returns the metadata index of the result.
+func (n *Node) assignMoved(ctx context.Context, moved replica.Created) (uint64, error) {
+	answer, err := n.submitAssignments(ctx, []replica.Created{moved}, true)
+	return answer.GetIndex(), err
+}
+
+func (n *Node) submitAssignments(ctx context.Context, list []replica.Created, paused bool) (*clusterv1.Answer, error) {
+	b := n.cluster.Image().Broker(n.cfg.NodeID)
+	if b == nil {
+		return nil, errNotRegistered
+	}
+	cmd := &clusterv1.AssignDirectories{BrokerId: b.ID, BrokerEpoch: b.Epoch}
+	for _, c := range list {
+		cmd.Assignments = append(cmd.Assignments, &clusterv1.AssignDirectories_Assignment{
+			TopicId: c.TopicID[:], Partition: c.Partition, DirectoryId: c.Directory[:], Paused: paused,
+		})
+	}
+	return n.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AssignDirectories{AssignDirectories: cmd}})
+}

@@ -1,0 +1,126 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// A move to another data directory ends with a short pause. The replica stops serving, its log is closed, and the
+// copy is completed. Both directories then have the same records, so the metadata alone decides which one remains,
+// also after a crash. The replica continues in a new leader epoch, so that nothing keeps using the closed log.
+
+// ErrNotMovable means that a replica cannot be paused now, for example because its log is being opened.
+var ErrNotMovable = errors.New("replica: the replica cannot be moved now")
+
+// pause is the state of a paused replica. Partition.mu guards it.
+type pause struct {
+	epoch    int32 // the leader epoch in which the log was closed
+	reported bool  // the image has the controller's decision
+}
+
+// MovableLog returns the partition's log if it is in service, and in the directory that the metadata names.
+func (p *Partition) MovableLog() *storage.Log {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.movableLogLocked()
+}
+
+func (p *Partition) movableLogLocked() *storage.Log {
+	v := p.view.Load()
+	if p.log == nil || p.released || p.failed != nil || p.corrupt != nil || p.want.deleted || v.err == ErrOpening ||
+		!v.access.ServesReads() || p.log.Err() != nil || p.log.Directory().ID() != p.want.directory {
+		return nil
+	}
+	return p.log
+}
+
+// FinishMove completes a move whose copy of a log has nearly caught up, and returns when the controller has
+// decided. Unless it returns nil, the replica probably stays where it was.
+func (m *Manager) FinishMove(ctx context.Context, p *Partition, log *storage.Log, move *storage.Move) error {
+	if !m.opts.Lease() { // without a controller, the pause would not end
+		return ErrNotMovable
+	}
+	var paused *pause
+	if err := m.onRun(ctx, func() { paused = p.pause(log) }); err != nil {
+		return err
+	}
+	if paused == nil {
+		return ErrNotMovable
+	}
+	result := Created{Topic: p.Topic, TopicID: p.TopicID, Partition: p.Index, Directory: move.Destination().ID()}
+	_, failure := move.Finish(ctx, log)
+	if failure != nil {
+		result.Directory = log.Directory().ID()
+	}
+	if err := m.reportMove(ctx, result); err != nil {
+		return err
+	}
+	if err := m.onRun(ctx, func() { m.resume(p, paused) }); err != nil {
+		return err
+	}
+	return failure
+}
+
+// pause stops the use of a log. It returns nil if that is no longer the partition's movable log.
+func (p *Partition) pause(log *storage.Log) *pause {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m := p.manager
+	m.mu.Lock()
+	_, unreported := m.unreported[p] // a repeated report would name the old directory
+	m.mu.Unlock()
+	if unreported || p.movableLogLocked() != log {
+		return nil
+	}
+	p.move, p.released = &pause{epoch: p.want.epoch}, true
+	if v := *p.view.Load(); v.err == nil {
+		v.err = ErrOpening
+		p.showLocked(&v)
+	}
+	return p.move
+}
+
+// reportMove returns when the partitions have the controller's decision. It fails only if ctx ends.
+func (m *Manager) reportMove(ctx context.Context, result Created) error {
+	index, err := m.opts.Moved(ctx, result)
+	for began := time.Now(); err != nil; index, err = m.opts.Moved(ctx, result) {
+		if clock.Sleep(ctx, reportPause/10) != nil {
+			return context.Cause(ctx)
+		}
+		m.opts.Logger.Warn("replica is paused until the controller accepts its directory; retrying",
+			"topic", result.Topic, "partition", result.Partition, "error", err, "waited", time.Since(began).Round(time.Second))
+	}
+	for {
+		changed := m.starts.changed()
+		if m.applied.Load() >= index {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// resume ends a pause. It runs on Run's goroutine.
+func (m *Manager) resume(p *Partition, paused *pause) {
+	p.mu.Lock()
+	paused.reported = true
+	deleted := p.want.deleted
+	p.mu.Unlock()
+	switch {
+	case !deleted:
+		m.reconcile(p)
+	case !m.assigned(m.img.Load(), p.LocalLog().ID()): // the copy was not there yet when the log was deleted
+		for _, log := range m.dirs.Copies(p.Topic, p.Index) {
+			if log.ID().TopicID == p.TopicID && !m.retain(m.img.Load(), log) {
+				m.deleteLog(log)
+			}
+		}
+	}
+}

@@ -1,0 +1,211 @@
+package storage
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+// A log moves to another data directory as a copy of its files, so it keeps its segments, producer state and
+// modification times. The copy grows in a staging directory of the destination, whose existence also records that
+// the move was requested. docs/development/formats/data-directory.md has the steps.
+
+const (
+	moveDirSuffix = "-move"
+	stagedLogName = "log" // the subdirectory with the copy
+)
+
+// MoveID identifies the log of a move. The name of a staging directory may have only a part of the topic's name.
+type MoveID struct {
+	TopicID   [16]byte
+	Partition int32
+}
+
+// MoveID returns the ID of the log's moves.
+func (id LogID) MoveID() MoveID { return MoveID{id.TopicID, id.Partition} }
+
+// parseMoveName returns the ID in the name of a staging directory.
+func parseMoveName(name string) (id MoveID, ok bool) {
+	head, ok := strings.CutSuffix(name, moveDirSuffix)
+	dot := strings.LastIndexByte(head, '.')
+	if !ok || dot < 0 {
+		return id, false
+	}
+	raw, err := hex.DecodeString(head[dot+1:])
+	_, id.Partition, ok = datadir.ParseLogName(head[:dot])
+	copy(id.TopicID[:], raw)
+	return id, ok && err == nil && len(raw) == len(id.TopicID)
+}
+
+// IsMove reports whether an entry of a data directory belongs to an unfinished or canceled move. It is never the
+// only copy of a log.
+func IsMove(name string) bool {
+	_, ok := parseMoveName(strings.TrimSuffix(name, tmpSuffix))
+	return ok
+}
+
+// Move is a move of a log into a directory. Its methods must not be called concurrently.
+type Move struct {
+	ID   MoveID
+	to   *Directory
+	path string // the staging directory
+
+	from   *Log                      // the log that copied describes
+	copied map[string]*copiedSegment // by file name
+	buffer []byte
+}
+
+// BeginMove durably records that a log is to move into the directory.
+func (d *Directory) BeginMove(id LogID) (*Move, error) {
+	name := removedPrefix(id, moveDirSuffix+tmpSuffix) + "." + hex.EncodeToString(id.TopicID[:]) + moveDirSuffix
+	m := &Move{ID: id.MoveID(), to: d, path: filepath.Join(d.path, name)}
+	err := d.fs.Mkdir(m.path)
+	if err == nil || errors.Is(err, fs.ErrExist) {
+		err = d.fs.SyncDir(d.path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: start to move log %s to %s: %w", ErrStorage, id, d.path, err)
+	}
+	return m, nil
+}
+
+// Moves returns the moves into the directory that have not ended, and removes the files of those that have.
+func (d *Directory) Moves() (moves []*Move, err error) {
+	infos, err := d.fs.ReadDir(d.path)
+	for _, info := range infos {
+		path := filepath.Join(d.path, info.Name)
+		if id, ok := parseMoveName(info.Name); ok {
+			moves = append(moves, &Move{ID: id, to: d, path: path})
+		} else if IsMove(info.Name) {
+			err = errors.Join(err, d.fs.RemoveAll(path))
+		}
+	}
+	return moves, err
+}
+
+// Destination returns the directory into which the log moves.
+func (m *Move) Destination() *Directory { return m.to }
+
+// End durably ends a finished or canceled move, and removes the staging directory.
+func (m *Move) End() error {
+	d, ended := m.to, m.path+tmpSuffix
+	defer d.reserve.ReportFreed()
+	err := d.fs.RemoveAll(ended)
+	if err == nil {
+		err = d.reserve.Room(func() error { return d.fs.Rename(m.path, ended) })
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = d.fs.SyncDir(d.path)
+	}
+	if err == nil {
+		err = d.fs.RemoveAll(ended)
+	}
+	return err
+}
+
+// Finish closes the log, copies the rest of its files, and returns the copy as a durable log of the destination.
+// The original stays in its directory, closed, even after an error. The caller decides which of the two remains: it
+// deletes one, and calls Reopen if it keeps the original.
+func (m *Move) Finish(ctx context.Context, l *Log) (*Log, error) {
+	l.mu.Lock()
+	l.mu.stopped, l.mu.flush.writeBack = true, true
+	l.mu.Unlock()
+	c := &l.dir.committer
+	c.round.Lock()
+	c.add(l)
+	c.doRound()
+	c.round.Unlock()
+	_ = l.checkpoint() // it only shortens the recovery of the copy
+
+	l.maint.Lock()
+	defer l.maint.Unlock()
+	err := l.Err()
+	l.shut()
+	if err == nil {
+		_, err = m.copyFiles(ctx, l, true, func(int) error { return nil })
+	}
+	if err != nil {
+		return nil, err
+	}
+	moved, err := m.install(l)
+	if err != nil {
+		return nil, fmt.Errorf("%w: open the copy of log %s in %s: %w", ErrStorage, l.id, m.to.path, err)
+	}
+	return moved, nil
+}
+
+// install renames the complete copy of a closed log into place, and recovers it with the original's recovery point.
+func (m *Move) install(old *Log) (*Log, error) {
+	d, id := m.to, old.id
+	if d.Log(id.Topic, id.Partition) != nil {
+		return nil, ErrExists
+	}
+	l := newLog(d, id, filepath.Join(d.path, id.String()), old.Options())
+	l.importedEnd = old.importedEnd
+	l.cleaning.point.Store(old.cleaning.point.Load())
+	l.cleaning.reach.Store(old.cleaning.reach.Load())
+	l.cleaning.holes.Store(old.cleaning.holes.Load())
+	if err := m.takeName(l); err != nil {
+		return nil, err
+	}
+	opened, err := d.open(&recovery{log: l, entry: old.checkpointEntry(), known: true, flushed: old.End()}, false)
+	if !opened {
+		return nil, errors.Join(errors.New("the copy is not a log"), err)
+	}
+	l.replicated.Store(old.replicated.Load())
+	l.SetRetentionBound(old.RetentionBound())
+	l.cleaning.purged.Store(old.cleaning.purged.Load())
+	l.cleaning.inherited.Store(old.cleaning.inherited.Load())
+	if !d.register(l) {
+		l.shut()
+		return nil, ErrExists
+	}
+	if err == nil && l.End() != old.End() {
+		err = fmt.Errorf("it ends at offset %d instead of %d", l.End(), old.End())
+	}
+	for _, f := range d.offsetFiles() {
+		if err == nil {
+			err = f.save()
+		}
+	}
+	if err == nil {
+		err = d.checkpoints.save(true)
+	}
+	if err != nil {
+		return nil, errors.Join(err, d.Discard(l))
+	}
+	return l, nil
+}
+
+// takeName clears what the destination knows of an earlier log with the name, and renames the copy.
+func (m *Move) takeName(l *Log) error {
+	d := m.to
+	if err := d.forgetEarlier(l.id); err != nil {
+		return err
+	}
+	if err := errors.Join(d.flushed.begin(l), d.forgetWAL(l.id)); err != nil {
+		return err
+	}
+	taken, err := vfs.Exists(d.fs, l.dirPath())
+	if taken {
+		err = d.setNameFree(l.id)
+	}
+	if err != nil {
+		return err
+	}
+	m.from = nil
+	if err := d.fs.Rename(filepath.Join(m.path, stagedLogName), l.dirPath()); err != nil {
+		return err
+	}
+	return errors.Join(d.fs.SyncDir(d.path), d.fs.SyncDir(m.path))
+}

@@ -1,0 +1,200 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+)
+
+const (
+	// moveChunk is the size of a read and a write of a move. After moveSyncBytes, the copy is synced, so that no
+	// sync delays the flushes of other logs for long.
+	moveChunk     = 256 << 10
+	moveSyncBytes = 4 << 20
+	// settledAge is the age from which a modification time is sure to change with the next write, even on a file
+	// system with coarse timestamps.
+	settledAge = 2 * time.Second
+)
+
+// copiedSegment is how much of a segment's file a move has copied. Those bytes stay the same until the log is
+// truncated, or another segment replaces this one.
+type copiedSegment struct {
+	segment     *logSegment
+	truncations uint64
+	bytes       int64
+}
+
+// Copy copies what has changed in a log since the last call, and returns how many bytes of records that were. It
+// calls pace after each part. A complete file of the copy gets the modification time of its original, so a move
+// that resumes after a crash skips it.
+func (m *Move) Copy(ctx context.Context, l *Log, pace func(bytes int) error) (int64, error) {
+	if err := l.Err(); err != nil {
+		return 0, err
+	}
+	return m.copyFiles(ctx, l, false, pace)
+}
+
+// movePass is one comparison of a log with its copy.
+type movePass struct {
+	*Move
+	ctx     context.Context
+	final   bool // the log is closed
+	pace    func(bytes int) error
+	staged  map[string]vfs.FileInfo
+	records int64
+}
+
+func (m *Move) copyFiles(ctx context.Context, l *Log, final bool, pace func(int) error) (int64, error) {
+	if m.from != l {
+		m.from, m.copied = l, map[string]*copiedSegment{}
+	}
+	m.buffer = make([]byte, moveChunk)
+	defer func() { m.buffer = nil }() // thousands of moves may be waiting
+	p := &movePass{Move: m, ctx: ctx, final: final, pace: pace, staged: map[string]vfs.FileInfo{}}
+	if err := p.run(); err != nil {
+		m.from = nil // a failed write or sync may have lost bytes that count as copied
+		return p.records, fmt.Errorf("copy log %s to %s: %w", l.id, m.to.path, err)
+	}
+	return p.records, nil
+}
+
+func (p *movePass) stagedPath(name string) string { return filepath.Join(p.path, stagedLogName, name) }
+
+func (p *movePass) run() error {
+	fsys := p.to.fs
+	if err := fsys.Mkdir(p.stagedPath("")); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	originals, err := p.from.dir.fs.ReadDir(p.from.dirPath())
+	if err != nil {
+		return err
+	}
+	originals = slices.DeleteFunc(originals, func(f vfs.FileInfo) bool {
+		return f.IsDir || f.Special || slices.Contains([]string{tmpSuffix, deletedSuffix, cleanedSuffix, swapSuffix}, filepath.Ext(f.Name))
+	})
+	staged, err := fsys.ReadDir(p.stagedPath(""))
+	if err != nil {
+		return err
+	}
+	for _, f := range staged {
+		if _, kept := slices.BinarySearchFunc(originals, f.Name, func(o vfs.FileInfo, name string) int { return cmp.Compare(o.Name, name) }); kept {
+			p.staged[f.Name] = f
+		} else if err := p.remove(f.Name); err != nil {
+			return err
+		}
+	}
+	for _, f := range originals {
+		err := p.update(f)
+		if removed := errors.Is(err, fs.ErrNotExist) && !p.final; err != nil && !removed {
+			return err
+		}
+	}
+	return errors.Join(fsys.SyncDir(p.stagedPath("")), fsys.SyncDir(p.path))
+}
+
+func (p *movePass) remove(name string) error {
+	delete(p.copied, name)
+	if err := p.to.fs.Remove(p.stagedPath(name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// update brings the copy of one file up to date. Until the final pass, it skips recently changed files other than
+// segments: they are small, and would be copied again anyway.
+func (p *movePass) update(f vfs.FileInfo) error {
+	staged, exists := p.staged[f.Name]
+	stamped := exists && staged.Size == f.Size && staged.ModTime.Equal(f.ModTime)
+	settled := p.final || time.Since(f.ModTime) >= settledAge
+	base, isSegment := parseOffsetName(f.Name, logSuffix)
+	if !isSegment {
+		if stamped || !settled {
+			return nil
+		}
+		return p.copyRange(f, 0, f.Size, true)
+	}
+	now := &copiedSegment{truncations: p.from.tail.truncations.Load()}
+	segments := *p.from.segments.Load()
+	if now.segment = segments[findSegment(segments, base)]; now.segment.base != base {
+		return p.remove(f.Name) // the file is being added to the log or removed from it
+	}
+	now.bytes, _ = now.segment.extent()
+	now.bytes = min(now.bytes, f.Size)
+	var from int64
+	switch before := p.copied[f.Name]; {
+	case stamped && (before == nil || before.segment == now.segment):
+		p.copied[f.Name] = now
+		return nil
+	case exists && before != nil && before.segment == now.segment && before.truncations == now.truncations:
+		from = min(before.bytes, now.bytes)
+	}
+	delete(p.copied, f.Name)
+	if err := p.copyRange(f, from, now.bytes, settled && (p.final || now.bytes == f.Size)); err != nil {
+		return err
+	}
+	p.copied[f.Name] = now
+	p.records += now.bytes - from
+	return nil
+}
+
+// copyRange durably makes the copy of a file end at the position to, and copies the bytes from the position from on.
+// With stamp, it then sets the modification time.
+func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) error {
+	in, err := p.from.dir.fs.Open(p.from.file(f.Name))
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	name, open := p.stagedPath(f.Name), p.to.fs.OpenReadWrite
+	if from == 0 {
+		if err := p.remove(f.Name); err != nil { // a crash must not leave new bytes under the old modification time
+			return err
+		}
+		open = p.to.fs.Create
+	}
+	out, err := open(name)
+	if err != nil {
+		return err
+	}
+	err = p.transfer(in, out, from, to)
+	if err = errors.Join(err, out.Close()); err == nil && stamp {
+		_ = p.to.fs.SetModTime(name, f.ModTime) // some file systems reject it; the file is then copied again
+	}
+	return err
+}
+
+func (p *movePass) transfer(in, out vfs.File, from, to int64) error {
+	if err := out.Truncate(from); err != nil {
+		return err
+	}
+	for at, synced := from, from; at < to; {
+		part := p.buffer[:min(moveChunk, to-at)]
+		if n, err := in.ReadAt(part, at); n < len(part) {
+			return err
+		}
+		if p.to.lack.Load() != nil || p.to.reserve.Full() {
+			return errDiskFull
+		}
+		if _, err := out.WriteAt(part, at); err != nil {
+			return err
+		}
+		at += int64(len(part))
+		if at-synced >= moveSyncBytes {
+			synced = at
+			if err := out.Datasync(); err != nil {
+				return err
+			}
+		}
+		if err := cmp.Or(p.ctx.Err(), p.pace(len(part))); err != nil {
+			return err
+		}
+	}
+	return out.Datasync()
+}

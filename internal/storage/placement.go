@@ -1,0 +1,94 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"time"
+)
+
+// ErrNoDirectory means that no data directory can take a new log.
+var ErrNoDirectory = errors.New("storage: no data directory is online for a new log")
+
+// A log is expected to grow to at least expectedLogBytes, or to 1/expectedLogShare of a smaller disk.
+const (
+	expectedLogBytes = 1 << 30
+	expectedLogShare = 100
+)
+
+// roomAge is how long placement uses a measurement, so that placing thousands of logs takes linear time.
+const roomAge = time.Second
+
+// placement chooses the directories of new logs.
+type placement struct {
+	mu       ioMutex
+	measured time.Time
+	rooms    map[*Directory]*room
+}
+
+// room is the free space of a directory that its logs are not expected to take.
+type room struct {
+	bytes    int64
+	expected int64 // the expected size of a log
+}
+
+// SetCordoned sets whether new logs avoid the directory.
+func (d *Directory) SetCordoned(cordoned bool) { d.cordoned.Store(cordoned) }
+
+// Cordoned reports whether new logs avoid the directory.
+func (d *Directory) Cordoned() bool { return d.cordoned.Load() }
+
+// MetadataOnly reports whether the directory gets no new logs, because it is not one of log.dirs.
+func (d *Directory) MetadataOnly() bool { return d.metadataOnly }
+
+// LacksSpace reports whether the disk is full or nearly full.
+func (d *Directory) LacksSpace() bool {
+	return d.lack.Load() != nil || d.reserve.Full() || d.reserve.LacksInodes()
+}
+
+// Place returns the directory for a new log: the one with the most room among those that usable accepts. Cordoned,
+// nearly full and blocked directories are the last choice.
+func (s *Directories) Place(usable func(*Directory) bool) (*Directory, error) {
+	if !s.Several() {
+		return s.All()[0], nil
+	}
+	p := &s.placement
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.measured) >= roomAge {
+		p.measured, p.rooms = time.Now(), map[*Directory]*room{}
+	}
+	dirs := slices.DeleteFunc(slices.Clone(s.All()), func(d *Directory) bool { return d.metadataOnly || d.Err() != nil || !usable(d) })
+	if len(dirs) == 0 {
+		return nil, ErrNoDirectory
+	}
+	rank := map[*Directory]int{}
+	for _, d := range dirs {
+		if p.rooms[d] == nil {
+			p.rooms[d] = d.measureRoom()
+		}
+		if d.Cordoned() {
+			rank[d]++
+		}
+		if d.LacksSpace() || d.Blocked() {
+			rank[d] += 2
+		}
+	}
+	best := slices.MinFunc(dirs, func(a, b *Directory) int {
+		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(p.rooms[b].bytes, p.rooms[a].bytes))
+	})
+	p.rooms[best].bytes -= p.rooms[best].expected
+	return best, nil
+}
+
+func (d *Directory) measureRoom() *room {
+	r := &room{expected: expectedLogBytes}
+	if total, free, err := d.Usage(); err == nil && total > 0 {
+		r.bytes, r.expected = int64(min(free, math.MaxInt64)), int64(min(total/expectedLogShare, expectedLogBytes))
+	}
+	for _, l := range d.Logs() {
+		r.bytes -= max(r.expected-l.Size(), 0)
+	}
+	return r
+}

@@ -1,0 +1,289 @@
+package logdirs
+
+import (
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// Only flushes can stall on fake time, because an append holds a mutex.
+const (
+	flushes = vfstest.OpSync | vfstest.OpSyncDir | vfstest.OpSyncVolume
+	writes  = flushes | vfstest.OpWrite | vfstest.OpCreate | vfstest.OpRename | vfstest.OpMkdir
+)
+
+// awaitOutOfSync waits until a node has left the ISRs of exactly some partitions, and they have other leaders.
+func (c *cluster) awaitOutOfSync(n *testcluster.Node, partitions []int32) {
+	c.T.Helper()
+	c.Await("the replicas of the directory have left their ISRs", func() bool {
+		return !slices.ContainsFunc(c.partitions(), func(p *metadata.Partition) bool {
+			return p.Leader == metadata.NoLeader || slices.Contains(p.ISR, n.ID) == slices.Contains(partitions, p.Index)
+		})
+	})
+}
+
+func TestAFailedDiskTakesOnlyItsReplicasOffline(t *testing.T) {
+	for name, fail := range map[string]func(*testcluster.Drive){
+		"errors":    func(d *testcluster.Drive) { d.Faults().Inject(vfstest.Rule{Err: syscall.EIO}) },
+		"read-only": func(d *testcluster.Drive) { d.Faults().Inject(vfstest.Rule{Ops: writes, Err: syscall.EROFS}) },
+		"frozen":    func(d *testcluster.Drive) { d.Faults().Inject(vfstest.Rule{Ops: flushes, Stall: true}) },
+		"unmounted": (*testcluster.Drive).Unmount,
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Nodes: 3}, 9)
+				n := c.Nodes[1]
+				drive, affected, before := n.Drive(disk1), c.in(n, disk1, false), c.partitions()
+				if len(affected) != 3 {
+					t.Fatalf("%s has the partitions %v, want a third of them", disk1, affected)
+				}
+				stop := c.load()
+				time.Sleep(time.Second)
+				fail(drive)
+				c.awaitOffline(n, disk1, true)
+				c.awaitOutOfSync(n, affected)
+				for i, p := range c.partitions() {
+					if !slices.Contains(affected, p.Index) && p.LeaderEpoch != before[i].LeaderEpoch {
+						t.Errorf("partition %d on another disk had an election", i)
+					}
+				}
+				if text := c.problems(n, problem.Logs); !strings.Contains(text, "node replace-disk 2 /disk1") {
+					t.Errorf("the problems lack the remedy: %s", text)
+				}
+				time.Sleep(7 * time.Second) // longer than the first attempt to open it again
+				if got := len(c.in(n, disk0, false)) + len(c.in(n, disk2, false)); got != 6 {
+					t.Errorf("the other directories have %d replicas, want 6", got)
+				}
+				if files, _ := n.Files().ReadDir(disk1); len(files) > 0 {
+					t.Errorf("the mount point has files: %v", files)
+				}
+
+				drive.Heal()
+				drive.Mount(disk1)
+				c.awaitOffline(n, disk1, false)
+				c.awaitHealthy()
+				stop()
+				c.verify()
+				if got := c.in(n, disk1, false); !slices.Equal(got, affected) || n.Counter("chronik_replica_logs_renewed_total") > 0 {
+					t.Errorf("%s has %v, want its old logs %v", disk1, got, affected)
+				}
+				c.Must(c.Stop())
+			})
+		})
+	}
+}
+
+func TestReplaceADisk(t *testing.T) {
+	for _, auto := range []string{"false", "true"} {
+		t.Run("auto="+auto, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Nodes: 3, Properties: map[string]string{"replace.disk.auto": auto}}, 6)
+				n := c.Nodes[0]
+				c.write(3, 1)
+				old, affected := n.Drive(disk2), c.in(n, disk2, false)
+				if _, err := c.replaceDisk(n, disk2); err == nil {
+					t.Error("a directory that is online was replaced")
+				}
+				old.Unmount()
+				c.awaitOutOfSync(n, affected)
+				time.Sleep(10 * time.Second)
+				if _, err := c.replaceDisk(n, disk2); err == nil || !strings.Contains(err.Error(), "root file system") {
+					t.Errorf("replacing a bare mount point returned %v", err)
+				}
+				c.write(1, 1)
+
+				fresh := n.NewDrive()
+				fresh.Mount(disk2)
+				if auto == "false" {
+					time.Sleep(5 * time.Second)
+					c.awaitOffline(n, disk2, true)
+					result, err := c.replaceDisk(n, disk2)
+					if err != nil || result.GetReplicas() != 2 || len(result.GetLastCopies()) > 0 {
+						t.Fatalf("replace-disk returned %v, %v", result, err)
+					}
+				}
+				c.awaitOffline(n, disk2, false)
+				c.awaitHealthy()
+				if got := c.in(n, disk2, false); len(got) != 2 {
+					t.Errorf("the new disk has %v, want two partitions", got)
+				}
+				c.verify()
+
+				// The old disk returns as a further directory, with outdated logs.
+				c.Must(n.Stop())
+				old.Mount("/old")
+				n.Properties = map[string]string{"log.dirs": "/old," + disk2 + "," + disk1 + "," + disk0}
+				c.StartAll()
+				c.awaitHealthy()
+				c.verify()
+				if got := c.in(n, "/old", false); len(got) > 0 {
+					t.Errorf("outdated logs are in use: %v", got)
+				}
+			})
+		})
+	}
+}
+
+func TestTheLastCopyWaitsForItsDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 3)
+		n := c.Nodes[0]
+		c.write(3, 1)
+		old, lost := n.Drive(disk1), c.in(n, disk1, false)[0]
+		c.Must(n.Stop())
+		n.NewDrive().Mount(disk1)
+		c.StartAll()
+		c.awaitOffline(n, disk1, true)
+		result, err := c.replaceDisk(n, disk1)
+		if err != nil || len(result.GetLastCopies()) != 1 {
+			t.Fatalf("replace-disk returned %v, %v", result, err)
+		}
+		time.Sleep(5 * time.Second)
+		if p := c.partitions()[lost]; p.Leader != metadata.NoLeader {
+			t.Fatalf("the partition leads without its log: %+v", p)
+		}
+		old.Mount(disk1)
+		c.awaitHealthy()
+		c.write(1, 1)
+		c.verify()
+	})
+}
+
+func TestPathsMayChange(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 6)
+		n := c.Nodes[0]
+		c.write(2, 1)
+		first, second := n.Drive(disk1), n.Drive(disk2)
+		c.Must(n.Stop())
+		first.Mount(disk2)
+		second.Mount(disk1)
+		n.NewDrive().Mount("/new")
+		n.Properties = map[string]string{"log.dirs": "/new," + disk2 + "," + disk0 + "," + disk1}
+		c.StartAll()
+		c.verify()
+		if dirs := c.describe(n); len(dirs) != 4 || dirs.Error() != nil {
+			t.Errorf("the directories are %v", dirs)
+		}
+
+		// The paths are swapped back, and one disk is missing. Its path is not taken for a new directory.
+		c.Must(n.Stop())
+		first.Mount(disk1)
+		c.StartAll()
+		c.awaitOffline(n, disk2, true)
+		c.awaitOffline(n, disk1, false)
+		second.Mount(disk2)
+		c.awaitHealthy()
+		c.verify()
+	})
+}
+
+func TestTheNodeNeedsItsMetadataDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 6)
+		n := c.Nodes[2]
+		c.write(2, 1)
+		kept := c.in(n, disk1, false)
+		n.Disk().Inject(vfstest.Rule{Ops: writes, Err: syscall.EIO})
+		c.awaitExit(n, "the metadata directory /data has failed")
+
+		n.LoseDisk()
+		n.Properties = map[string]string{"replace.disk": "false"}
+		n.Start()
+		c.awaitExit(n, "its metadata directory is missing")
+		n.Properties = nil
+		c.StartAll()
+		c.awaitHealthy()
+		c.verify()
+		if got := c.in(n, disk1, false); slices.ContainsFunc(kept, func(p int32) bool { return !slices.Contains(got, p) }) {
+			t.Errorf("%s has %v, and had %v", disk1, got, kept)
+		}
+	})
+}
+
+func TestANewClusterDoesNotTakeTheLogsOfALostOne(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{"replace.disk.auto": "true"}}, 3)
+		n := c.Nodes[0]
+		c.write(2, 1)
+		c.Must(n.Stop())
+		swap := n.LoseDisk()
+		n.Start()
+		c.awaitExit(n, "belongs to cluster")
+		swap()
+		c.StartAll()
+		c.verify()
+	})
+}
+
+func TestASeparateMetadataDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": disk1 + "," + disk2, "metadata.log.dir": disk0}}, 4)
+		n := c.Nodes[0]
+		c.write(1, 1)
+		if dirs := c.describe(n); len(dirs) != 2 || len(c.in(n, disk1, false)) != 2 || len(c.in(n, disk2, false)) != 2 {
+			t.Errorf("the directories are %v", dirs)
+		}
+		n.Drive(disk1).Unmount()
+		c.awaitOffline(n, disk1, true)
+		n.Drive(disk2).Unmount()
+		c.awaitExit(n, "all data directories have failed")
+	})
+}
+
+func TestNewReplicasAvoidOfflineAndCordonedDirectories(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 3)
+		n := c.Nodes[0]
+		c.setConfig(n, "cordoned.log.dirs", disk0)
+		n.Drive(disk1).Unmount()
+		c.awaitOffline(n, disk1, true)
+		c.CreateTopic("later", 4, 1)
+		c.Produce("later", 3, "x")
+		if got := c.describe(n)[disk2].Topics["later"]; len(got) != 4 {
+			t.Errorf("%s has %v, want all partitions", disk2, got)
+		}
+		c.setConfig(n, "cordoned.log.dirs", disk0+","+disk2)
+		c.AwaitImage("the node is cordoned", func(img *metadata.Image) bool { return img.NodeState(n.ID) == metadata.NodeCordoned })
+		c.setConfig(n, "cordoned.log.dirs", disk2)
+		c.AwaitImage("the node is active", func(img *metadata.Image) bool { return img.NodeState(n.ID) == metadata.NodeActive })
+	})
+}
+
+func TestASlowDiskDelaysNoOtherDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3, Drives: 1}, 6)
+		for _, n := range c.Nodes {
+			c.Must(c.move(n, disk0, 0))
+			c.Must(c.move(n, disk1, 1, 2, 3, 4, 5))
+			c.Await("the moves have finished", func() bool { return slices.Equal(c.in(n, disk0, false), []int32{0}) })
+		}
+		c.awaitHealthy()
+		median := func() time.Duration {
+			var took []time.Duration
+			for range 51 {
+				time.Sleep(7 * time.Millisecond)
+				began := time.Now()
+				c.Produce(orders, 0, "x")
+				took = append(took, time.Since(began))
+			}
+			slices.Sort(took)
+			return took[len(took)/2]
+		}
+		defer c.load()()
+		before := median()
+		for _, n := range c.Nodes {
+			n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 50 * time.Millisecond})
+		}
+		if after := median(); after > before*6/5 {
+			t.Errorf("the median rose from %v to %v", before, after)
+		}
+	})
+}

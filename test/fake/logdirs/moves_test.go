@@ -1,0 +1,195 @@
+package logdirs
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+const moveRate = "replica.alter.log.dirs.io.max.bytes.per.second"
+
+var uncompressed = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
+
+// awaitMoved waits until a directory has exactly some partitions, and no move into it has left files.
+func (c *cluster) awaitMoved(n *testcluster.Node, path string, partitions ...int32) {
+	c.T.Helper()
+	c.Await("the moves have finished", func() bool {
+		files, err := n.Drive(path).Files().ReadDir("/")
+		c.Must(err)
+		return slices.Equal(c.in(n, path, false), partitions) && !slices.ContainsFunc(files, func(f vfs.FileInfo) bool { return storage.IsMove(f.Name) })
+	})
+}
+
+func TestMovesUnderLoad(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 3)
+		stop := c.load()
+		for _, path := range []string{disk1, disk2, disk1} {
+			time.Sleep(time.Second)
+			for _, n := range c.Nodes {
+				c.Must(c.move(n, path, 0, 1, 2))
+			}
+			for _, n := range c.Nodes {
+				c.awaitMoved(n, path, 0, 1, 2)
+			}
+		}
+		stop()
+		c.verify()
+		c.PowerLoss()
+		c.StartAll()
+		c.awaitHealthy()
+		c.verify()
+	})
+}
+
+func TestAMoveIsThrottledCanceledAndResumed(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000000"}, ClientOptions: uncompressed}, 1, "segment.bytes=1048576")
+		n := c.Nodes[0]
+		c.write(16, 500_000)
+		time.Sleep(5 * time.Second)
+		if err := c.move(n, "/other", 0); !errors.Is(err, kerr.LogDirNotFound) {
+			t.Errorf("a move to an unknown directory returned %v", err)
+		}
+		c.setConfig(n, "cordoned.log.dirs", disk1)
+		c.Await("the directory is cordoned", func() bool { return errors.Is(c.move(n, disk1, 0), kerr.InvalidReplicaAssignment) })
+		c.setConfig(n, "cordoned.log.dirs", "")
+		c.Await("the move starts", func() bool { return c.move(n, disk1, 0) == nil })
+		time.Sleep(2 * time.Second)
+		if future := c.describe(n)[disk1].Topics[orders][0]; !future.IsFuture || future.Size < 1_500_000 || future.Size > 3_000_000 || future.OffsetLag == 0 {
+			t.Errorf("after two seconds, the future replica is %+v", future)
+		}
+		c.Must(c.move(n, disk0, 0))
+		c.awaitMoved(n, disk1)
+
+		c.Must(c.move(n, disk2, 0))
+		time.Sleep(6 * time.Second)
+		n.Kill()
+		c.StartAll()
+		began := time.Now()
+		c.awaitMoved(n, disk2, 0)
+		if took := time.Since(began); took > 4*time.Second {
+			t.Errorf("the last quarter of the move took %v", took)
+		}
+		c.verify()
+	})
+}
+
+// Each call that changes a disk during a move is stalled in turn, and the power is cut there.
+func TestPowerLossAtEveryStepOfAMove(t *testing.T) {
+	for _, side := range []string{disk1, disk2} {
+		t.Run(strings.TrimPrefix(side, "/"), func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Rand: rand.New(rand.NewPCG(7, 7))}, 1)
+				n := c.Nodes[0]
+				for step := 1; ; step++ {
+					c.Await("the log is at the source", func() bool { return c.move(n, disk1, 0) == nil })
+					c.awaitMoved(n, disk1, 0)
+					c.awaitMoved(n, disk2)
+					c.write(1, 1)
+					c.Must(c.move(n, disk2, 0))
+					stall := n.Drive(side).Faults().Inject(vfstest.Rule{Ops: writes | vfstest.OpRemove | vfstest.OpTruncate, After: step - 1, Stall: true})
+					select {
+					case <-stall.First():
+					case <-time.After(500 * time.Millisecond):
+						stall.Heal()
+						t.Logf("the move had %d steps", step-1)
+						return
+					}
+					n.PowerLoss()
+					c.StartAll()
+					c.awaitMoved(n, disk2, 0)
+					c.verify()
+				}
+			})
+		})
+	}
+}
+
+func TestADiskFailsAtEveryStepOfAMove(t *testing.T) {
+	for _, side := range []string{disk1, disk2} {
+		t.Run(strings.TrimPrefix(side, "/"), func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Timeout: time.Hour}, 1)
+				n := c.Nodes[0]
+				for step := 1; ; step += 2 {
+					c.Await("the log is at the source", func() bool { return c.move(n, disk1, 0) == nil })
+					c.awaitMoved(n, disk1, 0)
+					c.awaitMoved(n, disk2)
+					c.write(1, 1)
+					c.Must(c.move(n, disk2, 0))
+					fault := n.Drive(side).Faults().Inject(vfstest.Rule{Ops: writes, After: step - 1, Err: syscall.EIO})
+					time.Sleep(500 * time.Millisecond)
+					if fault.Heal(); fault.Fired() == 0 {
+						return
+					}
+					c.Must(n.Stop())
+					c.StartAll()
+					c.write(1, 1)
+					c.verify()
+				}
+			})
+		})
+	}
+}
+
+func TestDrainADirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 6)
+		n := c.Nodes[0]
+		c.write(2, 1)
+		c.setConfig(n, "drained.log.dirs", disk1)
+		c.awaitMoved(n, disk1)
+
+		// The replicas of an offline directory are copied from the other nodes.
+		n.Drive(disk2).Unmount()
+		c.awaitOffline(n, disk2, true)
+		c.setConfig(n, "drained.log.dirs", disk1+","+disk2)
+		c.Await("all replicas are in the last directory", func() bool { return len(c.in(n, disk0, false)) == 6 })
+		c.awaitHealthy()
+
+		c.Must(n.Stop())
+		n.Properties = map[string]string{"log.dirs": disk0}
+		c.StartAll()
+		c.Await("the directories are forgotten", func() bool { return len(c.describe(n)) == 1 })
+		c.awaitHealthy()
+		c.verify()
+	})
+}
+
+func TestMovesRelieveAFillingDisk(t *testing.T) {
+	for _, balance := range []bool{false, true} {
+		t.Run(fmt.Sprint("balance=", balance), func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Capacity: 32 << 20, ClientOptions: append(uncompressed, kgo.RecordRetries(0)), Properties: map[string]string{
+					"log.dirs": disk1 + "," + disk2, "metadata.log.dir": disk0, "cluster.balance.auto": fmt.Sprint(balance),
+				}}, 4)
+				n := c.Nodes[0]
+				c.Must(c.move(n, disk1, 0, 1, 2, 3))
+				c.awaitMoved(n, disk1, 0, 1, 2, 3)
+				for i := range 90 { // 36 MB
+					c.write(1, 100_000)
+					time.Sleep(time.Second)
+					if moved := len(c.in(n, disk2, false)) > 0; i == 30 && moved != balance {
+						t.Errorf("with a third of the disk used, a replica has moved: %t", moved)
+					}
+				}
+				c.awaitMoved(n, disk2, c.in(n, disk2, false)...)
+				c.verify()
+			})
+		})
+	}
+}
