@@ -99,7 +99,11 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 		if len(f.Batches) > 0 {
 			first = f.Batches[0].BaseOffset()
 		}
-		switch act, at := follow(log, &f.Leader, first); {
+		act, at := follow(log, &f.Leader, first)
+		if act == takeRecords && first >= 0 && mayLackStart(log, &f.Leader, f.Batches[0]) {
+			act, at = resetLog, f.Leader.Start
+		}
+		switch {
 		case act != takeRecords:
 			invariant.Sometimes(at < log.End(), "a follower removes records that its leader does not have")
 			invariant.Sometimes(f.Leader.Prefix != nil, "a follower restarts with the state of remote records")

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -122,6 +123,9 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 		if at == start && at > max(log.Start(), a.Start) {
 			return truncate, at // unlike a reset, this keeps the epochs and producer state of the remote records
 		}
+		if at < log.Start() { // after an unclean election, the leader has other records at offsets that this log has deleted
+			return resetLog, a.Start
+		}
 		if begin := max(start, a.Start); at <= begin {
 			// The logs have no record in common. Reset the log instead of truncating it, because the start
 			// offset of either log may lie inside a batch.
@@ -131,7 +135,7 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 	case a.OutOfRange && end < a.Start:
 		return resetLog, a.Start // the leader has deleted the records in between
 	case a.OutOfRange && a.End < start:
-		return resetLog, a.End // after an unclean election, the leader's log ends below this log's start
+		return resetLog, a.Start // after an unclean election, the leader's log ends below this log's start
 	case a.OutOfRange:
 		return truncate, min(end, a.End)
 	case first >= 0 && first < min(end, a.Start) && start < end:
@@ -140,6 +144,14 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 		return resetLog, end
 	}
 	return takeRecords, end
+}
+
+// mayLackStart reports whether an empty log must restart at the leader's start offset before it takes a batch. It has no
+// last record whose epoch would reveal a divergence, so the offsets that it has deleted may have other records at the leader.
+// The high watermark shows that the replica is not in the ISR.
+func mayLackStart(log history, a *LeaderLog, first record.Batch) bool {
+	end := log.End()
+	return log.Start() == end && a.Start < end && end < a.Watermark && log.EpochAt(end) != first.LeaderEpoch()
 }
 
 // bounds returns the high watermark and the log start offset of a follower that has applied a response. hw is

@@ -100,6 +100,12 @@ func (p *Partition) Sparse() bool {
 	return log != nil && log.Sparse()
 }
 
+// Empty reports whether the local log is open and has no records.
+func (p *Partition) Empty() bool {
+	log := p.view.Load().log
+	return log != nil && log.Start() == log.End()
+}
+
 // ReadFollower returns records for a follower, up to the end of the log.
 func (p *Partition) ReadFollower(broker, leaderEpoch int32, from int64, maxBytes int, minOne bool) (storage.Slice, error) {
 	v := p.view.Load()

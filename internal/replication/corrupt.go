@@ -13,8 +13,8 @@ import (
 // plausible checks the header fields that the CRC does not cover. It returns the batches before the first doubtful
 // one. If two neighbors contradict each other, both are doubtful, unless the first simply continues the log.
 //
-// sparse describes the local log. A leader of version 0.3.0 does not report whether it has offset gaps.
-func plausible(batches []record.Batch, q *replicav1.Records_Partition, sparse bool) ([]record.Batch, error) {
+// sparse and empty describe the local log. A leader of version 0.3.0 does not report whether it has offset gaps.
+func plausible(batches []record.Batch, q *replicav1.Records_Partition, sparse, empty bool) ([]record.Batch, error) {
 	sparse = sparse || q.GetSparse() || q.GetPurgeOffset() > 0
 	next, epoch := q.GetAsked(), int32(record.NoLeaderEpoch)
 	for i, b := range batches {
@@ -24,8 +24,8 @@ func plausible(batches []record.Batch, q *replicav1.Records_Partition, sparse bo
 		}
 		base, end, ok := b.BaseOffset(), b.LastOffset()+1, true
 		switch {
-		case base < next: // the leader's log may start inside a batch
-			ok = i == 0 && end > next && base < q.GetStart()
+		case base < next: // either log may start inside a batch
+			ok = i == 0 && end > next && (base < q.GetStart() || empty && q.GetStart() < next)
 		case base > next && after != nil:
 			ok = after.BaseOffset() >= end
 		case base > next:

@@ -42,7 +42,7 @@ func TestPlausible(t *testing.T) {
 			batches = append(batches, b)
 		}
 		q := &replicav1.Records_Partition{Asked: 10, End: 100, LeaderEpoch: 5, Sparse: c.sparse}
-		got, err := plausible(batches, q, false)
+		got, err := plausible(batches, q, false, false)
 		if len(got) != c.want || (err == nil) != (c.want == len(batches)) {
 			t.Errorf("%s: accepted %d batches, want %d: %v", name, len(got), c.want, err)
 		}

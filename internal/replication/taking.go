@@ -60,7 +60,7 @@ func (f *fetcher) take(ctx context.Context, a *response) {
 		}}
 		err := rejectionError(q.GetRefusal())
 		if err == nil {
-			t.Batches, err = plausible(a.parts[i].batches, q, p.Sparse())
+			t.Batches, err = plausible(a.parts[i].batches, q, p.Sparse(), p.Empty())
 			err = cmp.Or(err, a.parts[i].err)
 		}
 		switch {
