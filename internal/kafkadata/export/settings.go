@@ -57,12 +57,26 @@ func (t *translation) topicConfigs(topic *metadata.Topic) {
 		// Kafka trims this topic itself. Its cleaner would remove update records that are still needed.
 		configs["cleanup.policy"], configs["retention.ms"], configs["retention.bytes"] = "delete", "-1", "-1"
 		t.add(kafkadata.Translated, subject, "cleanup.policy=delete, with retention.ms=-1 and retention.bytes=-1", "")
+		t.fitShareState(subject, configs)
 	}
 	if !topic.Restore.Active() && t.from.PausedUntil(topic, t.restorePause) > t.from.NowMillis() {
 		t.add(kafkadata.Changed, subject, "Kafka ends the pause of retention after its restore, and deletes old records and committed offsets immediately",
 			"to keep them, start Chronik and set retention.ms=-1 and retention.bytes=-1 on the topic, and raise offsets.retention.minutes")
 	}
 	t.configs(metadata.ResourceTopic, topic.Name, configs)
+}
+
+// fitShareState raises the limits that would keep Kafka from storing the state of a queue with many records in backoff.
+// Kafka writes that state as one record, and fails the queue's acknowledgments until it can.
+func (t *translation) fitShareState(subject string, configs map[string]string) {
+	const largest = 16 << 20 // Kafka does not merge complete records whose outcomes differ
+	for _, name := range []string{"max.message.bytes", "segment.bytes"} {
+		value, set := configs[name]
+		if limit, _ := strconv.Atoi(strings.TrimSpace(value)); limit < largest && (set || name == "max.message.bytes") {
+			configs[name] = strconv.Itoa(largest)
+			t.add(kafkadata.Translated, subject, fmt.Sprintf("%s=%d, so that the state of a queue with many retries fits", name, largest), "")
+		}
+	}
 }
 
 func (t *translation) configs(resourceType metadata.ResourceType, resource string, values map[string]string) {

@@ -52,6 +52,17 @@ func TestValuesHaveKafkasForm(t *testing.T) {
 	}
 }
 
+func TestTheStateOfALargeBackoffFitsKafkasLimits(t *testing.T) {
+	const topic = metadata.ShareGroupStateTopic
+	for segment, want := range map[string]string{"1048576": "16777216", "104857600": "104857600"} {
+		s := translate(t, metadata.TopicRecord(metadata.ID{1}, topic), metadata.ConfigRecord(topic, map[string]string{"segment.bytes": segment}))
+		got := s.Image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: topic}]
+		if got["segment.bytes"] != want || got["max.message.bytes"] != "16777216" {
+			t.Errorf("with segments of %s bytes: %v", segment, got)
+		}
+	}
+}
+
 func TestRestoredTopics(t *testing.T) {
 	id := metadata.ID{1}
 	for finished, want := range map[int64]string{0: "blocking topic t it is being restored", 1: "changed topic t Kafka ends the pause of retention"} {
