@@ -113,6 +113,7 @@ func Load(now time.Duration, s Snapshot, rules Rules) *Partition {
 		})
 	}
 	p.normalize()
+	p.spans = slices.Clone(p.spans) // most batches of a large snapshot are complete, or have moved to the retries
 	return p
 }
 

@@ -35,6 +35,18 @@ func TestJitterSpreadsPartitionsOverATenthOfTheWait(t *testing.T) {
 	}
 }
 
+func TestLoadKeepsNoSpansForRecordsInBackoff(t *testing.T) {
+	var s Snapshot
+	for i := range int64(1000) {
+		s.Batches = append(s.Batches, Batch{First: 2 * i, Last: 2 * i, Deliveries: 1}, Batch{First: 2*i + 1, Last: 2*i + 1, State: Archived})
+	}
+	s.Batches = append(s.Batches, Batch{First: 2000, Last: 2000, State: Archiving, Deliveries: 1})
+	p := Load(0, s, Rules{MaxLocks: 100, Backoff: Backoff{Initial: time.Minute}})
+	if other := p.Bytes() - p.BackoffBytes(); p.InBackoff() != 1000 || other > idleSpans*spanBytes {
+		t.Errorf("%d records in backoff, and %d bytes for one other record", p.InBackoff(), other)
+	}
+}
+
 // job is what a consumer knows about a record.
 type job struct {
 	stamp, arrival time.Duration
