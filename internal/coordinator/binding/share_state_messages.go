@@ -44,6 +44,9 @@ func encodeSnapshot(s delivery.Snapshot) *sharev1.Snapshot {
 	for i, b := range s.Batches {
 		encoded.Batches[i] = &sharev1.Batch{First: b.First, Last: b.Last, State: int32(b.State), Deliveries: int32(b.Deliveries)}
 	}
+	for _, e := range s.Epochs {
+		encoded.Epochs = append(encoded.Epochs, &sharev1.Epoch{Epoch: e.Epoch, Start: e.Start})
+	}
 	return encoded
 }
 
@@ -54,6 +57,9 @@ func decodeSnapshot(encoded *sharev1.Snapshot) delivery.Snapshot {
 	}
 	for i, b := range encoded.GetBatches() {
 		s.Batches[i] = delivery.Batch{First: b.GetFirst(), Last: b.GetLast(), State: delivery.State(b.GetState()), Deliveries: int16(b.GetDeliveries())}
+	}
+	for _, e := range encoded.GetEpochs() {
+		s.Epochs = append(s.Epochs, delivery.Epoch{Epoch: e.GetEpoch(), Start: e.GetStart()})
 	}
 	return s
 }

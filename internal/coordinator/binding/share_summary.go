@@ -48,6 +48,7 @@ func (s *ShareState) truncateToLog(ctx context.Context, leader int32, key shares
 	defer cancel()
 	resp, err := s.send(ctx, leader, &shareRequest{
 		op: sharev1.Operation_OPERATION_EPOCH_END, key: key, fence: sharestate.Fence{LeaderEpoch: snapshot.EpochBound - 1},
+		snapshot: delivery.Snapshot{Epochs: snapshot.Epochs},
 	})
 	if err != nil || resp.GetEndOffset() < 0 {
 		return snapshot
@@ -61,7 +62,8 @@ func (s *ShareState) epochEnd(r *shareRequest) *sharev1.Response {
 	if err != nil {
 		return r.response(sharestate.State{}, err)
 	}
-	_, end, err := p.EpochEnd(-1, r.fence.LeaderEpoch)
+	described := delivery.Snapshot{EpochBound: r.fence.LeaderEpoch + 1, Epochs: r.snapshot.Epochs}
+	end, err := described.CommonEnd(func(epoch int32) (int32, int64, error) { return p.EpochEnd(-1, epoch) })
 	if err != nil {
 		return r.response(sharestate.State{}, err)
 	}

@@ -20,10 +20,12 @@ const (
 	tagEpochBound uint32 = 0x4349
 	tagReplaced   uint32 = 0x434a
 	tagDueBelow   uint32 = 0x434b
+	tagEpochs     uint32 = 0x434c
 
 	keyBytes   = 24  // without the group id
-	valueBytes = 104 // at most, without batches
+	valueBytes = 104 // at most, without batches and epochs
 	batchBytes = 20
+	epochBytes = 12
 )
 
 // ParseKey decodes the key of a record. known is false for a record that is not a snapshot.
@@ -56,6 +58,8 @@ func ParseValue(b []byte) (State, error) {
 			s.EpochBound = field.Int32()
 		case tagDueBelow:
 			s.DueBelow = field.Int64()
+		case tagEpochs:
+			s.Epochs = readEpochs(field)
 		case tagReplaced:
 			s.Replaced = &Replaced{StartOffset: field.Int64(), LeaderEpoch: field.Int32()}
 		}
@@ -90,6 +94,27 @@ func writeBatches(w *wire.Writer, batches []delivery.Batch) {
 		w.Int16(b.Deliveries)
 		w.Tags(0)
 	}
+}
+
+func readEpochs(r *wire.Reader) (epochs []delivery.Epoch) {
+	for range r.Array(true, epochBytes) {
+		epochs = append(epochs, delivery.Epoch{Epoch: r.Int32(), Start: r.Int64()})
+	}
+	return epochs
+}
+
+// writeEpochs writes a tagged field, unless there are no epochs.
+func writeEpochs(w *wire.Writer, epochs []delivery.Epoch) {
+	if len(epochs) == 0 {
+		return
+	}
+	w.Tag(tagEpochs, func(w *wire.Writer) {
+		w.Array(len(epochs))
+		for _, e := range epochs {
+			w.Int32(e.Epoch)
+			w.Int64(e.Start)
+		}
+	})
 }
 
 func writeCompleted(w *wire.Writer, offsets int64) {
@@ -135,7 +160,7 @@ func (s *State) Record(k Key) coordinator.Record {
 	w.Int64(s.CreateMillis)
 	w.Int64(s.WriteMillis)
 	writeBatches(&w, s.Batches)
-	tags := 2
+	tags := 2 + min(len(s.Epochs), 1)
 	if s.EpochBound != 0 {
 		tags++
 	}
@@ -160,6 +185,7 @@ func (s *State) Record(k Key) coordinator.Record {
 	if s.DueBelow != 0 {
 		w.Tag(tagDueBelow, func(w *wire.Writer) { w.Int64(s.DueBelow) })
 	}
+	writeEpochs(&w, s.Epochs)
 	r := tombstone(k)
 	r.Value = w.B
 	return r

@@ -106,8 +106,8 @@ func hasDeadLetters(s delivery.Snapshot) bool {
 
 // bytes estimates the memory of a key's state. Unwritten dead letters cost a goroutine in every sweep.
 func (s *State) bytes(key Key) int64 {
-	const entry, batch, reminder = 256, 24, 4 << 10
-	n := entry + len(key.Group) + batch*len(s.Batches)
+	const entry, batch, epoch, reminder = 256, 24, 16, 4 << 10
+	n := entry + len(key.Group) + batch*len(s.Batches) + epoch*len(s.Epochs)
 	if hasDeadLetters(s.Snapshot) {
 		n += reminder
 	}

@@ -34,6 +34,8 @@ func ParseUpdate(b []byte) (Update, error) {
 			u.Sequence = uint64(field.Int64())
 		case tagEpochBound:
 			u.EpochBound = field.Int32()
+		case tagEpochs:
+			u.Epochs = readEpochs(field)
 		}
 	})
 	if err := cmp.Or(r.Err(), check(u.Snapshot)); err != nil {
@@ -51,10 +53,11 @@ func (u *Update) record(k Key, amended *State) coordinator.Record {
 	w.Int32(u.LeaderEpoch)
 	w.Int64(u.StartOffset)
 	writeBatches(&w, u.Batches)
-	w.Tags(3)
+	w.Tags(3 + min(len(u.Epochs), 1))
 	writeCompleted(&w, amended.CompletedAfter(u.Snapshot))
 	w.Tag(tagSequence, func(w *wire.Writer) { w.Int64(int64(u.Sequence)) })
 	w.Tag(tagEpochBound, func(w *wire.Writer) { w.Int32(u.EpochBound) })
+	writeEpochs(&w, u.Epochs)
 	return coordinator.Record{Key: encodeKey(k, updateType), Value: w.B}
 }
 

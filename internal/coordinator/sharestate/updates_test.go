@@ -48,6 +48,20 @@ func TestUpdatesBecomeASnapshot(t *testing.T) {
 	}
 }
 
+func TestEpochsAreStored(t *testing.T) {
+	m, s := New(Options{}), sample
+	s.Epochs = []delivery.Epoch{{Epoch: 3, Start: 7}, {Epoch: 1, Start: 2}}
+	if err := m.Apply(s.Record(key)); err != nil || !reflect.DeepEqual(m.states[key], s) {
+		t.Errorf("loaded %+v, error %v", m.states, err)
+	}
+	for _, epochs := range [][]delivery.Epoch{{{Epoch: 4, Start: 9}}, nil} {
+		u := Update{Snapshot: delivery.Snapshot{StartOffset: delivery.NoOffset, Epochs: epochs}}
+		if err := m.Apply(u.record(key, &s)); err != nil || !slices.Equal(m.states[key].Epochs, epochs) {
+			t.Errorf("an update with the epochs %v leaves %+v, error %v", epochs, m.states, err)
+		}
+	}
+}
+
 func TestATruncatedUpdateFailsTheLoad(t *testing.T) {
 	whole := update(0, 0, delivery.Batch{})
 	for n := range whole.Value {

@@ -132,6 +132,18 @@ func TestShareStateOfLostRecordsBlocks(t *testing.T) {
 	}
 }
 
+func TestShareStateOfAMissingEpochBlocks(t *testing.T) {
+	for epochs, blocks := range map[string]bool{"0\n1\n0 0\n": true, "0\n2\n0 0\n1 3\n": false} {
+		l := storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: [16]byte{2}}, End: 5}
+		state := sharestate.State{Snapshot: delivery.Snapshot{StartOffset: 4, EpochBound: 2, Epochs: []delivery.Epoch{{Epoch: 1, Start: 3}}}}
+		n, image := leaderOf(t, metadata.ShareGroupStateTopic, state.Record(sharestate.Key{Group: "g", Topic: l.ID.TopicID}))
+		addLog(t, n, image, l, 1, "leader-epoch-checkpoint", epochs)
+		if err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour)); (err != nil) != blocks {
+			t.Errorf("with the epochs %q: %v", epochs, err)
+		}
+	}
+}
+
 func TestALeaderChecksItsFollowerCopyOfTheShareState(t *testing.T) {
 	l := storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: [16]byte{2}}, End: 5}
 	state := sharestate.State{Snapshot: delivery.Snapshot{StartOffset: 6, EpochBound: 1}}

@@ -75,7 +75,7 @@ func (n *Node) checkSharePartition(r *report, group string, state delivery.Snaps
 	if !leads && (!slices.Contains(stored.ISR, n.ID) || slices.ContainsFunc(p.ISR, hasState)) {
 		return
 	}
-	switch end, final := n.endBeforeEpoch(l, state.EpochBound); {
+	switch end, final := n.commonEnd(l, state); {
 	case state.End() <= end:
 	case l.ID.Known() && (final || leads):
 		r.blockSkipping(group, l.ID.Topic, l.ID.Partition, end)
@@ -85,13 +85,20 @@ func (n *Node) checkSharePartition(r *report, group string, state delivery.Snaps
 	}
 }
 
-// endBeforeEpoch returns where the records below a leader epoch end in a replica. final is false if the replica has no
-// later records, so that a follower may only be behind.
-func (n *Node) endBeforeEpoch(l storage.ClosedLog, epoch int32) (end int64, final bool) {
+// commonEnd returns where a replica diverges from the log that a state describes. final is false if the replica has no
+// records of later epochs, so that a follower may only be behind.
+func (n *Node) commonEnd(l storage.ClosedLog, state delivery.Snapshot) (end int64, final bool) {
 	p, _ := vfs.ReadFile(n.fs, filepath.Join(n.path(l.ID.String()), "leader-epoch-checkpoint")) // Check blocks on a corrupt file
 	epochs, _ := storage.ParseEpochs(p)
-	if i := slices.IndexFunc(epochs, func(e storage.Epoch) bool { return e.Epoch >= epoch }); i >= 0 {
-		return epochs[i].Start, true
-	}
-	return l.End, false
+	end, _ = state.CommonEnd(func(epoch int32) (int32, int64, error) { // fails only if this function does
+		end := l.End
+		for _, e := range slices.Backward(epochs) {
+			if e.Epoch <= epoch {
+				return e.Epoch, end, nil
+			}
+			end = e.Start
+		}
+		return epoch, end, nil
+	})
+	return end, slices.ContainsFunc(epochs, func(e storage.Epoch) bool { return e.Epoch >= state.EpochBound })
 }

@@ -57,6 +57,7 @@ type Manager struct {
 	began    time.Time
 	metrics  *metrics
 	warnings logging.Limiter
+	failures failures
 
 	ctx        context.Context
 	cancel     context.CancelFunc

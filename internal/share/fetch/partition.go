@@ -32,6 +32,7 @@ type partition struct {
 	stateEpoch int32
 	epochBound int32 // of the loaded snapshot
 	resetTo    int64 // the result of share.auto.offset.reset, kept across failed writes
+	stored     bool  // the last round of reading and writing has succeeded
 
 	mu        sync.Mutex
 	state     *delivery.Partition // nil until it is loaded

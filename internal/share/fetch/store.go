@@ -24,6 +24,7 @@ func (p *partition) run() {
 	defer p.close()
 	for p.live() {
 		err := errors.Join(p.writeState(), p.readState())
+		p.track(err)
 		p.settle(err)
 		if err != nil {
 			_ = clock.Sleep(p.ctx, retryPause)
@@ -133,7 +134,8 @@ func (p *partition) write(stateEpoch int32, w delivery.Write) error {
 	if !p.live() {
 		return replica.ErrNotLeader
 	}
-	w.EpochBound = max(p.epochBound, p.leaderEpoch.Load()+1)
+	epoch := p.leaderEpoch.Load()
+	w.EpochBound, w.Epochs = max(p.epochBound, epoch+1), p.recentEpochs(epoch)
 	return p.m.o.Store.Write(p.ctx, p.key, p.fenceEpoch, stateEpoch, w)
 }
 

@@ -69,6 +69,29 @@ func TestOnlyAnUnavailableCoordinatorIsRetried(t *testing.T) {
 	})
 }
 
+func TestAStateThatCannotBeLoadedIsReported(t *testing.T) {
+	for cause, want := range map[error]int{sharestate.ErrUnavailable: 1, sharestate.ErrFencedLeaderEpoch: 1, sharestate.ErrNotInitialized: 0} {
+		onBroker(t, func(t *testing.T, b *broker) {
+			m := b.member("a")
+			fetchFor := func(seconds, problems int) {
+				t.Helper()
+				for range seconds {
+					m.fetch()
+					pass(time.Second)
+				}
+				if got := b.manager.Problems(); len(got) != problems {
+					t.Fatalf("after %q: got %+v, want %d problems", cause, got, problems)
+				}
+			}
+			b.coordinator.inject(faults{read: cause})
+			fetchFor(10, 0)
+			fetchFor(15, want)
+			b.coordinator.inject(faults{})
+			fetchFor(2, 0)
+		})
+	}
+}
+
 func TestLoadingTheStoredState(t *testing.T) {
 	accepted := []delivery.Batch{{First: 2, Last: 4, State: delivery.Acknowledged, Deliveries: 1}}
 	// The log has the offsets 0 to 2 from leader epoch 0, and 3 to 5 from epoch 1.
@@ -83,6 +106,7 @@ func TestLoadingTheStoredState(t *testing.T) {
 		{"an earlier epoch without a loss", delivery.Snapshot{StartOffset: 2, EpochBound: 1}, "0:2-5x1"},
 		{"a start offset in a lost tail", delivery.Snapshot{StartOffset: 5, EpochBound: 1}, "0:3-5x1"},
 		{"acceptances in a lost tail", delivery.Snapshot{StartOffset: 1, Batches: accepted, EpochBound: 1}, "0:1-1x1 0:3-5x1"},
+		{"the log's epochs", delivery.Snapshot{StartOffset: 5, EpochBound: 2, Epochs: []delivery.Epoch{{Epoch: 1, Start: 3}}}, "0:5-5x1"},
 		{"version 0.3.0", delivery.Snapshot{StartOffset: 5}, "0:5-5x1"},
 		{"version 0.3.0 beyond the log end", delivery.Snapshot{StartOffset: 9}, "0:3-5x1"},
 	} {
@@ -100,6 +124,25 @@ func TestLoadingTheStoredState(t *testing.T) {
 					t.Errorf("the next leader would discard the acceptance of a record of epoch 1: %+v", s)
 				}
 			})
+		})
+	}
+}
+
+func TestLoadingTheStateOfAnotherHistory(t *testing.T) {
+	// The log has the offsets 0 to 3 from leader epoch 0, and 4 to 7 from epoch 2.
+	for want, epochs := range map[string][]delivery.Epoch{
+		"0:7-7x1": {{Epoch: 3, Start: 7}, {Epoch: 2, Start: 4}},
+		"0:6-7x1": {{Epoch: 3, Start: 6}, {Epoch: 2, Start: 4}},
+		"0:4-7x1": {{Epoch: 3, Start: 5}, {Epoch: 0, Start: 0}},
+		"0:2-7x1": {{Epoch: 3, Start: 5}, {Epoch: 1, Start: 2}},
+	} {
+		onBroker(t, func(_ *testing.T, b *broker) {
+			b.produce(0, 4)
+			b.elect(1, 2)
+			b.produce(0, 4)
+			b.elect(1, 4)
+			b.coordinator.reset(delivery.Snapshot{StartOffset: 7, EpochBound: 4, Epochs: epochs})
+			b.member("a").poll(0).wantRecords(want)
 		})
 	}
 }

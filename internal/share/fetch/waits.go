@@ -116,7 +116,7 @@ func searchForward(from, end int64, found func(offset int64) bool) int64 {
 
 // Problems implements problem.Source.
 func (m *Manager) Problems() []problem.Problem {
-	problems := m.memoryProblems()
+	problems := append(m.memoryProblems(), m.stateProblems()...)
 	for _, p := range m.loaded() {
 		if limit := p.reachedLimit(); limit != "" {
 			problems = append(problems, problem.Problem{

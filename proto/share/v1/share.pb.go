@@ -45,7 +45,8 @@ const (
 	Operation_OPERATION_RESUME Operation = 6
 	// To the leader of a dead-letter partition: append the records, and respond when they have committed.
 	Operation_OPERATION_APPEND Operation = 7
-	// To a partition leader: return the offset at which the leader epoch ends in its log.
+	// To a partition leader: return the offset at which the leader epoch ends in its log, or the lower offset at
+	// which that log diverges from the snapshot's epochs.
 	Operation_OPERATION_EPOCH_END Operation = 8
 	// From a partition leader to a group coordinator: initialize the state if the group has lost it.
 	Operation_OPERATION_RESTORE Operation = 9
@@ -396,7 +397,9 @@ type Snapshot struct {
 	// The first leader epoch whose records the snapshot cannot describe. 0 if unknown.
 	EpochBound int32 `protobuf:"varint,3,opt,name=epoch_bound,json=epochBound,proto3" json:"epoch_bound,omitempty"`
 	// The records below this offset have served their backoff and delay.
-	DueBelow      int64 `protobuf:"varint,4,opt,name=due_below,json=dueBelow,proto3" json:"due_below,omitempty"`
+	DueBelow int64 `protobuf:"varint,4,opt,name=due_below,json=dueBelow,proto3" json:"due_below,omitempty"`
+	// The latest leader epochs of the log that the snapshot describes, newest first.
+	Epochs        []*Epoch `protobuf:"bytes,5,rep,name=epochs,proto3" json:"epochs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -459,6 +462,65 @@ func (x *Snapshot) GetDueBelow() int64 {
 	return 0
 }
 
+func (x *Snapshot) GetEpochs() []*Epoch {
+	if x != nil {
+		return x.Epochs
+	}
+	return nil
+}
+
+type Epoch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         int32                  `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Start         int64                  `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Epoch) Reset() {
+	*x = Epoch{}
+	mi := &file_chronik_share_v1_share_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Epoch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Epoch) ProtoMessage() {}
+
+func (x *Epoch) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_share_v1_share_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Epoch.ProtoReflect.Descriptor instead.
+func (*Epoch) Descriptor() ([]byte, []int) {
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Epoch) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Epoch) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
 type Batch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	First         int64                  `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
@@ -471,7 +533,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_chronik_share_v1_share_proto_msgTypes[4]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -483,7 +545,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_share_v1_share_proto_msgTypes[4]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -496,7 +558,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{4}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Batch) GetFirst() int64 {
@@ -551,7 +613,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_chronik_share_v1_share_proto_msgTypes[5]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +625,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_share_v1_share_proto_msgTypes[5]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +638,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{5}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Response) GetId() uint64 {
@@ -670,7 +732,7 @@ type Waits struct {
 
 func (x *Waits) Reset() {
 	*x = Waits{}
-	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -682,7 +744,7 @@ func (x *Waits) String() string {
 func (*Waits) ProtoMessage() {}
 
 func (x *Waits) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_share_v1_share_proto_msgTypes[6]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -695,7 +757,7 @@ func (x *Waits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waits.ProtoReflect.Descriptor instead.
 func (*Waits) Descriptor() ([]byte, []int) {
-	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{6}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Waits) GetRecords() int64 {
@@ -737,7 +799,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_chronik_share_v1_share_proto_msgTypes[7]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -749,7 +811,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_share_v1_share_proto_msgTypes[7]
+	mi := &file_chronik_share_v1_share_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -762,7 +824,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{7}
+	return file_chronik_share_v1_share_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Replaced) GetStartOffset() int64 {
@@ -801,13 +863,17 @@ const file_chronik_share_v1_share_proto_rawDesc = "" +
 	"\bsequence\x18\b \x01(\x04R\bsequence\x126\n" +
 	"\bsnapshot\x18\t \x01(\v2\x1a.chronik.share.v1.SnapshotR\bsnapshot\x12\x18\n" +
 	"\arecords\x18\n" +
-	" \x01(\fR\arecords\"\x9e\x01\n" +
+	" \x01(\fR\arecords\"\xcf\x01\n" +
 	"\bSnapshot\x12!\n" +
 	"\fstart_offset\x18\x01 \x01(\x03R\vstartOffset\x121\n" +
 	"\abatches\x18\x02 \x03(\v2\x17.chronik.share.v1.BatchR\abatches\x12\x1f\n" +
 	"\vepoch_bound\x18\x03 \x01(\x05R\n" +
 	"epochBound\x12\x1b\n" +
-	"\tdue_below\x18\x04 \x01(\x03R\bdueBelow\"g\n" +
+	"\tdue_below\x18\x04 \x01(\x03R\bdueBelow\x12/\n" +
+	"\x06epochs\x18\x05 \x03(\v2\x17.chronik.share.v1.EpochR\x06epochs\"3\n" +
+	"\x05Epoch\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\x03R\x05start\"g\n" +
 	"\x05Batch\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x03R\x04last\x12\x14\n" +
@@ -875,7 +941,7 @@ func file_chronik_share_v1_share_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_share_v1_share_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_share_v1_share_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_chronik_share_v1_share_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_chronik_share_v1_share_proto_goTypes = []any{
 	(Operation)(0),    // 0: chronik.share.v1.Operation
 	(Status)(0),       // 1: chronik.share.v1.Status
@@ -883,30 +949,32 @@ var file_chronik_share_v1_share_proto_goTypes = []any{
 	(*Responses)(nil), // 3: chronik.share.v1.Responses
 	(*Request)(nil),   // 4: chronik.share.v1.Request
 	(*Snapshot)(nil),  // 5: chronik.share.v1.Snapshot
-	(*Batch)(nil),     // 6: chronik.share.v1.Batch
-	(*Response)(nil),  // 7: chronik.share.v1.Response
-	(*Waits)(nil),     // 8: chronik.share.v1.Waits
-	(*Replaced)(nil),  // 9: chronik.share.v1.Replaced
+	(*Epoch)(nil),     // 6: chronik.share.v1.Epoch
+	(*Batch)(nil),     // 7: chronik.share.v1.Batch
+	(*Response)(nil),  // 8: chronik.share.v1.Response
+	(*Waits)(nil),     // 9: chronik.share.v1.Waits
+	(*Replaced)(nil),  // 10: chronik.share.v1.Replaced
 }
 var file_chronik_share_v1_share_proto_depIdxs = []int32{
 	4,  // 0: chronik.share.v1.Requests.requests:type_name -> chronik.share.v1.Request
-	7,  // 1: chronik.share.v1.Responses.responses:type_name -> chronik.share.v1.Response
+	8,  // 1: chronik.share.v1.Responses.responses:type_name -> chronik.share.v1.Response
 	0,  // 2: chronik.share.v1.Request.operation:type_name -> chronik.share.v1.Operation
 	5,  // 3: chronik.share.v1.Request.snapshot:type_name -> chronik.share.v1.Snapshot
-	6,  // 4: chronik.share.v1.Snapshot.batches:type_name -> chronik.share.v1.Batch
-	1,  // 5: chronik.share.v1.Response.status:type_name -> chronik.share.v1.Status
-	5,  // 6: chronik.share.v1.Response.snapshot:type_name -> chronik.share.v1.Snapshot
-	9,  // 7: chronik.share.v1.Response.replaced:type_name -> chronik.share.v1.Replaced
-	8,  // 8: chronik.share.v1.Response.waits:type_name -> chronik.share.v1.Waits
-	2,  // 9: chronik.share.v1.Shares.State:input_type -> chronik.share.v1.Requests
-	2,  // 10: chronik.share.v1.Shares.DeadLetters:input_type -> chronik.share.v1.Requests
-	3,  // 11: chronik.share.v1.Shares.State:output_type -> chronik.share.v1.Responses
-	3,  // 12: chronik.share.v1.Shares.DeadLetters:output_type -> chronik.share.v1.Responses
-	11, // [11:13] is the sub-list for method output_type
-	9,  // [9:11] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	7,  // 4: chronik.share.v1.Snapshot.batches:type_name -> chronik.share.v1.Batch
+	6,  // 5: chronik.share.v1.Snapshot.epochs:type_name -> chronik.share.v1.Epoch
+	1,  // 6: chronik.share.v1.Response.status:type_name -> chronik.share.v1.Status
+	5,  // 7: chronik.share.v1.Response.snapshot:type_name -> chronik.share.v1.Snapshot
+	10, // 8: chronik.share.v1.Response.replaced:type_name -> chronik.share.v1.Replaced
+	9,  // 9: chronik.share.v1.Response.waits:type_name -> chronik.share.v1.Waits
+	2,  // 10: chronik.share.v1.Shares.State:input_type -> chronik.share.v1.Requests
+	2,  // 11: chronik.share.v1.Shares.DeadLetters:input_type -> chronik.share.v1.Requests
+	3,  // 12: chronik.share.v1.Shares.State:output_type -> chronik.share.v1.Responses
+	3,  // 13: chronik.share.v1.Shares.DeadLetters:output_type -> chronik.share.v1.Responses
+	12, // [12:14] is the sub-list for method output_type
+	10, // [10:12] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_chronik_share_v1_share_proto_init() }
@@ -920,7 +988,7 @@ func file_chronik_share_v1_share_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_share_v1_share_proto_rawDesc), len(file_chronik_share_v1_share_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

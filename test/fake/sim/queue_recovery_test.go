@@ -56,6 +56,31 @@ func TestQueueAfterALostTail(t *testing.T) {
 	}
 }
 
+// The second unclean election brings back records that the group has never received, at offsets that it has settled.
+func TestQueueAfterALostTailReturns(t *testing.T) {
+	testcluster.SkipShort(t)
+	withJobQueue(t, 3, func(q *jobQueue) {
+		q.move(1, 2)
+		q.must(q.set(kmsg.ConfigResourceTypeTopic, jobs, "unclean.leader.election.enable", "true"))
+		q.produceN(10)
+		q.acknowledge(10, kgo.AckAccept)
+		q.c.Nodes[1].Kill()
+		q.produceN(20)
+
+		q.c.Nodes[0].Kill()
+		q.c.Nodes[1].Start()
+		q.produceN(5)
+		q.acknowledge(5, kgo.AckAccept)
+		q.awaitStart(15)
+
+		q.c.Nodes[1].Kill()
+		q.c.Nodes[0].Start()
+		q.awaitStart(10)
+		q.acknowledge(20, kgo.AckAccept)
+		q.awaitStart(30)
+	})
+}
+
 func TestShareLocksSurviveAFollowerMove(t *testing.T) {
 	testcluster.SkipShort(t)
 	withJobQueue(t, 3, func(q *jobQueue) {

@@ -18,7 +18,7 @@ func (s *Snapshot) Amend(update Snapshot) {
 	if len(s.Batches) > 0 {
 		s.Batches[0].First = max(s.Batches[0].First, s.StartOffset)
 	}
-	s.EpochBound, s.DueBelow = update.EpochBound, 0
+	s.EpochBound, s.Epochs, s.DueBelow = update.EpochBound, update.Epochs, 0
 }
 
 // Condensed returns a copy of the batches in which complete neighbors are one archived batch. Updates keep their outcomes

@@ -56,6 +56,35 @@ type Snapshot struct {
 	EpochBound int32
 	// DueBelow is an offset below which all records have served their backoff and delay; see Partition.Suspend.
 	DueBelow int64
+	// Epochs are the latest leader epochs of the log that the snapshot describes, newest first. They are stored only
+	// while a replica is out of sync, because only such a replica can have other records at the same offsets.
+	Epochs []Epoch
+}
+
+// Epoch is a leader epoch and the offset at which it starts.
+type Epoch struct {
+	Epoch int32
+	Start int64
+}
+
+// CommonEnd returns the offset at which a log diverges from the log that the snapshot describes, or -1 if that is unknown.
+// The snapshot must predate the log's current epoch. epochEnd returns the log's greatest epoch at or below a given one,
+// and its end offset.
+//
+// An uncleanly elected replica may lack the snapshot's latest epochs, and have records of earlier ones in their place.
+func (s Snapshot) CommonEnd(epochEnd func(epoch int32) (int32, int64, error)) (int64, error) {
+	_, common, err := epochEnd(s.EpochBound - 1)
+	if err != nil {
+		return 0, err
+	}
+	for _, e := range s.Epochs {
+		found, end, err := epochEnd(e.Epoch)
+		if common = min(common, end); err != nil || found == e.Epoch {
+			return common, err
+		}
+		common = min(common, e.Start)
+	}
+	return common, nil
 }
 
 // Predates reports whether the snapshot is known to be from before a leader epoch.
