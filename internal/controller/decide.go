@@ -186,6 +186,13 @@ func (d *decision) decide(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.
 		return d.setRebalancing(k.SetRebalancing)
 	case *clusterv1.Command_FinishImport:
 		return d.finishImport()
+	}
+	return d.decideOperation(cmd)
+}
+
+// decideOperation decides the reports of brokers, and the commands that keep the cluster running.
+func (d *decision) decideOperation(cmd *clusterv1.Command) (*clusterv1.Answer, *metadata.Error) {
+	switch k := cmd.GetKind().(type) {
 	case *clusterv1.Command_RegisterBroker:
 		return d.registerBroker(k.RegisterBroker)
 	case *clusterv1.Command_FenceBroker:

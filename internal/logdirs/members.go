@@ -49,7 +49,7 @@ func seenAt(list []datadir.Member, id metadata.ID, path string) []datadir.Member
 	}
 	for i := range list {
 		if list[i].Path == path {
-			list[i].Path = list[at].Path
+			list[i].Path, list[i].MountPoint = list[at].Path, list[at].MountPoint
 		}
 	}
 	list[at].Path = path
@@ -82,10 +82,10 @@ func (k *members) awaited() (ids [][16]byte) {
 }
 
 // found durably records that a directory is at a path.
-func (k *members) found(id metadata.ID, path string, mounted bool) error {
+func (k *members) found(id metadata.ID, path, mountPoint string) error {
 	return k.change(func(list []datadir.Member) []datadir.Member {
 		list = seenAt(seenAt(list, k.m.primary.id, k.m.primary.path), id, path)
-		list[indexOf(list, id)].Mounted = mounted
+		list[indexOf(list, id)].MountPoint = mountPoint
 		return list
 	})
 }

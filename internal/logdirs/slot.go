@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 // Bounds of the pause before a failed directory is opened again. It doubles while the disk keeps failing.
 const (
 	firstReturn = 5 * time.Second
-	lastReturn  = 10 * time.Minute
+	lastReturn  = 2 * time.Minute
 )
 
 // Reasons for which a path has no open directory.
@@ -123,7 +124,7 @@ func (s *slot) takeOffline(ctx context.Context, d *disk) {
 }
 
 func (s *slot) backOff() {
-	if time.Since(s.failedAt) > 2*lastReturn {
+	if time.Since(s.failedAt) > 5*lastReturn {
 		s.pause = 0
 	}
 	s.pause, s.failedAt = min(max(2*s.pause, firstReturn), lastReturn), time.Now()
@@ -233,7 +234,7 @@ func (s *slot) claim(d *disk, format bool) error {
 	if d.lock, err = datadir.Lock(d.fs, s.path); err != nil {
 		return err
 	}
-	return m.members.found(d.id, s.path, s.mounted(d))
+	return m.members.found(d.id, s.path, s.mountPoint(d))
 }
 
 // checkEmpty returns an error unless the path can be formatted.
@@ -245,8 +246,8 @@ func (s *slot) checkEmpty(d *disk) error {
 		return fmt.Errorf("%w: %w", errForeign, err)
 	}
 	for _, missing := range s.m.members.missingAt(s.path) {
-		if missing.Mounted && !s.mounted(d) {
-			return fmt.Errorf("%w: the path is on the root file system, and the old directory was not", errEmpty)
+		if now := s.mountPoint(d); len(now) < len(missing.MountPoint) && strings.HasPrefix(missing.Path, missing.MountPoint) {
+			return fmt.Errorf("%w: nothing is mounted at %s", errEmpty, missing.MountPoint)
 		}
 	}
 	return nil
@@ -270,7 +271,7 @@ func (s *slot) format(d *disk) (err error) {
 	}
 	d.guard.Require(datadir.MetaPath(s.path))
 	m.o.Logger.Info("formatted data directory", "data_dir", s.path, "directory_id", metadata.FormatID(d.id))
-	return m.members.found(d.id, s.path, s.mounted(d))
+	return m.members.found(d.id, s.path, s.mountPoint(d))
 }
 
 // writeMeta writes meta.properties, unless it is current. The cluster ID is unknown until the node has registered,
@@ -284,18 +285,21 @@ func (s *slot) writeMeta(d *disk) error {
 	return datadir.SaveMeta(d.fs, s.path, want)
 }
 
-// mounted reports whether the path, or its closest existing parent, is on another file system than the root.
-func (s *slot) mounted(d *disk) bool {
-	root, err := d.fs.Stat(string(filepath.Separator))
-	if err != nil {
-		return false
-	}
-	for path := datadir.Absolute(s.path); path != filepath.Dir(path); path = filepath.Dir(path) {
+// mountPoint returns where the file system of the path, or of its closest existing parent, is mounted.
+func (s *slot) mountPoint(d *disk) string {
+	var top string
+	var device uint64
+	for path := datadir.Absolute(s.path); ; path = filepath.Dir(path) {
 		if info, err := d.fs.Stat(path); err == nil {
-			return info.ID.Device != root.ID.Device
+			if top != "" && info.ID.Device != device {
+				return top
+			}
+			top, device = path, info.ID.Device
+		}
+		if path == filepath.Dir(path) {
+			return top
 		}
 	}
-	return false
 }
 
 // recover opens the logs of a claimed directory.

@@ -25,6 +25,18 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	_, recs := sampleWithoutDirectories(tb)
+	recs = append(recs, metadata.BrokerRecord(&metadata.Broker{
+		ID: 6, Directories: []metadata.ID{{6}, {7}}, MetadataDirectory: metadata.ID{7}, Listeners: []metadata.Listener{{Host: "h6", Port: 9092}},
+		Impaired: []metadata.DirectoryState{{ID: metadata.ID{6}, Storage: clusterv1.Storage_STORAGE_LOW}},
+	}))
+	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+// sampleWithoutDirectories lacks the fields of metadata.LevelDirectories.
+func sampleWithoutDirectories(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	img, recs := sampleWithoutStandby(tb)
 	mirror := proto.CloneOf(img.TopicByID(metadata.ID{4}).Mirror)
 	mirror.OffsetsAhead = &clusterv1.MirrorOffsetsAhead{Exemption: clusterv1.MirrorOffsetsAhead_EXEMPTION_STOPPED, Purged: true}
@@ -492,6 +504,8 @@ func TestSizes(t *testing.T) {
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
 	img, recs := sample(t)
+	testGolden(t, "11", img, recs)
+	img, recs = sampleWithoutDirectories(t)
 	testGolden(t, "10", img, recs)
 	img, recs = sampleWithoutStandby(t)
 	testGolden(t, "9", img, recs)

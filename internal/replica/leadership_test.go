@@ -20,7 +20,7 @@ func ledPartition(t *testing.T, isr ...int32) (*leadership, *moment) {
 	}
 	img, _ := metadata.Empty().Apply(1, recs)
 	m := &moment{end: 100, synced: 100, now: time.Unix(1000, 0), lag: 10 * time.Second, img: img}
-	p := &metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 7, Replicas: []int32{1, 2, 3}, ISR: isr}
+	p := &metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 7, Replicas: []int32{1, 2, 3}, Directories: make([]metadata.ID, 3), ISR: isr}
 	return lead(1, p, 2, 90, m.now), m
 }
 
@@ -86,7 +86,7 @@ func TestFollowersLeaveAfterALag(t *testing.T) {
 	if _, moves := l.watermark(m); moves {
 		t.Error("the watermark moves before the controller has taken broker 3 out")
 	}
-	l.follow(&metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}}, 2)
+	l.follow(&metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8, Replicas: []int32{1, 2, 3}, Directories: make([]metadata.ID, 3), ISR: []int32{1, 2}}, 2)
 	if hw, moves := l.watermark(m); !moves || hw != 100 {
 		t.Errorf("the watermark without broker 3: %d, %v", hw, moves)
 	}
@@ -121,7 +121,7 @@ func TestTheWatermarkDoesNotWaitForOneThatReturns(t *testing.T) {
 	}
 	note(at(2, 100, 100))
 	note(at(3, 100, 100))
-	l.follow(&metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}}, 2)
+	l.follow(&metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8, Replicas: []int32{1, 2, 3}, Directories: make([]metadata.ID, 3), ISR: []int32{1, 2}}, 2)
 	m.now, m.end, m.synced = m.now.Add(time.Second), 200, 200
 	note(at(2, 200, 200))
 	note(at(3, 100, 100))
@@ -152,7 +152,7 @@ func TestTheISRIsThatOfTheImage(t *testing.T) {
 	if hw, _ := l.watermark(m); hw > 90 {
 		t.Errorf("the watermark is %d, and broker 3 may lead with 90 records", hw)
 	}
-	l.follow(&metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, ELR: []int32{3}}, 3)
+	l.follow(&metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8, Replicas: []int32{1, 2, 3}, Directories: make([]metadata.ID, 3), ISR: []int32{1, 2}, ELR: []int32{3}}, 3)
 	if hw, moves := l.watermark(m); moves {
 		t.Errorf("the watermark goes to %d below the minimum ISR", hw)
 	}
@@ -245,7 +245,7 @@ func TestWriteCachingWaitsForTheController(t *testing.T) {
 	if hw, _ := l.watermark(m); hw != 95 {
 		t.Errorf("the watermark is %d before the controller has answered", hw)
 	}
-	l.follow(&metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}}, 2)
+	l.follow(&metadata.Partition{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 8, Replicas: []int32{1, 2, 3}, Directories: make([]metadata.ID, 3), ISR: []int32{1, 2, 3}}, 2)
 	if hw, _ := l.watermark(m); hw != 100 {
 		t.Errorf("with write.caching the watermark is %d", hw)
 	}

@@ -279,7 +279,7 @@ func TestNewLogIsCreatedReportedAndFoundAgain(t *testing.T) {
 		id := b.topic("t")
 		b.must(b.m.Wait(t.Context()))
 		b.settle()
-		if !slices.Equal(b.reported, []Created{{"t", id, 0}}) {
+		if !slices.Equal(b.reported, []Created{{"t", id, 0, here}}) {
 			t.Fatalf("reported %v", b.reported)
 		}
 		p := b.partition("t")

@@ -56,7 +56,7 @@ var fileMutants = []mutant{
 		Bug:   "a wrong topic ID in partition.metadata deletes the log",
 		Tests: tests{"internal/replica": "TestAWrongTopicIDIsNoEvidenceOfADeletion"},
 		Edits: []edit{{
-			File: "internal/replica/reconcile.go",
+			File: "internal/replica/open.go",
 			Old:  `here && created(directory)`,
 			New:  `here && created(directory) && !MUTATED`,
 		}},

@@ -16,7 +16,7 @@ var replicaMutants = []mutant{
 		Bug:   "an empty log takes the place of one that is lost",
 		Tests: tests{"internal/replica": "TestAssignedAndMissingIsLost"},
 		Edits: []edit{{
-			File: "internal/replica/reconcile.go",
+			File: "internal/replica/open.go",
 			Old:  `if there && !renew {`,
 			New:  `if there && !renew && !MUTATED {`,
 		}},

@@ -80,6 +80,8 @@ func (s *Set) translateLogDirs() {
 	}
 	if in, ok := s.inputs[name]; ok {
 		switch dirs := config.Items(in.Text); {
+		case s.isOwn(in) && len(dirs) > 1 && s.outranked("data.dir", in):
+			s.Reject(name, "conflicts with data.dir ("+s.inputs["data.dir"].Origin.Place+")", "remove one of them")
 		case s.isOwn(s.inputs["data.dir"]) && s.outranked("data.dir", in), in.Missing != nil:
 			s.rename(name, "data.dir")
 		case len(dirs) == 0:

@@ -98,8 +98,7 @@ func TestTranslations(t *testing.T) {
 
 func TestRejections(t *testing.T) {
 	for file, want := range map[string]string{
-		"\nlog.dirs=/a,/b":                                        "server.properties:2: log.dirs: lists several directories",
-		"log.dirs=":                                               "is empty",
+		"\nlog.dirs=":                                             "server.properties:2: log.dirs: is empty",
 		"log.dirs=${env:NONE}":                                    "NONE is not set",
 		"log.retention.ms=":                                       "is empty",
 		"listeners=":                                              "is empty",

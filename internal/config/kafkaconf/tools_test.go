@@ -149,7 +149,7 @@ func TestSalvage(t *testing.T) {
 		{"hidden error", "num.partitions=x\nlog.retention.ms=0", []string{"num.partitions", "would retain no records"}, true, true},
 		{"invalid listener", "advertised.listeners=IN:9092", []string{"advertised.listeners"}, true, false},
 		{"conflict with a default", "group.max.session.timeout.ms=1", []string{"group.min.session.timeout.ms"}, true, false},
-		{"several directories", "log.dirs=/a,/b", []string{"several directories"}, false, true},
+		{"no directory", "log.dirs=", []string{"is empty"}, false, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := salvage(t, node+c.lines)

@@ -75,7 +75,7 @@ func TestRejections(t *testing.T) {
 		"KAFKA_NODE_ID=1 KAFKA_CFG_NODE_ID=2":                 "conflicts with KAFKA_CFG_NODE_ID",
 		"KAFKA_NUM_PARTITIONS=many":                           "KAFKA_NUM_PARTITIONS: num.partitions=many",
 		"KAFKA_SSL_CLIENT_AUHT=required":                      "did you mean ssl.client.auth?",
-		"CHRONIK_LOG_DIRS=/d":                                 "use data.dir",
+		"CHRONIK_LOG_DIR=/d":                                  "use data.dir",
 		tls + "KAFKA_SSL_KEY_CREDENTIALS=hunter2":             "/etc/kafka/secrets",
 		tls + "KAFKA_TLS_TYPE=DER":                            "must be JKS or PEM",
 		tls + "KAFKA_OPTS=-Djdk.tls.server.protocols=TLSv1.3": "use ssl.enabled.protocols",

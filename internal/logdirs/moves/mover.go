@@ -277,7 +277,8 @@ func (m *Mover) finished(j *job, p *replica.Partition, from *storage.Log) {
 
 // failed cancels a move that keeps failing, or that would fill its destination.
 func (m *Mover) failed(j *job, log *storage.Log, err error) {
-	if j.failures++; j.failures < maxFailures && !vfs.OutOfSpace(err) {
+	j.failures++
+	if j.failures < maxFailures && !vfs.OutOfSpace(err) {
 		m.o.Logger.Debug("move of log interrupted; retrying", "log", log.String(), "error", err)
 		return
 	}

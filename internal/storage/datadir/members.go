@@ -17,15 +17,15 @@ const MembersName = "log-directories"
 
 const (
 	membersTitle = "version=1\n"
-	memberFormat = "%s mounted=%t %q\n"
+	memberFormat = "%s %q %q\n"
 )
 
 // Member is a directory that a node has used.
 type Member struct {
 	ID   [16]byte
 	Path string // absolute; where the directory was seen last
-	// Mounted means that the directory was not on the root file system.
-	Mounted bool
+	// MountPoint is where the file system of Path was mounted.
+	MountPoint string
 }
 
 // LoadMembers reads the list of a node's directories, which is empty if the node has never had several.
@@ -49,7 +49,7 @@ func LoadMembers(fsys vfs.FS, metadataDir string) (members []Member, err error) 
 	for line := range strings.Lines(body) {
 		var m Member
 		var id string
-		if _, err := fmt.Sscanf(line, memberFormat, &id, &m.Mounted, &m.Path); err != nil {
+		if _, err := fmt.Sscanf(line, memberFormat, &id, &m.Path, &m.MountPoint); err != nil {
 			return nil, corrupt
 		}
 		if m.ID, err = decodeID(id); err != nil {
@@ -64,7 +64,7 @@ func LoadMembers(fsys vfs.FS, metadataDir string) (members []Member, err error) 
 func SaveMembers(fsys vfs.FS, metadataDir string, members []Member) error {
 	p := []byte(membersTitle)
 	for _, m := range members {
-		p = fmt.Appendf(p, memberFormat, encodeID(m.ID), m.Mounted, m.Path)
+		p = fmt.Appendf(p, memberFormat, encodeID(m.ID), m.Path, m.MountPoint)
 	}
 	if err := vfs.ReplaceFileDurable(fsys, filepath.Join(metadataDir, MembersName), append(p, checksumLine(p)...)); err != nil {
 		return fmt.Errorf("write the list of data directories: %w", err)

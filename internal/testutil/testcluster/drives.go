@@ -51,6 +51,9 @@ func (n *Node) Drive(path string) *Drive {
 	return nil
 }
 
+// Node returns the node that the drive belongs to.
+func (d *Drive) Node() *Node { return d.n }
+
 // Mount mounts the drive at a path, in place of any other one. The node may be running.
 func (d *Drive) Mount(path string) {
 	d.Unmount()

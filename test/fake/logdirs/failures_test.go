@@ -94,7 +94,7 @@ func TestReplaceADisk(t *testing.T) {
 				old.Unmount()
 				c.awaitOutOfSync(n, affected)
 				time.Sleep(10 * time.Second)
-				if _, err := c.replaceDisk(n, disk2); err == nil || !strings.Contains(err.Error(), "root file system") {
+				if _, err := c.replaceDisk(n, disk2); err == nil || !strings.Contains(err.Error(), "nothing is mounted at /disk2") {
 					t.Errorf("replacing a bare mount point returned %v", err)
 				}
 				c.write(1, 1)

@@ -72,7 +72,11 @@ func (p *plan) corrupt(a *testcluster.Node) event {
 
 // flip changes a bit between two positions of a slice. It does nothing if the segment has been deleted.
 func (p *plan) flip(n *testcluster.Node, s storage.Slice, from, to int) {
-	f, err := n.Files().OpenReadWrite(strings.TrimSuffix(s.File.Name(), ".cleaned"))
+	name := strings.TrimSuffix(s.File.Name(), ".cleaned")
+	f, err := n.Files().OpenReadWrite(name)
+	for i := 1; err != nil && n.Drive(testcluster.DrivePath(i)) != nil; i++ { // a file of a drive has its name there
+		f, err = n.Drive(testcluster.DrivePath(i)).Files().OpenReadWrite(name)
+	}
 	if err != nil {
 		return
 	}

@@ -25,6 +25,9 @@
 // record and commit that was acknowledged before the point, atomic transactions of which none hangs, no group ahead of its data,
 // and the keys that a compacted topic had.
 //
+// In two of five seeds, and in all with TEST_DRIVES=1, each node has three data directories. Their drives fail, stall,
+// and are unmounted or replaced, and replicas of all topics keep moving between them.
+//
 // With TEST_MIRROR=1, two clusters mirror each other in turn, with faults in both and on the link between them.
 // Both have reassignments and corrupt batches, and every seed requires a completed reassignment and a repair in each.
 // Package cutover describes that load and its checks.

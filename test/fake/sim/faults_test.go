@@ -39,6 +39,7 @@ type plan struct {
 	total     int
 	older     *olderDisk // nil: no disk is replaced by an older copy of itself
 	clones    clones
+	drives    *drives                         // nil if each node has one data directory
 	remote    *testcluster.Cluster            // the other cluster of a mirror
 	moves     func(topic string) bool         // its partitions may be reassigned
 	corrupted map[partition][]int64           // the end offsets of the batches that corrupt has hit; nil disables it
@@ -93,7 +94,11 @@ var workloadFaults = []faultKind{
 func newPlan(rng *rand.Rand, c *testcluster.Cluster, w *history.Workload, m *mover, stop func(*testcluster.Node)) *plan {
 	p := &plan{rng: rng, c: c, w: w, mover: m, moves: w.Moves, stop: stop, damaged: map[*testcluster.Node]time.Time{}}
 	p.include(machineFaults)
-	if m != nil {
+	switch {
+	case c.Nodes[0].Drive(testcluster.DrivePath(1)) != nil:
+		p.drives = newDrives()
+		p.include(driveFaults)
+	case m != nil:
 		p.include(workloadFaults)
 	}
 	return p
@@ -146,6 +151,9 @@ func (p *plan) next() event {
 // repair heals all faults, and restarts the nodes whose disks had failed.
 func (p *plan) repair() {
 	p.c.Heal()
+	if p.drives != nil {
+		p.repairDrives()
+	}
 	for _, n := range p.c.Nodes {
 		n.HealRaft()
 		if !p.damaged[n].IsZero() && n.Running() {

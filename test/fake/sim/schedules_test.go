@@ -135,7 +135,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	store := newStoreSchedule(seed)
 	defer store.Heal()
 	c := testcluster.New(t, testcluster.Options{
-		FromZero: seed%2 == 0, SharedPeers: seed%4 < 2, Store: store,
+		FromZero: seed%2 == 0, SharedPeers: seed%4 < 2, Store: store, Drives: drivesOf(seed),
 		Nodes: 3, Latency: time.Duration(50+rng.IntN(2000)) * time.Microsecond, Rand: rand.New(rand.NewPCG(seed, 2)),
 		Flush: time.Duration(rng.IntN(5000)) * time.Microsecond, RaftWrite: time.Duration(rng.IntN(5000)) * time.Microsecond,
 		Properties: history.WithGroupProperties(history.WithTierProperties(map[string]string{
@@ -154,6 +154,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 			"leader.imbalance.check.interval.seconds": strconv.Itoa(1 + rng.IntN(10)),
 			"log.roll.ms":                             strconv.Itoa(1000 + rng.IntN(20_000)),
 
+			"replace.disk.auto":                        strconv.FormatBool(seed%4 < 2 || drivesOf(seed) > 0),
 			"follower.fetch.last.tiered.offset.enable": strconv.FormatBool(seed%3 == 0),
 		}, "file:///store")),
 	})
@@ -168,7 +169,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	deleted := startDeletedKeys(t, c)
 	defer deleted.end()
 	kinds, older := topicKinds(rng), (*olderDisk)(nil)
-	if rng.IntN(4) == 0 {
+	if rng.IntN(4) <= drivesOf(seed)/2 {
 		kinds, older = sturdyKinds, &olderDisk{node: c.Nodes[rng.IntN(len(c.Nodes))], soon: rng.IntN(2) == 0}
 		if older.soon { // records that were deleted since the copy may be back
 			kinds = kinds[:2]
@@ -195,6 +196,9 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		}
 	})
 	faults.older, mover.keepsMinISR = older, older != nil
+	if faults.drives != nil && older != nil {
+		faults.older, faults.drives.replaceable = nil, older.node
+	}
 	faults.corrupted = reps.corrupted
 	epochs := newAsker(c, seed)
 	defer epochs.close()
@@ -228,6 +232,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		for pause := time.Duration(50+rng.IntN(longest)) * time.Millisecond; pause > 0; pause -= 50 * time.Millisecond {
 			time.Sleep(50 * time.Millisecond)
 			store.step(events)
+			faults.moveBetweenDrives()
 			if !look() {
 				return
 			}
@@ -276,6 +281,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		t.Error(wrong)
 	}
 	inv.settled(t)
+	faults.checkDrives(t, events)
 	reps.awaitRepairs(t)
 	reps.equal(t)
 	deleted.checkNow(t)

@@ -46,9 +46,10 @@ type Config struct {
 
 // Place is a machine for one node.
 type Place struct {
-	Addr string   // its IP address
-	Dir  string   // where the data directory goes; the log stays in Config.Dir
-	Wrap []string // the command that runs another one there
+	Addr     string   // its IP address
+	Dir      string   // where the data directory goes; the log stays in Config.Dir
+	MoreDirs []string // where further data directories go
+	Wrap     []string // the command that runs another one there
 
 	KafkaPort  int            // if it may not be just any free one
 	Ports      map[string]int // the same, of Config.Listeners
@@ -71,6 +72,7 @@ type Node struct {
 	RaftPort  int
 	AdminPort int
 	DataDir   string
+	LogDirs   []string // DataDir, and the further data directories
 
 	env  []string
 	attr *syscall.SysProcAttr
@@ -78,6 +80,13 @@ type Node struct {
 
 	mu   sync.Mutex
 	args []string
+}
+
+func (n *Node) directoryArgs() []string {
+	if len(n.LogDirs) == 1 {
+		return []string{"--data-dir", n.DataDir}
+	}
+	return []string{"-o", "log.dirs=" + strings.Join(n.LogDirs, ",")}
 }
 
 // New chooses free ports and lays out the nodes; nothing runs yet.
@@ -114,11 +123,16 @@ func New(c Config) (*Cluster, error) {
 		if place.Dir != "" {
 			n.DataDir = filepath.Join(place.Dir, name)
 		}
+		n.LogDirs = []string{n.DataDir}
+		for _, dir := range place.MoreDirs {
+			n.LogDirs = append(n.LogDirs, filepath.Join(dir, name))
+		}
 		cl.Nodes = append(cl.Nodes, n)
 	}
 	for i, n := range cl.Nodes {
 		args := append(append(append([]string(nil), places[i].Wrap...), c.Wrap...), c.Bin,
-			"--node-id", strconv.Itoa(n.ID), "--admin-addr", fmt.Sprintf("%s:%d", n.Host, n.AdminPort), "--data-dir", n.DataDir)
+			"--node-id", strconv.Itoa(n.ID), "--admin-addr", fmt.Sprintf("%s:%d", n.Host, n.AdminPort))
+		args = append(args, n.directoryArgs()...)
 		if len(c.Listeners) == 0 {
 			args = append(args, "--kafka-port", strconv.Itoa(n.KafkaPort), "--advertised-addr", cmp.Or(places[i].Advertised, n.Host), "--bind-addr", n.Host)
 		} else {

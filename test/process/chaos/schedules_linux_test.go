@@ -19,6 +19,7 @@ import (
 
 	"github.com/chronik-stream/chronik/test/harness/history"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
+	"github.com/chronik-stream/chronik/test/harness/proctest/hosts"
 )
 
 // TestChaos runs seeded schedules of faults. TEST_SEEDS is how many (1), or TEST_SEED the only one, and TEST_SECONDS how long each makes faults (180).
@@ -75,7 +76,11 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 		"transaction.state.log.num.partitions": "4",
 	}
 	store := serveStore(t, settings)
-	m := newMachines(t, fmt.Sprintf("seed-%d", seed), history.WithGroupProperties(history.WithBackupProperties(settings)))
+	layOut := hosts.New
+	if withDrives {
+		layOut, settings["replace.disk.auto"] = hosts.NewWithDrives, "true"
+	}
+	m := startOn(t, layOut, fmt.Sprintf("seed-%d", seed), nodes, history.WithGroupProperties(history.WithBackupProperties(settings)))
 	events := &timeline{t: t, began: time.Now()}
 	w := &history.Workload{
 		Run: fmt.Sprintf("c%d", seed), Pace: []time.Duration{2, 20, 20}[rng.IntN(3)] * time.Millisecond, TopicPace: 200 * time.Millisecond,
@@ -106,6 +111,9 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	disturbed, calm := context.WithTimeout(loading, duration)
 	defer calm()
 	load.Go(func() { disturbStore(disturbed, store, rand.New(rand.NewPCG(uint64(seed), 2)), events) })
+	if withDrives {
+		load.Go(func() { m.moveBetweenDrives(disturbed, rand.New(rand.NewPCG(uint64(seed), 4))) })
+	}
 	drill := startRestoreDrill(loading, t, store, seed, duration)
 	for disturbed.Err() == nil {
 		m.round(t, rng, events)
@@ -215,7 +223,11 @@ func (m *machines) round(t *testing.T, rng *rand.Rand, events *timeline) {
 // draw draws a fault of a node. It returns false if TEST_FAULT leaves none.
 func (m *machines) draw(rng *rand.Rand, n *proctest.Node) (f fault, ok bool) {
 	for range 100 * len(kinds) {
-		f = kinds[rng.IntN(len(kinds))](m, rng, n)
+		from := kinds
+		if len(m.Drives(n)) > 0 && rng.IntN(2) == 0 {
+			from = driveFaults
+		}
+		f = from[rng.IntN(len(from))](m, rng, n)
 		if strings.Contains(f.name, os.Getenv("TEST_FAULT")) {
 			return f, true
 		}

@@ -31,13 +31,17 @@ func newDisk(size int64) (*Disk, error) {
 		return nil, err
 	}
 	d := &Disk{Dir: filepath.Join(runtimeDir, "disks", filepath.Base(device.name)), device: device}
-	if err := run("mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0", device.name); err != nil {
+	if err := d.format(); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(d.Dir, 0o755); err != nil {
 		return nil, err
 	}
 	return d, d.mount()
+}
+
+func (d *Disk) format() error {
+	return run("mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard,lazy_itable_init=0,lazy_journal_init=0", d.device.name)
 }
 
 // close unmounts the disk. What used it must have ended.

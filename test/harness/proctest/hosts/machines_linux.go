@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -13,9 +14,10 @@ import (
 // Machines are the nodes of a cluster, each with a host and a disk of its own. The nodes do not run yet.
 type Machines struct {
 	*proctest.Cluster
-	Net   *Network
-	disks []*Disk // of Nodes[i]
-	after int     // the last host of the clusters beside this one
+	Net    *Network
+	disks  []*Disk   // of Nodes[i]
+	drives [][]*Disk // the further disks of Nodes[i]
+	after  int       // the last host of the clusters beside this one
 }
 
 // Clients is the number of the host where the clients are: this program.
@@ -28,14 +30,21 @@ var (
 )
 
 // New lays out a cluster on machines with disks of so many bytes. Its Config names no places.
-func New(c proctest.Config, diskSize int64) (*Machines, error) { return layOut(c, diskSize, Clients) }
+func New(c proctest.Config, diskSize int64) (*Machines, error) {
+	return layOut(c, diskSize, Clients, 0)
+}
+
+// NewWithDrives is New for nodes that have two further data directories, each on its own disk.
+func NewWithDrives(c proctest.Config, diskSize int64) (*Machines, error) {
+	return layOut(c, diskSize, Clients, 2)
+}
 
 // Beside lays out a second cluster, on further hosts of the same network.
 func (m *Machines) Beside(c proctest.Config, diskSize int64) (*Machines, error) {
-	return layOut(c, diskSize, m.after+len(m.Nodes))
+	return layOut(c, diskSize, m.after+len(m.Nodes), 0)
 }
 
-func layOut(c proctest.Config, diskSize int64, after int) (_ *Machines, err error) {
+func layOut(c proctest.Config, diskSize int64, after, drives int) (_ *Machines, err error) {
 	networkMu.Lock()
 	defer networkMu.Unlock()
 	if network == nil {
@@ -58,10 +67,19 @@ func layOut(c proctest.Config, diskSize int64, after int) (_ *Machines, err erro
 			return nil, err
 		}
 		m.disks = append(m.disks, d)
+		var more []string
+		m.drives = append(m.drives, nil)
+		for range drives {
+			drive, err := newDisk(diskSize)
+			if err != nil {
+				return nil, err
+			}
+			m.drives[id-after-1], more = append(m.drives[id-after-1], drive), append(more, drive.Dir)
+		}
 		if err := boot(id); err != nil {
 			return nil, err
 		}
-		c.Places = append(c.Places, proctest.Place{Addr: network.Addr(id), Dir: d.Dir, Wrap: append(network.enter(id), booted(id)...)})
+		c.Places = append(c.Places, proctest.Place{Addr: network.Addr(id), Dir: d.Dir, MoreDirs: more, Wrap: append(network.enter(id), booted(id)...)})
 	}
 	c.Attr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	m.Cluster, err = proctest.New(c)
@@ -74,6 +92,18 @@ func (m *Machines) Host(n *proctest.Node) int { return m.after + n.ID }
 // Disk is that of a node.
 func (m *Machines) Disk(n *proctest.Node) *Disk { return m.disks[n.ID-1] }
 
+// Drives returns the further disks of a node.
+func (m *Machines) Drives(n *proctest.Node) []*Disk { return m.drives[n.ID-1] }
+
+// eachDisk calls f for all disks of a node.
+func (m *Machines) eachDisk(n *proctest.Node, f func(*Disk) error) error {
+	err := f(m.Disk(n))
+	for _, d := range m.Drives(n) {
+		err = errors.Join(err, f(d))
+	}
+	return err
+}
+
 // PowerOff takes the power from nodes. First nobody hears them any more, then they lose what they have not synced, then they are gone. The machines are on
 // again, without their nodes, when it is undone.
 func (m *Machines) PowerOff(nodes ...*proctest.Node) (on func() error, err error) {
@@ -85,14 +115,14 @@ func (m *Machines) PowerOff(nodes ...*proctest.Node) (on func() error, err error
 		return nil, err
 	}
 	for _, n := range nodes {
-		if err := m.Disk(n).cutPower(); err != nil {
+		if err := m.eachDisk(n, (*Disk).cutPower); err != nil {
 			return nil, errors.Join(fmt.Errorf("node %d: %w", n.ID, err), on())
 		}
 		n.Signal(os.Kill)
 	}
 	for _, n := range nodes {
 		_ = n.Wait()
-		if err := errors.Join(m.Disk(n).powerOn(), boot(m.Host(n))); err != nil {
+		if err := errors.Join(m.eachDisk(n, (*Disk).powerOn), boot(m.Host(n))); err != nil {
 			return nil, errors.Join(fmt.Errorf("node %d: %w", n.ID, err), on())
 		}
 	}
@@ -101,13 +131,14 @@ func (m *Machines) PowerOff(nodes ...*proctest.Node) (on func() error, err error
 
 // Close kills all nodes and removes their disks.
 func (m *Machines) Close() (err error) {
-	for _, d := range m.disks {
+	disks := slices.Concat(m.disks, slices.Concat(m.drives...))
+	for _, d := range disks {
 		err = errors.Join(err, d.Thaw()) // what waits for a frozen disk cannot be killed
 	}
 	if m.Cluster != nil {
 		m.Kill()
 	}
-	for _, d := range m.disks {
+	for _, d := range disks {
 		err = errors.Join(err, d.close())
 	}
 	return err

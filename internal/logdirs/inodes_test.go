@@ -1,4 +1,4 @@
-package node
+package logdirs
 
 import (
 	"log/slog"
@@ -23,7 +23,7 @@ func TestExhaustedInodesAreAFullDisk(t *testing.T) {
 			}
 		}
 		fs.SetCapacity(1<<20, 0)
-		d := newDiskSpace(fs, ".", 1, log)
+		d := newSpace(fs, ".", 1, log)
 		d.reserve = datadir.OpenReserve(fs, ".", log)
 		go d.reserve.Run(t.Context(), func() {})
 		for _, free := range []int{50, 2, 0, 50} {
