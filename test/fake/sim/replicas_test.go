@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -228,6 +229,9 @@ func (v *replicas) scan(t *testing.T, n *testcluster.Node, log *storage.Log, see
 		}
 		if id := log.ID(); errors.Is(err, storage.ErrCorrupt) && v.corrupted[partition{id.TopicID, id.Partition}] != nil {
 			return // until it is repaired
+		}
+		if errors.Is(err, syscall.EIO) && log.Directory().Set().Several() || log.Directory().Err() != nil {
+			return // its drive fails
 		}
 		if err != nil {
 			t.Errorf("%s: %s cannot be read from %d on: %v", n.Name, seen.name, at.scanned, err)
