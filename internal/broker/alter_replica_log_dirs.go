@@ -1,12 +1,14 @@
 package broker
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/logdirs"
+	"github.com/chronik-stream/chronik/internal/logdirs/moves"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
@@ -58,5 +60,9 @@ func (b *Broker) moveReplica(topic string, index int32, to logdirs.Status) int16
 	if p.LocalLog().Directory() != to.Logs && (to.Logs.Cordoned() || to.Logs.MetadataOnly()) {
 		return metadata.CodeInvalidReplicaAssignment
 	}
-	return code(b.opts.Mover.Request(p, to.Logs))
+	err := b.opts.Mover.Request(p, to.Logs)
+	if errors.Is(err, moves.ErrBusy) {
+		return codeReplicaNotAvailable
+	}
+	return code(err)
 }

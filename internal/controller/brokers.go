@@ -81,7 +81,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 // rolledBackDirectories returns the data directories that were replaced by an older copy of themselves. A
 // directory is an older copy if the broker epoch recorded in it is below the epoch of the last registration, or
 // if the broker started a controlled shutdown and the request does not report a clean shutdown in that epoch. A
-// directory that has recorded no epoch is never returned.
+// directory that has recorded no epoch, or that was offline, is never returned.
 //
 // It returns nil in two cases in which an outdated directory proves nothing. The last registered process may
 // have been interrupted before it recorded its epoch or shutdown. Or the cluster is below
@@ -98,8 +98,9 @@ func (d *decision) rolledBackDirectories(req *clusterv1.RegisterRequest, old *me
 	stopUnknown := old.InControlledShutdown && req.GetPreviousBrokerEpoch() != old.Epoch
 	for i, epoch := range req.GetDirectoryEpochs() {
 		if epoch != 0 && (epoch < old.Epoch || stopUnknown) && i < len(req.GetDirectories()) {
-			dir, _ := toID(req.GetDirectories()[i])
-			older = append(older, dir)
+			if dir, _ := toID(req.GetDirectories()[i]); !old.Offline(dir) {
+				older = append(older, dir)
+			}
 		}
 	}
 	return older

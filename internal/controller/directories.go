@@ -10,8 +10,8 @@ import (
 )
 
 // setDirectories records which data directories of a running broker are online, and which of them are slow or nearly
-// full. The replicas in a directory that is no longer listed are lost until it is listed again, as after a
-// registration without it. Repeating the command completes the elections that did not fit into an earlier entry.
+// full. The replicas in a directory that is no longer listed are offline until it is listed again.
+// Repeating the command completes the elections that did not fit into an earlier entry.
 func (d *decision) setDirectories(c *clusterv1.SetDirectories) (*clusterv1.Answer, *metadata.Error) {
 	old, err := d.registered(c.GetBrokerId(), c.GetBrokerEpoch())
 	if err != nil {

@@ -107,7 +107,7 @@ func (e election) next(p *metadata.Partition) (n metadata.Partition, changed boo
 
 // intact filters members, which is p's ISR or ELR, down to the replicas that cannot have lost records. A
 // replica on a lost directory is always removed. A replica is also removed if its directory was rolled back, or
-// if its broker may have lost unflushed writes and p is not Durable, with two exceptions. The only replica of a
+// if its broker or its offline directory may have lost unflushed writes and p is not Durable, with two exceptions. The only replica of a
 // partition stays, because what it has lost exists nowhere else. Below metadata.LevelReplication, the last
 // member of the ISR stays too.
 func (e election) intact(p *metadata.Partition, members []int32) []int32 {
@@ -117,16 +117,26 @@ func (e election) intact(p *metadata.Partition, members []int32) []int32 {
 	}
 	return without(members, func(b int32) bool {
 		dir, _ := p.Directory(b)
-		return e.dropped != nil && b == e.dropped.ID && !p.Durable || slices.Contains(e.rolledBack, dir)
+		unflushedLost := e.dropped != nil && b == e.dropped.ID || e.offline(p, b)
+		return unflushedLost && !p.Durable || slices.Contains(e.rolledBack, dir)
 	})
 }
 
 // lost reports whether b's replica of p is lost: its data directory is missing from b's current registration,
-// or is metadata.LostDirectory because the log has failed.
+// or is metadata.LostDirectory because the log has failed. An offline replica is not lost.
 func (e election) lost(p *metadata.Partition, b int32) bool {
 	dir, ok := p.Directory(b)
 	broker := e.broker(b)
-	return ok && broker != nil && !broker.Online(dir)
+	return ok && broker != nil && !broker.Online(dir) && !e.offline(p, b)
+}
+
+// offline reports whether b's replica of p is in a directory that may return. Like the replica of a fenced broker, it
+// stays in the ISR or ELR while nothing can be committed without it. The broker reports it as failed when it gives
+// the directory up.
+func (e election) offline(p *metadata.Partition, b int32) bool {
+	dir, ok := p.Directory(b)
+	broker := e.broker(b)
+	return ok && broker != nil && broker.Offline(dir)
 }
 
 // lastKnownLeader returns the LastKnownELR to record when the ISR and ELR of p become empty. The list has one
@@ -154,7 +164,7 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 			return p.Replicas[i], false
 		}
 	}
-	if b := e.broker(p.Leader); leads && b != nil && !b.Fenced {
+	if b := e.broker(p.Leader); leads && b != nil && !b.Fenced && !e.offline(p, p.Leader) {
 		return p.Leader, false // the leader is shutting down, but no other ISR member can take over
 	}
 	members := slices.Concat(p.ISR, p.ELR)
@@ -308,12 +318,12 @@ func (e election) available(p *metadata.Partition, b int32) bool {
 	return ok && broker != nil && broker.Active() && broker.Online(dir)
 }
 
-// activeISR returns the ISR without the followers that are fenced or shutting down, so that the leader need not
-// wait for them. It also removes followers whose disks are slow or full, as far as the min ISR allows.
+// activeISR returns the ISR without the followers that are fenced, shutting down or offline, so that the leader
+// need not wait for them. It also removes followers whose disks are slow or full, as far as the min ISR allows.
 func (e election) activeISR(p *metadata.Partition) []int32 {
 	isr := without(p.ISR, func(b int32) bool {
 		broker := e.broker(b)
-		return b != p.Leader && (broker == nil || !broker.Active())
+		return b != p.Leader && (broker == nil || !broker.Active() || e.offline(p, b))
 	})
 	for i := len(isr) - 1; i >= 0 && len(isr) > max(e.minISR, 1); i-- {
 		slow := isr[i]

@@ -39,6 +39,7 @@ type disk struct {
 	clean      bool  // the directory was closed cleanly
 	registered int64 // the broker epoch that it had recorded when it was opened
 
+	joining  atomic.Bool               // it was opened while the node runs, and its replicas are not ready yet
 	probing  chan struct{}             // a mutex, locked by sending, because it is held across I/O
 	slowAt   atomic.Pointer[time.Time] // when the disk was last slow while another one was not
 	stalls   group                     // detects stalls until release

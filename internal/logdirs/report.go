@@ -91,8 +91,8 @@ func (m *Manager) submit(ctx context.Context, states []metadata.DirectoryState, 
 	return true
 }
 
-// checkReturn returns an error unless a directory may be opened. After a failure, the controller must have removed its
-// replicas from their ISRs first, because the logs may have lost records.
+// checkReturn returns an error unless a directory may be opened. After a failure, the controller must have ended the
+// leaderships of its replicas first, because the logs may have lost records.
 func (m *Manager) checkReturn(id metadata.ID) error {
 	switch listed := m.report.listed.Load(); {
 	case slices.ContainsFunc(m.disks(), func(d *disk) bool { return d.id == id }):
@@ -113,7 +113,7 @@ func (m *Manager) listedInImage(id metadata.ID) bool {
 func (m *Manager) states() (states []metadata.DirectoryState) {
 	anyQuick := slices.ContainsFunc(m.logDisks(), func(d *disk) bool { return !d.slow() })
 	for _, d := range m.disks() {
-		if d.logs.Err() != nil {
+		if d.logs.Err() != nil || d.joining.Load() {
 			continue
 		}
 		if d.slow() && anyQuick { // the controller compares a node whose disks are all slow with the other nodes
@@ -136,7 +136,7 @@ func (m *Manager) states() (states []metadata.DirectoryState) {
 func (m *Manager) giveUpObsolete() {
 	for _, d := range m.members.missing() {
 		s := m.slotAt(d.Path)
-		if s != nil && s.cause() != nil {
+		if s != nil && !s.serves() {
 			continue
 		}
 		if replaced := s != nil && m.o.Config().ReplaceDiskAuto; !replaced && len(m.replicasIn(m.members.missingAt(d.Path))) > 0 {

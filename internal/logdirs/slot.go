@@ -66,6 +66,12 @@ func (s *slot) cause() error {
 	return *s.why.Load()
 }
 
+// serves reports whether the path has a directory that can be reported as online.
+func (s *slot) serves() bool {
+	d := s.disk.Load()
+	return d != nil && d.logs.Err() == nil && !d.joining.Load()
+}
+
 // start completes the identity of a directory that Recover has opened, or else formats a new one.
 func (s *slot) start(ctx context.Context) {
 	switch d := s.disk.Load(); {
@@ -137,6 +143,7 @@ func (s *slot) announce(ctx context.Context) {
 	if err := m.o.Replicas.DirectoryAdded(ctx, d.logs); err != nil && ctx.Err() == nil {
 		m.o.Logger.Warn("cannot remove obsolete logs; the next start retries", "data_dir", s.path, "error", err)
 	}
+	d.joining.Store(false)
 	m.o.Opened(d.logs)
 	chans.Signal(m.changed)
 }
@@ -198,6 +205,7 @@ func (s *slot) open(ctx context.Context, format bool) error {
 		}
 		return err
 	}
+	d.joining.Store(s.m.stopKeeping != nil)
 	s.m.set.Add(d.logs)
 	d.startServing()
 	s.disk.Store(d)

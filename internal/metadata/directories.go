@@ -26,6 +26,11 @@ func (b *Broker) Identity() ID {
 	return b.MetadataDirectory
 }
 
+// Offline reports whether a directory of a broker with several has failed or is missing.
+func (b *Broker) Offline(dir ID) bool {
+	return b.HasSeveralDirectories() && dir != LostDirectory && !b.Online(dir)
+}
+
 // storageAt returns the state of the disk of one directory, apart from Broker.Storage.
 func (b *Broker) storageAt(dir ID) clusterv1.Storage {
 	if i := slices.IndexFunc(b.Impaired, func(s DirectoryState) bool { return s.ID == dir }); i >= 0 {

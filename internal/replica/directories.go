@@ -36,13 +36,14 @@ func (m *Manager) DirectoriesChanged() {
 	chans.Signal(m.wake)
 }
 
-// DirectoryAdded is SetStraysAside for a directory that has joined the set while the broker runs.
+// DirectoryAdded is SetStraysAside for a directory that has joined the set while the broker runs. It returns when
+// the logs are open, so that an election can compare them.
 func (m *Manager) DirectoryAdded(ctx context.Context, dir *storage.Directory) (err error) {
 	if ended := m.onRun(ctx, func() { err = m.setStraysAside(m.img.Load(), dir.Logs()) }); ended != nil {
 		return ended
 	}
 	m.DirectoriesChanged()
-	return err
+	return errors.Join(err, m.Wait(ctx))
 }
 
 // onRun calls task on Run's goroutine, between two passes.
@@ -120,7 +121,7 @@ func (m *Manager) release(p *Partition, log *storage.Log) {
 	m.forget(log)
 	delete(m.unopened, p)
 	p.mu.Lock()
-	p.released, p.wasInSync, p.corrupt = true, false, nil // a failed disk may lose what it had accepted
+	p.released, p.corrupt = true, nil
 	p.mu.Unlock()
 	p.setStranded(log.Directory().ID(), errOffline(log.Directory().ID()))
 }
@@ -135,7 +136,8 @@ func (p *Partition) failure() error {
 func (p *Partition) setStranded(directory metadata.ID, err error) {
 	n := new(Notifications)
 	p.mu.Lock()
-	if p.strandedIn = directory; err == nil || !errors.Is(p.failed, ErrDirectoryOffline) {
+	p.strandedIn, p.wasInSync = directory, false // the disk may lose records, or return as an older copy
+	if err == nil || !errors.Is(p.failed, ErrDirectoryOffline) {
 		p.clearFailureLocked()
 	}
 	if err != nil {

@@ -247,20 +247,16 @@ func (l *leadership) keepsUp(f *follower, m *moment) bool {
 // progress belongs to its current process. A follower with a slow disk is admitted only below the minimum ISR.
 func (l *leadership) eligible(f *follower, m *moment) bool {
 	b := m.img.Broker(f.id)
-	return b != nil && b.Active() && b.Epoch == f.brokerEpoch && !f.offline(b) && (b.KeepsUpAt(f.directory) || len(l.isr) < l.minISR) &&
+	return b != nil && b.Active() && b.Epoch == f.brokerEpoch && !b.Offline(f.directory) && (b.KeepsUpAt(f.directory) || len(l.isr) < l.minISR) &&
 		!slices.Contains(m.silent, f.id)
-}
-
-// offline reports whether the follower's directory has failed while its broker continues.
-func (f *follower) offline(b *metadata.Broker) bool {
-	return b != nil && b.HasSeveralDirectories() && !b.Online(f.directory) && f.directory != metadata.LostDirectory
 }
 
 // forgetOffline drops the progress of followers whose directories have failed, because they may return with fewer
 // records in the same broker epoch.
 func (l *leadership) forgetOffline(m *moment) {
 	for i := range l.followers {
-		if f := &l.followers[i]; f.offline(m.img.Broker(f.id)) {
+		f := &l.followers[i]
+		if b := m.img.Broker(f.id); b != nil && b.Offline(f.directory) {
 			f.end, f.synced = -1, -1
 			f.outOfSync()
 		}

@@ -29,9 +29,14 @@ const (
 	caughtUp = 2 << 20
 	// maxFailures is how many consecutive attempts may fail before a move is canceled.
 	maxFailures = 10
+	// cancelWait is how long a request waits for a move that is finishing, which needs the controller.
+	cancelWait = 2 * time.Second
 	// failurePause is how long automatic moves wait after one has failed.
 	failurePause = time.Minute
 )
+
+// ErrBusy means that an earlier move of the replica has not stopped yet.
+var ErrBusy = errors.New("an earlier move of the replica is still finishing")
 
 // Options configure a Mover. All fields are required.
 type Options struct {
@@ -106,7 +111,11 @@ func (m *Mover) add(move *storage.Move) {
 // endLocked stops a move, and removes its files. The caller holds changing.
 func (m *Mover) endLocked(j *job) error {
 	j.cancel()
-	j.running <- struct{}{}
+	select {
+	case j.running <- struct{}{}:
+	case <-time.After(cancelWait):
+		return ErrBusy // Run ends the move later
+	}
 	defer func() { <-j.running }()
 	m.mu.Lock()
 	at := slices.Index(m.jobs, j)
@@ -117,7 +126,10 @@ func (m *Mover) endLocked(j *job) error {
 	if at < 0 || j.move.Destination().Err() != nil {
 		return nil
 	}
-	return j.move.End()
+	if err := j.move.End(); err != nil {
+		return fmt.Errorf("%w: end the move: %w", storage.ErrStorage, err)
+	}
+	return nil
 }
 
 func (m *Mover) end(j *job) {
@@ -134,11 +146,11 @@ func (m *Mover) Request(p *replica.Partition, to *storage.Directory) error {
 	m.changing <- struct{}{}
 	defer func() { <-m.changing }()
 	if j := m.find(p.LocalLog().ID().MoveID()); j != nil {
-		if j.move.Destination() == to {
+		if j.move.Destination() == to && j.ctx.Err() == nil {
 			return nil
 		}
 		if err := m.endLocked(j); err != nil {
-			return fmt.Errorf("%w: cancel the earlier move: %w", storage.ErrStorage, err)
+			return err
 		}
 	}
 	log := p.LocalLog() // the earlier move may just have finished
@@ -220,7 +232,7 @@ func (m *Mover) Run(ctx context.Context) error {
 func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
 	to := j.move.Destination()
 	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
-	if err != nil || to.Err() != nil {
+	if err != nil || to.Err() != nil || j.ctx.Err() != nil {
 		m.end(j)
 		return false, false
 	}

@@ -48,7 +48,11 @@ func TestAFailedDiskTakesOnlyItsReplicasOffline(t *testing.T) {
 				time.Sleep(time.Second)
 				fail(drive)
 				c.awaitOffline(n, disk1, true)
+				offline := time.Now()
 				c.awaitOutOfSync(n, affected)
+				if took := time.Since(offline); took > time.Second {
+					t.Errorf("the offline replicas stayed in their ISRs for %v", took)
+				}
 				for i, p := range c.partitions() {
 					if !slices.Contains(affected, p.Index) && p.LeaderEpoch != before[i].LeaderEpoch {
 						t.Errorf("partition %d on another disk had an election", i)
@@ -153,6 +157,40 @@ func TestTheLastCopyWaitsForItsDisk(t *testing.T) {
 		c.awaitHealthy()
 		c.write(1, 1)
 		c.verify()
+	})
+}
+
+// The two replicas in sync go offline in turn. The first one to return has all records, and the third replica does not.
+func TestOfflineReplicasStayEligible(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 1)
+		var drives []*testcluster.Drive
+		for _, n := range c.Nodes {
+			c.Must(c.move(n, disk1, 0))
+			c.awaitMoved(n, disk1, 0)
+			drives = append(drives, n.Drive(disk1))
+		}
+		c.awaitHealthy()
+		for i, n := range c.Nodes {
+			if i < 2 {
+				c.write(2, 1)
+			}
+			drives[i].Unmount()
+			c.AwaitImage("the controller knows", func(img *metadata.Image) bool { return len(img.Broker(n.ID).Directories) == 2 })
+		}
+		drives[0].Mount(disk1)
+		c.awaitOffline(c.Nodes[0], disk1, false)
+		time.Sleep(time.Minute)
+		if p := c.partitions()[0]; p.Leader != metadata.NoLeader {
+			t.Fatalf("a replica that lacks records leads: %+v", p)
+		}
+		drives[1].Mount(disk1)
+		drives[2].Mount(disk1)
+		c.awaitHealthy()
+		c.verify()
+		if unclean := c.Counter("chronik_controller_unclean_elections_total"); unclean > 0 {
+			t.Errorf("there were %v unclean elections", unclean)
+		}
 	})
 }
 

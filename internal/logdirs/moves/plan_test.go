@@ -1,0 +1,69 @@
+package moves
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// used returns a disk of 100 bytes that has only some logs.
+func used(logs ...int64) disk {
+	d := disk{total: 100, free: 100, logs: logs, count: len(logs), accepts: true}
+	for _, size := range logs {
+		d.free -= size
+	}
+	return d
+}
+
+func TestPlan(t *testing.T) {
+	drained, cordoned := used(5, 50, 20), used()
+	drained.drained, drained.accepts, cordoned.accepts = true, false, false
+	for name, c := range map[string]struct {
+		disks   []disk
+		balance bool
+		want    *choice
+	}{
+		"even":                         {[]disk{used(20, 10), used(25)}, true, nil},
+		"uneven":                       {[]disk{used(5, 20, 35), used(20)}, true, &choice{0, 1, 1}},
+		"uneven without balancing":     {[]disk{used(5, 20, 35), used(20)}, false, nil},
+		"crowded without balancing":    {[]disk{used(10), used(46, 40), used(30)}, false, &choice{1, 1, 0}},
+		"one log would only swap them": {[]disk{used(88), used()}, true, nil},
+		"cordoned destination":         {[]disk{used(46, 40), cordoned}, true, nil},
+		"drain the largest that fits":  {[]disk{drained, used(60)}, false, &choice{0, 2, 1}},
+		"drain without room":           {[]disk{drained, used(89)}, false, nil},
+		"unknown sizes":                {[]disk{{logs: []int64{1}, accepts: true}, {accepts: true}}, true, nil},
+	} {
+		got, found := plan(c.disks, c.balance)
+		if found != (c.want != nil) || found && got != *c.want {
+			t.Errorf("%s: got %+v, %t, want %+v", name, got, found, c.want)
+		}
+	}
+}
+
+func TestPlansEnd(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	for range 500 {
+		disks, logs := make([]disk, 2+rng.IntN(4)), 0
+		for i := range disks {
+			d := &disks[i]
+			d.total, d.accepts = 1000+rng.Int64N(3000), true
+			for d.free = d.total; d.free > 300 && rng.IntN(12) > 0; logs++ {
+				size := rng.Int64N(300)
+				d.logs, d.free = append(d.logs, size), d.free-size
+			}
+		}
+		for moves := 0; ; moves++ {
+			c, found := plan(disks, true)
+			if !found {
+				break
+			}
+			from, to := &disks[c.from], &disks[c.to]
+			size := from.logs[c.log]
+			from.logs, from.free = slices.Delete(from.logs, c.log, c.log+1), from.free+size
+			to.logs, to.free = append(to.logs, size), to.free-size
+			if moves > logs || to.use(0) > ceiling {
+				t.Fatalf("after %d moves of %d logs, the disks are %+v", moves, logs, disks)
+			}
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package datadir
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+)
+
+func TestSurvey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		for path, meta := range map[string]*Meta{
+			"/main": {DirectoryID: [16]byte{1}}, "/second": {DirectoryID: [16]byte{2}, Owner: [16]byte{1}},
+			"/copy": {DirectoryID: [16]byte{2}, Owner: [16]byte{1}}, "/other": {DirectoryID: [16]byte{3}},
+			"/third": {DirectoryID: [16]byte{4}, Owner: [16]byte{1}},
+		} {
+			if err := errors.Join(mem.Mkdir(path), SaveMeta(mem, path, meta)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := errors.Join(mem.Mkdir("/kafka"), vfs.ReplaceFile(mem, "/kafka/meta.properties", []byte("node.id=1\n"))); err != nil {
+			t.Fatal(err)
+		}
+		faults := vfstest.NewFaults(mem)
+		defer faults.Heal()
+		faults.Inject(vfstest.Rule{Path: "stalled/*", Stall: true})
+		for _, c := range []struct{ metadata, logs, want string }{
+			{"/a", "/a,/b", "/a"},
+			{"/meta", "/a,/b", "/meta"},
+			{"/b", "/a,/b", "/b"},
+			{"/second", "/second,/stalled,/main", "/main"},
+			{"/meta", "/main", "/main"},
+			{"/kafka", "/a", "/a"},
+			{"/second", "/second,/a", "/a"},
+			{"/a", "/a,/b/../a", "twice"},
+			{"/main", "/main,/second,/copy", "the same directory.id"},
+			{"/main", "/main,/other", "identity of a node"},
+			{"/second", "/second,/third", "none of"},
+		} {
+			y, err := Survey(faults, c.metadata, strings.Split(c.logs, ","), time.Second)
+			if err == nil && y.Metadata != c.want || err != nil && (c.want[0] == '/' || !strings.Contains(err.Error(), c.want)) {
+				t.Errorf("%s and %s: got %s, %v, want %s", c.metadata, c.logs, y.Metadata, err, c.want)
+			}
+		}
+	})
+}
+
+func TestMembers(t *testing.T) {
+	mem := vfstest.NewMem()
+	want := []Member{{ID: [16]byte{1}, Path: "/data"}, {ID: [16]byte{2}, Path: "/mnt/a \"b\"\ncrc32c=/c", MountPoint: "/mnt"}}
+	if err := SaveMembers(mem, ".", want); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := LoadMembers(mem, "."); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	stored, _ := vfs.ReadFile(mem, MembersName)
+	if err := vfs.ReplaceFile(mem, MembersName, []byte(strings.Replace(string(stored), "data", "date", 1))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := LoadMembers(mem, "."); !errors.Is(err, ErrIdentity) {
+		t.Errorf("a changed file returned %v", err)
+	}
+}
