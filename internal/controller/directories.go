@@ -84,6 +84,9 @@ func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirect
 	if !ok {
 		return nil, metadata.Errorf(metadata.CodeNotLeaderOrFollower, "broker %d has no replica of %s-%d", b.ID, metadata.FormatID(topic), p.Index)
 	}
+	if a.GetDiscard() {
+		return d.discardReplica(t, p, b)
+	}
 	var rejection *metadata.Error
 	dir, ok := toID(a.GetDirectoryId())
 	switch {
@@ -107,6 +110,19 @@ func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirect
 		n.LeaderEpoch = p.LeaderEpoch + 1
 	}
 	return d.changeRecord(topic, p, n), rejection
+}
+
+// discardReplica returns the record that lets the only replica of a partition lead with a new log. It counts as an
+// unclean election.
+func (d *decision) discardReplica(t *metadata.Topic, p *metadata.Partition, b *metadata.Broker) (*metadatav1.Record, *metadata.Error) {
+	if dir, _ := p.Directory(b.ID); len(p.Replicas) > 1 || b.Online(dir) {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "%s-%d has a replica that is not lost", t.Name, p.Index)
+	}
+	n := *p
+	n.Directories, n.Leader, n.ISR, n.ELR, n.LastKnownELR = make([]metadata.ID, 1), metadata.NoLeader, []int32{b.ID}, nil, nil
+	n, _ = d.election(t, &n).next(&n)
+	n.Recovering, n.LeaderEpoch, n.PartitionEpoch = true, p.LeaderEpoch+1, p.PartitionEpoch+1
+	return d.changeRecord(t.ID, p, n), nil
 }
 
 func replaced(p *metadata.Partition, broker int32, dir metadata.ID) []metadata.ID {

@@ -8,62 +8,90 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
-
-// Replacement is the effect of giving up a directory.
-type Replacement struct {
-	Replicas int
-	// LastCopies has the partitions, as topic:index, of which no other node is known to have all records.
-	LastCopies []string
-}
 
 // Replace gives up the offline directory that was last seen at a path, so that its replicas are copied from other
 // nodes. If the path is one of log.dirs, it becomes a new directory. Replicas without another complete copy stay
-// offline, and return if the old disk does.
-func (m *Manager) Replace(ctx context.Context, path string, validateOnly bool) (Replacement, error) {
+// offline, and return if the old disk does, unless the request accepts their loss.
+func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) (*adminv1.ReplaceDiskResponse, error) {
+	path := req.GetPath()
 	missing := m.members.missingAt(path)
-	if len(missing) == 0 {
-		return Replacement{}, metadata.Errorf(metadata.CodeInvalidRequest,
+	affected := m.replicasIn(missing)
+	if req.GetAcceptLoss() {
+		affected = append(affected, m.orphans()...)
+	}
+	if len(missing)+len(affected) == 0 {
+		return nil, metadata.Errorf(metadata.CodeInvalidRequest,
 			"node %d has no offline data directory at %s; see 'chronik-server cluster disk'", m.node, path)
 	}
-	var result Replacement
-	for _, r := range m.replicasIn(missing) {
-		result.Replicas++
-		if r.state.LastCopy(m.node) {
-			result.LastCopies = append(result.LastCopies, fmt.Sprintf("%s:%d", r.topic, r.state.Index))
+	result := &adminv1.ReplaceDiskResponse{Replicas: int32(len(affected))}
+	discards := &clusterv1.AssignDirectories{BrokerId: m.node, BrokerEpoch: m.epoch.Load()}
+	for _, r := range affected {
+		switch name := fmt.Sprintf("%s:%d", r.topic.Name, r.state.Index); {
+		case req.GetAcceptLoss() && len(r.state.Replicas) == 1:
+			result.Emptied = append(result.Emptied, name)
+			discards.Assignments = append(discards.Assignments,
+				&clusterv1.AssignDirectories_Assignment{TopicId: r.topic.ID[:], Partition: r.state.Index, Discard: true})
+		case r.state.LastCopy(m.node):
+			result.LastCopies = append(result.LastCopies, name)
 		}
 	}
 	slices.Sort(result.LastCopies)
-	if s := m.slotAt(path); s != nil {
-		request := replacement{validateOnly: validateOnly, result: make(chan error, 1)}
-		select {
-		case s.requests <- request:
-		case <-ctx.Done():
-			return result, context.Cause(ctx)
-		}
-		if err := <-request.result; err != nil {
-			return result, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or run "+
+	slices.Sort(result.Emptied)
+	if s := m.slotAt(path); s != nil && len(missing) > 0 {
+		if err := s.requestReplacement(ctx, req.GetValidateOnly()); err != nil {
+			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or run "+
 				"'chronik-server node drain %[2]d --dir %[1]s' to copy its replicas to the other directories", path, m.node, err)
 		}
 	}
-	if validateOnly {
+	if req.GetValidateOnly() {
 		return result, nil
 	}
-	defer chans.Signal(m.changed)
-	return result, m.members.giveUp(path)
+	if err := m.members.giveUp(path); err != nil {
+		return nil, err
+	}
+	chans.Signal(m.changed)
+	if len(discards.Assignments) == 0 {
+		return result, nil
+	}
+	_, err := m.o.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AssignDirectories{AssignDirectories: discards}})
+	return result, err
 }
 
-// located is a partition with its topic's name.
+func (s *slot) requestReplacement(ctx context.Context, validateOnly bool) error {
+	request := replacement{validateOnly: validateOnly, result: make(chan error, 1)}
+	select {
+	case s.requests <- request:
+		return <-request.result
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// located is a partition with its topic.
 type located struct {
-	topic string
+	topic *metadata.Topic
 	state *metadata.Partition
 }
 
 // replicasIn returns the partitions whose replicas on this node the metadata places in some directories.
-func (m *Manager) replicasIn(dirs []datadir.Member) (list []located) {
+func (m *Manager) replicasIn(dirs []datadir.Member) []located {
+	return m.replicas(func(id metadata.ID) bool { return indexOf(dirs, id) >= 0 })
+}
+
+// orphans returns the partitions whose replicas on this node are in directories that were given up.
+func (m *Manager) orphans() []located {
+	return m.replicas(func(id metadata.ID) bool {
+		return !metadata.ReservedID(id) && indexOf(m.members.all(), id) < 0 && m.set.Online(id) == nil
+	})
+}
+
+func (m *Manager) replicas(in func(directory metadata.ID) bool) (list []located) {
 	for t, p := range m.o.Image().BrokerPartitions(m.node, metadata.RoleReplica) {
-		if id, _ := p.Directory(m.node); indexOf(dirs, id) >= 0 {
-			list = append(list, located{t.Name, p})
+		if id, _ := p.Directory(m.node); in(id) {
+			list = append(list, located{t, p})
 		}
 	}
 	return list

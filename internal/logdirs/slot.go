@@ -160,7 +160,7 @@ func (s *slot) mayFormat() bool {
 // replace formats the path at an operator's request.
 func (s *slot) replace(ctx context.Context, validateOnly bool) error {
 	if s.disk.Load() != nil {
-		return nil // another directory has taken the path
+		return s.cause() // nil if another directory has taken the path
 	}
 	if validateOnly {
 		d, err := s.begin()

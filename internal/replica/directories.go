@@ -95,7 +95,7 @@ func (m *Manager) locate(p *Partition) bool {
 		return false
 	}
 	online := m.dirs.Online(w.directory) != nil
-	if errors.Is(p.failure(), ErrDirectoryOffline) || stranded == w.directory && online {
+	if errors.Is(p.failure(), ErrDirectoryOffline) || stranded == w.directory && online || created(stranded) && !created(w.directory) {
 		p.setStranded(metadata.ID{}, nil)
 	}
 	if log == nil && !online && !metadata.ReservedID(w.directory) {

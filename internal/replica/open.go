@@ -124,6 +124,9 @@ func (m *Manager) lost(p *Partition, w *want) error {
 		advice := fmt.Sprintf("restore the log's files and restart this node; the log is not recreated, because an empty log would hide the loss. "+
 			"To accept the loss, stop this node and run 'chronik-server partition move %s --from %d', then "+
 			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", name, m.opts.NodeID, name)
+		if m.dirs.Several() && m.dirs.Online(w.directory) == nil {
+			advice = fmt.Sprintf("mount its old disk at a path in log.dirs, or accept the loss with 'chronik-server node replace-disk %d PATH --accept-loss'", m.opts.NodeID)
+		}
 		m.opts.Logger.Error("partition log is missing; the partition is offline", append(attrs, "advice", advice)...)
 	}
 	return fmt.Errorf("%w: the log of %s-%d is missing from its data directory", storage.ErrStorage, p.Topic, p.Index)

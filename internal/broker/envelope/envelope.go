@@ -7,7 +7,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/logdirs"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
@@ -45,7 +44,7 @@ type Server struct {
 	Backups  Backups
 	Mirrors  Mirrors
 	// ReplaceDisk is logdirs.Manager.Replace.
-	ReplaceDisk func(ctx context.Context, path string, validateOnly bool) (logdirs.Replacement, error)
+	ReplaceDisk func(context.Context, *adminv1.ReplaceDiskRequest) (*adminv1.ReplaceDiskResponse, error)
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.

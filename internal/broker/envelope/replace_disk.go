@@ -11,14 +11,13 @@ import (
 // replaceDisk responds when the directory is given up. Its replicas are copied afterward.
 func (s *Server) replaceDisk(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	q := req.GetReplaceDisk()
-	result, err := s.ReplaceDisk(c.ctx, q.GetPath(), q.GetValidateOnly())
+	result, err := s.ReplaceDisk(c.ctx, q)
 	if !q.GetValidateOnly() {
-		c.Audit("replace disk", acl.ClusterName, err, "node", strconv.Itoa(int(s.NodeID)), "path", metadata.Clip(q.GetPath()))
+		c.Audit("replace disk", acl.ClusterName, err, "node", strconv.Itoa(int(s.NodeID)), "path", metadata.Clip(q.GetPath()),
+			"accept_loss", strconv.FormatBool(q.GetAcceptLoss()))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &adminv1.Response{Result: &adminv1.Response_ReplaceDisk{ReplaceDisk: &adminv1.ReplaceDiskResponse{
-		Replicas: int32(result.Replicas), LastCopies: result.LastCopies,
-	}}}, nil
+	return &adminv1.Response{Result: &adminv1.Response_ReplaceDisk{ReplaceDisk: result}}, nil
 }

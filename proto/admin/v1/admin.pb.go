@@ -1335,7 +1335,9 @@ type ReplaceDiskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// Only check the request, and report its effect.
-	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Partitions whose only replica was in a directory that is given up, now or earlier, start again without their records.
+	AcceptLoss    bool `protobuf:"varint,3,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1384,12 +1386,21 @@ func (x *ReplaceDiskRequest) GetValidateOnly() bool {
 	return false
 }
 
+func (x *ReplaceDiskRequest) GetAcceptLoss() bool {
+	if x != nil {
+		return x.AcceptLoss
+	}
+	return false
+}
+
 type ReplaceDiskResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of replicas in the offline directory.
 	Replicas int32 `protobuf:"varint,1,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	// The partitions among them, as topic:index, of which no other node is known to have all records. They stay offline.
-	LastCopies    []string `protobuf:"bytes,2,rep,name=last_copies,json=lastCopies,proto3" json:"last_copies,omitempty"`
+	LastCopies []string `protobuf:"bytes,2,rep,name=last_copies,json=lastCopies,proto3" json:"last_copies,omitempty"`
+	// With accept_loss: the partitions that start again. They are not in last_copies.
+	Emptied       []string `protobuf:"bytes,3,rep,name=emptied,proto3" json:"emptied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1434,6 +1445,13 @@ func (x *ReplaceDiskResponse) GetReplicas() int32 {
 func (x *ReplaceDiskResponse) GetLastCopies() []string {
 	if x != nil {
 		return x.LastCopies
+	}
+	return nil
+}
+
+func (x *ReplaceDiskResponse) GetEmptied() []string {
+	if x != nil {
+		return x.Emptied
 	}
 	return nil
 }
@@ -1536,14 +1554,17 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x06prefer\x18\x02 \x01(\tR\x06prefer\x12%\n" +
 	"\x0edelete_unknown\x18\x03 \x01(\bR\rdeleteUnknown\".\n" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
-	"\aadopted\x18\x01 \x01(\bR\aadopted\"M\n" +
+	"\aadopted\x18\x01 \x01(\bR\aadopted\"n\n" +
 	"\x12ReplaceDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
-	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\"R\n" +
+	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
+	"\vaccept_loss\x18\x03 \x01(\bR\n" +
+	"acceptLoss\"l\n" +
 	"\x13ReplaceDiskResponse\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\x05R\breplicas\x12\x1f\n" +
 	"\vlast_copies\x18\x02 \x03(\tR\n" +
-	"lastCopies2f\n" +
+	"lastCopies\x12\x18\n" +
+	"\aemptied\x18\x03 \x03(\tR\aemptied2f\n" +
 	"\x05Relay\x12]\n" +
 	"\fListProblems\x12%.chronik.admin.v1.ListProblemsRequest\x1a&.chronik.admin.v1.ListProblemsResponseB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 

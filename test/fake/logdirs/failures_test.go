@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"syscall"
@@ -11,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // Only flushes can stall on fake time, because an append holds a mutex.
@@ -158,6 +160,37 @@ func TestTheLastCopyWaitsForItsDisk(t *testing.T) {
 		c.write(1, 1)
 		c.verify()
 	})
+}
+
+func TestAcceptTheLossOfTheOnlyReplica(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{}, 3)
+				n := c.Nodes[0]
+				c.write(3, 1)
+				lost := c.in(n, disk1, false)[0]
+				n.NewDrive().Mount(disk1)
+				c.awaitOffline(n, disk1, true)
+				if restart {
+					c.Await("the disk is replaced", func() bool { _, err := c.replaceDisk(n, disk1); return err == nil })
+					c.Must(n.Stop())
+					c.StartAll()
+				}
+				resp, err := c.call(n, &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
+					ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: disk1, AcceptLoss: true},
+				}})
+				if got := resp.GetReplaceDisk(); err != nil || !slices.Equal(got.GetEmptied(), []string{fmt.Sprint("orders:", lost)}) || len(got.GetLastCopies()) > 0 {
+					t.Fatalf("replace-disk returned %v, %v", got, err)
+				}
+				c.awaitHealthy()
+				c.Reconnect()
+				c.written[lost] = 0
+				c.write(1, 1)
+				c.verify()
+			})
+		})
+	}
 }
 
 // The two replicas in sync go offline in turn. The first one to return has all records, and the third replica does not.
