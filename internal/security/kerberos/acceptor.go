@@ -37,7 +37,7 @@ type AcceptorOptions struct {
 type Acceptor struct {
 	options   AcceptorOptions
 	service   principal
-	permitted enctypes
+	permitted enctypes // for subkeys
 	sessions  enctypes // the permitted types that session keys may have
 	keys      *keyring
 }
@@ -55,7 +55,7 @@ func NewAcceptor(o AcceptorOptions) (*Acceptor, error) {
 	if len(sessions) == 0 {
 		return nil, fmt.Errorf("permitted_enctypes in krb5.conf names no supported encryption type; %s", enctypesAdvice)
 	}
-	keys := &keyring{fs: o.FS, path: o.Keytab, service: service, permitted: permitted, log: o.Logger}
+	keys := &keyring{fs: o.FS, path: o.Keytab, service: service, log: o.Logger}
 	if err := keys.load(); err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart,
 		return nil, fmt.Errorf("the ticket is for the service %.100q, but this listener is %s", service, a.service)
 	}
 	sealed := ticket.EncPart
-	if err := a.permitted.check("ticket", sealed.EType); err != nil {
+	if err := allEnctypes().check("ticket", sealed.EType); err != nil {
 		return nil, err
 	}
 	keys, err := a.keys.current()

@@ -73,6 +73,10 @@ func permittedEnctypes(setting string) enctypes {
 	return permitted
 }
 
+// allEnctypes returns the types that a service's keys may have. Java does not apply permitted_enctypes to these keys,
+// and the KDC selects one regardless of the client.
+func allEnctypes() enctypes { return permittedEnctypes("") }
+
 const enctypesAdvice = "list the types by name, such as aes256-cts-hmac-sha1-96, and separate them only with spaces"
 
 // sessionEnctypes returns the permitted types that Java also finds in the value. Java applies it to session keys. It

@@ -134,9 +134,15 @@ func TestPermittedEnctypes(t *testing.T) {
 		}
 	}
 	f := newFixture(t, newEntry(broker, 1, aes128))
-	f.permitted = permittedEnctypes("aes256-cts")
-	_, err := f.run(f.attempt(alice))
+	f.options.Config.PermittedEnctypes = "aes256-cts"
+	var err error
+	f.Acceptor, err = NewAcceptor(f.options)
+	check(t, err)
+	a := f.attempt(alice)
+	_, err = f.run(a)
 	wantError(t, err, "aes128-cts-hmac-sha1-96, which permitted_enctypes in krb5.conf excludes")
+	a.ticket.Key = newKey(aes256) // the service's key remains of the excluded type
+	f.wantUser(a, "alice")
 }
 
 func TestSessionKeysFollowJava(t *testing.T) {

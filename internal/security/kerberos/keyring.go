@@ -15,11 +15,10 @@ import (
 // keyring holds the keys of a service. It reads the keytab for every ticket, because the KDC uses a new key
 // immediately, and a periodic reload would reject clients in the meantime.
 type keyring struct {
-	fs        vfs.FS
-	path      string
-	service   principal
-	permitted enctypes
-	log       *slog.Logger
+	fs      vfs.FS
+	path    string
+	service principal
+	log     *slog.Logger
 
 	loaded atomic.Pointer[loadedKeys]
 	broken atomic.Bool // the last reload has failed
@@ -51,7 +50,7 @@ func (k *keyring) read(previous *loadedKeys) (*loadedKeys, error) {
 	case err != nil:
 		return nil, err
 	}
-	keys, missing := keysOf(k.service, k.path, entries, k.permitted)
+	keys, missing := keysOf(k.service, k.path, entries, allEnctypes())
 	return &loadedKeys{file, keys, missing}, nil
 }
 
