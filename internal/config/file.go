@@ -53,7 +53,7 @@ func (l *loader) properties(path string, content []byte) {
 	}
 	isUTF8, hasByteOrderMark := utf8.Valid(content), bytes.HasPrefix(content, []byte("\ufeff"))
 	for _, p := range list {
-		unicode := isUTF8 && p.BeyondASCII || hasByteOrderMark && p.Line == 1
+		unicode := isUTF8 && p.BeyondASCII || hasByteOrderMark && p.Line == 1 || strings.TrimSpace(p.Value) != strings.Trim(p.Value, " \t\n\v\f\r")
 		origin := Origin{FromFile, fmt.Sprintf("%s:%d", path, p.Line)}
 		l.foreign = append(l.foreign, Foreign{p.Name, Input{Text: strings.TrimSpace(p.Value), Origin: origin, Unicode: unicode}})
 	}

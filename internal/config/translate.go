@@ -12,7 +12,7 @@ type Input struct {
 	Text    string
 	Origin  Origin
 	Missing error // why a file or variable that the value refers to cannot be read
-	Unicode bool  // it was written for Kafka with characters outside ASCII in UTF-8, which Kafka reads as ISO-8859-1
+	Unicode bool  // it was written for Kafka with characters outside ASCII, which Kafka decodes or trims differently
 
 	// Untranslated says why the plugin that the value names has no equivalent. It does not prevent the start.
 	Untranslated error

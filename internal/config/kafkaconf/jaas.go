@@ -102,6 +102,9 @@ func (s *Set) loginModules(path, listener, mechanism string) (string, error) {
 	if mechanism == "gssapi" && jaas.SkipsKerberos(file.Server(listener)) {
 		return "", fmt.Errorf("%s has a sufficient module before Krb5LoginModule, so Kafka never uses the keytab; change it to required", path)
 	}
+	if mechanism == "gssapi" && jaas.CutsKerberos(file.Server(listener)) {
+		return "", fmt.Errorf("%s: %s; %s", path, bareSlash.Why, bareSlash.Hint)
+	}
 	for _, m := range file.Server(listener) {
 		for name, value := range m.Options {
 			m.Options[name] = systemReference.ReplaceAllStringFunc(value, expand)

@@ -58,7 +58,7 @@ func (s *Set) preferJAASFile() {
 
 // mechanisms returns the SASL mechanisms of a listener in lower case. The default is GSSAPI.
 func (s *Set) mechanisms(listener string) []string {
-	in, _ := s.ForListener(listener, "sasl.enabled.mechanisms")
+	in, _ := s.ForListener(listener, enabledMechanisms)
 	return config.Items(strings.ToLower(cmp.Or(in.Text, "gssapi")))
 }
 
@@ -70,21 +70,15 @@ func (s *Set) KerberosListeners() []string {
 // checkKerberos rejects the settings with which Kafka starts, but authenticates fewer Kerberos clients or none.
 func (s *Set) checkKerberos() {
 	listeners := s.KerberosListeners()
+	s.checkAccess(listeners)
 	for _, listener := range listeners {
 		module, _ := s.ForListener(listener, config.KerberosModule)
 		options := jaas.Options(module.Text, jaas.Kerberos)
-		if !s.isOwn(module) && options["keyTab"] != "" && !strings.EqualFold(options["storeKey"], "true") {
+		if missing := missingOption(options); missing != "" && !s.isOwn(module) {
 			s.Fail(&config.Error{
 				Place: module.Origin.Place, Name: Scoped(listener, config.KerberosModule),
-				Why:  "Krb5LoginModule lacks storeKey=true, so Kafka rejects all Kerberos clients on listener " + listener,
+				Why:  "Krb5LoginModule lacks " + missing + "=true, so Kafka rejects all Kerberos clients on listener " + listener,
 				Hint: "add it, or remove GSSAPI from sasl.enabled.mechanisms",
-			})
-		}
-		if rules, _ := s.ForListener(listener, config.KerberosRules); rules.Unicode {
-			s.Fail(&config.Error{
-				Place: rules.Origin.Place, Name: config.KerberosRules,
-				Why:  "has characters outside ASCII, which Kafka reads as ISO-8859-1, so a principal could become another user than in Kafka",
-				Hint: `write each of them as an escape, such as \u00fc, and save the file without a byte order mark`,
 			})
 		}
 		handler := Scoped(listener, "gssapi.sasl.server.callback.handler.class")
@@ -98,6 +92,23 @@ func (s *Set) checkKerberos() {
 			s.Reject(name, admitsMore, "remove it, and use SASL_SSL to protect connections")
 		}
 	}
+}
+
+// missingOption returns an option of Krb5LoginModule without which Java does not use the keytab, or "". Kafka starts
+// nevertheless if the module is optional.
+func missingOption(options map[string]string) string {
+	isTrue := func(name string) bool { return strings.EqualFold(options[name], "true") }
+	_, namesCache := options["ticketCache"]
+	switch {
+	case options["keyTab"] == "":
+	case !isTrue("storeKey"):
+		return "storeKey"
+	case !isTrue("useKeyTab"):
+		return "useKeyTab"
+	case (namesCache || isTrue("renewTGT")) && !isTrue("useTicketCache"):
+		return "useTicketCache"
+	}
+	return ""
 }
 
 // readKerberosOptions applies the system properties if a listener uses Kerberos.
@@ -117,6 +128,7 @@ func (s *Set) readKerberosOptions(properties config.Inputs) {
 			s.Fail(&config.Error{Place: in.Origin.Place, Name: option.java, Why: admitsMore, Hint: option.hint})
 		}
 	}
+	s.checkKerberosOptions(properties)
 	files := []string{krb5conf.DefaultPath} // Java ignores KRB5_CONFIG
 	if home, missing := config.LookUp("${env:JAVA_HOME}", s.host.Environ); missing == nil && home != "" {
 		files = slices.Insert(files, 0, filepath.Join(home, "conf", "security", "krb5.conf"))
@@ -129,17 +141,75 @@ func (s *Set) readKerberosOptions(properties config.Inputs) {
 	if _, hasRealm := properties["java.security.krb5.realm"]; hasRealm { // Kafka then runs without a file
 		s.Default("kerberos.config.file", os.DevNull)
 	}
-	s.checkKerberosIncludes()
+	s.checkKerberosFile()
 }
 
-// checkKerberosIncludes rejects a krb5.conf of Kafka whose meaning depends on the version of Java. The node reports
-// other errors in the file when it starts.
-func (s *Set) checkKerberosIncludes() {
+// unreadJVMVariables also reach Java, but are meant for its logs.
+var unreadJVMVariables = []string{"KAFKA_GC_LOG_OPTS", "KAFKA_LOG4J_OPTS"}
+
+// checkKerberosOptions rejects the JVM options that could give Kafka another Kerberos configuration than the node.
+func (s *Set) checkKerberosOptions(properties config.Inputs) {
+	if !slices.ContainsFunc(s.KerberosListeners(), s.hasKerberosModule) {
+		return
+	}
+	fail := func(variable, why, hint string) {
+		s.Fail(&config.Error{Place: variable, Why: why + ", so the node could admit Kerberos clients that Kafka rejects", Hint: hint})
+	}
+	for _, variable := range slices.Concat(JVMVariables, unreadJVMVariables) {
+		options, _ := config.LookUp("${env:"+variable+"}", s.host.Environ)
+		for option := range strings.FieldsSeq(options) {
+			name, _, _ := strings.Cut(strings.NewReplacer(`"`, "", "'", "").Replace(option), "=")
+			switch {
+			case strings.HasPrefix(name, "@") || name == "-XX:VMOptionsFile":
+				fail(variable, "the node does not read a file with JVM options", "replace the file with its options")
+			case !isKerberosOption(name):
+			case slices.Contains(unreadJVMVariables, variable):
+				fail(variable, "the node does not read "+name+" from this variable", "move the option to KAFKA_OPTS")
+			case strings.ContainsAny(option, `"'`):
+				fail(variable, "Java may read the quotes at "+name+" differently", "remove the quotes")
+			}
+		}
+	}
+	realm, hasRealm := properties["java.security.krb5.realm"]
+	if kdc, hasKDC := properties["java.security.krb5.kdc"]; hasRealm != hasKDC {
+		fail(cmp.Or(realm.Origin.Place, kdc.Origin.Place), "Java requires both java.security.krb5.realm and java.security.krb5.kdc", "set both or neither")
+	}
+	if file, isSet := properties["java.security.krb5.conf"]; isSet && len(filepath.SplitList(file.Text)) != 1 {
+		fail(file.Origin.Place, "Java takes java.security.krb5.conf for the name of a single file", "name one file, which may include others")
+	}
+}
+
+// isKerberosOption reports whether a JVM option, without its value, affects which Kerberos clients Kafka admits.
+func isKerberosOption(option string) bool {
+	name, isProperty := strings.CutPrefix(option, "-D")
+	for _, strict := range strictKerberosOptions {
+		if isProperty && name == strict.java {
+			return true
+		}
+	}
+	return isProperty && (name == JAASOption || strings.HasPrefix(name, "java.security.krb5."))
+}
+
+func (s *Set) hasKerberosModule(listener string) bool {
+	module, _ := s.ForListener(listener, config.KerberosModule)
+	return jaas.Options(module.Text, jaas.Kerberos) != nil
+}
+
+// checkKerberosFile rejects a krb5.conf of Kafka that Java cannot read, or whose meaning depends on the version of Java.
+// The node reports other errors in the file when it starts.
+func (s *Set) checkKerberosFile() {
 	file, isSet := s.inputs["kerberos.config.file"]
 	if !isSet || s.isOwn(file) {
 		return
 	}
-	if krb5, err := krb5conf.Load(s.host.FS, file.Text); err == nil && krb5.Unordered != "" {
+	switch krb5, err := krb5conf.Load(s.host.FS, file.Text); {
+	case err != nil:
+	case krb5.Malformed != "" && slices.ContainsFunc(s.KerberosListeners(), s.hasKerberosModule):
+		s.Fail(&config.Error{
+			Why:  krb5.Malformed + ", which Java rejects or misreads, so the node could admit Kerberos clients that Kafka rejects",
+			Hint: "correct it, or name " + file.Text + " in CHRONIK_KERBEROS_CONFIG_FILE to use it as it is",
+		})
+	case krb5.Unordered != "":
 		s.Fail(&config.Error{
 			Place: file.Text, Why: "includes different values of " + krb5.Unordered + ", and Kafka may have used any of them",
 			Hint: "keep only one, or name this file in CHRONIK_KERBEROS_CONFIG_FILE to use the first included file by name",

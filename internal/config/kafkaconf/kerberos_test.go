@@ -11,7 +11,7 @@ import (
 
 const kerberized = `listeners=SASL_PLAINTEXT://:9092
 inter.broker.listener.name=SASL_PLAINTEXT
-listener.name.sasl_plaintext.gssapi.sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required storeKey=true keyTab="/k" principal="kafka/b1";
+listener.name.sasl_plaintext.gssapi.sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required storeKey=true useKeyTab=true keyTab="/k" principal="kafka/b1";
 `
 
 func TestKerberosListenerInUpperCaseIsIgnored(t *testing.T) {
@@ -38,6 +38,9 @@ func TestSettingsWithWhichKafkaRejectsKerberosClients(t *testing.T) {
 	const handler = "listener.name.sasl_plaintext.gssapi.sasl.server.callback.handler.class=org.apache.kafka.common.security."
 	for properties, want := range map[string]string{
 		strings.Replace(kerberized, "storeKey=true", "", 1):                 "lacks storeKey=true",
+		strings.Replace(kerberized, "useKeyTab=true", "", 1):                "lacks useKeyTab=true",
+		strings.Replace(kerberized, ";", " renewTGT=true;", 1):              "lacks useTicketCache=true",
+		strings.Replace(kerberized, `"kafka/b1"`, "kafka/b1", 1):            "slash outside quotes",
 		strings.Replace(kerberized, "=true", "=TRUE", 1):                    "<nil>",
 		kerberized + "javax.security.sasl.qop=auth-conf":                    admitsMore,
 		kerberized + handler + "plain.internals.PlainServerCallbackHandler": admitsMore,
@@ -62,6 +65,34 @@ func TestStrictKerberosOptions(t *testing.T) {
 		_, err := load(t, kerberized, "KAFKA_OPTS=-D"+option)
 		if (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "could admit clients") {
 			t.Errorf("%s: got %v", option, err)
+		}
+	}
+}
+
+func TestKerberosOptionsThatJavaReadsDifferently(t *testing.T) {
+	latin1 := filepath.Join(t.TempDir(), "krb5.conf")
+	if err := os.WriteFile(latin1, []byte("# f\xfcr"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for variable, want := range map[string]string{
+		`JAVA_TOOL_OPTIONS="-Djava.security.krb5.conf=/a" -Db=c`: "remove the quotes",
+		`KAFKA_OPTS=-Djava.security.krb5.conf="/a"`:              "remove the quotes",
+		`KAFKA_OPTS=-Db="c" -Dsun.security.krb5.debug="true"`:    "<nil>",
+		"KAFKA_LOG4J_OPTS=-Djava.security.krb5.conf=/a":          "move the option",
+		"KAFKA_GC_LOG_OPTS=-Dsun.security.jgss.native=true":      "move the option",
+		"KAFKA_OPTS=@/options":                                   "file with JVM options",
+		"KAFKA_OPTS=-XX:VMOptionsFile=/options":                  "file with JVM options",
+		"KAFKA_OPTS=-Djava.security.krb5.realm=R":                "both or neither",
+		"KAFKA_OPTS=-Djava.security.krb5.kdc=k":                  "both or neither",
+		"KAFKA_OPTS=-Djava.security.krb5.conf=":                  "single file",
+		"KAFKA_OPTS=-Djava.security.krb5.conf=" + latin1:         "not UTF-8",
+		"CHRONIK_KERBEROS_CONFIG_FILE=" + latin1:                 "<nil>",
+	} {
+		if _, err := load(t, kerberized, variable); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", variable, err, want)
+		}
+		if _, err := load(t, kerberized+"sasl.enabled.mechanisms=PLAIN", variable); err != nil {
+			t.Errorf("%s without Kerberos: %v", variable, err)
 		}
 	}
 }

@@ -16,6 +16,7 @@ type Set struct {
 	providers map[string]string // the built-in config provider for each declared name
 	mounts    map[string]mount  // the replacement of each declared Kubernetes provider
 	fromKafka bool              // see Host.FromKafka; known once the data directory is
+	lenient   leniency
 	notes     []config.Note
 	noteAt    map[config.Origin]int // indexes notes
 	errs      config.Errors
@@ -23,7 +24,10 @@ type Set struct {
 
 // NewSet returns a Set that modifies inputs, the values from Chronik's own sources.
 func NewSet(host Host, inputs config.Inputs) *Set {
-	return &Set{host: host, inputs: inputs, providers: map[string]string{}, mounts: map[string]mount{}, noteAt: map[config.Origin]int{}}
+	return &Set{
+		host: host, inputs: inputs, providers: map[string]string{}, mounts: map[string]mount{}, noteAt: map[config.Origin]int{},
+		lenient: leniency{map[config.Origin]Difference{}, map[config.Origin]string{}, map[string]config.Origin{}},
+	}
 }
 
 // Add merges Kafka's settings and resolves their references to config providers. A later setting replaces an earlier
@@ -44,6 +48,10 @@ func (s *Set) Add(settings ...config.Foreign) {
 			s.Note(config.Note{Name: written, Origin: f.Origin, Outcome: config.Ignored, Detail: why})
 			continue
 		}
+		if written != f.Name {
+			s.Differs(f.Origin, inUpperCase)
+		}
+		s.lenient.written[f.Origin] = f.Text
 		s.Note(config.Note{Name: f.Name, Origin: f.Origin})
 		s.Put(f.Name, s.resolve(f.Input))
 	}

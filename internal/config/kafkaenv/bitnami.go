@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -19,10 +20,10 @@ const (
 
 var bitnamiConfigDirs = []string{"/bitnami/kafka/config", "/opt/bitnami/kafka/config", "/opt/bitnami/kafka/conf"}
 
-func (r *reader) isBitnami() bool {
-	return slices.ContainsFunc(r.names(), func(name string) bool {
-		return strings.HasPrefix(name, bitnamiPrefix) || strings.HasPrefix(name, "KAFKA_CLIENT_PASSWORDS")
-	})
+func (r *reader) isBitnami() bool { return slices.ContainsFunc(r.names(), isBitnamiVariable) }
+
+func isBitnamiVariable(name string) bool {
+	return strings.HasPrefix(name, bitnamiPrefix) || strings.HasPrefix(name, "KAFKA_CLIENT_PASSWORDS")
 }
 
 // readBitnamiTLS applies the KAFKA_TLS_* variables and the stores in Bitnami's certs directory.
@@ -32,7 +33,11 @@ func (r *reader) readBitnamiTLS() {
 	}
 	for _, l := range r.Listeners("listeners") {
 		if in, ok := r.use("KAFKA_TLS_" + l.Name + "_CLIENT_AUTH"); ok {
-			r.Put(kafkaconf.Scoped(l.Name, "ssl.client.auth"), in)
+			property := kafkaconf.Scoped(l.Name, "ssl.client.auth")
+			if r.Has(property) && r.Text(property) != in.Text {
+				r.Differs(in.Origin, kafkaconf.Difference{Why: "Kafka's images prefer " + property, Hint: "remove one of them"})
+			}
+			r.Put(property, in)
 		}
 	}
 	if in, ok := r.use("KAFKA_TLS_TRUSTSTORE_FILE"); ok {
@@ -87,7 +92,6 @@ func (r *reader) readSASL() {
 		}
 	}
 	r.readJAASFiles()
-	r.checkBitnamiRules()
 	for _, listener := range r.SASLListeners() {
 		_, hasUsers := r.ForListener(listener, plainUsers)
 		if !hasUsers && !r.Has("initial.users") && !r.Has("initial.users.file") && r.enables(listener, "PLAIN") {
@@ -99,19 +103,20 @@ func (r *reader) readSASL() {
 	}
 }
 
-// checkBitnamiRules rejects Kerberos rules in the style of the other images. Whether Kafka has applied them depends on
-// its image, which the variables do not reliably identify.
-func (r *reader) checkBitnamiRules() {
-	for _, listener := range r.KerberosListeners() {
-		rules, _ := r.ForListener(listener, config.KerberosRules)
-		if _, isVariable := r.variables[rules.Origin.Place]; isVariable && !strings.HasPrefix(rules.Origin.Place, bitnamiPrefix) {
-			r.Fail(&config.Error{
-				Name: rules.Origin.Place, Why: "Bitnami's image ignores it, so a principal could become another user than in Kafka",
-				Hint: "remove it, or start its name with " + bitnamiPrefix + " to apply it",
-			})
-			return
+// rival returns a file or variable because of which Kafka's image may have ignored a property's variable, or "".
+// Bitnami's image reads only its own prefix, and no variables if a file is mounted. The others ignore that prefix.
+func (r *reader) rival(variable string) string {
+	isBitnami := strings.HasPrefix(variable, bitnamiPrefix)
+	if r.hasFile && (isBitnami || slices.Contains(bitnamiConfigDirs, path.Dir(r.host.File))) {
+		return r.host.File
+	}
+	for _, other := range r.names() {
+		setsListeners := other == "KAFKA_LISTENERS" || other == "KAFKA_ADVERTISED_LISTENERS"
+		if isBitnami && setsListeners || !isBitnami && isBitnamiVariable(other) {
+			return other
 		}
 	}
+	return ""
 }
 
 func (r *reader) readJAASFiles() {

@@ -57,7 +57,7 @@ var addressing = []string{
 
 // defaultListeners binds the advertised ports on all interfaces. A node without any addresses advertises localhost, for
 // a client that uses a published port.
-func (r *reader) defaultListeners(hasFile bool) {
+func (r *reader) defaultListeners() {
 	var items []string
 	for _, l := range r.Listeners("advertised.listeners") {
 		items = append(items, fmt.Sprintf("%s://:%d", l.Name, l.Port))
@@ -65,7 +65,7 @@ func (r *reader) defaultListeners(hasFile bool) {
 	if len(items) > 0 && (r.variables["KAFKA_ADVERTISED_LISTENERS"] != "" || len(items) > 1) {
 		r.Default("listeners", strings.Join(items, ","))
 	}
-	if !hasFile && !slices.ContainsFunc(addressing, r.Has) {
+	if !r.hasFile && !slices.ContainsFunc(addressing, r.Has) {
 		r.Default("advertised.addr", "localhost")
 	}
 	if r.isBitnami() && strings.Contains(r.Text("listeners"), "CONTROLLER://") {

@@ -40,16 +40,18 @@ type reader struct {
 	*kafkaconf.Set
 	fs        vfs.FS
 	variables map[string]string
+	host      kafkaconf.Host
+	hasFile   bool // a properties file
 }
 
 // Translator returns the translator for a container: its variables override its server.properties, if there is one.
 func Translator(host kafkaconf.Host) config.Translator {
 	return func(inputs config.Inputs, file []config.Foreign) ([]config.Note, config.Errors) {
-		r := &reader{Set: kafkaconf.NewSet(host, inputs), fs: host.FS, variables: variables(host.Environ)}
+		r := &reader{Set: kafkaconf.NewSet(host, inputs), fs: host.FS, variables: variables(host.Environ), host: host, hasFile: len(file) > 0}
 		r.Add(file...)
 		r.readProperties()
 		r.readCluster()
-		r.defaultListeners(len(file) > 0)
+		r.defaultListeners()
 		if r.UsesTLS() {
 			r.readSecrets()
 			r.readBitnamiTLS()
@@ -139,18 +141,39 @@ func (r *reader) readProperties() {
 		case err != nil:
 			r.Fail(&config.Error{Name: variable, Why: err.Error()})
 		case value == "" && !emptyIsValue(name):
-			r.Note(config.Note{Name: name, Origin: origin(variable), Outcome: config.Ignored, Detail: "It is empty"})
+			r.IgnoreEmpty(imageName(variable), origin(variable))
 		case name != imageName(variable) && kafkaconf.IsKerberos(name, value):
 			const why = "As in Kafka's images, an underscore in the name of the listener must be doubled"
 			r.Note(config.Note{Name: name, Origin: origin(variable), Outcome: config.Ignored, Detail: why})
 		case twice && other.Text != value:
 			r.Fail(&config.Error{Name: variable, Why: "conflicts with " + other.Origin.Place, Hint: "remove one of them"})
 		default:
-			seen[name] = config.Input{Text: value, Origin: origin(variable), Unicode: !text.IsASCII(r.variables[variable])}
+			written, _ := config.LookUp("${env:"+variable+"}", r.host.Environ) // before it was trimmed
+			if d := r.difference(variable, written); d.Why != "" {
+				r.Differs(origin(variable), d)
+			}
+			seen[name] = config.Input{Text: value, Origin: origin(variable), Unicode: !text.IsASCII(written)}
 			settings = append(settings, config.Foreign{Name: name, Input: seen[name]})
 		}
 	}
 	r.Add(settings...)
+}
+
+// difference returns how an image would pass a property's variable to Kafka differently from how the node reads it.
+func (r *reader) difference(variable, written string) (d kafkaconf.Difference) {
+	lines, _ := text.Properties("name=" + written) // as the images write it
+	switch rival := r.rival(variable); {
+	case propertyName(variable) != imageName(variable):
+		d.Why, d.Hint = "Kafka's images take a single underscore in a listener's name for a dot", "remove the variable, or double the underscore to apply it"
+	case rival != "":
+		d.Why = "Kafka's image may ignore this variable beside " + rival
+		d.Hint = "remove the variables that the image ignored, and keep the other settings all in the file or all under one prefix"
+	case len(lines) > 1:
+		d.Why, d.Hint = "Kafka reads only the first line of a variable", "remove the other lines, or write the value on one line to apply them"
+	case len(lines) == 1 && config.Unquoted(lines[0].Value) != strings.Trim(lines[0].Value, " \t\n\r"):
+		d.Why, d.Hint = "Kafka takes the quotes for a part of the value", "remove the quotes, and check that you want this value"
+	}
+	return d
 }
 
 // emptyIsValue reports whether an empty variable disables something. Other empty variables come from unset placeholders.

@@ -68,8 +68,6 @@ func TestRejections(t *testing.T) {
 		tls  = "KAFKA_LISTENERS=SSL://:9092 "
 		sasl = "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:9092 "
 		jaas = sasl + "KAFKA_OPTS=-D" + kafkaconf.JAASOption
-
-		kerberos = sasl + "KAFKA_CFG_SASL_ENABLED_MECHANISMS=GSSAPI "
 	)
 	for environ, want := range map[string]string{
 		"KAFKA_NODE_ID=1 KAFKA_CFG_NODE_ID=2":                 "conflicts with KAFKA_CFG_NODE_ID",
@@ -83,17 +81,16 @@ func TestRejections(t *testing.T) {
 		sasl + "KAFKA_CLIENT_PASSWORDS=hunter2,b": "number of passwords (2)",
 		sasl + `KAFKA_CLIENT_PASSWORDS=hunter2"`:  "double quote",
 
-		kerberos + "KAFKA_CFG_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES=RULE:[1:ü]": "ISO-8859-1",
-		kerberos + "KAFKA_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES=RULE:[1:root]":  "Bitnami's image ignores it",
-
 		jaas + "=/none":   "/none cannot be read",
 		jaas + "=/client": "no KafkaServer section",
 		jaas + "=/skipped KAFKA_CFG_SASL_ENABLED_MECHANISMS=GSSAPI": "a sufficient module before Krb5LoginModule",
+		jaas + "=/slash KAFKA_CFG_SASL_ENABLED_MECHANISMS=GSSAPI":   "slash outside quotes",
 		jaas + "=/unset": "system property",
 	} {
 		_, err := load(t, strings.Fields(environ),
 			txtar.File{Name: "/client", Data: []byte("Client { M required; };")},
 			txtar.File{Name: "/skipped", Data: []byte("KafkaServer { M sufficient; com.sun.security.auth.module.Krb5LoginModule required; };")},
+			txtar.File{Name: "/slash", Data: []byte("KafkaServer { com.sun.security.auth.module.Krb5LoginModule required /a=b; };")},
 			txtar.File{Name: "/unset", Data: []byte(`KafkaServer { M required user_a="${hunter2}"; };`)})
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "hunter2") {
 			t.Errorf("%s: got %v, want %q", environ, err, want)

@@ -22,6 +22,7 @@ type Module struct {
 	Options map[string]string
 
 	sufficient bool // its success ends the login
+	bareSlash  bool // an option has a slash outside quotes
 }
 
 // String returns the module in the syntax that Parse reads, including its secrets.
@@ -67,6 +68,7 @@ func parseModules(words []token) ([]Module, error) {
 				return nil, fmt.Errorf("option %d of login module %d is not of the form name=\"value\", or the semicolon before it is missing", len(m.Options)+1, len(modules)+1)
 			}
 			m.Options[words[0].text] = words[2].text
+			m.bareSlash = m.bareSlash || words[0].bareSlash || words[2].bareSlash
 			words = words[3:]
 		}
 		if len(words) == 0 {
@@ -79,8 +81,9 @@ func parseModules(words []token) ([]Module, error) {
 
 // token is a word, a quoted string, or a punctuation mark.
 type token struct {
-	text string
-	mark bool
+	text      string
+	mark      bool
+	bareSlash bool // a word with a slash
 }
 
 func (w token) is(mark string) bool { return w.mark && w.text == mark }
@@ -98,7 +101,7 @@ func tokenize(text, marks string) (words []token, err error) {
 		}
 		switch c := text[0]; {
 		case strings.IndexByte(marks, c) >= 0:
-			words, text = append(words, token{text[:1], true}), text[1:]
+			words, text = append(words, token{text: text[:1], mark: true}), text[1:]
 		case c == '"', c == '\'':
 			var value strings.Builder
 			i := 1
@@ -122,7 +125,7 @@ func tokenize(text, marks string) (words []token, err error) {
 			if end < 0 {
 				end = len(text)
 			}
-			words, text = append(words, token{text: text[:end]}), text[end:]
+			words, text = append(words, token{text: text[:end], bareSlash: strings.Contains(text[:end], "/")}), text[end:]
 		}
 	}
 	return words, nil
@@ -191,6 +194,11 @@ func PlainPasswords(text string) map[string]string {
 func SkipsKerberos(modules []Module) bool {
 	i := slices.IndexFunc(modules, func(m Module) bool { return m.Class == Kerberos })
 	return i > 0 && slices.ContainsFunc(modules[:i], func(m Module) bool { return m.sufficient })
+}
+
+// CutsKerberos reports whether Java would take a part of the Kerberos module for a comment, which a single slash starts.
+func CutsKerberos(modules []Module) bool {
+	return slices.ContainsFunc(modules, func(m Module) bool { return m.Class == Kerberos && m.bareSlash })
 }
 
 // Options returns the options of the first login module of a class; nil if a valid configuration has none.

@@ -48,6 +48,9 @@ type Config struct {
 	// by name wins, but Java 17 reads the files in the order of the file system.
 	Unordered string
 
+	// Malformed names a file and a mistake in it that Load tolerates, and that Java rejects or misreads, if there is one.
+	Malformed string
+
 	domainRealms map[string]string
 }
 
@@ -75,7 +78,7 @@ func Load(fsys vfs.FS, paths string) (*Config, error) {
 }
 
 func (p *parser) interpret() (*Config, error) {
-	c := &Config{KDCs: map[string][]string{}, Unordered: p.unordered, domainRealms: map[string]string{}}
+	c := &Config{KDCs: map[string][]string{}, Unordered: p.unordered, Malformed: p.malformed, domainRealms: map[string]string{}}
 	defaults := map[string]string{}
 	for _, r := range p.relations {
 		section, name := r.path[0], r.path[1]

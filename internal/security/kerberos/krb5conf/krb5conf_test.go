@@ -55,7 +55,7 @@ include realms
 			t.Errorf("the realm of %s is %q, want %q", host, got, want)
 		}
 	}
-	c.domainRealms = nil
+	c.domainRealms, c.Malformed = nil, ""
 	want := &Config{
 		DefaultRealm: "EXAMPLE.COM", ClockSkew: time.Minute, PermittedEnctypes: "aes256-cts",
 		KDCs: map[string][]string{"EXAMPLE.COM": {"k1:88", "k2:750", "[::1]:88"}},
@@ -94,6 +94,29 @@ func TestSpellings(t *testing.T) {
 	c, err := load(t, "main", map[string]string{"main": "[libdefaults]\ndns_fallback = no\n[realms]\nR = {\nkdc = a b:1,c # primary\n}"})
 	if err != nil || c.DNSLookupKDC || !reflect.DeepEqual(c.KDCs["R"], []string{"a:88", "b:1", "c:88"}) {
 		t.Errorf("got %+v, %v", c, err)
+	}
+}
+
+func TestMistakesThatJavaRejects(t *testing.T) {
+	for content, want := range map[string]string{
+		"junk\n[realms]\n# für\nR =\n{\nkdc = a\n}\nS = { kdc = b }": "",
+		"# f\xfcr\n[libdefaults]":                                    "not UTF-8",
+		"include other":                                              "absolute path",
+		"[libdefaults] # note":                                       "section heading",
+		"[libdefaults]\nclockskew = 600\n{":                          "surplus brace",
+		"[libdefaults]\nclockskew = {\n}":                            "in place of a value",
+		"[domain_realm]\nb1 =":                                       "without a realm",
+		"[]":                                                         "section heading",
+		"[libdefaults]\nforwardable":                                 "without =",
+		"[realms]\nR = {\n}\n}":                                      "surplus brace",
+		"[realms]\nR = {\n} # note":                                  "after a closing brace",
+		"[realms]\nR = {":                                            "without a closing brace",
+		"[realms]\nR = {\n[libdefaults]":                             "without a closing brace",
+	} {
+		c, err := load(t, "main", map[string]string{"main": content, "other": ""})
+		if err != nil || !strings.Contains(c.Malformed, want) || want == "" && c.Malformed != "" {
+			t.Errorf("%q: got %+v, %v, want %q", content, c, err, want)
+		}
 	}
 }
 

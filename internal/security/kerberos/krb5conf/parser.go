@@ -1,12 +1,14 @@
 package krb5conf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -16,6 +18,9 @@ const (
 	maxFileSize     = 1 << 20
 	maxIncludeDepth = 8
 )
+
+// acceptorSettings are the settings of [libdefaults] that decide which clients a node admits.
+var acceptorSettings = []string{"default_realm", "clockskew", "permitted_enctypes"}
 
 // relation is a line "name = value".
 type relation struct {
@@ -28,6 +33,7 @@ type parser struct {
 	fs        vfs.FS
 	relations []relation
 	unordered string // see Config.Unordered
+	malformed string // see Config.Malformed
 }
 
 // readFile skips lines that it does not understand. Its errors do not quote the file, which could be a keytab.
@@ -42,6 +48,12 @@ func (p *parser) readFile(name string, depth int) error {
 	if regexp.MustCompile(`(?i)^\x{feff}[ \t]*(\[ *libdefaults|include)`).Match(content) {
 		return errors.New(name + " starts with a byte order mark, so Java and MIT Kerberos ignore its first settings")
 	}
+	flag := func(isMalformed bool, what string) {
+		if isMalformed {
+			p.malformed = cmp.Or(p.malformed, name+" has "+what)
+		}
+	}
+	flag(!utf8.Valid(content), "text that is not UTF-8")
 	lines := significantLines(content)
 	var scope []string // the section and the open blocks
 	for i, line := range lines {
@@ -50,6 +62,7 @@ func (p *parser) readFile(name string, depth int) error {
 		directive, path, _ := strings.Cut(line, " ")
 		mayInclude := !isRelation || len(scope) == 0
 		braceFollows := value == "" && i+1 < len(lines) && lines[i+1] == "{"
+		flag(mayInclude && (directive == "include" || directive == "includedir") && !filepath.IsAbs(trim(path)), "an include without a plain absolute path")
 		switch {
 		case mayInclude && directive == "include":
 			err = p.readFile(unquote(path), depth+1)
@@ -58,19 +71,27 @@ func (p *parser) readFile(name string, depth int) error {
 		case mayInclude && (strings.HasPrefix(line, "include\t") || strings.HasPrefix(line, "includedir\t")):
 			err = errors.New("a tab follows include or includedir, so Java ignores the line; use a space")
 		case line[0] == '[':
+			flag(len(scope) > 1, "a block without a closing brace")
+			flag(!strings.HasSuffix(line, "]") || sectionName(line) == "" || isRelation, "a malformed section heading, or text after one")
 			scope = []string{sectionName(line)}
 		case line[0] == '}' && len(scope) > 1:
+			flag(line != "}", "text after a closing brace")
 			scope = scope[:len(scope)-1]
 		case !isRelation || len(scope) == 0:
+			opensBlock := line == "{" && i > 0 && strings.HasSuffix(lines[i-1], "=") && len(scope) > 1
+			flag(len(scope) > 0 && !opensBlock, "a surplus brace, or a line without =")
 		case value == "{" || braceFollows:
+			flag(slices.Contains(acceptorSettings, key), "a block in place of a value")
 			scope = append(scope, unquote(key))
 		default:
+			flag(scope[0] == "domain_realm" && value == "", "a host without a realm")
 			p.relations = append(p.relations, relation{path: append(slices.Clone(scope), key), value: value})
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
+	flag(len(scope) > 1, "a block without a closing brace")
 	return nil
 }
 
@@ -116,7 +137,7 @@ func (p *parser) readDir(dir string, depth int) error {
 		if err := p.readFile(filepath.Join(dir, entry.Name), depth); err != nil {
 			return err
 		}
-		for _, name := range []string{"default_realm", "clockskew", "permitted_enctypes"} {
+		for _, name := range acceptorSettings {
 			first, value := defaultOf(p.relations[start:], name), defaultOf(p.relations[own:], name)
 			if value != "" && value != first && defaultOf(p.relations[:start], name) == "" {
 				p.unordered = name + " in " + dir

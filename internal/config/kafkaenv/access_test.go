@@ -1,0 +1,73 @@
+package kafkaenv
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+)
+
+const (
+	kerberosModule = `com.sun.security.auth.module.Krb5LoginModule required storeKey=true useKeyTab=true keyTab="/k" principal="kafka/b1";`
+	rulesVariable  = "SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES"
+)
+
+func TestAccessVariablesThatKafkaReadsDifferently(t *testing.T) {
+	const ignored = "may ignore this variable"
+	for _, tt := range []struct{ image, variables, want string }{
+		{prefix, prefix + rulesVariable + "=RULE:[1:a]\nDEFAULT", "first line"},
+		{prefix, prefix + rulesVariable + "=\nDEFAULT", "first line"},
+		{prefix, prefix + rulesVariable + "=RULE:[1:a],\\\n DEFAULT\n", "<nil>"},
+		{prefix, `KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND="true"`, "quotes"},
+		{prefix, `KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=\"true\"`, "quotes"},
+		{prefix, `KAFKA_NUM_PARTITIONS="2"`, "<nil>"},
+		{prefix, "KAFKA_SUPER_USERS=User:a\u00a0", "ISO-8859-1"},
+		{prefix, "KAFKA_LISTENER_NAME_SASL_PLAINTEXT_CONNECTIONS_MAX_REAUTH_MS=0", "double the underscore"},
+		{prefix, "KAFKA_LISTENER_NAME_SASL__PLAINTEXT_SASL_ENABLED_MECHANISMS=", "empty variable"},
+		{prefix, "KAFKA_LISTENER_NAME_SASL_PLAINTEXT_SASL_ENABLED_MECHANISMS=", "<nil>"},
+		{prefix, "KAFKA_SUPER_USERS=", "<nil>"},
+		{prefix, bitnamiPrefix + rulesVariable + "=RULE:[1:root]", ignored + " beside " + bitnamiPrefix + rulesVariable},
+		{
+			prefix, "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=SASL_PLAINTEXT:SASL_SSL|KAFKA_TLS_SASL_PLAINTEXT_CLIENT_AUTH=none|" +
+				"KAFKA_LISTENER_NAME_SASL__PLAINTEXT_SSL_CLIENT_AUTH=required", "images prefer",
+		},
+		{bitnamiPrefix, bitnamiPrefix + rulesVariable + "=RULE:[1:ü]", "ISO-8859-1"},
+		{bitnamiPrefix, prefix + rulesVariable + "=RULE:[1:root]", ignored},
+		{bitnamiPrefix, "KAFKA_ADVERTISED_LISTENERS=SASL_PLAINTEXT://b1:9092", ignored},
+		{bitnamiPrefix, "KAFKA_SUPER_USERS=User:a", ignored},
+		{bitnamiPrefix, "KAFKA_CFG_SUPER_USERS=User:a|KAFKA_NUM_PARTITIONS=2", "<nil>"},
+	} {
+		_, err := load(t, append(strings.Split(tt.variables, "|"),
+			tt.image+"LISTENERS=SASL_PLAINTEXT://:9092", tt.image+"SASL_ENABLED_MECHANISMS=GSSAPI",
+			tt.image+"LISTENER_NAME_SASL__PLAINTEXT_GSSAPI_SASL_JAAS_CONFIG="+kerberosModule))
+		if !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%q: got %v, want %q", tt.variables, err, tt.want)
+		}
+	}
+}
+
+func TestAccessVariablesBesideAFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	content := "listeners=SASL_PLAINTEXT://:9092\nsasl.enabled.mechanisms=GSSAPI\nsuper.users=User:a\n" +
+		"listener.name.sasl_plaintext.gssapi.sasl.jaas.config=" + kerberosModule
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ mount, variable, want string }{
+		{"/mnt/shared/config", "KAFKA_SUPER_USERS=User:b", "<nil>"},
+		{"/mnt/shared/config", "KAFKA_SUPER_USERS=", "empty variable"},
+		{"/mnt/shared/config", "KAFKA_CFG_SUPER_USERS=User:b", "may ignore"},
+		{"/bitnami/kafka/config", "KAFKA_SUPER_USERS=User:b", "may ignore"},
+	} {
+		host := kafkaconf.Host{Environ: []string{tt.variable}, FS: vfstest.NewMem(), File: tt.mount + "/server.properties"}
+		_, err := config.Load(config.Sources{Mode: config.ByPeers, File: file, Environ: host.Environ, Translator: Translator(host)})
+		if !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%+v: got %v", tt, err)
+		}
+	}
+}
