@@ -39,12 +39,14 @@ func TestAccessVariablesThatKafkaReadsDifferently(t *testing.T) {
 		{bitnamiPrefix, bitnamiPrefix + rulesVariable + "=RULE:[1:ü]", "ISO-8859-1"},
 		{bitnamiPrefix, prefix + rulesVariable + "=RULE:[1:root]", ignored},
 		{bitnamiPrefix, "KAFKA_ADVERTISED_LISTENERS=SASL_PLAINTEXT://b1:9092", ignored},
+		{bitnamiPrefix, "KAFKA_CFG_LISTENER_NAME_SASL__PLAINTEXT_" + rulesVariable + "=RULE:[1:root]", "each underscore"},
 		{bitnamiPrefix, "KAFKA_SUPER_USERS=User:a", ignored},
 		{bitnamiPrefix, "KAFKA_CFG_SUPER_USERS=User:a|KAFKA_NUM_PARTITIONS=2", "<nil>"},
 	} {
+		listener := map[string]string{prefix: "SASL__PLAINTEXT", bitnamiPrefix: "SASL_PLAINTEXT"}[tt.image]
 		_, err := load(t, append(strings.Split(tt.variables, "|"),
 			tt.image+"LISTENERS=SASL_PLAINTEXT://:9092", tt.image+"SASL_ENABLED_MECHANISMS=GSSAPI",
-			tt.image+"LISTENER_NAME_SASL__PLAINTEXT_GSSAPI_SASL_JAAS_CONFIG="+kerberosModule))
+			tt.image+"LISTENER_NAME_"+listener+"_GSSAPI_SASL_JAAS_CONFIG="+kerberosModule))
 		if !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%q: got %v, want %q", tt.variables, err, tt.want)
 		}

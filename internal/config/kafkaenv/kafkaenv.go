@@ -163,6 +163,8 @@ func (r *reader) readProperties() {
 func (r *reader) difference(variable, written string) (d kafkaconf.Difference) {
 	lines, _ := text.Properties("name=" + written) // as the images write it
 	switch rival := r.rival(variable); {
+	case strings.HasPrefix(variable, bitnamiPrefix) && (strings.Contains(variable, "__") || propertyName(variable) != imageName(variable)):
+		d.Why, d.Hint = "Bitnami's image takes each underscore in this name for a dot", "remove the variable, or use a CHRONIK_ variable to apply it"
 	case propertyName(variable) != imageName(variable):
 		d.Why, d.Hint = "Kafka's images take a single underscore in a listener's name for a dot", "remove the variable, or double the underscore to apply it"
 	case rival != "":
