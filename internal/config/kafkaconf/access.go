@@ -70,9 +70,6 @@ func (s *Set) IgnoreEmpty(property string, variable config.Origin) {
 func (s *Set) checkAccess(listeners []string) {
 	var reported []config.Origin
 	for _, listener := range listeners {
-		if !s.hasKerberosModule(listener) {
-			continue // a CHRONIK_LISTENER_ variable replaces GSSAPI, or the node does not start
-		}
 		properties := accessProperties
 		if s.protocol(listener).TLS() {
 			properties = slices.Concat(properties, tlsAccessProperties)

@@ -62,14 +62,26 @@ func (s *Set) mechanisms(listener string) []string {
 	return config.Items(strings.ToLower(cmp.Or(in.Text, "gssapi")))
 }
 
-// KerberosListeners returns the names of the listeners that enable GSSAPI.
-func (s *Set) KerberosListeners() []string {
-	return slices.DeleteFunc(s.SASLListeners(), func(listener string) bool { return !slices.Contains(s.mechanisms(listener), "gssapi") })
+// kerberosListeners returns the names of the listeners that enable GSSAPI and have a login module for it. Without a
+// module, either a CHRONIK_LISTENER_ variable replaces the mechanisms after the translation, or the node does not start.
+func (s *Set) kerberosListeners() []string {
+	return slices.DeleteFunc(s.SASLListeners(), func(listener string) bool {
+		module, _ := s.ForListener(listener, config.KerberosModule)
+		return !slices.Contains(s.mechanisms(listener), "gssapi") || jaas.Options(module.Text, jaas.Kerberos) == nil && !s.hasOwnModule()
+	})
+}
+
+// hasOwnModule reports whether a CHRONIK_LISTENER_ variable sets a Kerberos module.
+func (s *Set) hasOwnModule() bool {
+	return slices.ContainsFunc(s.host.Environ, func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return strings.HasPrefix(name, "CHRONIK_LISTENER_") && strings.Contains(name, "_GSSAPI_SASL_JAAS_CONFIG")
+	})
 }
 
 // checkKerberos rejects the settings with which Kafka starts, but authenticates fewer Kerberos clients or none.
 func (s *Set) checkKerberos() {
-	listeners := s.KerberosListeners()
+	listeners := s.kerberosListeners()
 	s.checkAccess(listeners)
 	for _, listener := range listeners {
 		module, _ := s.ForListener(listener, config.KerberosModule)
@@ -113,7 +125,7 @@ func missingOption(options map[string]string) string {
 
 // readKerberosOptions applies the system properties if a listener uses Kerberos.
 func (s *Set) readKerberosOptions(properties config.Inputs) {
-	if len(s.KerberosListeners()) == 0 {
+	if len(s.kerberosListeners()) == 0 {
 		return
 	}
 	for _, option := range kerberosOptions {
@@ -149,9 +161,6 @@ var unreadJVMVariables = []string{"KAFKA_GC_LOG_OPTS", "KAFKA_LOG4J_OPTS"}
 
 // checkKerberosOptions rejects the JVM options that could give Kafka another Kerberos configuration than the node.
 func (s *Set) checkKerberosOptions(properties config.Inputs) {
-	if !slices.ContainsFunc(s.KerberosListeners(), s.hasKerberosModule) {
-		return
-	}
 	fail := func(variable, why, hint string) {
 		s.Fail(&config.Error{Place: variable, Why: why + ", so the node could admit Kerberos clients that Kafka rejects", Hint: hint})
 	}
@@ -190,11 +199,6 @@ func isKerberosOption(option string) bool {
 	return isProperty && (name == JAASOption || strings.HasPrefix(name, "java.security.krb5."))
 }
 
-func (s *Set) hasKerberosModule(listener string) bool {
-	module, _ := s.ForListener(listener, config.KerberosModule)
-	return jaas.Options(module.Text, jaas.Kerberos) != nil
-}
-
 // checkKerberosFile rejects a krb5.conf of Kafka that Java cannot read, or whose meaning depends on the version of Java.
 // The node reports other errors in the file when it starts.
 func (s *Set) checkKerberosFile() {
@@ -204,9 +208,9 @@ func (s *Set) checkKerberosFile() {
 	}
 	switch krb5, err := krb5conf.Load(s.host.FS, file.Text); {
 	case err != nil:
-	case krb5.Malformed != "" && slices.ContainsFunc(s.KerberosListeners(), s.hasKerberosModule):
+	case krb5.Malformed != "":
 		s.Fail(&config.Error{
-			Why:  krb5.Malformed + ", which Java rejects or misreads, so the node could admit Kerberos clients that Kafka rejects",
+			Why:  krb5.Malformed + ", which Java 17 rejects or misreads, so the node could admit Kerberos clients that Kafka rejects",
 			Hint: "correct it, or name " + file.Text + " in CHRONIK_KERBEROS_CONFIG_FILE to use it as it is",
 		})
 	case krb5.Unordered != "":

@@ -97,6 +97,19 @@ func TestKerberosOptionsThatJavaReadsDifferently(t *testing.T) {
 	}
 }
 
+func TestKerberosOptionsAndOwnListenerVariables(t *testing.T) {
+	const own = "CHRONIK_LISTENER_NAME_SASL_PLAINTEXT_"
+	file, module, _ := strings.Cut(kerberized, "listener.name.sasl_plaintext.gssapi.sasl.jaas.config=")
+	for variable, want := range map[string]string{
+		own + "SASL_ENABLED_MECHANISMS=PLAIN":     "<nil>",
+		own + "GSSAPI_SASL_JAAS_CONFIG=" + module: admitsMore,
+	} {
+		if _, err := load(t, file, variable, "KAFKA_OPTS=-Dsun.security.jgss.native=true"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", variable, err, want)
+		}
+	}
+}
+
 func TestKerberosRulesThatKafkaDecodesDifferently(t *testing.T) {
 	const rules = "sasl.kerberos.principal.to.local.rules=RULE:[1:$1]"
 	for properties, rejected := range map[string]bool{
@@ -128,7 +141,7 @@ func TestKerberosIncludesMustAgree(t *testing.T) {
 	for _, tt := range []struct{ before, other, own, want string }{
 		{"", "default_realm = B", "", "different values of default_realm"},
 		{"", "default_realm = A\nclockskew = 60", "", "<nil>"},
-		{"[libdefaults]\ndefault_realm = C\n", "default_realm = B", "", "<nil>"},
+		{"[libdefaults]\ndefault_realm = C\n", "default_realm = B", "", "an include after a section"},
 		{"", "default_realm = B", "CHRONIK_KERBEROS_CONFIG_FILE=", "<nil>"},
 	} {
 		dir := t.TempDir()

@@ -48,7 +48,7 @@ type Config struct {
 	// by name wins, but Java 17 reads the files in the order of the file system.
 	Unordered string
 
-	// Malformed names a file and a mistake in it that Load tolerates, and that Java rejects or misreads, if there is one.
+	// Malformed names a file and a mistake in it that Load tolerates, and that Java 17 rejects or misreads, if there is one.
 	Malformed string
 
 	domainRealms map[string]string

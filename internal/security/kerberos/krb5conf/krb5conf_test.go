@@ -106,6 +106,7 @@ func TestMistakesThatJavaRejects(t *testing.T) {
 		"[libdefaults]\nclockskew = 600\n{":                          "surplus brace",
 		"[libdefaults]\nclockskew = {\n}":                            "in place of a value",
 		"[domain_realm]\nb1 =":                                       "without a realm",
+		"[libdefaults]\ninclude other":                               "after a section",
 		"[]":                                                         "section heading",
 		"[libdefaults]\nforwardable":                                 "without =",
 		"[realms]\nR = {\n}\n}":                                      "surplus brace",
@@ -117,6 +118,14 @@ func TestMistakesThatJavaRejects(t *testing.T) {
 		if err != nil || !strings.Contains(c.Malformed, want) || want == "" && c.Malformed != "" {
 			t.Errorf("%q: got %+v, %v, want %q", content, c, err, want)
 		}
+	}
+}
+
+func TestRepeatedInclude(t *testing.T) {
+	other := filepath.Join(t.TempDir(), "other")
+	c, err := load(t, "main", map[string]string{"main": strings.Repeat("include "+other+"\n", 2), other: ""})
+	if err != nil || c.Malformed != other+" has been included twice" {
+		t.Errorf("got %+v, %v", c, err)
 	}
 }
 

@@ -31,6 +31,7 @@ type relation struct {
 // parser collects the relations of files in the order in which they appear.
 type parser struct {
 	fs        vfs.FS
+	files     []string // the paths that have been read
 	relations []relation
 	unordered string // see Config.Unordered
 	malformed string // see Config.Malformed
@@ -54,6 +55,8 @@ func (p *parser) readFile(name string, depth int) error {
 		}
 	}
 	flag(!utf8.Valid(content), "text that is not UTF-8")
+	flag(slices.Contains(p.files, filepath.Clean(name)), "been included twice")
+	p.files = append(p.files, filepath.Clean(name))
 	lines := significantLines(content)
 	var scope []string // the section and the open blocks
 	for i, line := range lines {
@@ -62,7 +65,9 @@ func (p *parser) readFile(name string, depth int) error {
 		directive, path, _ := strings.Cut(line, " ")
 		mayInclude := !isRelation || len(scope) == 0
 		braceFollows := value == "" && i+1 < len(lines) && lines[i+1] == "{"
-		flag(mayInclude && (directive == "include" || directive == "includedir") && !filepath.IsAbs(trim(path)), "an include without a plain absolute path")
+		includes := mayInclude && (directive == "include" || directive == "includedir")
+		flag(includes && len(scope) > 0, "an include after a section")
+		flag(includes && !filepath.IsAbs(trim(path)), "an include without a plain absolute path")
 		switch {
 		case mayInclude && directive == "include":
 			err = p.readFile(unquote(path), depth+1)
