@@ -35,7 +35,7 @@ func (m *Manager) DeleteCluster(ctx context.Context, req *adminv1.DeleteClusterB
 		return nil, err
 	}
 	plan, err := purge.New(ctx, purge.Options{
-		Store: m.store, Cluster: cluster, Caller: img.ClusterID(), Now: m.o.Clock.NowMillis(),
+		Store: m.store, Cluster: cluster, Caller: img.ClusterID(), Image: img, Now: m.o.Clock.NowMillis(),
 		InactiveFor: time.Duration(req.GetInactiveMs()) * time.Millisecond, DeleteKept: req.GetDeleteKept(),
 		IgnoredReaders: req.GetIgnoredReaders(),
 	})

@@ -35,6 +35,9 @@ func (p *Plan) findObstacles(ctx context.Context) error {
 			return fmt.Errorf("check whether cluster %s needs the objects: %w", other, err)
 		}
 	}
+	if err := p.checkCopies(ctx); err != nil {
+		return fmt.Errorf("check this cluster's copies of the tiered records: %w", err)
+	}
 	return nil
 }
 

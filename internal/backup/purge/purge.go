@@ -27,6 +27,8 @@ type Options struct {
 	Cluster string
 	// Caller is the cluster that deletes. It must have checked that it reads no objects of Cluster itself.
 	Caller string
+	// Image is the caller's metadata. It may be nil if the caller has no tiered records.
+	Image *metadata.Image
 	// InactiveFor is how long Cluster must have written nothing. 0 skips the check.
 	InactiveFor time.Duration
 	DeleteKept  bool
@@ -52,6 +54,8 @@ type Plan struct {
 	points []metadata.BackupPoint
 	others map[string]bool // the other clusters in the store
 
+	// partitions are those with tiered objects.
+	partitions map[manifest.Partition]bool
 	// The roots go first, so that every listed point can be restored. The objects that identify the cluster go last, so
 	// that an interrupted deletion can be repeated.
 	roots, contents, identity []string
@@ -59,7 +63,7 @@ type Plan struct {
 
 // New lists the whole store, because clusters without restore points have no other index. It changes nothing.
 func New(ctx context.Context, o Options) (*Plan, error) {
-	p := &Plan{o: o, others: map[string]bool{}}
+	p := &Plan{o: o, others: map[string]bool{}, partitions: map[manifest.Partition]bool{}}
 	for info, err := range o.Store.List(ctx, "") {
 		if err != nil {
 			return nil, err
@@ -92,14 +96,14 @@ func (p *Plan) add(info objectstore.Info) {
 		return
 	}
 	root, isRoot := point.ParseRootKey(cluster, key)
-	_, _, _, isTiered := manifest.ParseKey(cluster, manifest.TrimSuffix(key))
+	id, _, _, isTiered := manifest.ParseKey(cluster, manifest.TrimSuffix(key))
 	switch {
 	case isIdentity:
 		p.identity = append(p.identity, key)
 	case isRoot:
 		p.roots, p.points = append(p.roots, key), append(p.points, root)
 	case isTiered:
-		p.contents, usage = append(p.contents, key), &p.Tiered
+		p.contents, usage, p.partitions[id] = append(p.contents, key), &p.Tiered, true
 	case strings.HasPrefix(name, "backup/"), strings.HasPrefix(name, "brokers/"):
 		p.contents = append(p.contents, key)
 	default:

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -237,5 +238,41 @@ func TestRevertedDisksDegradeDisabledBackups(t *testing.T) {
 				t.Errorf("the status is %v", status)
 			}
 		}
+	})
+}
+
+// No audit runs between the loss and the deletion.
+func TestTheSourceStaysIfTheCopyOfAnObjectIsLost(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		shared := newStore("shared")
+		source := start(t, withProperties(setup{store: shared}, "cluster.id", "source"))
+		source.createTiered("history", 1)
+		source.backUp()
+		source.Kill()
+		c := start(t, withProperties(setup{store: shared, from: shared}, "cluster.id", "restored", "remote.storage.sweep.interval.ms", "3600000"))
+		c.AwaitImage("the copy of the tiered history", func(img *metadata.Image) bool { return !img.NeedsRestoreSource() })
+		c.backUp()
+		key := slices.DeleteFunc(shared.keys(t, manifest.Partition{Topic: c.Image().TopicByName("history").ID}.Prefix("restored")),
+			func(key string) bool { return !strings.HasSuffix(key, ".data") })[0]
+		content := string(shared.read(t, key))
+		put := func(key, content string) {
+			c.Must(shared.Put(c.Ctx, key, strings.NewReader(content), int64(len(content))))
+		}
+		purge := func() error {
+			_, err := backups.DeleteCluster(c.Ctx, c.Kafka, &adminv1.DeleteClusterBackupsRequest{ClusterId: "source"})
+			return err
+		}
+		wantRejected := func() {
+			t.Helper()
+			if err := purge(); !strings.Contains(fmt.Sprint(err), "last copy of tiered records of history-0 (object "+key) {
+				t.Fatalf("the result of the deletion is %v", err)
+			}
+		}
+		shared.remove(t, key)
+		wantRejected()
+		put(key, content[1:])
+		wantRejected()
+		put(key, content)
+		wait.For(t, "the deletion", purge)
 	})
 }
