@@ -85,21 +85,56 @@ func (v *view) newestManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 		if n := len(root.Tail); n > 0 && inv.lacks(root.Tail[n-1].Name) && (hasPredecessor || len(inv.data) == 0) {
 			continue
 		}
-		return root, v.dropDeleted(ctx, root, inv)
+		return root, v.dropDeleted(ctx, root, inv, v.deletedBelow(inv, root.Start))
 	}
 	return nil, nil
 }
 
-// dropDeleted raises the start of a manifest to its first object that exists. It keeps a missing or corrupt page that
-// still has objects, because the store has lost that page, and an audit rebuilds it.
-func (v *view) dropDeleted(ctx context.Context, root *manifest.Root, inv *inventory) error {
+// deletion reports whether missing records may have been deleted on purpose. It gets the offset after them, and the time
+// from which their retention counts.
+type deletion func(end, retainFrom int64) bool
+
+func anyDeletion(int64, int64) bool { return true }
+
+// deletedBelow explains missing records by a manifest's start, or by retention.ms. Others count as lost, because a raised
+// log start would hide that, and sweeps would delete the objects if they returned. The original of a fork keeps running, and
+// may delete any.
+func (v *view) deletedBelow(inv *inventory, start int64) deletion {
+	if inv.cluster != v.cluster {
+		return anyDeletion
+	}
+	now, t := v.m.o.Clock.NowMillis(), v.settings // nil until the partition opens
+	expires := t != nil && t.Deleting() && t.RetentionMillis >= 0 && now >= v.log.Options().RetainUntil
+	return func(end, retainFrom int64) bool {
+		return end <= start || expires && retainFrom >= 0 && now-retainFrom > t.RetentionMillis
+	}
+}
+
+// newestStart returns the start of the newest manifest, or 0 if that is unreadable.
+func (v *view) newestStart(ctx context.Context, inv *inventory) (int64, error) {
+	if inv.cluster != v.cluster || inv.roots[0] == v.pointer.Manifest {
+		return 0, nil
+	}
+	root, err := v.m.loadRoot(ctx, v.id, inv.roots[0])
+	if isFault(err) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return root.Start, nil
+}
+
+// dropDeleted raises the start of a manifest past its first objects that are missing and deleted. It keeps a missing or
+// corrupt page that still has objects, because the store has lost that page, and an audit rebuilds it.
+func (v *view) dropDeleted(ctx context.Context, root *manifest.Root, inv *inventory, deleted deletion) error {
 	root.Trim(v.pointer.Start)
 	for {
 		start := root.Start
 		var failed error
 		for o, err := range root.Objects(manifest.Above(start), v.m.pages(ctx, v.id)) {
 			failed = err
-			if err != nil || !inv.lacks(o.Name) {
+			if err != nil || !inv.lacks(o.Name) || !deleted(o.End, o.RetainFrom) {
 				break
 			}
 			start = o.End
@@ -115,6 +150,9 @@ func (v *view) dropDeleted(ctx context.Context, root *manifest.Root, inv *invent
 		first, err := v.firstStored(ctx, inv, page, root.Start)
 		if err != nil {
 			return err
+		}
+		if !deleted(min(first, page.End), page.MaxTimestamp) {
+			return nil
 		}
 		root.Trim(min(first, page.End))
 		if first < page.End {
@@ -169,7 +207,11 @@ func (v *view) salvage(ctx context.Context, inv *inventory) (*manifest.Root, err
 	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
 	switch {
 	case err == nil && len(inv.roots) > 0:
-		err = v.dropDeleted(ctx, root, inv)
+		var start int64
+		start, err = v.newestStart(ctx, inv)
+		if err == nil {
+			err = v.dropDeleted(ctx, root, inv, v.deletedBelow(inv, start))
+		}
 	case isFault(err):
 		root, err = v.newestManifest(ctx, inv)
 	}

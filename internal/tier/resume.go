@@ -179,7 +179,7 @@ func (v *view) compare(ctx context.Context, inv *inventory, newest *manifest.Roo
 	start := v.log.LocalStart() // of the records that this cluster can still read
 	own, err := v.m.loadManifest(ctx, v.id, v.pointer)
 	if err == nil {
-		if err = v.dropDeleted(ctx, own, inv); own.Start < v.pointer.End {
+		if err = v.dropDeleted(ctx, own, inv, anyDeletion); own.Start < v.pointer.End {
 			start = min(start, own.Start)
 		}
 	}

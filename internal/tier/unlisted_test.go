@@ -151,7 +151,7 @@ func TestAnAdoptionKeepsTheObjectsOfALostPage(t *testing.T) {
 		v := viewOf(l)
 		inv, err := v.takeInventory(t.Context(), v.cluster)
 		must(t, err)
-		must(t, v.dropDeleted(t.Context(), root, inv))
+		must(t, v.dropDeleted(t.Context(), root, inv, anyDeletion))
 		must(t, v.commit(t.Context(), root))
 		if start := viewOf(l).pointer.Start; start != int64(test.objects) {
 			t.Errorf("%s: the log starts at offset %d, want %d", name, start, test.objects)

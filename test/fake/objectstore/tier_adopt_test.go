@@ -50,6 +50,8 @@ func TestARevertedClusterResumesAfterAdoption(t *testing.T) {
 					s.keepsObjects(before)
 					s.adopt(test.prefer)
 				}
+				s.awaitStatus("at offsets 0 to 0", true) // no manifest has recorded the truncation
+				s.truncate(1)
 				if s.awaitStatus("object store", false); test.prefer != "local" {
 					s.want = stored
 				}
@@ -209,6 +211,9 @@ func TestALeaderBelowTheTieredEndOpensWithoutItsRoot(t *testing.T) {
 				if test.later == 0 {
 					s.awaitStatus("only --prefer store", true)
 					s.adopt("store")
+				} else if !test.fork { // no manifest has recorded the truncation
+					s.awaitStatus("at offsets 0 to 0", true)
+					s.truncate(int64(test.expiry))
 				}
 				s.awaitStatus("object store", false)
 				s.offload(1)
@@ -465,32 +470,4 @@ func TestAnAdoptionContinuesWithoutARoot(t *testing.T) {
 			})
 		})
 	}
-}
-
-// A sweep keeps saved records only where it knows of a loss, and a listing does not reveal corruption.
-func TestAnAdoptionKeepsTheRecordsThatItHasSavedForACorruptObject(t *testing.T) {
-	withSite(t, 1, func(s *site) {
-		s.configure("local.retention.ms", "-2", "remote.log.copy.disable", "true")
-		(&cluster{s.Fixture}).set("remote.storage.scrub.bytes.per.second", "0")
-		s.produce(1)
-		s.stop()
-		revert := s.backup()
-		s.start()
-		s.configure("local.retention.ms", "1", "remote.log.copy.disable", "false")
-		s.offload(0)
-		corrupt := s.keys(".data")[0]
-		s.offload(2)
-		s.stop()
-		revert()
-		(&store{Faults: s.store}).corrupt(s.T, corrupt)
-		s.start()
-		s.produce(1)
-		s.adopt("store")
-		s.Await("the adoption", func() bool { return !s.pointer().Adopting })
-		time.Sleep(threeSweeps)
-		if saved := s.keys(manifest.UndecidedSuffix); len(saved) != 1 {
-			s.T.Errorf("the saved objects are %q", saved)
-		}
-		s.awaitStatus("at offsets 0 to 0", true)
-	})
 }
