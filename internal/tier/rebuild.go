@@ -79,10 +79,11 @@ func (v *view) newestManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 		if err != nil {
 			return nil, err
 		}
-		// A root without its last object was never committed, and is being swept. If the sweeper has deleted its
-		// predecessor, however, it was committed, and the store has lost that object.
+		// A root without its last object may never have been committed, and be in the middle of a sweep. It is skipped only
+		// if that cannot give up records: the sweeper would delete the other objects of a later upload.
 		hasPredecessor := i+1 < len(inv.roots) && inv.roots[i+1].Version >= name.Version-1
-		if n := len(root.Tail); n > 0 && inv.lacks(root.Tail[n-1].Name) && (hasPredecessor || len(inv.data) == 0) {
+		later := inv.cluster == v.cluster && name.Version > v.pointer.Version
+		if n := len(root.Tail); n > 0 && inv.lacks(root.Tail[n-1].Name) && !later && (hasPredecessor || len(inv.data) == 0) {
 			continue
 		}
 		return root, v.dropDeleted(ctx, root, inv, v.deletedBelow(inv, root.Start))

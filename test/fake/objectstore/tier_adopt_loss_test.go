@@ -96,3 +96,26 @@ func TestAnAdoptionDropsTheObjectsThatAManifestOrRetentionExplains(t *testing.T)
 		})
 	}
 }
+
+func TestAnAdoptionKeepsTheNewestManifestWithoutItsLastObject(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		heal := s.store.Inject(storetest.Rule{Ops: storetest.Delete, Key: ".manifest", Mode: storetest.Fail})
+		s.offload(1)
+		s.stop()
+		clone := s.clone()
+		s.start()
+		s.offload(1)
+		raw, last := &store{Faults: s.store}, s.keys(".data")[1]
+		s.stop()
+		heal()
+		content := raw.read(s.T, last)
+		raw.remove(s.T, last)
+		clone.want = s.want
+		clone.start()
+		clone.adopt("")
+		clone.awaitStatus("at offsets 1 to 1", true)
+		s.Must(objectstore.PutBytes(s.Ctx, s.raw, last, content))
+		clone.awaitStatus("object store", false)
+		clone.verify(0)
+	})
+}
