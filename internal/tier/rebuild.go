@@ -72,6 +72,35 @@ func (inv *inventory) checkNewestRoot(p metadata.TierPointer) error {
 		"from the bucket's versions, or delete those records with --prefer local", errConflict)
 }
 
+// checkLastUpload returns errConflict if data objects without a manifest have records that would be given up. Their upload
+// may have been interrupted, but the store may also have lost its manifest.
+func (v *view) checkLastUpload(ctx context.Context, inv *inventory) error {
+	version, end := v.pointer.Version, max(v.log.End(), v.pointer.End)
+	if len(inv.roots) > 0 && inv.roots[0].Version > version {
+		root, err := v.m.loadRoot(ctx, v.id, inv.roots[0])
+		if isFault(err) { // chooseManifest reports it
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		version, end = inv.roots[0].Version, max(end, root.Extent().End)
+	}
+	later := listing{}
+	for key, size := range inv.sizes {
+		_, name, kind, ok := manifest.ParseKey(inv.cluster, manifest.TrimSuffix(key))
+		if ok && kind == manifest.KindData && name.Version > version && !v.id.Misplaced(name) {
+			later[key] = size
+		}
+	}
+	keys, err := v.endingAbove(ctx, later, end)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: no manifest lists %s, which has records above offset %d; if the store has lost the newest .manifest "+
+		"object, restore it; if that upload was interrupted, give up its records with --prefer store", errConflict, slices.Min(keys), end-1)
+}
+
 // newestManifest returns the newest manifest that may have been committed, without its deleted objects, or nil.
 func (v *view) newestManifest(ctx context.Context, inv *inventory) (*manifest.Root, error) {
 	for i, name := range inv.roots {

@@ -115,7 +115,11 @@ func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 	if v.owner.Prefer == metadata.PreferLocal {
 		return nil, nil
 	}
-	if err := inv.checkNewestRoot(v.pointer); err != nil || len(inv.roots) == 0 || inv.roots[0] == v.pointer.Manifest {
+	err := inv.checkNewestRoot(v.pointer)
+	if err == nil && v.owner.Prefer == metadata.PreferNeither {
+		err = v.checkLastUpload(ctx, inv)
+	}
+	if err != nil || len(inv.roots) == 0 || inv.roots[0] == v.pointer.Manifest {
 		return nil, err
 	}
 	newest, err := v.newestManifest(ctx, inv)

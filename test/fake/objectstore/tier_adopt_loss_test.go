@@ -119,3 +119,37 @@ func TestAnAdoptionKeepsTheNewestManifestWithoutItsLastObject(t *testing.T) {
 		clone.verify(0)
 	})
 }
+
+func TestAnAdoptionReportsALastUploadWithoutAManifest(t *testing.T) {
+	for _, remedy := range []string{"the manifest returns", "store"} {
+		t.Run(remedy, func(t *testing.T) {
+			withSite(t, 1, func(s *site) {
+				heal := s.store.Inject(storetest.Rule{Ops: storetest.Delete, Key: ".manifest", Mode: storetest.Fail})
+				s.offload(1)
+				s.stop()
+				clone := s.clone()
+				s.start()
+				s.offload(1)
+				s.offload(1)
+				raw, newest := &store{Faults: s.store}, s.keys(".manifest")[2]
+				s.stop()
+				heal()
+				content := raw.read(s.T, newest)
+				raw.remove(s.T, newest)
+				clone.want = s.want
+				clone.start()
+				clone.adopt("")
+				clone.awaitStatus("records above offset 1", true)
+				if remedy == "store" {
+					clone.adopt(remedy)
+					clone.want = s.want[:2]
+				} else {
+					s.Must(objectstore.PutBytes(s.Ctx, s.raw, newest, content))
+				}
+				clone.awaitStatus("object store", false)
+				clone.offload(1)
+				clone.verify(0)
+			})
+		})
+	}
+}
