@@ -57,6 +57,10 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 		return LeaderLog{}, storage.ErrCorrupt
 	case missed:
 		return recopy(l), nil
+	case q.End > max(l.Start, p.hw.Load()) && p.lead.emptyOutsider(q):
+		// The follower has deleted offsets that are not committed here, so they may have other records. Its claim would
+		// commit them, so it cannot be left to mayLackStart.
+		return LeaderLog{Start: l.Start, End: l.Start, OutOfRange: true}, nil
 	}
 	if err := p.lead.note(q, &m); err != nil {
 		return l, err
@@ -69,6 +73,12 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 	p.changeISRLocked(&m, true)
 	l.Watermark = p.hw.Load()
 	return l, nil
+}
+
+// emptyOutsider reports whether a follower has no records, and cannot win a clean election.
+func (l *leadership) emptyOutsider(q *FollowerFetch) bool {
+	return q.LastEpoch < 0 && q.Start == q.End &&
+		!slices.Contains(l.isr, q.Broker) && !slices.Contains(l.proposed, q.Broker) && !slices.Contains(l.elr, q.Broker)
 }
 
 // WaitsFor reports whether the high watermark waits for a broker's replica, which is in the ISR or about to

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -37,10 +38,7 @@ func TestAFormerLeaderCopiesTheRecordsBelowItsStart(t *testing.T) {
 				}
 				b.must(b.partition(1, "orders").LocalLog().TrimBefore(c.start))
 
-				p := *b.image().Partition(id, 0)
-				p.Leader, p.ISR, p.ELR, p.LeaderEpoch, p.PartitionEpoch = 2, []int32{2}, nil, p.LeaderEpoch+1, p.PartitionEpoch+1
-				b.commit([]*metadatav1.Record{metadata.PartitionRecord(id, &p)})
-				synctest.Wait()
+				b.electUncleanly(id, 2)
 				want := append([]string{"common"}, b.writeBatches(2, "orders", c.batches)...)
 				b.rejoin(1)
 				b.untilInSync(id)
@@ -50,6 +48,35 @@ func TestAFormerLeaderCopiesTheRecordsBelowItsStart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Below the minimum ISR, the new leader accepts writes with acks=1, but its high watermark stays below them.
+func TestAnEmptyFormerLeaderCopiesUncommittedRecords(t *testing.T) {
+	threeBrokers(t, func(t *testing.T, b *brokers) {
+		id := b.topic("orders", map[string]string{"min.insync.replicas": "1"})
+		b.acked(id, "orders", "common")
+		b.disconnectFor(3)
+		b.disconnectFor(1)
+		b.acked(id, "orders", "lost")
+		b.acked(id, "orders", "lost")
+		b.must(b.partition(1, "orders").LocalLog().TrimBefore(3))
+
+		b.commit([]*metadatav1.Record{metadata.ConfigRecord("orders", map[string]string{"min.insync.replicas": "2"})})
+		b.electUncleanly(id, 2)
+		b.write(2, "orders", "a", "b", "c")
+		b.rejoin(1)
+		time.Sleep(time.Minute)
+		if got, want := b.has(1, "orders"), []string{"common", "a", "b", "c"}; !slices.Equal(got, want) {
+			t.Errorf("the former leader has %q, want %q", got, want)
+		}
+	})
+}
+
+func (b *brokers) electUncleanly(topic metadata.ID, leader int32) {
+	p := *b.image().Partition(topic, 0)
+	p.Leader, p.ISR, p.ELR, p.LeaderEpoch, p.PartitionEpoch = leader, []int32{leader}, nil, p.LeaderEpoch+1, p.PartitionEpoch+1
+	b.commit([]*metadatav1.Record{metadata.PartitionRecord(topic, &p)})
+	synctest.Wait()
 }
 
 // writeBatches appends one batch for each number of records, and returns their values.
