@@ -127,7 +127,8 @@ func (g *globals) configValidate() *cobra.Command {
 						all = append(all, err)
 					}
 				}
-				if err := datadir.CheckNotKafka(vfs.OS{}, cfg.DataDir); err != nil && !cfg.KafkaImport {
+				all = append(all, checkDirectories(cfg)...)
+				if err := checkDataDirListed(cfg, g.Getenv("CHRONIK_DATA_DIR")); err != nil {
 					all = append(all, err)
 				}
 			}
@@ -146,6 +147,19 @@ func (g *globals) configValidate() *cobra.Command {
 			return printValid(g.Out, cfg)
 		},
 	}
+}
+
+// checkDirectories returns the errors for which a node would reject its data directories.
+func checkDirectories(cfg *config.Config) (errs []error) {
+	if _, err := datadir.Survey(vfs.OS{}, cfg.MetadataDir, cfg.LogDirs, cfg.DiskStallTimeout); err != nil {
+		return []error{err}
+	}
+	for _, dir := range cfg.LogDirs {
+		if err := datadir.CheckNotKafka(vfs.OS{}, dir); err != nil && !cfg.KafkaImport {
+			errs = append(errs, err)
+		}
+	}
+	return errs
 }
 
 // printValid prints the outcome of each Kafka setting, and then the verdict.

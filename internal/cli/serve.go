@@ -80,8 +80,8 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	if err != nil {
 		return err
 	}
-	if mode == config.RaftCluster && len(cfg.Peers)+len(cfg.Join) == 0 && !cfg.Listed() && newNode(cfg.DataDir) {
-		return command.Usagef("%v", config.MissingPeers())
+	if err := g.checkStart(cfg, mode); err != nil {
+		return command.Usagef("%v", err)
 	}
 	// The program that reads the log may end first, as tee does at Ctrl-C. The node must not die of its next line, but stop in order.
 	signal.Ignore(syscall.SIGPIPE)
@@ -95,7 +95,7 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 		defer g.program.log.Store(nil)
 	}
 	about := []any{
-		"version", g.program.Version, "mode", cfg.Mode().String(), "node", cfg.NodeID, "data_dir", cfg.DataDir,
+		"version", g.program.Version, "mode", cfg.Mode().String(), "node", cfg.NodeID, "data_dir", strings.Join(cfg.LogDirs, ","),
 		"memory_limit", limitMemory(cfg.MemoryLimit, g.program.Environ),
 	}
 	if err := vfs.PinProgram(); err != nil { // normal under the default ulimit of most systems, so not a line of its own
@@ -173,9 +173,40 @@ func (g *globals) unreadVariables(cmd *cobra.Command, cfg *config.Config) []stri
 	})
 }
 
-// newNode reports whether a data directory belongs to no cluster yet.
-func newNode(dir string) bool {
-	meta, err := datadir.LoadMeta(vfs.OS{}, dir)
+// checkStart returns the configuration errors that depend on the contents of the data directories.
+func (g *globals) checkStart(cfg *config.Config, mode config.Mode) error {
+	if err := checkDataDirListed(cfg, g.Getenv("CHRONIK_DATA_DIR")); err != nil {
+		return err
+	}
+	if mode == config.RaftCluster && len(cfg.Peers)+len(cfg.Join) == 0 && !cfg.Listed() && newNode(cfg) {
+		return config.MissingPeers()
+	}
+	return nil
+}
+
+// checkDataDirListed keeps log.dirs from hiding a node's data in CHRONIK_DATA_DIR, which the systemd unit sets. The node
+// would start empty. A flag for one directory overrides the variable on purpose.
+func checkDataDirListed(cfg *config.Config, dir string) error {
+	same := func(path string) bool { return datadir.SamePath(path, dir) }
+	if dir == "" || same(cfg.MetadataDir) || slices.ContainsFunc(cfg.LogDirs, same) {
+		return nil
+	}
+	if v, _ := cfg.Lookup("data.dir"); len(cfg.LogDirs) == 1 && v.Origin.Kind == config.FromFlag {
+		return nil
+	}
+	if _, err := datadir.LoadMeta(vfs.OS{}, dir); err != nil {
+		return nil
+	}
+	return fmt.Errorf("log.dirs omits %s (CHRONIK_DATA_DIR), which has the data of a node; add that directory to log.dirs, or move it away", dir)
+}
+
+// newNode reports whether a node belongs to no cluster yet. The node itself reports directories that it cannot use.
+func newNode(cfg *config.Config) bool {
+	layout, err := datadir.Survey(vfs.OS{}, cfg.MetadataDir, cfg.LogDirs, cfg.DiskStallTimeout)
+	if err != nil || layout.Found[layout.Metadata] == nil && len(layout.Secondaries()) > 0 && !cfg.ReplaceDisk && !cfg.ReplaceDiskAuto {
+		return false
+	}
+	meta, err := datadir.LoadMeta(vfs.OS{}, layout.Metadata)
 	return errors.Is(err, datadir.ErrNoMeta) || err == nil && meta.ClusterID == ""
 }
 

@@ -22,3 +22,30 @@ func TestDataDirUnderTheUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestSeveralDirectoriesUnderTheUnit(t *testing.T) {
+	s, state, a, b := &secured{t: t, dir: t.TempDir()}, t.TempDir(), t.TempDir(), t.TempDir()
+	for _, step := range []struct {
+		name, file, variable, want string
+	}{
+		{"a new node follows the file", "log.dirs: " + a + "," + b, "", a + "," + b},
+		{"a new node follows the variable", "num.partitions: 1", a + "," + b, a + "," + b},
+		{"the unit supplies the default", "num.partitions: 1", "", state},
+		{"existing data is not abandoned", "log.dirs: " + a + "," + b, "", ""},
+		{"a node gains a directory", "log.dirs: " + s.dir + "/c," + state, "", s.dir + "/c," + state},
+		{"the variable lists it too", "num.partitions: 1", state + "," + s.dir + "/c", state + "," + s.dir + "/c"},
+	} {
+		unit := []string{"CHRONIK_DATA_DIR=" + state, "STATE_DIRECTORY=" + state, "CHRONIK_KAFKA_PORT=0"}
+		if step.variable != "" {
+			unit = append(unit, "CHRONIK_LOG_DIRS="+step.variable)
+		}
+		code, log := withNode(t, unit, []string{"--config", s.write("chronik.yaml", []byte(step.file))}, func(string) {})
+		want := "data_dir=" + step.want + " memory_limit"
+		if step.want == "" {
+			want = "add that directory to log.dirs"
+		}
+		if (code == 0) != (step.want != "") || !strings.Contains(log, want) || strings.Contains(log, `overridden" setting=`) {
+			t.Errorf("%s: exit code %d:\n%s", step.name, code, log)
+		}
+	}
+}

@@ -47,7 +47,7 @@ type Sources struct {
 	// Translator adds the settings that were written for Kafka. Without one, a properties file must use Chronik's names.
 	Translator Translator
 
-	// FileDataDirWins reverses the precedence of CHRONIK_DATA_DIR and data.dir, or several log.dirs, in a YAML file.
+	// FileDataDirWins reverses the precedence of CHRONIK_DATA_DIR and data.dir in a YAML file, or several log.dirs.
 	FileDataDirWins bool
 
 	MemoryGranted int64 // the memory that the process may use, for the default of memory.limit; 0 if there is no bound
@@ -60,7 +60,11 @@ func Load(src Sources) (*Config, error) {
 		l.file(src.File)
 	}
 	environ := src.Environ
-	if src.FileDataDirWins && (l.found["data.dir"].Text != "" || len(Items(l.found["log.dirs"].Text)) > 1) {
+	several := len(Items(l.found["log.dirs"].Text)) > 1 || slices.ContainsFunc(environ, func(entry string) bool {
+		list, ok := strings.CutPrefix(entry, "CHRONIK_LOG_DIRS=")
+		return ok && len(Items(list)) > 1
+	})
+	if src.FileDataDirWins && (l.found["data.dir"].Text != "" || several) {
 		environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool { return strings.HasPrefix(entry, "CHRONIK_DATA_DIR=") })
 	}
 	l.credentials()

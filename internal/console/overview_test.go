@@ -31,3 +31,17 @@ func TestOverviewShowsTheAgeOfTheBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestOverviewShowsEachDirectory(t *testing.T) {
+	v, err := view.New("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	status := &health.Status{Healthy: true}
+	nodes := []monitor.Node{{State: "serving", Dirs: []monitor.Dir{{Path: "/a", Capacity: 100, Free: 40}, {Path: "/b", Offline: true}}}, {State: "down"}}
+	html, err := v.Render("overview", view.Page{Data: overviewPage{Cluster: &monitor.Cluster{Status: status, Nodes: nodes}, Verdict: judgeCluster(status)}})
+	text := strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(string(html), " ")), " ")
+	if want := "40 B free /a offline /b"; err != nil || !strings.Contains(text, want) {
+		t.Errorf("got %q, %v; want %q", text, err, want)
+	}
+}

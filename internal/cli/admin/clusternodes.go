@@ -139,6 +139,8 @@ type logDir struct {
 	Total      int64          `json:"total"`      // bytes of its volume; -1: not known
 	Usable     int64          `json:"usable"`     // free bytes of its volume; -1: not known
 	Error      string         `json:"error"`      // why it cannot be used; "": it can
+	Offline    bool           `json:"offline"`    // its disk has failed or is missing
+	Cordoned   bool           `json:"cordoned"`   // it or its node accepts no new replicas
 	Partitions []dirPartition `json:"partitions"` // the largest first
 }
 
@@ -156,8 +158,8 @@ func (c *connection) clusterDisk() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "disk",
 		Short: "Print the disk usage and free space of each node",
-		Long: "Prints the log directory of every node, the size of its logs, and the free space on its volume. A node in the\n" +
-			"state 'full' rejects writes until you delete records or topics.\n\n" +
+		Long: "Prints every data directory of every node, the size of its logs, and the free space on its volume. A directory in the\n" +
+			"state 'full' rejects writes until you delete records or topics. The replicas in an 'offline' one are unavailable.\n\n" +
 			"The exit code is 1 if a directory is unusable or a node does not respond.",
 		Example: "  chronik-server cluster disk\n  chronik-server cluster disk --partitions --topic orders",
 		Args:    command.NoArgs,
@@ -216,6 +218,7 @@ func (c *connection) allNodes(ctx context.Context) []health.Node {
 
 func describeDir(a kadm.DescribedLogDir) logDir {
 	d := logDir{Node: a.Broker, Dir: a.Dir, Size: a.Size(), Total: a.TotalBytes, Usable: a.UsableBytes, Partitions: []dirPartition{}}
+	d.Offline, d.Cordoned = errors.Is(a.Err, kerr.KafkaStorageError), a.IsCordoned
 	if a.Err != nil {
 		d.Error = client.ErrorText(a.Err, "")
 	}
@@ -234,6 +237,38 @@ func describeDir(a kadm.DescribedLogDir) logDir {
 	return d
 }
 
+// count returns the number of replicas for a table, with those that are moving in shown separately.
+func (d logDir) count() string {
+	incoming := 0
+	for _, p := range d.Partitions {
+		if p.Future {
+			incoming++
+		}
+	}
+	if incoming > 0 {
+		return fmt.Sprintf("%d (+%d)", len(d.Partitions)-incoming, incoming)
+	}
+	return fmt.Sprint(len(d.Partitions))
+}
+
+// partitionTable lists the replicas, and with paths their directories.
+func partitionTable(t *command.Table, dirs []logDir, paths bool) {
+	columns := 5
+	if paths {
+		columns++
+	}
+	t.Head([]string{"NODE", "TOPIC", "PARTITION", "SIZE", "LAG", "DIRECTORY"}[:columns]...)
+	for _, d := range dirs {
+		for _, p := range d.Partitions {
+			dir := d.Dir
+			if p.Future {
+				dir += " (moving in)"
+			}
+			t.Row([]any{d.Node, p.Topic, p.Partition, text.FormatBytes(p.Size), p.OffsetLag, dir}[:columns]...)
+		}
+	}
+}
+
 func diskResult(dirs []logDir, partitions bool) command.Result {
 	r := command.Result{Value: dirs, Table: func(t *command.Table) {
 		volume := func(n int64) string {
@@ -242,27 +277,30 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 			}
 			return text.FormatBytes(n)
 		}
+		several := map[int32]int{}
+		for _, d := range dirs {
+			several[d.Node]++
+		}
 		t.Head("NODE", "DIRECTORY", "PARTITIONS", "SIZE", "FREE", "OF", "STATE")
 		for _, d := range dirs {
 			state := "ok"
 			switch {
+			case d.Offline:
+				state = "offline"
 			case d.Error != "":
 				state = d.Error
 			case d.Total > 0 && d.Usable >= 0 && uint64(d.Usable) < datadir.ReserveSize(uint64(d.Total)):
 				state = "full"
+			case d.Cordoned && several[d.Node] > 1:
+				state = "cordoned"
 			}
-			t.Row(d.Node, d.Dir, len(d.Partitions), text.FormatBytes(d.Size), volume(d.Usable), volume(d.Total), state)
+			t.Row(d.Node, d.Dir, d.count(), text.FormatBytes(d.Size), volume(d.Usable), volume(d.Total), state)
 		}
 		if !partitions {
 			return
 		}
 		t.Line("")
-		t.Head("NODE", "TOPIC", "PARTITION", "SIZE", "LAG")
-		for _, d := range dirs {
-			for _, p := range d.Partitions {
-				t.Row(d.Node, p.Topic, p.Partition, text.FormatBytes(p.Size), p.OffsetLag)
-			}
-		}
+		partitionTable(t, dirs, len(several) < len(dirs))
 	}}
 	for _, d := range dirs {
 		r.Names = append(r.Names, fmt.Sprintf("%d:%s", d.Node, d.Dir))

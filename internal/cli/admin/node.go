@@ -19,9 +19,9 @@ import (
 
 // NodeCommand returns the command that lists, cordons, drains and removes nodes.
 func NodeCommand(g *command.Globals) *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "List, cordon, drain and remove nodes"}
+	cmd := &cobra.Command{Use: "node", Short: "List, cordon, drain and remove nodes, and replace their disks"}
 	c := &connection{command.NewClient(g, cmd)}
-	return command.WithSubcommands(cmd, c.nodeList(), c.nodeCordon(), c.nodeUncordon(), c.nodeDrain(), c.nodeRemove())
+	return command.WithSubcommands(cmd, c.nodeList(), c.nodeCordon(), c.nodeUncordon(), c.nodeDrain(), c.nodeRemove(), c.nodeReplaceDisk())
 }
 
 // nodeList is the output of node list.
@@ -124,22 +124,24 @@ func nodeListResult(s *clusterv1.BalanceStatus) command.Result {
 }
 
 func (c *connection) nodeCordon() *cobra.Command {
-	return c.nodeStateCommand(metadata.NodeCordoned, &cobra.Command{
+	cmd := c.nodeStateCommand(metadata.NodeCordoned, &cobra.Command{
 		Use:     "cordon ID...",
 		Short:   "Stop placing new replicas on nodes",
 		Long:    "Stops placing new replicas on the nodes. They keep serving the replicas that they have.",
-		Example: "  chronik-server node cordon 4",
+		Example: "  chronik-server node cordon 4\n  chronik-server node cordon 4 --dir /mnt/disk2/chronik",
 	})
+	return withDir(cmd, "cordon only the data directory at this `path`", c.cordonDir)
 }
 
 func (c *connection) nodeUncordon() *cobra.Command {
-	return c.nodeStateCommand(metadata.NodeActive, &cobra.Command{
+	cmd := c.nodeStateCommand(metadata.NodeActive, &cobra.Command{
 		Use:   "uncordon ID...",
 		Short: "Place replicas on nodes again, and cancel their drain or removal",
 		Long: "Makes the nodes active again, and cancels their drain or removal. Replicas that have already moved stay where\n" +
 			"they are until you run 'chronik-server cluster balance'.",
-		Example: "  chronik-server node uncordon 4",
+		Example: "  chronik-server node uncordon 4\n  chronik-server node uncordon 4 --dir /mnt/disk2/chronik",
 	})
+	return withDir(cmd, "uncordon only the data directory at this `path`, and cancel its drain", c.uncordonDir)
 }
 
 // nodeStateCommand completes a command that sets a state and moves nothing.
@@ -167,17 +169,21 @@ func (c *connection) nodeStateCommand(state metadata.NodeState, cmd *cobra.Comma
 const waitingHelp = "The command waits until that is done, or until an explicit --timeout expires. Ctrl-C stops only the waiting;\n"
 
 func (c *connection) nodeDrain() *cobra.Command {
-	return c.drainCommand(metadata.NodeDraining, &cobra.Command{
+	f := &moveFlags{}
+	cmd := c.drainCommand(metadata.NodeDraining, f, &cobra.Command{
 		Use:   "drain ID...",
 		Short: "Move all replicas off nodes",
 		Long: "Cordons the nodes and moves all their replicas to other nodes while clients keep working. The nodes stay members.\n" +
+			"With --dir it empties one data directory into the node's other directories, from other nodes if it is offline.\n" +
 			waitingHelp + "'chronik-server node uncordon' cancels the drain.",
-		Example: "  chronik-server node drain 4 5 --dry-run\n  chronik-server node drain 4 5 --timeout 2h",
+		Example: "  chronik-server node drain 4 5 --dry-run\n  chronik-server node drain 4 5 --timeout 2h\n" +
+			"  chronik-server node drain 4 --dir /mnt/disk2/chronik",
 	})
+	return withDir(cmd, "drain only the data directory at this `path`", func(cmd *cobra.Command, d nodeDir) error { return c.drainDir(cmd, *f, d) })
 }
 
 func (c *connection) nodeRemove() *cobra.Command {
-	return c.drainCommand(metadata.NodeDecommissioning, &cobra.Command{
+	return c.drainCommand(metadata.NodeDecommissioning, &moveFlags{}, &cobra.Command{
 		Use:     "remove ID...",
 		Aliases: []string{"decommission"},
 		Short:   "Drain nodes and remove them from the cluster",
@@ -188,8 +194,7 @@ func (c *connection) nodeRemove() *cobra.Command {
 }
 
 // drainCommand completes a command that drains nodes, and removes them if state says so.
-func (c *connection) drainCommand(state metadata.NodeState, cmd *cobra.Command) *cobra.Command {
-	var f moveFlags
+func (c *connection) drainCommand(state metadata.NodeState, f *moveFlags, cmd *cobra.Command) *cobra.Command {
 	f.add(cmd)
 	cmd.Args = command.RangeArgs(1, 0, "node IDs")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -205,7 +210,7 @@ func (c *connection) drainCommand(state metadata.NodeState, cmd *cobra.Command) 
 		if state == metadata.NodeDecommissioning {
 			job.name, job.outcome, job.permanent = "removal", nodesAre(ids)+" removed", true
 		}
-		return c.runMoves(cmd, f, job)
+		return c.runMoves(cmd, *f, job)
 	}
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -81,18 +82,21 @@ func (t *tool) formatStorage(fsys vfs.FS, args formatArgs) error {
 	if err != nil {
 		return err
 	}
-	switch formatted, err := isFormatted(fsys, cfg.DataDir, cfg.KafkaImport); {
-	case err != nil:
-		return err
-	case formatted && t.given("ignore-formatted"):
-		_, err := fmt.Fprintln(t.Out, "All of the log directories are already formatted.")
-		return err
-	case formatted:
-		return fmt.Errorf("the directory %s is already formatted; add --ignore-formatted to continue", cfg.DataDir)
+	// One formatted directory suffices, because the node formats the directories that it gains.
+	for _, dir := range slices.Concat(cfg.LogDirs, []string{cfg.MetadataDir}) {
+		switch formatted, err := isFormatted(fsys, dir, cfg.KafkaImport); {
+		case err != nil:
+			return err
+		case formatted && t.given("ignore-formatted"):
+			_, err := fmt.Fprintln(t.Out, "All of the log directories are already formatted.")
+			return err
+		case formatted:
+			return fmt.Errorf("the directory %s is already formatted; add --ignore-formatted to continue", dir)
+		}
 	}
-	fmt.Fprintf(t.Out, "Formatting metadata directory %s.\n", cfg.DataDir)
-	if err := args.save(fsys, cfg.DataDir); err != nil {
-		return fmt.Errorf("cannot format %s: %w; make the directory writable for this user", cfg.DataDir, err)
+	fmt.Fprintf(t.Out, "Formatting metadata directory %s.\n", cfg.MetadataDir)
+	if err := args.save(fsys, cfg.MetadataDir); err != nil {
+		return fmt.Errorf("cannot format %s: %w; make the directory writable for this user", cfg.MetadataDir, err)
 	}
 	return nil
 }
@@ -169,7 +173,7 @@ func (p privateFS) Create(name string) (vfs.File, error) {
 // ApplyFormat adds the cluster ID and the users of a preceding "kafka-storage format" to a node's configuration. Call
 // the returned function when the node is ready: it deletes the record, with its credentials.
 func ApplyFormat(fsys vfs.FS, cfg *config.Config, logger *slog.Logger) (done func(), err error) {
-	path := filepath.Join(cfg.DataDir, formatFile)
+	path := filepath.Join(cfg.MetadataDir, formatFile)
 	if found, _ := vfs.Exists(fsys, path); !found { // the node reports a directory that it cannot access
 		return func() {}, nil
 	}

@@ -19,10 +19,10 @@ func TestFormatStoresNoPassword(t *testing.T) {
 	var nodes [2]config.Config
 	for i := range nodes {
 		cfg := &nodes[i]
-		cfg.DataDir = t.TempDir()
-		run(t, t.Output(), "kafka-storage format -t id -c "+writeFile(t, "log.dirs="+filepath.ToSlash(cfg.DataDir))+
+		cfg.MetadataDir = t.TempDir()
+		run(t, t.Output(), "kafka-storage format -t id -c "+writeFile(t, "log.dirs="+filepath.ToSlash(cfg.MetadataDir))+
 			` --add-scram SCRAM-SHA-512=[name="a,b",password=secret,iterations=5000]`)
-		path := filepath.Join(cfg.DataDir, formatFile)
+		path := filepath.Join(cfg.MetadataDir, formatFile)
 		if content, err := os.ReadFile(path); err != nil || bytes.Contains(content, []byte("secret")) {
 			t.Fatalf("the file contains %s, error %v", content, err)
 		}
@@ -56,7 +56,7 @@ func TestFormatAppliesToTheFirstStart(t *testing.T) {
 	start := func(configured, wantID, wantUsers string) (done func()) {
 		t.Helper()
 		var cfg config.Config
-		cfg.DataDir, cfg.ClusterID = dir, configured
+		cfg.MetadataDir, cfg.ClusterID = dir, configured
 		done, err := ApplyFormat(vfs.OS{}, &cfg, slog.New(slog.DiscardHandler))
 		if err != nil || cfg.ClusterID != wantID || cfg.InitialUsers != wantUsers {
 			t.Fatalf("got %q, %q, error %v; want %q, %q", cfg.ClusterID, cfg.InitialUsers, err, wantID, wantUsers)
@@ -79,4 +79,16 @@ func TestFormatAppliesToTheFirstStart(t *testing.T) {
 	// Start scripts format with a new random ID at every restart.
 	format("-t third --ignore-formatted", true)
 	start("", "", "")
+}
+
+func TestFormatSeveralDirectories(t *testing.T) {
+	root := filepath.ToSlash(t.TempDir())
+	file := writeFile(t, "log.dirs="+root+"/a,"+root+"/b\nmetadata.log.dir="+root+"/b")
+	run(t, t.Output(), "kafka-storage format -t first -c "+file)
+	if _, err := os.Stat(filepath.Join(root, "b", formatFile)); err != nil {
+		t.Errorf("the metadata directory was not formatted: %v", err)
+	}
+	if code, _ := run(t, t.Output(), "kafka-storage format -t second -c "+writeFile(t, "log.dirs="+root+"/new,"+root+"/b")); code == 0 {
+		t.Error("a node that gains a directory was formatted again")
+	}
 }

@@ -46,6 +46,21 @@ func claim(fsys vfs.FS, dir string) (io.Closer, error) {
 	return claimed{lock, dir, began}, nil
 }
 
+// claimMetadata is claim for a command that needs the node's identity or metadata log.
+func claimMetadata(fsys vfs.FS, dir string) (io.Closer, error) {
+	if err := checkNotSecondary(fsys, dir); err != nil {
+		return nil, err
+	}
+	return claim(fsys, dir)
+}
+
+func checkNotSecondary(fsys vfs.FS, dir string) error {
+	if meta, err := datadir.LoadMeta(fsys, dir); err == nil && meta.Secondary() {
+		return fmt.Errorf("%s has only partition logs of node %d; specify the node's metadata directory, which contains %s", dir, meta.NodeID, metadataDir)
+	}
+	return nil
+}
+
 // completeDirectory completes the first argument, a data directory.
 func completeDirectory(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) == 0 {

@@ -21,6 +21,9 @@ const metadataDir = "__raft_metadata-0"
 
 // raft dumps the metadata log of a stopped node, and its snapshots.
 func (d *dump) raft(path string, from uint64) error {
+	if err := checkNotSecondary(d.fs, path); err != nil {
+		return err
+	}
 	dir := path
 	if below := filepath.Join(path, metadataDir); filepath.Base(path) != metadataDir {
 		if there, err := vfs.Exists(d.fs, below); err != nil || there {

@@ -28,6 +28,7 @@ func ForkClusterCommand(g *command.Globals) *cobra.Command {
 			"for a restore drill, or for a staging environment. Topics, records, groups, users and ACLs are kept.\n\n" +
 			"Fork the copy of every node before you start it, all with the same id. Without --cluster-id the command generates an id and\n" +
 			"prints it; pass that id on the other machines. Then start the nodes with --peers that name the new addresses.\n\n" +
+			"If a node has several directories, copy all of them, and fork only its metadata directory.\n\n" +
 			"A forked directory cannot return to the original cluster, and versions before 0.3.0 cannot open it.",
 		Example: "  chronik-server fork-cluster restored/node-1 restored/node-2 restored/node-3\n" +
 			"  chronik-server fork-cluster /var/lib/chronik --cluster-id q1Sh9JPfTEuYkX3n0bVwZg",
@@ -70,7 +71,7 @@ func forkCluster(ctx context.Context, d *dump, fsys vfs.FS, dirs []string, clust
 	var original string
 	nodes := make([]int32, len(dirs))
 	for i, dir := range dirs {
-		lock, err := claim(fsys, dir)
+		lock, err := claimMetadata(fsys, dir)
 		if err != nil {
 			return err
 		}

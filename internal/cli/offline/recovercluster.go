@@ -30,7 +30,7 @@ func RecoverClusterCommand(g *command.Globals) *cobra.Command {
 		Long: "Makes a stopped node the only voter of its cluster, so that it serves its data after a restart. Use it only if\n" +
 			"the disks of a majority of the voters are permanently lost. All other nodes must then rejoin with empty data\n" +
 			"directories and --replace-disk; never start one with its old disk. The command fails if another node responds or\n" +
-			"its host name cannot be resolved.\n\n" +
+			"its host name cannot be resolved. If the node has several directories, DATA-DIR is its metadata directory.\n\n" +
 			"If several nodes survive, stop them all and compare them with --dry-run. Recover the node with the newest\n" +
 			"metadata: the highest lastTerm, and then the highest lastIndex. inSync counts the partitions for which the node\n" +
 			"has every record acknowledged with acks=all, behind those for which it may lack some, and absent those for which\n" +
@@ -68,7 +68,7 @@ func RecoverClusterCommand(g *command.Globals) *cobra.Command {
 func recoverCluster(
 	ctx context.Context, d *dump, fsys vfs.FS, dir string, dryRun bool, search func(context.Context, *cluster.Survivor) []string, ask func(context.Context, string) error,
 ) (next string, err error) {
-	lock, err := claim(fsys, dir)
+	lock, err := claimMetadata(fsys, dir)
 	if err != nil {
 		return "", err
 	}

@@ -13,11 +13,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // RepairLogCommand makes the command that accepts the loss of corrupt records.
 func RepairLogCommand(g *command.Globals) *cobra.Command {
 	var accept bool
+	var identity string
 	d := &dump{}
 	cmd := &cobra.Command{
 		Use:   "repair-log DATA-DIR [TOPIC-PARTITION...]",
@@ -28,7 +30,8 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 			"*.cut files, which you may delete. New records reuse offsets that were lost at the end of a log, so reset the\n" +
 			"groups that had consumed them.\n\n" +
 			"If the node left a write-ahead log, --accept first writes it into the segments. If that log is corrupt, --accept\n" +
-			"without partition names restores its intact entries, and keeps the file as shared.wal.N.corrupt.",
+			"without partition names restores its intact entries, and keeps the file as shared.wal.N.corrupt.\n\n" +
+			"If the node has several directories, DATA-DIR is the one with the corrupt log.",
 		Example: "  chronik-server repair-log chronik-data/node-1\n" +
 			"  chronik-server repair-log chronik-data/node-1 orders-0 --accept",
 		Args: command.RangeArgs(1, 0, "a data directory"),
@@ -36,9 +39,10 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 	cmd.ValidArgsFunction = completeDirectory
 	command.FormatVar(cmd.Flags(), &d.format)
 	cmd.Flags().BoolVar(&accept, "accept", false, "remove the corrupt data from the listed logs")
+	cmd.Flags().StringVar(&identity, "metadata-dir", "", "the node's metadata `directory`, if it is not DATA-DIR; needed to accept a loss of schemas")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		d.out = g.Out
-		return repairLogs(d, vfs.OS{}, args[0], args[1:], accept, g.Warn)
+		return repairLogs(d, vfs.OS{}, args[0], identity, args[1:], accept, g.Warn)
 	}
 	return cmd
 }
@@ -54,7 +58,7 @@ func lostOffsets(x *storage.CorruptLog) string {
 
 // prepareLoss must precede the removal of a topic's records. For the schema registry it warns, and with accept it keeps the
 // registry from assigning the lost IDs again.
-func prepareLoss(fsys vfs.FS, dir, topic string, accept bool, warn func(...string)) error {
+func prepareLoss(fsys vfs.FS, dir, identity, topic string, accept bool, warn func(...string)) error {
 	if topic != metadata.SchemaRegistryTopic {
 		return nil
 	}
@@ -62,17 +66,46 @@ func prepareLoss(fsys vfs.FS, dir, topic string, accept bool, warn func(...strin
 	if !accept {
 		return nil
 	}
-	return loss.Mark(fsys, dir)
+	return markLoss(fsys, dir, identity)
+}
+
+// markLoss records a loss of schemas in the metadata directory, where the node looks for it. identity is that
+// directory if dir is a secondary one.
+func markLoss(fsys vfs.FS, dir, identity string) (err error) {
+	meta, err := datadir.LoadMeta(fsys, dir)
+	switch {
+	case err != nil:
+		return err
+	case !meta.Secondary():
+		return loss.Mark(fsys, dir)
+	case identity == "":
+		return command.Usagef("the loss of schemas must be recorded in the metadata directory of node %d, which contains %s; specify it with --metadata-dir",
+			meta.NodeID, metadataDir)
+	}
+	lock, err := claimMetadata(fsys, identity)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	owner, err := datadir.LoadMeta(fsys, identity)
+	if err != nil {
+		return err
+	}
+	if owner.DirectoryID != meta.Owner {
+		return fmt.Errorf("%s is not the metadata directory that %s belongs to; check --metadata-dir", identity, dir)
+	}
+	return loss.Mark(fsys, identity)
 }
 
 // repairLogs shows the damaged logs of a data directory, of those that are named if any are, and repairs them if that is accepted.
-func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool, warn func(...string)) (err error) {
+func repairLogs(d *dump, fsys vfs.FS, dir, identity string, names []string, accept bool, warn func(...string)) (err error) {
 	lock, err := claim(fsys, dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	shown, err := repairWAL(d, fsys, dir, len(names) == 0, accept, warn)
+	prepare := func(topic string) error { return prepareLoss(fsys, dir, identity, topic, accept, warn) }
+	shown, err := repairWAL(d, fsys, dir, len(names) == 0, accept, prepare)
 	if err != nil {
 		return err
 	}
@@ -90,7 +123,7 @@ func repairLogs(d *dump, fsys vfs.FS, dir string, names []string, accept bool, w
 			continue
 		}
 		shown++
-		if err := prepareLoss(fsys, dir, x.ID.Topic, accept, warn); err != nil {
+		if err := prepare(x.ID.Topic); err != nil {
 			return err
 		}
 		kind := "damaged"

@@ -50,7 +50,7 @@ func (d *dump) pendingInWAL(path string) error {
 
 // repairWAL reports a corrupt write-ahead log and its effect on each partition, and returns the number of lines
 // shown. With accept it replays or salvages the WAL, which would otherwise undo repairs.
-func repairWAL(d *dump, fsys vfs.FS, dir string, all, accept bool, warn func(...string)) (shown int, err error) {
+func repairWAL(d *dump, fsys vfs.FS, dir string, all, accept bool, prepareLoss func(topic string) error) (shown int, err error) {
 	salvage, err := storage.PlanWALSalvage(fsys, dir)
 	if err == nil && salvage == nil && accept {
 		err = storage.ReplayWAL(fsys, dir)
@@ -67,7 +67,7 @@ func repairWAL(d *dump, fsys vfs.FS, dir string, all, accept bool, warn func(...
 		if l.Loss() == "" {
 			continue
 		}
-		if err := prepareLoss(fsys, dir, l.ID.Topic, accept, warn); err != nil {
+		if err := prepareLoss(l.ID.Topic); err != nil {
 			return 0, err
 		}
 	}

@@ -123,13 +123,13 @@ func (m *Placement) waitsFor(p kadm.PartitionDetail, moving kmsg.ListPartitionRe
 
 // measure compares the logs of the added replicas with that of the leader.
 func (p *Move) measure(leader int32, dirs kadm.DescribedAllLogDirs) {
-	of, ok := dirs[leader].LookupPartition(p.Topic, p.Partition)
+	of, ok := client.CurrentReplica(dirs[leader], p.Topic, p.Partition)
 	if !ok {
 		return
 	}
 	size, copied := of.Size*int64(len(p.Adding)), int64(0)
 	for _, b := range p.Adding {
-		log, _ := dirs[b].LookupPartition(p.Topic, p.Partition)
+		log, _ := client.CurrentReplica(dirs[b], p.Topic, p.Partition)
 		if slices.Contains(p.ISR, b) {
 			log.Size = of.Size
 		}

@@ -286,8 +286,11 @@ func (s *Status) judge() {
 	}
 	s.fail(s.shared...)
 	s.fail(s.disks...)
-	var fenced []int32
+	var fenced, running []int32
 	for _, n := range s.Nodes {
+		if !n.Fenced {
+			running = append(running, n.ID)
+		}
 		switch {
 		case n.Fenced:
 			fenced = append(fenced, n.ID)
@@ -302,7 +305,7 @@ func (s *Status) judge() {
 	s.judgeReports()
 	if len(s.Leaderless) > 0 {
 		s.fail(client.Plural(len(s.Leaderless), "partition") + " without a leader: " + somePartitions(s.Leaderless))
-		s.fail(Advice(s.waiting)...)
+		s.fail(Advice(s.waiting, running...)...)
 	}
 	if len(s.BelowMinISR) > 0 {
 		s.fail(client.Plural(len(s.BelowMinISR), "partition") + " below min.insync.replicas, rejecting writes with acks=all: " + somePartitions(s.BelowMinISR))

@@ -10,6 +10,8 @@ package kafkaconf
 import (
 	"cmp"
 	"net"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -66,7 +68,7 @@ func (s *Set) translateNodeID() {
 	case broker.Text == "-1":
 		s.Ignore("broker.id", "Ids are not generated; node.id applies")
 	case s.Has("broker.id") && broker.Text != node.Text && broker.Origin.Kind == node.Origin.Kind && !s.isOwn(node):
-		s.Reject("broker.id", "differs from node.id ("+node.Origin.Place+")", "remove one of them")
+		s.Reject("broker.id", "differs from node.id ("+node.Origin.Place+")", "add that directory to the list, or remove one of the two settings")
 	default:
 		s.rename("broker.id", "node.id")
 	}
@@ -80,6 +82,10 @@ func (s *Set) translateLogDirs() {
 	}
 	if in, ok := s.inputs[name]; ok {
 		switch dirs := config.Items(in.Text); {
+		case len(dirs) > 1 && s.isOwn(s.inputs["data.dir"]) && s.hasRole(config.RoleBroker) && s.extendsDataDir(dirs):
+			if name != "log.dirs" {
+				s.rename(name, "log.dirs")
+			}
 		case s.isOwn(in) && len(dirs) > 1 && s.outranked("data.dir", in):
 			s.Reject(name, "conflicts with data.dir ("+s.inputs["data.dir"].Origin.Place+")", "remove one of them")
 		case s.isOwn(s.inputs["data.dir"]) && s.outranked("data.dir", in), in.Missing != nil:
@@ -108,6 +114,13 @@ func (s *Set) translateLogDirs() {
 		return
 	}
 	s.rename("metadata.log.dir", "kafka.metadata.dir") // a node with its own data.dir does not write to Kafka's directories
+}
+
+// extendsDataDir reports whether data.dir is one of several directories. Then it does not override them: the systemd
+// unit always sets it, also for a node that gains disks.
+func (s *Set) extendsDataDir(dirs []string) bool {
+	same := func(dir string) bool { return filepath.Clean(dir) == filepath.Clean(s.Text("data.dir")) }
+	return slices.ContainsFunc(dirs, same) || s.isOwn(s.inputs["metadata.log.dir"]) && same(s.Text("metadata.log.dir"))
 }
 
 // translateRenamed handles what Kafka itself has replaced, and a default that another property depends on.

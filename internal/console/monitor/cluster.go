@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
@@ -34,6 +36,14 @@ type Node struct {
 	health.Node
 	State string                        // such as serving, down or draining
 	Load  *clusterv1.BalanceStatus_Node // nil if unknown
+	Dirs  []Dir                         // nil unless the node has several
+}
+
+// Dir is a data directory of a node.
+type Dir struct {
+	Path           string
+	Offline        bool
+	Capacity, Free int64 // of its volume; not positive if unknown
 }
 
 // Job is the drain or rebalance in progress.
@@ -60,16 +70,41 @@ func (s sampler) cluster(ctx context.Context, previous *Cluster) (*Cluster, erro
 		return nil, err
 	}
 
-	// The rest needs the controller, and is omitted without it.
+	// The rest is omitted if a node or the controller does not respond.
 	ctx, cancel = context.WithTimeout(ctx, patience)
 	defer cancel()
+	var all sync.WaitGroup
+	dirs := make([][]Dir, len(c.Status.Nodes))
+	for i, n := range c.Status.Nodes {
+		if !n.Fenced && n.Unreached == "" && n.Addr != "-" {
+			all.Go(func() { dirs[i] = s.dirs(ctx, n.ID) })
+		}
+	}
 	balance, _ := health.Balance(ctx, s.kafka)
 	c.Nodes = withLoad(c.Status.Nodes, balance)
 	c.Job = newJob(balance, previous.Job)
 	if len(c.Status.Moving) > 0 {
 		c.Moves = s.moves(ctx, brokers)
 	}
+	all.Wait()
+	for i := range c.Nodes {
+		c.Nodes[i].Dirs = dirs[i]
+	}
 	return c, nil
+}
+
+// dirs returns the data directories of a node that has several.
+func (s sampler) dirs(ctx context.Context, node int32) (dirs []Dir) {
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list every partition
+	resp, err := req.RequestWith(ctx, s.kafka.Broker(int(node)))
+	if err != nil || len(resp.Dirs) < 2 {
+		return nil
+	}
+	for _, d := range resp.Dirs {
+		dirs = append(dirs, Dir{Path: d.Dir, Offline: d.ErrorCode != 0, Capacity: d.TotalBytes, Free: d.UsableBytes})
+	}
+	return dirs
 }
 
 // findBroker returns a broker that responds, which need not be a bootstrap server.
@@ -116,7 +151,7 @@ func withLoad(nodes []health.Node, balance *clusterv1.BalanceStatus) []Node {
 		case metadata.NodeState(load.GetState()) != metadata.NodeActive:
 			state = health.AdminState(load)
 		}
-		list[i] = Node{n, state, loads[n.ID]}
+		list[i] = Node{Node: n, State: state, Load: loads[n.ID]}
 	}
 	return list
 }

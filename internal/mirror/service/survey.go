@@ -115,7 +115,9 @@ func localSizes(ctx context.Context, admin *kadm.Client) (map[string]map[int32]i
 			if sizes[p.Topic] == nil {
 				sizes[p.Topic] = map[int32]int64{}
 			}
-			sizes[p.Topic][p.Partition] = max(sizes[p.Topic][p.Partition], p.Size)
+			if !p.IsFuture {
+				sizes[p.Topic][p.Partition] = max(sizes[p.Topic][p.Partition], p.Size)
+			}
 		})
 	})
 	if dirs == 0 { // before version 3, DescribeLogDirs has no error for a missing permission

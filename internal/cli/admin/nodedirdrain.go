@@ -1,0 +1,222 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/text"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// dirDrain is the output of node drain --dir.
+type dirDrain struct {
+	nodeDir
+	DryRun   bool  `json:"dryRun"`
+	Finished bool  `json:"finished"`
+	Offline  bool  `json:"offline"` // the replicas are copied from other nodes
+	Replicas int32 `json:"replicas"`
+	Bytes    int64 `json:"bytes"` // 0 for an offline directory
+}
+
+func (p dirDrain) result() command.Result {
+	return command.Result{Value: p, Names: p.names(), Table: func(t *command.Table) {
+		if replicas := client.Plural(p.Replicas, "replica"); p.Offline {
+			t.Line("%s is offline: %s to copy from other nodes", p.nodeDir, replicas)
+		} else {
+			t.Line("%s: %s to move to the node's other directories (%s)", p.nodeDir, replicas, text.FormatBytes(p.Bytes))
+		}
+		if p.DryRun {
+			t.Line("dry run: nothing was changed")
+		}
+	}}
+}
+
+// drainDir prints in the same order as runMoves.
+func (c *connection) drainDir(cmd *cobra.Command, f moveFlags, d nodeDir) error {
+	return c.Run(cmd, true, func(untimed context.Context) error {
+		ctx, cancel := context.WithTimeout(untimed, c.Timeout)
+		defer cancel()
+		plan, err := c.planDirDrain(ctx, d)
+		if err != nil {
+			return err
+		}
+		if plan.DryRun = f.dryRun; f.dryRun || c.Format == "table" {
+			if err := c.Print(plan.result()); err != nil || f.dryRun {
+				return err
+			}
+		}
+		if !f.yes && plan.Replicas > 0 && c.AtTerminal() && c.ErrIsTerminal() {
+			if err := c.Confirm(untimed, "Continue?"); err != nil {
+				return err
+			}
+		}
+		ctx, cancel = context.WithTimeout(untimed, c.Timeout)
+		defer cancel()
+		if err := c.addToDirList(ctx, d, drainedLogDirs); err != nil {
+			return err
+		}
+		outcome := "the drain has started; 'chronik-server cluster disk' shows the progress"
+		if !f.noWait {
+			waiting, cancel := c.Limit(untimed, cmd)
+			defer cancel()
+			err = c.awaitDirDrain(waiting, d)
+			plan.Finished, outcome = err == nil, d.String()+" is drained"
+		}
+		if c.Format != "table" {
+			return errors.Join(err, c.Print(plan.result()))
+		}
+		if err == nil {
+			_, err = fmt.Fprintln(c.Out, outcome)
+		}
+		return err
+	})
+}
+
+// planDirDrain fails if the replicas have no directory to go to.
+func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, error) {
+	dirs, err := c.findDir(ctx, d)
+	if err != nil {
+		return dirDrain{}, err
+	}
+	closed := dirList{paths: []string{d.Path}}
+	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
+		list, err := c.dirList(ctx, d.Node, name)
+		if err != nil {
+			return dirDrain{}, err
+		}
+		closed.paths = append(closed.paths, list.paths...)
+	}
+	accepts := func(o kadm.DescribedLogDir) bool { return o.Err == nil && !closed.has(nodeDir{d.Node, o.Dir}) }
+	if slices.Contains(closed.paths, "*") || !slices.ContainsFunc(dirs.Sorted(), accepts) {
+		return dirDrain{}, fmt.Errorf("cannot drain %s: the node's other directories are cordoned, drained or offline; "+
+			"uncordon one of them, or omit --dir to drain the node", d)
+	}
+	topics, err := c.Admin.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return dirDrain{}, err
+	}
+	work := dirWork(d, dirs, topics)
+	return dirDrain{nodeDir: d, Offline: dirs[d.Path].Err != nil, Replicas: work.GetPartitions(), Bytes: work.GetBytes()}, nil
+}
+
+// dirWork returns what a drain still has to do. A node lists no logs of an offline directory, so that drain
+// lasts until each replica of the node is in an online directory, and in sync.
+func dirWork(d nodeDir, dirs kadm.DescribedLogDirs, topics kadm.TopicDetails) *clusterv1.BalanceStatus_Work {
+	work, dir := &clusterv1.BalanceStatus_Work{}, dirs[d.Path]
+	dir.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+		work.Partitions++
+		work.Bytes += p.Size
+	})
+	var offline []string
+	for _, other := range dirs.Sorted() {
+		if other.Err != nil && other.Dir != d.Path {
+			offline = append(offline, other.Dir)
+		}
+		other.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+			if source, here := dir.Topics[p.Topic][p.Partition]; here && p.IsFuture && !source.IsFuture {
+				work.InProgress++
+				work.Bytes -= min(p.Size, source.Size)
+			}
+		})
+	}
+	if dir.Err == nil && len(offline) > 0 {
+		return work // the unlisted replicas are in the other directories
+	}
+	var unlisted, leaderless int
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		switch _, listed := client.CurrentReplica(dirs, p.Topic, p.Partition); {
+		case !slices.Contains(p.Replicas, d.Node):
+		case !listed:
+			work.Partitions++
+			unlisted++
+			if p.Leader < 0 {
+				leaderless++
+			}
+		case dir.Err != nil && !slices.Contains(p.ISR, d.Node):
+			work.Partitions++
+			work.InProgress++
+		}
+	})
+	if leaderless > 0 {
+		work.Waiting = append(work.Waiting, "no other node can supply "+client.Plural(leaderless, "partition")+"; see 'chronik-server cluster status'")
+	}
+	if unlisted > 0 && len(offline) > 0 {
+		work.Waiting = append(work.Waiting, "the remaining replicas may be in "+strings.Join(offline, " or ")+", which is offline too; drain or replace it")
+	}
+	return work
+}
+
+// errUndrained means that a node does not list a directory in drained.log.dirs.
+var errUndrained = errors.New("the node has not applied " + drainedLogDirs)
+
+func (c *connection) pollDirDrain(ctx context.Context, d nodeDir) (*clusterv1.BalanceStatus_Work, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	dirs, err := c.describeDirs(ctx, d.Node)
+	if err != nil {
+		return nil, err
+	}
+	if list, err := c.dirList(ctx, d.Node, drainedLogDirs); err != nil {
+		return nil, err
+	} else if !list.has(d) {
+		return nil, errUndrained
+	}
+	topics, err := c.Admin.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	work := dirWork(d, dirs, topics)
+	// The problems only explain a wait, so an error is ignored.
+	resp, _ := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{}}})
+	for _, p := range resp.GetListProblems().GetProblems() {
+		if message := string(p.GetMessage()); dirs[d.Path].Err == nil && strings.Contains(message, d.Path) {
+			work.Waiting = append(work.Waiting, message)
+		}
+	}
+	return work, nil
+}
+
+// awaitDirDrain shows the progress until the directory is empty. It outlasts a restart of the node.
+func (c *connection) awaitDirDrain(ctx context.Context, d nodeDir) error {
+	bar := newProgressBar(c.Err, c.ErrIsTerminal())
+	defer bar.clear()
+	for started := false; ctx.Err() == nil; {
+		switch work, err := c.pollDirDrain(ctx, d); {
+		case errors.Is(err, errUndrained) && started:
+			return fmt.Errorf("%s was uncordoned, which has canceled its drain", d)
+		case errors.Is(err, errUndrained):
+		case errors.Is(err, kerr.ClusterAuthorizationFailed):
+			return err
+		case err == nil && work.GetPartitions() == 0:
+			return nil
+		case err == nil:
+			started = true
+			bar.update(work, bar.rate, time.Now()) // replica.copy.rate does not apply within a node
+		case ctx.Err() == nil:
+			bar.explain([]string{fmt.Sprintf("node %d does not respond; check 'chronik-server cluster status'", d.Node)})
+			c.Kafka.ForceMetadataRefresh()
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(statusEvery):
+		}
+	}
+	why := "stopped waiting"
+	if command.TimedOut(ctx) {
+		why = fmt.Sprintf("not finished within %v (%s)", c.Timeout, bar.summary())
+	}
+	return command.WithCode(command.ExitFailed, fmt.Errorf("%s; the drain continues: 'chronik-server cluster disk' shows the progress, "+
+		"and 'chronik-server node uncordon %d --dir %s' cancels it", why, d.Node, d.Path))
+}

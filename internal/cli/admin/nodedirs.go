@@ -1,0 +1,202 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+const drainedLogDirs = "drained.log.dirs"
+
+// nodeDir is a data directory of a node.
+type nodeDir struct {
+	Node int32  `json:"node"`
+	Path string `json:"dir"`
+}
+
+func (d nodeDir) String() string  { return fmt.Sprintf("%s on node %d", d.Path, d.Node) }
+func (d nodeDir) names() []string { return []string{fmt.Sprintf("%d:%s", d.Node, d.Path)} }
+
+// is reports whether a path names the directory. The node may run on another system, so no path is resolved.
+func (d nodeDir) is(path string) bool { return trimSlash(path) == d.Path }
+
+func trimSlash(path string) string {
+	if trimmed := strings.TrimRight(path, "/"); trimmed != "" {
+		return trimmed
+	}
+	return path
+}
+
+func parseNodeDir(ids []string, path string) (nodeDir, error) {
+	nodes, err := parseNodeIDs(ids)
+	switch {
+	case err != nil:
+		return nodeDir{}, err
+	case len(nodes) != 1:
+		return nodeDir{}, command.Usagef("a directory belongs to one node; specify one node ID")
+	case path == "":
+		return nodeDir{}, command.Usagef("the path is empty; 'chronik-server cluster disk' lists the directories")
+	}
+	return nodeDir{nodes[0], trimSlash(path)}, nil
+}
+
+// withDir adds --dir to a command for nodes. With that flag, run replaces the command's function.
+func withDir(cmd *cobra.Command, usage string, run func(*cobra.Command, nodeDir) error) *cobra.Command {
+	path, forNodes := cmd.Flags().String("dir", "", usage), cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !cmd.Flags().Changed("dir") {
+			return forNodes(cmd, args)
+		}
+		d, err := parseNodeDir(args, *path)
+		if err != nil {
+			return err
+		}
+		return run(cmd, d)
+	}
+	return cmd
+}
+
+// describeDirs returns the directories of a node, which must be running.
+func (c *connection) describeDirs(ctx context.Context, node int32) (kadm.DescribedLogDirs, error) {
+	nodes, _, err := health.Nodes(ctx, c.Kafka.SeedBrokers())
+	switch at := slices.IndexFunc(nodes, func(n health.Node) bool { return n.ID == node }); {
+	case err != nil:
+		return nil, err
+	case at < 0:
+		return nil, command.NotFoundf("node %d is not a broker of this cluster; 'chronik-server node list' lists the nodes", node)
+	case nodes[at].Fenced:
+		return nil, fmt.Errorf("node %d is down; start it first", node)
+	}
+	return c.Admin.DescribeBrokerLogDirs(ctx, node, nil)
+}
+
+// findDir is describeDirs for a node that must have the directory, and another one.
+func (c *connection) findDir(ctx context.Context, d nodeDir) (kadm.DescribedLogDirs, error) {
+	dirs, err := c.describeDirs(ctx, d.Node)
+	switch _, found := dirs[d.Path]; {
+	case err != nil:
+		return nil, err
+	case !found:
+		return nil, d.notAmong(dirs)
+	case len(dirs) == 1:
+		return nil, fmt.Errorf("%s is the only data directory of node %d; omit --dir to apply the command to the node", d.Path, d.Node)
+	}
+	return dirs, nil
+}
+
+func (d nodeDir) notAmong(dirs kadm.DescribedLogDirs) error {
+	return command.NotFoundf("node %d has no data directory %s; it has %s", d.Node, d.Path, strings.Join(slices.Sorted(maps.Keys(dirs)), ", "))
+}
+
+// dirList is the value of a node's property that lists directories.
+type dirList struct {
+	name   string
+	paths  []string
+	static bool // the node's configuration sets the property too
+}
+
+func (c *connection) dirList(ctx context.Context, node int32, name string) (dirList, error) {
+	list := dirList{name: name}
+	entries, err := client.DescribeConfigs(ctx, c.Kafka, kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(node)), []string{name})
+	if err != nil || len(entries) == 0 || entries[0].Value == nil {
+		return list, err
+	}
+	for path := range strings.SplitSeq(*entries[0].Value, ",") {
+		if path = strings.TrimSpace(path); path != "" {
+			list.paths = append(list.paths, path)
+		}
+	}
+	list.static = slices.ContainsFunc(entries[0].Synonyms, func(s client.ConfigSynonym) bool {
+		return s.Source == kmsg.ConfigSourceStaticBrokerConfig.String()
+	})
+	return list, nil
+}
+
+func (l dirList) has(d nodeDir) bool { return slices.ContainsFunc(l.paths, d.is) }
+
+func (c *connection) saveDirList(ctx context.Context, node int32, l dirList) error {
+	change := kadm.AlterConfig{Op: kadm.SetConfig, Name: l.name, Value: new(strings.Join(l.paths, ","))}
+	if len(l.paths) == 0 && !l.static {
+		change.Op, change.Value = kadm.DeleteConfig, nil
+	}
+	results, err := c.Admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change}, node)
+	for _, r := range results {
+		if r.Err != nil {
+			return errors.New(c.KafkaErrorText(r.Err, r.ErrMessage))
+		}
+	}
+	return err
+}
+
+// addToDirList adds a directory to a property, and keeps the directories that are there.
+func (c *connection) addToDirList(ctx context.Context, d nodeDir, name string) error {
+	list, err := c.dirList(ctx, d.Node, name)
+	if err != nil || list.has(d) || slices.Contains(list.paths, "*") {
+		return err
+	}
+	list.paths = append(list.paths, d.Path)
+	return c.saveDirList(ctx, d.Node, list)
+}
+
+func (c *connection) printDirState(d nodeDir, state metadata.NodeState) error {
+	return c.Print(command.Result{
+		Value: map[string]any{"node": d.Node, "dir": d.Path, "state": state.String()}, Names: d.names(),
+		Table: func(t *command.Table) { t.Line("%s is %s", d, state.String()) },
+	})
+}
+
+func (c *connection) cordonDir(cmd *cobra.Command, d nodeDir) error {
+	return c.Run(cmd, false, func(ctx context.Context) error {
+		if _, err := c.findDir(ctx, d); err != nil {
+			return err
+		}
+		if err := c.addToDirList(ctx, d, metadata.CordonedLogDirs); err != nil {
+			return err
+		}
+		return c.printDirState(d, metadata.NodeCordoned)
+	})
+}
+
+// uncordonDir also accepts a listed path that the node no longer has.
+func (c *connection) uncordonDir(cmd *cobra.Command, d nodeDir) error {
+	return c.Run(cmd, false, func(ctx context.Context) error {
+		dirs, err := c.describeDirs(ctx, d.Node)
+		if err != nil {
+			return err
+		}
+		_, known := dirs[d.Path]
+		for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
+			list, err := c.dirList(ctx, d.Node, name)
+			if err != nil {
+				return err
+			}
+			if slices.Contains(list.paths, "*") {
+				list.paths = slices.Sorted(maps.Keys(dirs))
+			}
+			if !list.has(d) {
+				continue
+			}
+			known, list.paths = true, slices.DeleteFunc(list.paths, d.is)
+			if err := c.saveDirList(ctx, d.Node, list); err != nil {
+				return err
+			}
+		}
+		if !known {
+			return d.notAmong(dirs)
+		}
+		return c.printDirState(d, metadata.NodeActive)
+	})
+}

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// disks is a node with the data directories a, b and c.
+type disks struct {
+	*secured
+	addr string
+}
+
+// expand replaces @ with the parent of the directories.
+func (d *disks) expand(text string) string {
+	return strings.ReplaceAll(text, "@", d.dir+string(filepath.Separator))
+}
+
+// serve runs the node until all its directories but the offline ones are open and use has returned.
+func (d *disks) serve(offline int, use func()) {
+	d.t.Helper()
+	environ := []string{d.expand("CHRONIK_LOG_DIRS=@a,@b,@c"), "CHRONIK_NODE_ID=0", "CHRONIK_KAFKA_PORT=0", "CHRONIK_ADMIN_ADDR=127.0.0.1:0"}
+	code, log := withNode(d.t, environ, []string{"standalone"}, func(addr string) {
+		d.addr = addr
+		d.await("cluster disk --format json", `"offline": true`, offline)
+		use()
+	})
+	if code != 0 {
+		d.t.Fatalf("exit code %d:\n%s", code, log)
+	}
+}
+
+func (d *disks) command(line string) (code int, output string) {
+	code, out, errs := d.run("", []string{"CHRONIK_BOOTSTRAP_SERVER=" + d.addr}, strings.Fields(d.expand(line))...)
+	return code, out + errs
+}
+
+func (d *disks) expect(line string, succeeds bool, want ...string) {
+	d.t.Helper()
+	code, output := d.command(line)
+	for _, text := range want {
+		if (code == 0) != succeeds || !strings.Contains(output, d.expand(text)) {
+			d.t.Errorf("%s: want %q; exit code %d:\n%s", line, text, code, output)
+		}
+	}
+}
+
+// await repeats a command until its output has a text n times.
+func (d *disks) await(line, text string, n int) {
+	d.t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		if _, output := d.command(line); strings.Count(output, d.expand(text)) == n {
+			return
+		} else if d.t.Failed() || time.Now().After(deadline) {
+			d.t.Errorf("%s: want %q %d times:\n%s", line, text, n, output)
+			return
+		}
+	}
+}
+
+// createInB creates a topic whose two partitions are in the directory b, and leaves a and c cordoned.
+func (d *disks) createInB() {
+	d.expect("node cordon 0 --dir @a", true, "@a on node 0 is cordoned")
+	d.await("cluster disk", "cordoned", 1)
+	d.expect("node cordon 0 --dir @c/", true, "@c on node 0 is cordoned")
+	d.await("cluster disk", "cordoned", 2)
+	d.expect("topic create orders --partitions 2", true, "orders")
+	d.await("cluster disk --partitions --topic orders", "@b", 3)
+}
+
+func TestDrainADirectory(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.serve(0, func() {
+		d.createInB()
+		d.expect("node drain 0 --dir @d", false, "has no data directory @d; it has @a, @b, @c")
+		d.expect("node drain 7 --dir @b", false, "node 7 is not a broker")
+		d.expect("node drain 0 1 --dir @b", false, "specify one node ID")
+		d.expect("node drain 0 --dir=", false, "the path is empty")
+		d.expect("node drain 0 --dir @b", false, "other directories are cordoned")
+		d.expect("node uncordon 0 --dir @c", true, "is active")
+		d.await("cluster disk", "cordoned", 1)
+		d.expect("node drain 0 --dir @b --dry-run", true, "2 replicas to move", "nothing was changed")
+		d.expect("node drain 0 --dir @b --format json --timeout 1m", true, `"finished": true`, `"replicas": 2`)
+		d.expect("node drain 0 --dir @b --dry-run", true, "0 replicas to move")
+		d.await("cluster disk --partitions --topic orders", "@c", 3)
+		d.expect("node uncordon 0 --dir @b", true, "is active")
+		d.await("cluster disk", "cordoned", 1)
+	})
+	d.expect("config validate -o log.dirs=@b,@c", false, "has the node's metadata")
+}
+
+func TestReplaceADisk(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.serve(0, func() {
+		d.createInB()
+		d.expect("node replace-disk 0 @b", false, "no offline data directory")
+		// The controller records a replica's directory after its log is open. A move waits for that.
+		d.expect("node uncordon 0 --dir @c", true, "is active")
+		d.await("cluster disk", "cordoned", 1)
+		d.expect("node drain 0 --dir @b --timeout 1m", true, "@b on node 0 is drained")
+	})
+	if err := os.RemoveAll(d.expand("@c")); err != nil {
+		t.Fatal(err)
+	}
+	d.serve(1, func() {
+		d.expect("cluster disk", false, "offline")
+		d.await("cluster status", "repair or mount the offline data directory of node 0", 1)
+		d.expect("node replace-disk 0 @c --dry-run", true, "stay offline: orders:0 orders:1", "nothing was changed")
+		d.expect("cluster disk", false, "offline")
+		d.expect("node replace-disk 0 @c --format json", true, "last complete copy of orders:0 orders:1", `"replicas": 2`, `"dryRun": false`)
+		d.await("cluster disk", "offline", 0)
+		d.expect("node replace-disk 0 @c --accept-loss", false, "all records of orders:0 orders:1 will be lost", "--yes")
+		d.expect("node replace-disk 0 @c --accept-loss --yes", true, "restart empty: orders:0 orders:1")
+		d.await("cluster disk --partitions --topic orders", "@c", 3)
+	})
+}
