@@ -53,6 +53,11 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations: {summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} free disk space"}
+      - alert: ChronikDataDirectoryOffline
+        expr: chronik_data_dir_offline == 1
+        for: 2m
+        labels: {severity: page}
+        annotations: {summary: "The data directory {{ $labels.path }} of {{ $labels.instance }} is offline"}
       - alert: ChronikPartitionsDamaged
         expr: chronik_replica_offline > 0 or chronik_log_partitions_unreadable > 0
         labels: {severity: page}

@@ -84,6 +84,8 @@ tests:
     input_series:
       - {series: 'chronik_controller_active{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_controller_unclean_elections_total{job="chronik", instance="a1"}', values: 0 1x30}
+      - {series: 'chronik_data_dir_offline{job="chronik", instance="a1", path="/a"}', values: 0x30}
+      - {series: 'chronik_data_dir_offline{job="chronik", instance="a1", path="/b"}', values: 1x30}
       - {series: 'chronik_log_dir_free_bytes{job="chronik", instance="a1"}', values: 10x30}
       - {series: 'chronik_log_dir_total_bytes{job="chronik", instance="a1"}', values: 100x30}
       - {series: 'chronik_log_partitions_unreadable{job="chronik", instance="a1"}', values: 1x30}
@@ -113,6 +115,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChronikUncleanElection"}', value: 1}
           - {labels: '{alertname="ChronikDiskNearlyFull"}', value: 1}
+          - {labels: '{alertname="ChronikDataDirectoryOffline"}', value: 1}
           - {labels: '{alertname="ChronikPartitionsDamaged"}', value: 1}
           - {labels: '{alertname="ChronikGroupsWithoutCoordinator"}', value: 1}
           - {labels: '{alertname="ChronikCompactionFailed"}', value: 1}

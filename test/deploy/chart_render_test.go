@@ -33,6 +33,7 @@ var switches = [][]string{
 	{"antiAffinity=preferred", "antiAffinity=required"},
 	{"updateStrategy=RollingUpdate", "updateStrategy=OnDelete"},
 	{"scaleDownCheck=auto", "scaleDownCheck=always", "scaleDownCheck=never"},
+	{"storage.volumes=null", "storage.volumes=3"},
 	{"maintenanceNodes=null", "maintenanceNodes={0}"},
 	{"schemaRegistry=null", "schemaRegistry.enabled=true"},
 	{"tieredStorage=null", "tieredStorage.url=s3://b,serviceAccountName=s,backup.enabled=true", "tieredStorage.url=s3://b,tieredStorage.secretName=s,tieredStorage.caSecretName=s"},

@@ -19,8 +19,10 @@ image:
 config:
   log.format: json
 
-# Each node gets a PersistentVolumeClaim, which "helm uninstall" keeps.
+# Each node gets PersistentVolumeClaims, which "helm uninstall" keeps.
 storage:
+  # The number of claims per node. Each is one data directory of this size.
+  volumes: 1
   size: 20Gi
   # The default is the cluster's default class.
   className: ""

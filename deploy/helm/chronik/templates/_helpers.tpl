@@ -59,6 +59,11 @@ http{{ if .Values.tls.secretName }}s{{ end }}
 {{- or (int .Values.replicas) (include "chronik.installedNodes" .) -}}
 {{- end -}}
 
+{{/* The names of a node's claims, separated by spaces. Each is mounted at /var/lib/kafka/NAME. */}}
+{{- define "chronik.claims" -}}
+data{{ range untilStep 1 (.Values.storage.volumes | default 1 | int) 1 }} data{{ . }}{{ end }}
+{{- end -}}
+
 {{/* The chart's properties. From three nodes up they do not depend on replicas, so scaling restarts no pod. */}}
 {{- define "chronik.properties" -}}
 {{- $name := include "chronik.name" . -}}
@@ -66,6 +71,10 @@ http{{ if .Values.tls.secretName }}s{{ end }}
 {{- $protocol := include "chronik.protocol" . -}}
 {{- $external := or .Values.external.enabled (list .Values.config .Values.extraEnv | toJson | upper | contains "EXTERNAL://") -}}
 data.dir: /var/lib/kafka/data/chronik
+{{- $claims := include "chronik.claims" . | splitList " " }}
+{{- if rest $claims }}
+log.dirs: /var/lib/kafka/{{ join "/chronik,/var/lib/kafka/" $claims }}/chronik
+{{- end }}
 admin.addr: ":9644"
 raft.addr: ":5001"
 peers:

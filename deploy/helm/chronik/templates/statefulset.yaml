@@ -6,6 +6,7 @@
 {{- $redundant := ge (include "chronik.nodes" . | int) 3 }}
 {{- if not (and $redundant $wait) }}{{ $hold = 0 }}{{ end }}
 {{- $grace := add $wait 90 }}
+{{- $claims := include "chronik.claims" . | splitList " " }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -70,7 +71,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
-            - {name: data, mountPath: /var/lib/kafka/data}
+            {{- range $claims }}
+            - {name: {{ . }}, mountPath: /var/lib/kafka/{{ . }}}
+            {{- end }}
             - {name: config, mountPath: /etc/chronik/config, readOnly: true}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
@@ -178,7 +181,9 @@ spec:
           terminationMessagePolicy: FallbackToLogsOnError
           resources: {{ toJson .Values.resources }}
           volumeMounts:
-            - {name: data, mountPath: /var/lib/kafka/data}
+            {{- range $claims }}
+            - {name: {{ . }}, mountPath: /var/lib/kafka/{{ . }}}
+            {{- end }}
             - {name: config, mountPath: /etc/chronik/config, readOnly: true}
             {{- include "chronik.secretMounts" . | trim | nindent 12 }}
             {{- if (.Values.tieredStorage).caSecretName }}
@@ -220,12 +225,14 @@ spec:
         - {{ toJson . }}
         {{- end }}
   volumeClaimTemplates:
+    {{- range $claims }}
     - apiVersion: v1
       kind: PersistentVolumeClaim
-      metadata: {name: data}
+      metadata: {name: {{ . }}}
       spec:
         accessModes: [ReadWriteOnce]
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
-        {{- with .Values.storage.className }}
+        resources: {requests: {storage: {{ $.Values.storage.size }}}}
+        {{- with $.Values.storage.className }}
         storageClassName: {{ quote . }}
         {{- end }}
+    {{- end }}

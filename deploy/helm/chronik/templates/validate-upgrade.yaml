@@ -15,6 +15,11 @@
 {{- fail (printf "a StatefulSet cannot change storage.size; resize its claims, run 'kubectl -n %s delete statefulset %s --cascade=orphan', and upgrade again" .Release.Namespace $name) }}
 {{- end }}
 
+{{- $claims := include "chronik.claims" . | splitList " " }}
+{{- if ne (len $claims) (dig "spec" "volumeClaimTemplates" $claims $statefulSet | len) }}
+{{- fail (printf "a StatefulSet cannot change storage.volumes; drain any directories that you remove, run 'kubectl -n %s delete statefulset %s --cascade=orphan', and upgrade again" .Release.Namespace $name) }}
+{{- end }}
+
 {{- $stopped := eq (dig "spec" "replicas" 1 $statefulSet | int) 0 }}
 {{- if and $stopped $replicas (lt $replicas $nodes) (ne (toString .Values.scaleDownCheck) "never") }}
 {{- fail (printf "the stopped cluster has %d nodes; start it with replicas=%d before you scale down" $nodes $nodes) }}
