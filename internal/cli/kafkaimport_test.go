@@ -32,7 +32,7 @@ func TestKafkaCheckImportAndUndo(t *testing.T) {
 	}
 	want(0, "this node can be imported", "kafka", "check", "--data-dir", s.dir)
 	want(1, "set node.id=1", "kafka", "check", "--data-dir", s.dir, "--node-id", "2", "--format", "json")
-	want(1, "several directories", "kafka", "check", "--config", s.write("server.properties", []byte("log.dirs=a,b\n")))
+	want(1, "holds no Kafka data", "kafka", "check", "--config", s.write("server.properties", []byte("log.dirs=a,b\n")))
 
 	env, flags := []string{"CHRONIK_KAFKA_IMPORT=true"}, []string{"--kafka-port", "0", "--data-dir", s.dir, "-o", "min.insync.replicas=1"}
 	if code, log := withNode(t, env, flags, func(string) {}); code != 0 {

@@ -3,8 +3,6 @@ package kafkadata
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -53,9 +51,10 @@ type Plan struct {
 
 	fs         vfs.FS
 	options    Options
-	phase      datadir.Phase     // of an interrupted import
-	identities [][]byte          // see journal
-	paths      map[string]string // the current location of each of Kafka's entries in the data directory
+	phase      datadir.Phase // of an interrupted import
+	identities [][]byte      // see journal
+	others     []otherDir    // of an interrupted import
+	dirs       []*dirPlan    // in the order of Dirs.Chronik
 	logs       []*logPlan
 
 	hadZooKeeper bool // the broker runs in ZooKeeper mode, or was migrated from it
@@ -65,13 +64,13 @@ type Plan struct {
 // running. Whatever prevents an import is a blocking finding, except for I/O errors.
 func Check(ctx context.Context, fsys vfs.FS, o Options) (*Plan, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	p := &Plan{fs: fsys, options: o, Origin: Origin{BrokerEpoch: -1, Defaults: o.Defaults}, paths: map[string]string{}}
+	p := &Plan{fs: fsys, options: o, Origin: Origin{BrokerEpoch: -1, Defaults: o.Defaults}}
 	checkLogs := func() error { return p.checkLogs(ctx) }
-	for _, step := range []func() error{p.checkState, p.checkIdentity, p.list, p.checkMetadata, checkLogs, p.checkSpace} {
+	for _, step := range []func() error{p.checkState, p.checkIdentity, p.list, p.checkMetadata, p.checkRegistration, checkLogs, p.checkSpace} {
 		if err := p.blockIfDenied(step()); err != nil {
 			return nil, fmt.Errorf("check %s: %w", o.Data, err)
 		}
-		if len(p.identities) != len(o.all()) { // checkState has found nothing to import, and has reported why
+		if len(p.identities) != len(o.All()) { // checkState has found nothing to import, and has reported why
 			break
 		}
 	}
@@ -85,7 +84,7 @@ func (p *Plan) blockIfDenied(err error) error {
 		return err
 	}
 	if !slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Subject == subject }) {
-		p.Findings.block(subject, err.Error(), ownerRemedy(strings.Join(p.options.all(), " ")))
+		p.Findings.block(subject, err.Error(), ownerRemedy(strings.Join(p.options.All(), " ")))
 	}
 	return nil
 }
@@ -93,7 +92,7 @@ func (p *Plan) blockIfDenied(err error) error {
 // ProbeLocks adds a finding if Lock would lack permission. The caller must not hold Lock, because closing a lock file
 // releases the locks that the process has on it.
 func (p *Plan) ProbeLocks() {
-	for _, dir := range p.options.all() {
+	for _, dir := range p.options.All() {
 		_ = p.blockIfDenied(checkWritable(p.fs, filepath.Join(dir, lockName))) // checkWritable returns no other error
 	}
 }
@@ -116,16 +115,16 @@ func (p *Plan) checkState() error {
 		p.Findings.block(o.Data, "the directory holds no Kafka data", "specify Kafka's configuration with --config or --kafka-env, and check log.dirs")
 		return nil
 	}
-	p.identities = make([][]byte, len(o.all()))
-	for i, dir := range o.all() {
+	p.identities = make([][]byte, len(o.All()))
+	for i, dir := range o.All() {
 		content, err := vfs.ReadFile(p.fs, filepath.Join(dir, metaName))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			p.Findings.block(dir, "meta.properties is missing", "check log.dirs and metadata.log.dir, and that their volumes are mounted")
+			p.Findings.block(dir, "meta.properties is missing", "check log.dirs and metadata.log.dir, and that their volumes are mounted"+o.offlineRemedy(dir))
 		case err == nil && len(content) == 0:
 			p.Findings.block(dir, "meta.properties is empty", "restore the file that Kafka wrote")
 		case p.blockIfDenied(err) != nil:
-			return err
+			return fmt.Errorf("%w%s", err, o.offlineRemedy(dir))
 		}
 		if found, _ := vfs.Exists(p.fs, originals(dir)); found {
 			p.Findings.block(originals(dir), "it remains from an earlier import", "move it out of the directory")
@@ -143,8 +142,15 @@ func (p *Plan) resume() (err error) {
 	if err != nil {
 		return err
 	}
-	if p.identities = j.Identities; len(j.Identities) != len(p.options.all()) {
+	recorded := j.dirs()
+	switch rest, err := j.locate(p.options.Others); {
+	case recorded.Separate() != p.options.Separate():
 		p.Findings.block("metadata.log.dir", "it has changed since the import was interrupted", "set it to "+cmp.Or(j.MetadataDir, j.dir))
+	case err != nil || len(rest) > 0:
+		p.Findings.block("log.dirs", "its directories have changed since the import was interrupted",
+			"mount and list those that the import started with: "+strings.Join(recorded.Chronik(), ", "))
+	default:
+		p.identities, p.others, p.options.Others = j.Identities, j.Others, j.dirs().Others
 	}
 	return nil
 }
@@ -152,7 +158,10 @@ func (p *Plan) resume() (err error) {
 func (p *Plan) checkIdentity() error {
 	o := &p.options
 	p.NodeID, p.ClusterID = o.NodeID, o.ClusterID
-	for i, dir := range o.all() {
+	for _, dir := range o.Chronik() {
+		p.dirs = append(p.dirs, &dirPlan{path: dir, paths: map[string]string{}, brokerEpoch: -1})
+	}
+	for i, dir := range o.All() {
 		if len(p.identities[i]) == 0 { // checkState has reported it
 			continue
 		}
@@ -177,40 +186,10 @@ func (p *Plan) checkIdentity() error {
 		case cluster != p.ClusterID:
 			p.Findings.block(dir, fmt.Sprintf("the directory belongs to cluster %s, not %s", cluster, p.ClusterID), "use this cluster's directory, or correct cluster.id")
 		}
-		if id, err := base64.RawURLEncoding.DecodeString(meta["directory.id"]); err == nil && i == 0 {
-			copy(p.DirectoryID[:], id)
-		}
+		p.identify(dir, meta["directory.id"])
 	}
+	p.DirectoryID = p.dirs[0].id
 	return nil
-}
-
-// list locates Kafka's files, and reads its clean shutdown marker.
-func (p *Plan) list() error {
-	var dirs []string
-	if p.phase != datadir.NoImport {
-		dirs = append(dirs, originals(p.options.Data))
-	}
-	if p.phase != datadir.Converting {
-		dirs = append(dirs, p.options.Data)
-	}
-	for _, dir := range dirs {
-		entries, err := brokerEntries(p.fs, dir)
-		if err != nil {
-			return err
-		}
-		for _, e := range entries {
-			p.paths[e.Name] = filepath.Join(dir, e.Name)
-			if e.Symlink {
-				p.Findings.block(e.Name, "it is a symbolic link", "replace the link with its target")
-			}
-		}
-	}
-	if p.Clean = p.paths[cleanShutdownName] != ""; !p.Clean {
-		return nil
-	}
-	content, err := vfs.ReadFile(p.fs, p.paths[cleanShutdownName])
-	_ = json.Unmarshal(content, &struct{ BrokerEpoch *int64 }{&p.BrokerEpoch}) // empty before Kafka 3.7
-	return err
 }
 
 // retryMissing repeats a read during which a running Kafka may have renamed or deleted a file.
@@ -249,9 +228,14 @@ func (p *Plan) checkMetadata() (err error) {
 }
 
 // checkSpace assumes hard links, because only a write can show whether they work.
-func (p *Plan) checkSpace() error { return p.requireSpace(true) }
+func (p *Plan) checkSpace() (err error) {
+	for _, d := range p.dirs {
+		err = cmp.Or(err, p.requireSpace(d, true))
+	}
+	return err
+}
 
-func (p *Plan) requireSpace(links bool) error {
+func (p *Plan) requireSpace(d *dirPlan, links bool) error {
 	const (
 		nodeBytes   = 128 << 20 // the reserve, the write-ahead log and the Raft log
 		filesPerLog = 8
@@ -260,8 +244,9 @@ func (p *Plan) requireSpace(links bool) error {
 	if p.phase == datadir.Converting {
 		return nil // the interrupted attempt holds space that the next one reuses
 	}
-	files, bytes := uint64(filesPerLog*(len(p.logs)+4)), uint64(nodeBytes)
-	for _, l := range p.logs {
+	logs := p.logsIn(d)
+	files, bytes := uint64(filesPerLog*(len(logs)+4)), uint64(nodeBytes)
+	for _, l := range logs {
 		for _, s := range l.segments {
 			if s.torn || !links {
 				bytes += uint64(s.size)
@@ -273,16 +258,16 @@ func (p *Plan) requireSpace(links bool) error {
 	}
 	bytes += files * blockBytes
 	const remedy = "enlarge the volume, or delete data with Kafka"
-	total, free, err := p.fs.Usage(p.options.Data)
+	total, free, err := p.fs.Usage(d.path)
 	if total > 0 && free < bytes {
 		detail := fmt.Sprintf("the import needs %d MiB, but %d MiB are free", bytes>>20+1, free>>20)
 		if !links {
 			detail = "the file system has no hard links, so " + detail
 		}
-		p.Findings.block("disk space", detail, remedy)
+		p.Findings.block(p.subject(d, "disk space"), detail, remedy)
 	}
-	if total, free, _ := p.fs.Inodes(p.options.Data); total > 0 && free < files {
-		p.Findings.block("disk space", fmt.Sprintf("the import needs %d inodes, but %d are free", files, free), remedy)
+	if total, free, _ := p.fs.Inodes(d.path); total > 0 && free < files {
+		p.Findings.block(p.subject(d, "disk space"), fmt.Sprintf("the import needs %d inodes, but %d are free", files, free), remedy)
 	}
 	return err
 }

@@ -40,44 +40,39 @@ func readText(fsys vfs.FS, name string) ([]byte, error) {
 	return bytes.ReplaceAll(p, []byte("\r\n"), []byte("\n")), ignoreMissing(err)
 }
 
-func (p *Plan) readCheckpoints() (checkpoints, error) {
+func (p *Plan) readCheckpoints(d *dirPlan) (checkpoints, error) {
 	all := checkpoints{}
 	for _, name := range []string{logStartsName, recoveryPointsName, watermarksName, cleanPointsName} {
-		if p.paths[name] == "" {
+		if d.paths[name] == "" {
 			continue
 		}
-		content, err := readText(p.fs, p.paths[name])
+		content, err := readText(p.fs, d.paths[name])
 		if p.blockIfDenied(err) != nil {
 			return nil, err
 		}
 		switch all[name], err = storage.ParseOffsets(content); {
 		case err == nil, len(content) == 0: // Kafka creates the files empty
 		case name == logStartsName:
-			p.Findings.block(name, "the file is corrupt", "restore it, or remove it and accept that deleted records reappear")
+			p.Findings.block(p.subject(d, name), "the file is corrupt", "restore it, or remove it and accept that deleted records reappear")
 		default:
-			p.Findings.note(Dropped, name, "the file is corrupt; its offsets are recomputed")
+			p.Findings.note(Dropped, p.subject(d, name), "the file is corrupt; its offsets are recomputed")
 		}
 	}
 	return all, nil
 }
 
 // checkLogs plans the conversion of every log.
-func (p *Plan) checkLogs(ctx context.Context) error {
-	points, err := p.readCheckpoints()
-	if err != nil {
-		return err
-	}
-	var names, retired []string
-	for _, name := range slices.Sorted(maps.Keys(p.paths)) {
-		if retiredLog.MatchString(name) {
-			retired = append(retired, name)
-		} else if _, _, ok := datadir.ParseLogName(name); ok && name != metadataLogName && name != raftLogName {
-			names = append(names, name)
+func (p *Plan) checkLogs(ctx context.Context) (err error) {
+	for _, d := range p.dirs {
+		if d.points, err = p.readCheckpoints(d); err != nil {
+			return err
 		}
 	}
+	copies, retired := p.findCopies()
+	names := slices.Sorted(maps.Keys(copies))
 	logs, findings, denials := make([]*logPlan, len(names)), make([]Findings, len(names)), make([]error, len(names))
 	err = p.parallel(ctx, "checking Kafka's logs", len(names), func(i int) (err error) {
-		logs[i], err = retryMissing(func() (*logPlan, error) { return p.checkLog(ctx, names[i], points, &findings[i]) })
+		logs[i], err = p.chooseCopy(ctx, names[i], copies[names[i]], &findings[i])
 		if errors.Is(err, fs.ErrPermission) {
 			denials[i], err = err, nil
 		}
@@ -88,11 +83,14 @@ func (p *Plan) checkLogs(ctx context.Context) error {
 	}
 	p.logs = slices.DeleteFunc(logs, func(l *logPlan) bool { return l == nil })
 	p.summarize()
+	if slices.ContainsFunc(p.logs, func(l *logPlan) bool { return l.unconfirmed }) {
+		p.Clean = false // the broker then leaves the ISRs, and leads only after a comparison of logs
+	}
 	p.checkRegistryLog()
 	p.checkFutureTimestamps()
 	p.Findings = append(p.Findings, slices.Concat(findings...)...)
 	if len(retired) > 0 {
-		p.Findings.note(Dropped, "deleted, stray and future logs", "%s", examples(retired))
+		p.Findings.note(Dropped, "deleted and stray logs", "%s", examples(retired))
 	}
 	return cmp.Or(denials...)
 }
@@ -112,11 +110,11 @@ func (p *Plan) topicConfig(topic string) map[string]string {
 }
 
 // checkLog returns nil for a log that is not imported.
-func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f *Findings) (*logPlan, error) {
-	image := p.image()
+func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, f *Findings) (*logPlan, error) {
+	image, points := p.image(), c.home.points
 	topic, partition, _ := datadir.ParseLogName(name)
 	current, exists := image.TopicIDs[topic]
-	l := &logPlan{fs: p.fs, dir: p.paths[name], ImportedLog: storage.ImportedLog{
+	l := &logPlan{fs: p.fs, logCopy: c, dir: c.home.paths[c.original], ImportedLog: storage.ImportedLog{
 		ID:    storage.LogID{Topic: topic, Partition: partition, TopicID: current},
 		Start: points.of(logStartsName, name), Watermark: points.of(watermarksName, name), CleanPoint: points.of(cleanPointsName, name),
 	}}
@@ -149,7 +147,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 		replicated:    len(image.Topics[current].Partitions[partition].Replicas) > 1,
 		compacted:     l.CleanPoint >= 0 || strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
 	}
-	if p.Clean {
+	if c.home.clean {
 		r.flushed = segment.NoEnd
 	}
 	listed := l.segments
@@ -166,10 +164,10 @@ func (p *Plan) checkLog(ctx context.Context, name string, points checkpoints, f 
 			"otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment")
 	case err != nil:
 		return nil, err
-	case p.Clean && l.End < recoveryPoint && r.replicated: // as a leader, it would truncate the complete replicas
+	case c.home.clean && l.End < recoveryPoint && r.replicated: // as a leader, it would truncate the complete replicas
 		f.block(name, fmt.Sprintf("the log ends at offset %d, but Kafka had flushed it up to offset %d", l.End, recoveryPoint),
 			"restore the missing segments, or move the log out of the directory so that it is copied from another replica")
-	case p.Clean && l.End < recoveryPoint:
+	case c.home.clean && l.End < recoveryPoint:
 		f.note(Dropped, name, "the segments with offsets %d to %d are missing", l.End, recoveryPoint-1)
 	case r.tornBytes > 0:
 		f.note(Dropped, name, "%d incomplete or preallocated bytes; the log ends at offset %d", r.tornBytes, l.End)
@@ -194,8 +192,9 @@ func (l *logPlan) replaced(listed []*segmentPlan) bool {
 // summarize reports the logs that are imported, and those that the metadata expects in vain.
 func (p *Plan) summarize() {
 	var size int64
+	imported := map[string]bool{}
 	for _, l := range p.logs {
-		size += l.bytes()
+		size, imported[l.ID.String()] = size+l.bytes(), true
 	}
 	if len(p.logs) > 0 {
 		p.Findings.note(Kept, "logs", "%d, with %.1f MiB of records", len(p.logs), float64(size)/(1<<20))
@@ -206,7 +205,7 @@ func (p *Plan) summarize() {
 	var missing []string
 	for _, topic := range p.image().Topics {
 		for index, partition := range topic.Partitions {
-			if name := fmt.Sprintf("%s-%d", topic.Name, index); slices.Contains(partition.Replicas, p.NodeID) && p.paths[name] == "" {
+			if name := fmt.Sprintf("%s-%d", topic.Name, index); slices.Contains(partition.Replicas, p.NodeID) && !imported[name] && !p.has(name) {
 				missing = append(missing, name)
 			}
 		}

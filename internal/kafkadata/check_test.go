@@ -100,7 +100,7 @@ func TestCheckContinuesAfterDeniedFiles(t *testing.T) {
 
 func TestProbeLocks(t *testing.T) {
 	dirs := Dirs{Data: "/data", Metadata: "/metadata"}
-	for _, dir := range dirs.all() {
+	for _, dir := range dirs.All() {
 		f := newFixtureOn(t, vfstest.NewMem(), dirs)
 		faults, lock := f.faults(), dir+"/"+lockName
 		probe := func() *Plan {

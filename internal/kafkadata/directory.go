@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -24,7 +25,7 @@ const (
 	logStartsName      = "log-start-offset-checkpoint"
 	watermarksName     = "replication-offset-checkpoint"
 	cleanPointsName    = "cleaner-offset-checkpoint"
-	metadataLogName    = "__cluster_metadata-0"
+	metadataLogName    = datadir.KafkaMetadataLog
 	raftLogName        = "__raft_metadata-0" // Chronik's
 )
 
@@ -33,26 +34,32 @@ var (
 	brokerFile = regexp.MustCompile(`^(.*-offset-checkpoint|\.kafka_cleanshutdown|bootstrap\.checkpoint|kafka-export\.json|remote-log-index-cache|remote-cache|` +
 		`__(cluster|raft)_metadata-0.*|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|object-store\.json|shared\.wal.*)(\.tmp)?$`)
 	retiredLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-(delete|stray|future)$`)
+	futureLog  = regexp.MustCompile(`^(.+-\d+)\.[0-9a-f]{32}-future$`)
 	logFile    = regexp.MustCompile(`^(\d{20}\.|partition\.metadata|(leader-epoch|txnindex)-checkpoint|incomplete$)`)
 )
 
 // Dirs are the directories of a Kafka node.
 type Dirs struct {
-	Data     string
-	Metadata string // metadata.log.dir; may be empty if that is Data
+	// Data is Chronik's metadata directory, which has the journal. It has Kafka's metadata log unless Metadata is separate.
+	Data         string
+	MetadataOnly bool     // Data is not among log.dirs
+	Metadata     string   // Kafka's metadata.log.dir; may be empty if that is Data
+	Others       []string // the rest of log.dirs
 }
 
-// all returns Data, and then Metadata if it is separate.
-func (d Dirs) all() []string {
-	data, _ := filepath.Abs(d.Data)
-	if metadata, _ := filepath.Abs(d.Metadata); d.Metadata == "" || metadata == data {
-		return []string{d.Data}
+// All returns Data, Metadata if it is separate, and Others.
+func (d Dirs) All() []string {
+	if d.Separate() {
+		return append([]string{d.Data, d.Metadata}, d.Others...)
 	}
-	return []string{d.Data, d.Metadata}
+	return d.Chronik()
 }
 
-// Separate reports whether the metadata log has its own directory.
-func (d Dirs) Separate() bool { return len(d.all()) > 1 }
+// Chronik returns the directories that Chronik runs on: Data, and then Others.
+func (d Dirs) Chronik() []string { return append([]string{d.Data}, d.Others...) }
+
+// Separate reports whether Kafka's metadata log has a directory that Chronik does not use.
+func (d Dirs) Separate() bool { return d.Metadata != "" && !datadir.SamePath(d.Data, d.Metadata) }
 
 // State is what a node's directories hold.
 type State int
@@ -98,7 +105,7 @@ func brokerEntries(fsys vfs.FS, dir string) (entries []vfs.FileInfo, err error) 
 		return nil, err
 	}
 	for _, info := range infos {
-		own := brokerFile.MatchString(info.Name) || info.IsDir && retiredLog.MatchString(info.Name)
+		own := brokerFile.MatchString(info.Name) || info.IsDir && (retiredLog.MatchString(info.Name) || storage.IsMove(info.Name))
 		if _, _, named := datadir.ParseLogName(info.Name); named && info.IsDir && !own {
 			files, err := fsys.ReadDir(filepath.Join(dir, info.Name))
 			if ignoreMissing(err) != nil {
@@ -129,7 +136,7 @@ func ownerRemedy(dir string) string {
 // trace of the lock remains.
 func Lock(fsys vfs.FS, d Dirs) (io.Closer, error) {
 	l := &locks{fs: fsys, held: map[string]io.Closer{}}
-	for _, dir := range d.all() {
+	for _, dir := range d.All() {
 		name := filepath.Join(dir, lockName)
 		existed, _ := vfs.Exists(fsys, name)
 		held, err := fsys.Lock(name)

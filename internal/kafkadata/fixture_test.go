@@ -57,7 +57,7 @@ func newFixture(t *testing.T) *fixture { return newFixtureOn(t, vfstest.NewMem()
 func newFixtureOn(t *testing.T, fsys vfs.FS, dirs Dirs) *fixture {
 	f := &fixture{T: t, fs: fsys, dirs: dirs, producers: producers.New()}
 	f.metadataSegment(0, kraft.Topic{Name: "orders", TopicID: ordersID}, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}})
-	for _, dir := range dirs.all() {
+	for _, dir := range dirs.All() {
 		f.write(filepath.Join(dir, metaName), kafkaMeta)
 	}
 	f.write(cleanShutdownName, `{"version":0,"brokerEpoch":42}`)
@@ -71,7 +71,11 @@ func (f *fixture) metadataSegment(base int64, records ...any) {
 	b := record.NewBuilder()
 	b.BaseOffset, b.LeaderEpoch = base, 1
 	for _, data := range records {
-		_, value, err := kraft.Record{Data: data}.Encode()
+		r, versioned := data.(kraft.Record)
+		if !versioned {
+			r.Data = data
+		}
+		_, value, err := r.Encode()
 		f.ok(err)
 		b.Add(firstTime, nil, value)
 	}
@@ -220,7 +224,7 @@ func (f *fixture) mustImport() *Plan {
 // tree returns the content of all files and the names of all directories.
 func (f *fixture) tree() map[string]string {
 	files := map[string]string{}
-	for dirs := f.dirs.all(); len(dirs) > 0; dirs = dirs[1:] {
+	for dirs := f.dirs.All(); len(dirs) > 0; dirs = dirs[1:] {
 		for _, info := range must(f.fs.ReadDir(dirs[0])) {
 			if name := filepath.Join(dirs[0], info.Name); info.IsDir {
 				files[name], dirs = "directory", append(dirs, name)

@@ -8,6 +8,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -22,10 +26,12 @@ const linkProbeName = "kafka-import.link.tmp"
 //
 // The result is a cleanly closed data directory that belongs to no cluster yet.
 func (p *Plan) Import(ctx context.Context) error {
-	if p.Findings.Err() == nil && !p.linksWork() {
-		p.options.Logger.Warn("cannot create hard links; the import must copy Kafka's segments", "directory", p.options.Data)
-		if err := p.requireSpace(false); err != nil {
-			return err
+	for _, d := range p.dirs {
+		if p.Findings.Err() == nil && !p.linksWork(d.path) {
+			p.options.Logger.Warn("cannot create hard links; the import must copy Kafka's segments", "directory", d.path)
+			if err := p.requireSpace(d, false); err != nil {
+				return err
+			}
 		}
 	}
 	if err := p.Findings.Err(); err != nil {
@@ -39,7 +45,7 @@ func (p *Plan) Import(ctx context.Context) error {
 		err = p.convert(ctx, j)
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		err = fmt.Errorf("%w; %s", err, ownerRemedy(p.options.Data))
+		err = fmt.Errorf("%w; %s", err, ownerRemedy(strings.Join(p.options.All(), " ")))
 	}
 	if err != nil {
 		return fmt.Errorf("import %s: %w; start the node again to resume, or run 'chronik-server kafka undo'", p.options.Data, err)
@@ -47,23 +53,32 @@ func (p *Plan) Import(ctx context.Context) error {
 	return nil
 }
 
-func (p *Plan) linksWork() bool {
-	probe := filepath.Join(p.options.Data, linkProbeName)
+func (p *Plan) linksWork(dir string) bool {
+	probe := filepath.Join(dir, linkProbeName)
 	defer func() { _ = p.fs.Remove(probe) }()
-	err := p.fs.Link(filepath.Join(p.options.Data, lockName), probe)
+	err := p.fs.Link(filepath.Join(dir, lockName), probe)
 	return err == nil || errors.Is(err, fs.ErrExist)
 }
 
 // begin writes the journal.
 func (p *Plan) begin() (j *journal, err error) {
 	j = &journal{
-		Origin: p.Origin, Identities: p.identities, Logs: map[string]logEnd{},
+		Origin: p.Origin, Identities: p.identities, Others: p.others, Logs: map[string]logEnd{},
 		fs: p.fs, dir: p.options.Data, phase: cmp.Or(p.phase, datadir.Moving),
 	}
 	for _, l := range p.logs {
-		j.Logs[l.ID.String()] = logEnd{TopicID: kraft.UUID(l.ID.TopicID).String(), Start: &l.Start, Offset: l.End, Epoch: l.lastEpoch()}
+		end := logEnd{TopicID: kraft.UUID(l.ID.TopicID).String(), Start: &l.Start, Offset: l.End, Epoch: l.lastEpoch(), Dir: slices.Index(p.dirs, l.home)}
+		if l.future {
+			end.Future = l.original
+		}
+		j.Logs[l.ID.String()] = end
 	}
-	if len(p.options.all()) > 1 {
+	for _, path := range p.options.Others[len(j.Others):] {
+		other := otherDir{Path: datadir.Absolute(path)}
+		rand.Read(other.ID[:])
+		j.Others = append(j.Others, other)
+	}
+	if p.options.Separate() {
 		j.MetadataDir, err = filepath.Abs(p.options.Metadata)
 	}
 	if err == nil && p.phase == datadir.NoImport {
@@ -79,12 +94,15 @@ func (p *Plan) begin() (j *journal, err error) {
 func (j *journal) moveOriginals() error {
 	meta := &datadir.Meta{NodeID: j.Origin.NodeID, Guarded: true}
 	rand.Read(meta.DirectoryID[:]) // an import after an undo must not regain the votes and ISRs of the first
-	for _, dir := range j.dirs().all() {
+	for _, dir := range (Dirs{Data: j.dir, Metadata: j.MetadataDir}).All() {
 		if err := datadir.SaveMeta(j.fs, dir, meta); err != nil {
 			return err
 		}
 	}
-	for i, dir := range j.dirs().all() {
+	if err := j.claimOthers(meta); err != nil {
+		return err
+	}
+	for i, dir := range j.dirs().All() {
 		if err := j.fs.MkdirAll(originals(dir)); err != nil {
 			return err
 		}
@@ -114,9 +132,9 @@ func moveAll(fsys vfs.FS, from, to string, entries []vfs.FileInfo) error {
 	return cmp.Or(fsys.SyncDir(to), fsys.SyncDir(from))
 }
 
-// discard removes Chronik's files from the data directory. All of Kafka's must be in kafka.original.
-func (j *journal) discard() error {
-	entries, err := brokerEntries(j.fs, j.dir)
+// discard removes Chronik's files from a directory. All of Kafka's must be in kafka.original.
+func discard(fsys vfs.FS, dir string) error {
+	entries, err := brokerEntries(fsys, dir)
 	if err != nil {
 		return err
 	}
@@ -124,40 +142,55 @@ func (j *journal) discard() error {
 	for _, e := range entries {
 		names = append(names, e.Name)
 	}
-	return removeAll(j.fs, j.dir, names...)
+	return removeAll(fsys, dir, names...)
 }
 
+// convert builds the logs of all directories concurrently, because each has its own disk.
 func (p *Plan) convert(ctx context.Context, j *journal) error {
-	if err := j.discard(); err != nil {
+	g, ctx := errgroup.WithContext(ctx)
+	for _, d := range p.dirs {
+		g.Go(func() error { return p.convertDir(ctx, d) })
+	}
+	if err := g.Wait(); err != nil {
 		return err
 	}
-	volume, noVolume := p.fs.Volume(j.dir) // one sync instead of several for each log
+	return j.enter(datadir.Imported)
+}
+
+func (p *Plan) convertDir(ctx context.Context, d *dirPlan) error {
+	if err := discard(p.fs, d.path); err != nil {
+		return err
+	}
+	volume, noVolume := p.fs.Volume(d.path) // one sync instead of several for each log
 	if noVolume == nil {
 		defer volume.Close()
 	}
-	logs := make([]*storage.ImportedLog, len(p.logs))
+	plans := p.logsIn(d)
+	logs := make([]*storage.ImportedLog, len(plans))
 	err := p.parallel(ctx, "importing Kafka's logs", len(logs), func(i int) error {
-		l, name := p.logs[i], p.logs[i].ID.String()
-		l.dir, logs[i] = filepath.Join(originals(j.dir), name), &l.ImportedLog
-		if err := l.write(ctx, filepath.Join(j.dir, name)); err != nil {
+		l, name := plans[i], plans[i].ID.String()
+		l.dir, logs[i] = filepath.Join(originals(d.path), l.original), &l.ImportedLog
+		if err := l.write(ctx, filepath.Join(d.path, name)); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		if noVolume != nil {
-			return syncLog(p.fs, filepath.Join(j.dir, name))
+			return syncLog(p.fs, filepath.Join(d.path, name))
 		}
 		return nil
 	})
+	for _, l := range p.logs {
+		if err == nil && l.moveTo == d { // an empty staging directory requests the move
+			err = p.fs.Mkdir(filepath.Join(d.path, l.ID.MoveName()))
+		}
+	}
 	if err == nil && noVolume == nil {
 		err = volume.Sync()
 	}
 	if err != nil {
 		return err
 	}
-	if err := storage.WriteImported(p.fs, j.dir, logs); err != nil {
+	if err := storage.WriteImported(p.fs, d.path, logs); err != nil {
 		return err
 	}
-	if err := datadir.WriteCleanShutdown(p.fs, j.dir, -1); err != nil {
-		return err
-	}
-	return j.enter(datadir.Imported)
+	return datadir.WriteCleanShutdown(p.fs, d.path, -1)
 }

@@ -40,13 +40,16 @@ type Defaults struct {
 type journal struct {
 	Origin      Origin            `json:"origin"`
 	MetadataDir string            `json:"metadataDir,omitempty"` // if it is separate
-	Identities  [][]byte          `json:"identities"`            // Kafka's meta.properties, in the order of Dirs.all
+	Others      []otherDir        `json:"others,omitempty"`
+	Identities  [][]byte          `json:"identities"` // Kafka's meta.properties, in the order of Dirs.All
 	Logs        map[string]logEnd `json:"logs"`
 
 	fs      vfs.FS
 	dir     string
 	phase   datadir.Phase
-	rebuilt bool // the file is corrupt, so Origin and Logs are unknown
+	added   []string // the directories that the node has gained since the import
+	missing []string // added directories that were not found
+	rebuilt bool     // the file is corrupt, so Origin and Logs are unknown
 }
 
 // logEnd is where a log ended at the import.
@@ -55,6 +58,8 @@ type logEnd struct {
 	Start   *int64 `json:"start,omitempty"` // release 0.4.0 omits it
 	Offset  int64  `json:"offset"`
 	Epoch   int32  `json:"epoch"`
+	Dir     int    `json:"dir,omitempty"`    // an index into Dirs.Chronik
+	Future  string `json:"future,omitempty"` // the name of the original, if that is a future log
 }
 
 func checksumLine(body []byte) []byte {
@@ -68,7 +73,7 @@ func loadJournal(fsys vfs.FS, dir string, phase datadir.Phase) (*journal, error)
 		return nil, err
 	}
 	body, sum, _ := bytes.Cut(p, []byte("\n"))
-	if !bytes.Equal(sum, checksumLine(body)) || json.Unmarshal(body, j) != nil || len(j.Identities) != len(j.dirs().all()) {
+	if !bytes.Equal(sum, checksumLine(body)) || json.Unmarshal(body, j) != nil || len(j.Identities) != len(j.dirs().All()) {
 		return nil, fmt.Errorf("%s: %w; run 'chronik-server kafka undo' with the node's configuration, and import it again", j.path(), errCorruptJournal)
 	}
 	return j, nil
@@ -83,7 +88,8 @@ func rebuildJournal(fsys vfs.FS, d Dirs, phase datadir.Phase) (j *journal, err e
 			err = fmt.Errorf("%s is not this node's metadata directory", d.Metadata)
 		}
 	}
-	for _, dir := range d.all() {
+	err = cmp.Or(err, j.rebuildOthers(d.Others))
+	for _, dir := range j.dirs().All() {
 		identity, readErr := vfs.ReadFile(fsys, filepath.Join(originals(dir), metaName))
 		j.Identities, err = append(j.Identities, identity), cmp.Or(err, readErr)
 	}
@@ -91,7 +97,7 @@ func rebuildJournal(fsys vfs.FS, d Dirs, phase datadir.Phase) (j *journal, err e
 		_, err = fsys.Stat(metadataLogDir(fsys, d))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w, and cannot be rebuilt: %w; pass the node's configuration with its metadata.log.dir, "+
+		return nil, fmt.Errorf("%s: %w, and cannot be rebuilt: %w; pass the node's configuration with its log.dirs and metadata.log.dir, "+
 			"or restore the journal from a backup", j.path(), errCorruptJournal, err)
 	}
 	return j, nil
@@ -115,7 +121,13 @@ func LoadOrigin(fsys vfs.FS, dataDir string) (Origin, error) {
 
 func (j *journal) path() string { return filepath.Join(j.dir, string(j.phase)) }
 
-func (j *journal) dirs() Dirs { return Dirs{Data: j.dir, Metadata: j.MetadataDir} }
+func (j *journal) dirs() Dirs {
+	d := Dirs{Data: j.dir, Metadata: j.MetadataDir}
+	for _, other := range j.Others {
+		d.Others = append(d.Others, other.Path)
+	}
+	return d
+}
 
 func (j *journal) save() error {
 	body, err := json.Marshal(j)

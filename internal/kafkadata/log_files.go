@@ -35,8 +35,12 @@ func offsetName(offset int64, suffix string) string {
 // logPlan describes how to convert one log.
 type logPlan struct {
 	storage.ImportedLog
+	logCopy
 	fs  vfs.FS
 	dir string // of Kafka's files
+
+	moveTo      *dirPlan // the destination of a move that Kafka has not completed, or nil
+	unconfirmed bool     // it is a future log whose source is lost, so it may lack the last records
 
 	segments   []*segmentPlan
 	fillers    []filler

@@ -41,7 +41,7 @@ func (s *Space) add(fsys vfs.FS, dir string) error {
 
 // Finish removes the originals of a complete import, if there are any. The node may be running. After a crash, the
 // import cannot be undone, and another call completes the removal.
-// d.Metadata is needed only if the journal is corrupt.
+// d.Metadata is needed only if the journal is corrupt. The caller then calls FinishOther for each other directory.
 func Finish(fsys vfs.FS, d Dirs) error {
 	phase, err := datadir.ImportPhase(fsys, d.Data)
 	if phase != datadir.Imported && phase != datadir.Finishing {
@@ -56,7 +56,7 @@ func Finish(fsys vfs.FS, d Dirs) error {
 	if err := j.enter(datadir.Finishing); err != nil {
 		return err
 	}
-	for _, dir := range j.dirs().all() {
+	for _, dir := range (Dirs{Data: d.Data, Metadata: j.MetadataDir}).All() {
 		if dir == d.Data || importedTogether(fsys, j.dirs()) {
 			if err := removeAll(fsys, dir, datadir.OriginalName); err != nil {
 				return err
@@ -67,4 +67,13 @@ func Finish(fsys vfs.FS, d Dirs) error {
 		return err
 	}
 	return removeJournal(fsys, d.Data)
+}
+
+// FinishOther removes the originals of a secondary directory, if there are any. It needs no journal, so a directory that
+// is offline during Finish can follow later.
+func FinishOther(fsys vfs.FS, dir string) error {
+	if found, err := vfs.Exists(fsys, originals(dir)); !found {
+		return err
+	}
+	return removeAll(fsys, dir, datadir.OriginalName)
 }

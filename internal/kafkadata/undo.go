@@ -43,6 +43,9 @@ type Loss struct {
 	ClusterLoss
 	// Unlisted is why the other fields are incomplete, or nil.
 	Unlisted error
+
+	Restored []string // Kafka's directories
+	Added    []string // the directories that the node has gained since the import; the undo empties them
 }
 
 // NeedsAccept reports whether the undo may lose anything.
@@ -60,19 +63,28 @@ type UndoOptions struct {
 	ReadClusterLoss func(Dirs) (ClusterLoss, error)
 }
 
-// Undo restores Kafka's directories, also after an interrupted import or undo. It locks them itself. d.Metadata
-// defaults to the directory that was imported. The result is also valid with ErrNotAccepted.
+// Undo restores Kafka's directories, also after an interrupted import or undo. It locks them itself. d.Metadata and
+// d.Others default to the directories that the node has recorded. The result is also valid with ErrNotAccepted.
 func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 	phase, err := datadir.ImportPhase(fsys, d.Data)
 	if err != nil {
 		return lost, err
 	}
 	restored := datadir.IsKafka(fsys, d.Data)
+	if meta, err := datadir.LoadMeta(fsys, d.Data); err == nil && meta.Secondary() {
+		return lost, fmt.Errorf("%s is not the node's metadata directory; pass that directory, or the node's configuration", d.Data)
+	}
 	if !restored && (phase == datadir.NoImport || phase == datadir.Finishing) {
 		return lost, fmt.Errorf("%s has no import to undo: it was not imported from Kafka, or 'kafka finish' has removed the originals; "+
 			"check --data-dir, or use 'chronik-server kafka export'", d.Data)
 	}
+	// Without Kafka's meta.properties, the originals are needed. With it, they exist only if an operator copied that file.
+	kept, err := vfs.Exists(fsys, originals(d.Data))
+	if err != nil {
+		return lost, err
+	}
 	var j *journal
+	needed, locked := phase != datadir.NoImport && (kept || !restored), d
 	if phase != datadir.NoImport {
 		if j, err = loadJournal(fsys, d.Data, phase); errors.Is(err, errCorruptJournal) {
 			j, err = rebuildJournal(fsys, d, phase)
@@ -80,12 +92,16 @@ func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 		if err != nil {
 			return lost, err
 		}
-		if j.MetadataDir != "" && len(d.all()) > 1 {
+		if j.MetadataDir != "" && d.Separate() {
 			j.MetadataDir = d.Metadata
 		}
-		d = j.dirs()
+		if err := j.findAll(d.Others); err != nil && needed {
+			return lost, err
+		}
+		d, locked = j.dirs(), j.dirs()
+		locked.Others = append(locked.Others, j.added...)
 	}
-	lock, err := Lock(fsys, d)
+	lock, err := Lock(fsys, locked)
 	if err != nil {
 		return lost, err
 	}
@@ -93,10 +109,7 @@ func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 	if now, err := datadir.ImportPhase(fsys, d.Data); now != phase || err != nil {
 		return lost, cmp.Or[error](err, lockedError(d.Data))
 	}
-	// Without Kafka's meta.properties, the originals are needed. With it, they exist only if an operator copied that file.
-	if kept, err := vfs.Exists(fsys, originals(d.Data)); err != nil {
-		return lost, err
-	} else if j != nil && (kept || !restored) {
+	if needed {
 		if lost, err = j.undo(o); err != nil {
 			return lost, err
 		}
@@ -104,8 +117,15 @@ func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 	if o.DryRun {
 		return lost, nil
 	}
-	err = removeAll(fsys, d.Data, ".pid", "disk-probe.tmp", linkProbeName, metaName+".tmp", string(datadir.Moving)+".tmp", string(datadir.Converting)+".tmp")
+	for _, dir := range d.Chronik() {
+		err = cmp.Or(err, ignoreMissing(removeScraps(fsys, dir)))
+	}
 	return lost, cmp.Or(err, removeJournal(fsys, d.Data))
+}
+
+// removeScraps removes the temporary files that an interrupted process may have left.
+func removeScraps(fsys vfs.FS, dir string) error {
+	return removeAll(fsys, dir, ".pid", "disk-probe.tmp", linkProbeName, metaName+".tmp", string(datadir.Moving)+".tmp", string(datadir.Converting)+".tmp")
 }
 
 func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
@@ -115,6 +135,7 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 	if j.phase == datadir.Imported {
 		lost = j.loss(o)
 	}
+	lost.Restored, lost.Added = j.dirs().All(), j.added
 	switch {
 	case o.DryRun:
 		return lost, nil
@@ -128,7 +149,7 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 		if err := j.enter(datadir.Discarding); err != nil {
 			return lost, err
 		}
-		if err := j.discard(); err != nil {
+		if err := j.discardAll(); err != nil {
 			return lost, err
 		}
 	}
@@ -143,6 +164,24 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 	return lost, j.restore()
 }
 
+// discardAll removes Chronik's files. An added directory loses its identity last, so that a repetition finds it.
+func (j *journal) discardAll() error {
+	for _, dir := range slices.Concat(j.dirs().Chronik(), j.added) {
+		if err := discard(j.fs, dir); err != nil {
+			return err
+		}
+	}
+	for _, dir := range j.added {
+		if err := removeScraps(j.fs, dir); err != nil {
+			return err
+		}
+		if err := removeAll(j.fs, dir, metaName); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // allMoved reports whether all of Kafka's files are in kafka.original.
 func (j *journal) allMoved() bool { return j.phase != datadir.Moving && j.phase != datadir.Restoring }
 
@@ -152,14 +191,15 @@ func (j *journal) checkOriginals() error {
 		return nil
 	}
 	const remedy = "mount or restore it, or use 'chronik-server kafka export'"
-	for i, dir := range j.dirs().all() {
+	for i, dir := range j.dirs().All() {
 		if p, _ := vfs.ReadFile(j.fs, filepath.Join(originals(dir), metaName)); !bytes.Equal(p, j.Identities[i]) {
 			return fmt.Errorf("%s is missing, unreadable, or belongs to another node; %s", originals(dir), remedy)
 		}
 	}
 	needed := []string{metadataLogDir(j.fs, j.dirs())}
-	for name := range j.Logs {
-		needed = append(needed, filepath.Join(originals(j.dir), name))
+	homes := j.dirs().Chronik()
+	for name, l := range j.Logs {
+		needed = append(needed, filepath.Join(originals(homes[l.Dir]), cmp.Or(l.Future, name)))
 	}
 	for _, dir := range needed {
 		if _, err := j.fs.Stat(dir); err != nil {
@@ -184,10 +224,7 @@ func (j *journal) compareLogs(lost *Loss) error {
 	if j.rebuilt {
 		return errCorruptJournal
 	}
-	if err := storage.ReplayWAL(j.fs, j.dir); err != nil {
-		return err
-	}
-	extents, err := storage.ReadExtents(j.fs, j.dir)
+	extents, err := j.readExtents()
 	for _, e := range extents {
 		first := int64(0)
 		if imported := j.Logs[e.ID.String()]; imported.TopicID == kraft.UUID(e.ID.TopicID).String() {
@@ -206,9 +243,33 @@ func (j *journal) compareLogs(lost *Loss) error {
 	return err
 }
 
-// restore moves the originals back, and only then admits Kafka.
+// readExtents lists the logs of all directories in name order. Of two copies, which a move can leave, it keeps the longer.
+func (j *journal) readExtents() (all []storage.Extent, err error) {
+	for _, dir := range slices.Concat(j.dirs().Chronik(), j.added) {
+		if err := storage.ReplayWAL(j.fs, dir); err != nil {
+			return nil, err
+		}
+		extents, err := storage.ReadExtents(j.fs, dir)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, extents...)
+	}
+	slices.SortFunc(all, func(a, b storage.Extent) int {
+		return cmp.Or(cmp.Compare(a.ID.String(), b.ID.String()), cmp.Compare(b.End, a.End))
+	})
+	if len(j.missing) > 0 {
+		err = fmt.Errorf("the data directory %s, which was added after the import, is missing", j.missing[0])
+	}
+	return slices.CompactFunc(all, func(a, b storage.Extent) bool { return a.ID == b.ID }), err
+}
+
+// restore moves the originals back, and only then admits Kafka, to the directory with the journal last.
 func (j *journal) restore() error {
-	for _, dir := range j.dirs().all() {
+	if err := removeAll(j.fs, j.dir, datadir.MembersName, datadir.MembersName+".tmp"); err != nil {
+		return err
+	}
+	for _, dir := range j.dirs().All() {
 		entries, err := j.fs.ReadDir(originals(dir))
 		if err == nil {
 			entries = slices.DeleteFunc(entries, func(e vfs.FileInfo) bool { return e.Name == metaName || e.Name == metaName+".tmp" })
@@ -223,7 +284,7 @@ func (j *journal) restore() error {
 			return err
 		}
 	}
-	for i, dir := range slices.Backward(j.dirs().all()) {
+	for i, dir := range slices.Backward(j.dirs().All()) {
 		if err := vfs.ReplaceFileDurable(j.fs, filepath.Join(dir, metaName), j.Identities[i]); err != nil {
 			return err
 		}

@@ -186,12 +186,13 @@ func (f *fixture) atEveryStep(operation, verify func(*fixture)) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for step, interrupted := 0, true; interrupted && !f.Failed(); step++ {
 		f.Run(fmt.Sprint("step ", step), func(t *testing.T) {
-			disk := f.fs.(*vfstest.Mem).CrashClone(rng)
+			cutPower := func(m *vfstest.Mem) *vfstest.Mem { return m.CrashClone(rng) }
+			disk := eachDisk(f.fs, cutPower)
 			faults := vfstest.NewFaults(disk)
 			cut := faults.Inject(vfstest.Rule{Ops: changes, After: step, Err: vfstest.ErrCrashed})
 			operation(&fixture{T: t, fs: faults, dirs: f.dirs})
 			interrupted = cut.Fired() > 0
-			for _, outcome := range []*vfstest.Mem{disk.CrashClone(rng), disk.CrashClone(rng), disk.CrashClone(rng), disk.Kill()} {
+			for _, outcome := range []vfs.FS{eachDisk(disk, cutPower), eachDisk(disk, cutPower), eachDisk(disk, cutPower), eachDisk(disk, (*vfstest.Mem).Kill)} {
 				verify(&fixture{T: t, fs: outcome, dirs: f.dirs})
 			}
 		})
@@ -327,7 +328,7 @@ func TestCorruptJournal(t *testing.T) {
 	})
 
 	f.ok(Finish(f.fs, f.dirs))
-	for _, dir := range f.dirs.all() {
+	for _, dir := range f.dirs.All() {
 		if must(vfs.Exists(f.fs, originals(dir))) {
 			t.Errorf("the originals remain in %s", dir)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -18,7 +19,7 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	if !n.cfg.KafkaImport {
 		return nil
 	}
-	dirs := seed.Dirs(n.cfg)
+	dirs := seed.DirsAt(n.cfg, n.layout.Metadata)
 	if state, err := kafkadata.Detect(n.env.FS, dirs); err != nil || state != kafkadata.Kafka && state != kafkadata.Importing {
 		return err
 	}
@@ -43,6 +44,9 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	}
 	if errors.Is(err, context.Canceled) {
 		return errors.New("the import was interrupted; start the node again to resume it")
+	}
+	if err == nil {
+		n.layout, err = datadir.Survey(n.env.FS, n.cfg.MetadataDir, n.cfg.LogDirs, n.cfg.DiskStallTimeout)
 	}
 	return err
 }
@@ -81,11 +85,12 @@ func (n *Node) proposeKafkaMetadata(o *cluster.Options) (*clusterv1.KafkaData, e
 	} else if err != nil {
 		return nil, err
 	}
-	log, err := kafkadata.ReadMetadata(n.dir.fs, seed.Dirs(n.cfg))
+	dirs := seed.DirsAt(n.cfg, n.dir.path)
+	log, err := kafkadata.ReadMetadata(n.dir.fs, dirs)
 	if err != nil {
 		return nil, err
 	}
-	proposal, err := seed.Propose(n.dir.fs, n.cfg, log)
+	proposal, err := seed.Propose(n.dir.fs, n.cfg, dirs, log)
 	if err != nil {
 		return nil, err
 	}

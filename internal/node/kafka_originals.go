@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // originalsCheck is the interval at which Kafka's files are measured, or their removal is retried.
@@ -22,6 +25,7 @@ const originalsCheck = time.Minute
 type kafkaOriginals struct {
 	node        int32
 	dir         *dataDirectory
+	set         *storage.Directories
 	metadataDir string
 	log         *slog.Logger
 
@@ -31,7 +35,7 @@ type kafkaOriginals struct {
 }
 
 func (n *Node) newKafkaOriginals() *kafkaOriginals {
-	return &kafkaOriginals{node: n.cfg.NodeID, dir: n.dir, metadataDir: n.cfg.MetadataLogDir, log: n.log, wake: make(chan struct{}, 1)}
+	return &kafkaOriginals{node: n.cfg.NodeID, dir: n.dir, set: n.storage, metadataDir: n.cfg.MetadataLogDir, log: n.log, wake: make(chan struct{}, 1)}
 }
 
 // OnImage implements metadata.Subscriber.
@@ -51,6 +55,9 @@ func (k *kafkaOriginals) Run(ctx context.Context) error {
 		} else {
 			k.warning.Store(nil)
 		}
+		if k.finished.Load() && k.set.Several() { // a directory may return with its originals
+			again = time.After(originalsCheck)
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -65,7 +72,7 @@ func (k *kafkaOriginals) check() string {
 	_, err := kafkadata.LoadOrigin(k.dir.fs, k.dir.path)
 	present := !errors.Is(err, fs.ErrNotExist)
 	if k.finished.Load() {
-		if err := kafkadata.Finish(k.dir.fs, kafkadata.Dirs{Data: k.dir.path, Metadata: k.metadataDir}); err != nil {
+		if err := k.finish(); err != nil {
 			return fmt.Sprintf("node %d cannot remove Kafka's original files, and retries every minute: %v", k.node, err)
 		}
 		if present {
@@ -77,11 +84,31 @@ func (k *kafkaOriginals) check() string {
 		return ""
 	}
 	space, err := kafkadata.OriginalSpace(k.dir.fs, k.dir.path)
+	for _, d := range k.secondaries() {
+		more, failure := kafkadata.OriginalSpace(d.FS(), d.Path())
+		space.Total, space.Held, err = space.Total+more.Total, space.Held+more.Held, cmp.Or(err, failure)
+	}
 	if err != nil {
 		return fmt.Sprintf("node %d cannot measure Kafka's original files: %v", k.node, err)
 	}
 	return fmt.Sprintf("node %d keeps %s of Kafka's original files, which retention cannot free, and needs %s of them only for an undo; "+
 		"remove them with 'chronik-server kafka finish'", k.node, text.FormatBytes(space.Total), text.FormatBytes(space.Held))
+}
+
+func (k *kafkaOriginals) finish() error {
+	if err := kafkadata.Finish(k.dir.fs, kafkadata.Dirs{Data: k.dir.path, Metadata: k.metadataDir}); err != nil {
+		return err
+	}
+	var errs []error
+	for _, d := range k.secondaries() {
+		errs = append(errs, kafkadata.FinishOther(d.FS(), d.Path()))
+	}
+	return cmp.Or(errs...)
+}
+
+// secondaries returns the online directories other than the metadata directory.
+func (k *kafkaOriginals) secondaries() []*storage.Directory {
+	return slices.DeleteFunc(slices.Clone(k.set.All()), func(d *storage.Directory) bool { return d.ID() == k.dir.id || d.Err() != nil })
 }
 
 // Problems implements problem.Source.

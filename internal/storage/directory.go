@@ -258,6 +258,9 @@ func (d *Directory) Log(topic string, partition int32) *Log {
 // Path returns the data directory.
 func (d *Directory) Path() string { return d.path }
 
+// FS returns the directory's file system, whose calls fail once the directory is offline.
+func (d *Directory) FS() vfs.FS { return d.fs }
+
 // ID returns the directory's ID.
 func (d *Directory) ID() [16]byte { return d.id }
 

@@ -31,6 +31,11 @@ type MoveID struct {
 // MoveID returns the ID of the log's moves.
 func (id LogID) MoveID() MoveID { return MoveID{id.TopicID, id.Partition} }
 
+// MoveName returns the name of the log's staging directory.
+func (id LogID) MoveName() string {
+	return removedPrefix(id, moveDirSuffix+tmpSuffix) + "." + hex.EncodeToString(id.TopicID[:]) + moveDirSuffix
+}
+
 // parseMoveName returns the ID in the name of a staging directory.
 func parseMoveName(name string) (id MoveID, ok bool) {
 	head, ok := strings.CutSuffix(name, moveDirSuffix)
@@ -64,8 +69,7 @@ type Move struct {
 
 // BeginMove durably records that a log is to move into the directory.
 func (d *Directory) BeginMove(id LogID) (*Move, error) {
-	name := removedPrefix(id, moveDirSuffix+tmpSuffix) + "." + hex.EncodeToString(id.TopicID[:]) + moveDirSuffix
-	m := &Move{ID: id.MoveID(), to: d, path: filepath.Join(d.path, name)}
+	m := &Move{ID: id.MoveID(), to: d, path: filepath.Join(d.path, id.MoveName())}
 	err := d.fs.Mkdir(m.path)
 	if err == nil || errors.Is(err, fs.ErrExist) {
 		err = d.fs.SyncDir(d.path)

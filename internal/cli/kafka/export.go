@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
+	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/raftstore"
 	"github.com/chronik-stream/chronik/internal/registry/confluent"
@@ -85,7 +87,11 @@ func hasDynamicQuorum(cfg *config.Config) bool {
 }
 
 func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
-	dirs := kafkadata.Dirs{Data: cfg.DataDir, Metadata: cfg.MetadataLogDir}
+	dirs, err := seed.Dirs(e.fs, cfg)
+	if err != nil {
+		return err
+	}
+	dirs = seed.DirsAt(cfg, export.Home(e.fs, dirs))
 	lock, err := kafkadata.Lock(e.fs, dirs)
 	if err != nil {
 		return err
@@ -107,7 +113,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), export.StaticSettings(cfg, snapshot))
+	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), export.StaticSettings(cfg, snapshot), node.CheckPaths(cfg))
 	blocked := export.Blocked(findings)
 	if err := cmp.Or(printFindings(e.Globals, findings, exportResult{blocked == nil, findings}, e.format), blocked); err != nil {
 		return err
@@ -123,17 +129,17 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 		return err
 	}
 	if !e.yes {
-		if err := e.Confirm(ctx, fmt.Sprintf("Node %d cannot rejoin the Chronik cluster afterward. Convert %s?", node.ID, dirs.Data)); err != nil {
+		if err := e.Confirm(ctx, fmt.Sprintf("Node %d cannot rejoin the Chronik cluster afterward. Convert %s?", node.ID, strings.Join(dirs.Chronik(), " and "))); err != nil {
 			return err
 		}
 	}
 	// An interrupted run may also have left files of root.
-	err = errors.Join(node.Convert(ctx, snapshot), vfs.KeepOwner(dirs.Data, time.Time{}))
+	err = errors.Join(node.Convert(ctx, snapshot), keepOwners(dirs.Chronik(), time.Time{}))
 	if err == nil && dirs.Separate() {
 		err = vfs.KeepOwner(dirs.Metadata, time.Time{})
 	}
 	if err == nil {
-		_, err = fmt.Fprintf(e.Err, "exported; when all nodes are, start Kafka 4.4 here with node.id=%d and log.dirs=%s\n", node.ID, dirs.Data)
+		_, err = fmt.Fprintf(e.Err, "exported; when all nodes are, start Kafka 4.4 here with node.id=%d and log.dirs=%s\n", node.ID, strings.Join(cfg.LogDirs, ","))
 	}
 	return err
 }

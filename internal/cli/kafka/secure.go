@@ -57,7 +57,11 @@ func secure(g *command.Globals, loaded *kafkaconf.Salvaged, dir string) error {
 			"specify Kafka's configuration with --config or --kafka-env")
 	}
 	if !cert.IsCopy(dir, cfg.NodeID) {
-		log, err := kafkadata.ReadMetadata(vfs.OS{}, seed.Dirs(cfg))
+		dirs, err := seed.Dirs(vfs.OS{}, cfg)
+		if err != nil {
+			return err
+		}
+		log, err := kafkadata.ReadMetadata(vfs.OS{}, dirs)
 		if err != nil {
 			return fmt.Errorf("read the nodes from Kafka's metadata log: %w; run 'chronik-server kafka check'", err)
 		}

@@ -3,6 +3,7 @@ package kafka
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -57,7 +58,11 @@ func undoCommand(g *command.Globals) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return undo(g, seed.Dirs(cfg), options, format)
+		dirs, err := seed.Dirs(vfs.OS{}, cfg)
+		if err != nil {
+			return err
+		}
+		return undo(g, dirs, options, format)
 	}
 	return cmd
 }
@@ -69,8 +74,11 @@ func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions
 		return err
 	}
 	result := describeLoss(lost, err == nil && !options.DryRun)
-	if err := errors.Join(vfs.KeepOwner(dirs.Data, began), result.Print(g.Out, format)); err != nil {
+	if err := errors.Join(keepOwners(slices.Concat(lost.Restored, lost.Added), began), result.Print(g.Out, format)); err != nil {
 		return err
+	}
+	for _, dir := range lost.Added {
+		fmt.Fprintln(g.Err, dir, "was added after the import, so the undo empties it; remove it from log.dirs, or format it with kafka-storage.sh")
 	}
 	outcome := "is as Kafka left it; undo the import on all other nodes before you start Kafka"
 	switch {
@@ -86,6 +94,13 @@ func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions
 		outcome = "can be restored without a loss"
 	}
 	_, err = fmt.Fprintln(g.Err, dirs.Data, outcome)
+	return err
+}
+
+func keepOwners(dirs []string, since time.Time) (err error) {
+	for _, dir := range dirs {
+		err = errors.Join(err, vfs.KeepOwner(dir, since))
+	}
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -47,7 +48,11 @@ func Translator(host Host) config.Translator {
 func (s *Set) Translate() ([]config.Note, config.Errors) {
 	s.translateNodeID()
 	s.translateLogDirs()
-	s.fromKafka = s.host.FromKafka != nil && s.Text("data.dir") != "" && s.host.FromKafka(s.Text("data.dir"))
+	// Any directory may be the imported one. They are read only if it matters, because a disk may have stalled.
+	dirs := append([]string{s.Text("metadata.log.dir"), s.Text("data.dir")}, config.Items(s.Text("log.dirs"))...)
+	s.fromKafka = sync.OnceValue(func() bool {
+		return s.host.FromKafka != nil && slices.ContainsFunc(dirs, func(dir string) bool { return dir != "" && s.host.FromKafka(dir) })
+	})
 	s.translateRenamed()
 	s.raiseToMinimums()
 	s.translateHostAndPort()
@@ -68,7 +73,7 @@ func (s *Set) translateNodeID() {
 	case broker.Text == "-1":
 		s.Ignore("broker.id", "Ids are not generated; node.id applies")
 	case s.Has("broker.id") && broker.Text != node.Text && broker.Origin.Kind == node.Origin.Kind && !s.isOwn(node):
-		s.Reject("broker.id", "differs from node.id ("+node.Origin.Place+")", "add that directory to the list, or remove one of the two settings")
+		s.Reject("broker.id", "differs from node.id ("+node.Origin.Place+")", "remove one of them")
 	default:
 		s.rename("broker.id", "node.id")
 	}
@@ -87,7 +92,7 @@ func (s *Set) translateLogDirs() {
 				s.rename(name, "log.dirs")
 			}
 		case s.isOwn(in) && len(dirs) > 1 && s.outranked("data.dir", in):
-			s.Reject(name, "conflicts with data.dir ("+s.inputs["data.dir"].Origin.Place+")", "remove one of them")
+			s.Reject(name, "conflicts with data.dir ("+s.inputs["data.dir"].Origin.Place+")", "add that directory to the list, or remove one of the two settings")
 		case s.isOwn(s.inputs["data.dir"]) && s.outranked("data.dir", in), in.Missing != nil:
 			s.rename(name, "data.dir")
 		case len(dirs) == 0:

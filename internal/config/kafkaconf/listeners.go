@@ -126,7 +126,7 @@ func (s *Set) dropAbsentListeners() {
 		listener, property, _ := strings.Cut(rest, ".")
 		listener = strings.ToUpper(listener)
 		_, declared := config.ProtocolOf(s.Text(protocolMap), listener)
-		misspelled := !declared && !s.fromKafka && strings.HasSuffix(property, "ssl.client.auth") // another listener may lack mutual TLS
+		misspelled := !declared && strings.HasSuffix(property, "ssl.client.auth") && !s.fromKafka() // another listener may lack mutual TLS
 		if scoped && absent(listener) && !misspelled && !s.isOwn(s.inputs[name]) {
 			s.Ignore(name, "This node has no such client listener")
 		}

@@ -55,7 +55,7 @@ const SecureAdvice = "on one node, run 'chronik-server kafka secure --dir DIR' w
 
 func (s *Set) raftHint() string {
 	const plaintext = "RAFT:PLAINTEXT to accept an unprotected port on a private network"
-	if s.fromKafka {
+	if s.fromKafka() {
 		return SecureAdvice + "; or, on all nodes, extend this map with " + plaintext
 	}
 	return "on all nodes, add RAFT:SSL to this map for mutual TLS (see docs/operations/security.md), or " + plaintext

@@ -15,7 +15,7 @@ type Set struct {
 	inputs    config.Inputs
 	providers map[string]string // the built-in config provider for each declared name
 	mounts    map[string]mount  // the replacement of each declared Kubernetes provider
-	fromKafka bool              // see Host.FromKafka; known once the data directory is
+	fromKafka func() bool       // see Host.FromKafka; set once the data directories are known
 	lenient   leniency
 	notes     []config.Note
 	noteAt    map[config.Origin]int // indexes notes

@@ -127,7 +127,7 @@ func (s *Set) dropUnknown(name string, known []string) {
 	in := s.inputs[name]
 	isFragment := !strings.Contains(name, ".") && strings.Trim(in.Text, "=") == ""
 	malformed := !wellFormed.MatchString(name) || isFragment // it may be part of a secret, so messages omit it
-	if malformed && s.fromKafka {
+	if malformed && s.fromKafka() {
 		s.Ignore(name, "It is not of the form name=value, and Kafka ignores it too")
 		s.hideName(in.Origin)
 		return
@@ -156,7 +156,7 @@ func (s *Set) dropUnknown(name string, known []string) {
 	switch {
 	case !critical.MatchString(name) && !critical.MatchString(near):
 		s.Ignore(name, "Unknown property; "+hint)
-	case s.fromKafka:
+	case s.fromKafka():
 		s.Ignore(name, "Unknown property that may be meant for security or durability, but Kafka ignores it too; "+hint)
 	default:
 		s.Reject(name, "unknown property that may affect security or durability", hint)

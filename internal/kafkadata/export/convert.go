@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -30,10 +32,11 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 	n.Position = s.Source // a repetition must not install an older snapshot
 	for _, step := range []func() error{
 		func() error { return n.WithReserve(n.begin) },
-		n.removeOwnFiles,
+		n.guardMetadataDir,
+		func() error { return n.eachDir(n.removeOwnFiles) },
 		func() error { return n.convertLogs(ctx) },
 		func() error { return n.writeSchemas(s.Image) },
-		n.writeCheckpoints,
+		func() error { return n.eachDir(n.writeCheckpoints) },
 		func() error { return n.writeMetadataLog(s) },
 		n.commit,
 	} {
@@ -73,12 +76,33 @@ func (n *Node) begin() error {
 	return datadir.MarkExporting(n.fs, n.dirs.Data)
 }
 
+// guardMetadataDir keeps Kafka from starting on a separate metadata directory. With several log directories, it would
+// treat the unconverted ones as offline.
+func (n *Node) guardMetadataDir() error {
+	if !n.dirs.Separate() || len(n.Others) == 0 {
+		return nil
+	}
+	if err := n.fs.RemoveAll(filepath.Join(n.dirs.Metadata, metaName)); err != nil {
+		return err
+	}
+	return n.fs.SyncDir(n.dirs.Metadata)
+}
+
+func (n *Node) eachDir(do func(dir string) error) error {
+	for _, dir := range n.dirs.Chronik() {
+		if err := do(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // removeOwnFiles also frees the reserve, so that the other steps fit on a full disk.
-func (n *Node) removeOwnFiles() error {
-	entries, err := n.fs.ReadDir(n.dirs.Data)
+func (n *Node) removeOwnFiles(dir string) error {
+	entries, err := n.fs.ReadDir(dir)
 	for _, e := range entries {
-		if ownFile.MatchString(e.Name) || e.Name == metadataTopic+"-0" {
-			err = cmp.Or(err, n.fs.RemoveAll(n.path(e.Name)))
+		if ownFile.MatchString(e.Name) || storage.IsMove(e.Name) || e.Name == metadataTopic+"-0" || e.Name == datadir.OriginalName {
+			err = cmp.Or(err, n.fs.RemoveAll(filepath.Join(dir, e.Name)))
 		}
 	}
 	return err
@@ -91,31 +115,32 @@ func (n *Node) convertLogs(ctx context.Context) error {
 		g.Go(func() error {
 			err := ctx.Err()
 			if err == nil && l.ID.Topic == metadata.ShareGroupStateTopic {
-				err = resetStateEpochs(n.fs, n.path(l.ID.String()))
+				err = resetStateEpochs(n.fs, n.logPath(l.ID))
 			}
 			if err != nil {
 				return err
 			}
-			return l.Export(n.fs, n.dirs.Data)
+			return l.Export(n.fs, n.home(l.ID))
 		})
 	}
 	return g.Wait()
 }
 
-func (n *Node) writeCheckpoints() error {
+func (n *Node) writeCheckpoints(dir string) error {
+	logs := n.logsIn(dir)
 	write := func(name string, offset func(storage.ClosedLog) int64) error {
-		p := fmt.Appendf(nil, "0\n%d\n", len(n.Logs))
-		for _, l := range n.Logs {
+		p := fmt.Appendf(nil, "0\n%d\n", len(logs))
+		for _, l := range logs {
 			p = fmt.Appendf(p, "%s %d %d\n", l.ID.Topic, l.ID.Partition, offset(l))
 		}
-		return vfs.ReplaceFile(n.fs, n.path(name+"-offset-checkpoint"), p)
+		return vfs.ReplaceFile(n.fs, filepath.Join(dir, name+"-offset-checkpoint"), p)
 	}
 	return cmp.Or(
 		write("log-start", func(l storage.ClosedLog) int64 { return l.Start }),
 		write("recovery-point", func(l storage.ClosedLog) int64 { return l.End }),
 		write("replication", func(l storage.ClosedLog) int64 { return l.HighWatermark }),
 		write("cleaner", func(l storage.ClosedLog) int64 { return l.CleanPoint }),
-		vfs.ReplaceFileDurable(n.fs, n.path(".kafka_cleanshutdown"), fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, n.BrokerEpoch)),
+		vfs.ReplaceFileDurable(n.fs, filepath.Join(dir, ".kafka_cleanshutdown"), fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, n.BrokerEpoch)),
 	)
 }
 
@@ -129,13 +154,31 @@ func (n *Node) writeMetadataLog(s *Snapshot) error {
 	return s.install(n.fs, n.metadataLog())
 }
 
-// commit writes Kafka's identity, to the data directory last. The metadata directory gets the directory ID, by which a
-// dynamic quorum knows the voter. Kafka generates an ID for a separate data directory.
+// commit writes Kafka's identities. The metadata directory gets the directory ID, by which a dynamic quorum knows the
+// voter. Kafka generates an ID for a separate data directory. The last write admits Kafka, which needs its metadata
+// directory and one log directory.
 func (n *Node) commit() error {
 	identity := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\n", n.ID, n.Position.ClusterID)
-	err := vfs.ReplaceFileDurable(n.fs, filepath.Join(n.dirs.Metadata, metaName), fmt.Appendf(nil, "%sdirectory.id=%s\n", identity, n.Directory))
-	if err != nil || !n.dirs.Separate() {
-		return err
+	dirs, ids := slices.Clone(n.dirs.Others), map[string]kraft.UUID{n.dirs.Metadata: n.Directory}
+	for i, other := range n.Others {
+		ids[dirs[i]] = other.ID
 	}
-	return vfs.ReplaceFileDurable(n.fs, n.path(metaName), []byte(identity))
+	switch {
+	case !n.dirs.Separate():
+		dirs = append(dirs, n.dirs.Data)
+	case len(n.Others) == 0:
+		dirs = append(dirs, n.dirs.Metadata, n.dirs.Data)
+	default:
+		dirs = append(dirs, n.dirs.Data, n.dirs.Metadata)
+	}
+	for _, dir := range dirs {
+		content := []byte(identity)
+		if id, ok := ids[dir]; ok {
+			content = fmt.Appendf(content, "directory.id=%s\n", id)
+		}
+		if err := vfs.ReplaceFileDurable(n.fs, filepath.Join(dir, metaName), content); err != nil {
+			return err
+		}
+	}
+	return nil
 }

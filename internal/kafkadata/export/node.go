@@ -33,7 +33,7 @@ var (
 	// ownFile matches what only Chronik uses in a data directory, and deleted logs. The open suffixes exclude "-", so
 	// that they cannot match the log of a topic such as "shared.wallet".
 	ownFile = regexp.MustCompile(`^(__raft_metadata-0[^-]*|\.pid|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|` +
-		`shared\.wal[^-]*|(purge|import)-offset-checkpoint|remote-cache|object-store\.json|confluent-schemas\.tsv|` +
+		`shared\.wal[^-]*|(purge|import)-offset-checkpoint|remote-cache|object-store\.json|confluent-schemas\.tsv|log-directories|` +
 		`.*-\d+\.[0-9a-f]{32}-delete)(\.tmp)?$`)
 	// strayLog matches the directories that both brokers set aside.
 	strayLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-stray$`)
@@ -46,14 +46,16 @@ type Node struct {
 	BrokerEpoch int64 // at the shutdown
 	Position    Position
 	Logs        []storage.ClosedLog
-	Checksum    uint32 // of the other fields
+	Others      []Secondary `json:",omitempty"`
+	Checksum    uint32      // of the other fields
 	// Metadata is nil if an earlier export has started to convert the directory.
 	Metadata *Metadata `json:"-"`
 	// EncodeSchemas returns the content of the file of schemas. The caller of Open sets it.
 	EncodeSchemas SchemaEncoder `json:"-"`
 
-	fs   vfs.FS
-	dirs kafkadata.Dirs // both are set, and equal if they are the same directory
+	fs    vfs.FS
+	dirs  kafkadata.Dirs    // Data and Metadata are set, and may be equal
+	homes map[string]string // the paths of the secondary directories, by the names of their logs
 }
 
 // Open reads the directories of a node, and changes nothing. The caller holds kafkadata.Lock. readMetadata reads the
@@ -65,20 +67,26 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 	n := &Node{fs: fsys, dirs: dirs}
 	meta, err := datadir.LoadMeta(fsys, dirs.Data)
 	if errors.Is(err, datadir.ErrExporting) {
-		return n, n.loadManifest()
+		if err := n.loadManifest(); err != nil {
+			return nil, err
+		}
+		return n, n.locateOthers()
 	}
 	if datadir.IsKafka(fsys, dirs.Data) {
 		// Kafka adds a segment to the snapshot when it starts.
 		if files, _ := fsys.ReadDir(n.metadataLog()); len(files) != 1 || n.loadManifest() != nil {
 			return nil, fmt.Errorf("%s already belongs to Apache Kafka, so there is nothing to export", dirs.Data)
 		}
-		return n, nil
+		return n, n.locateOthers()
 	}
 	if errors.Is(err, datadir.ErrNoMeta) {
 		return nil, fmt.Errorf("%s is not the data directory of a node; pass the node's --config or --data-dir", dirs.Data)
 	}
 	if err := cmp.Or(datadir.CheckNotKafka(fsys, dirs.Data), err); err != nil {
 		return nil, err
+	}
+	if meta.Secondary() {
+		return nil, fmt.Errorf("%s is not the node's metadata directory; pass the node's --config, with all of its log.dirs", dirs.Data)
 	}
 	epoch, clean, err := datadir.LoadCleanShutdown(fsys, dirs.Data)
 	if err != nil || !clean {
@@ -94,7 +102,7 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 		return nil, fmt.Errorf("node %d has not completed its import or fork; %s", meta.NodeID, restartRemedy)
 	}
 	n.ID, n.Directory, n.BrokerEpoch, n.Position = meta.NodeID, meta.DirectoryID, epoch, n.Metadata.position()
-	return n, nil
+	return n, n.readOthers()
 }
 
 func (n *Node) path(name string) string { return filepath.Join(n.dirs.Data, name) }
@@ -144,7 +152,10 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 		n.checkLogs(&r, s.Image)
 		n.checkSchemas(&r, s.Image)
 	}
-	err := errors.Join(n.checkDataDir(&r), n.checkMetadataDir(&r))
+	err := n.checkMetadataDir(&r)
+	for _, dir := range n.dirs.Chronik() {
+		err = errors.Join(err, n.checkDataDir(&r, dir))
+	}
 	return slices.Concat(s.Findings, r.findings()), err
 }
 
@@ -159,6 +170,7 @@ func (n *Node) checkLogs(r *report, image *kraft.Image) {
 				"run Chronik for a minute, so that it rebuilds or copies the file, and shut it down cleanly; if that fails, see docs/operations/corruption.md")
 		}
 	}
+	n.checkDirectories(r, image)
 	broker := image.Brokers[n.ID]
 	outdated := n.BrokerEpoch < broker.BrokerEpoch || !slices.Contains(broker.LogDirs, n.Directory)
 	for _, name := range slices.Sorted(maps.Keys(image.TopicIDs)) {
@@ -192,12 +204,12 @@ func (n *Node) walk(topic string, p kraft.Partition, visit func(record.Record) e
 	if !slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID == id }) {
 		return false, nil
 	}
-	files, err := n.fs.ReadDir(n.path(id.String()))
+	files, err := n.fs.ReadDir(n.logPath(id))
 	for _, info := range files {
 		if filepath.Ext(info.Name) != ".log" {
 			continue
 		}
-		name := filepath.Join(n.path(id.String()), info.Name)
+		name := filepath.Join(n.logPath(id), info.Name)
 		if err := kafkadata.WalkSegment(n.fs, name, info.Size, visit); err != nil {
 			return true, fmt.Errorf("%s: %w", name, err)
 		}
@@ -205,20 +217,22 @@ func (n *Node) walk(topic string, p kraft.Partition, visit func(record.Record) e
 	return true, err
 }
 
-func (n *Node) checkDataDir(r *report) error {
+func (n *Node) checkDataDir(r *report, dir string) error {
 	logs := map[string]bool{}
-	for _, l := range n.Logs {
+	for _, l := range n.logsIn(dir) {
 		logs[l.ID.String()] = true
 	}
-	entries, err := n.fs.ReadDir(n.dirs.Data)
+	entries, err := n.fs.ReadDir(dir)
 	for _, e := range entries {
-		switch {
+		switch path := filepath.Join(dir, e.Name); {
 		case !e.IsDir || logs[e.Name] || ownFile.MatchString(e.Name) || strayLog.MatchString(e.Name):
 		case n.Metadata == nil && e.Name == metadataTopic+"-0": // of the earlier export
+		case storage.IsMove(e.Name):
+			r.add(kafkadata.Dropped, path, "an unfinished move into this directory; the log stays where it is", "")
 		case e.Name == datadir.OriginalName:
-			r.add(kafkadata.Dropped, n.path(e.Name), "the files from before the import, as with 'kafka finish'", "")
+			r.add(kafkadata.Dropped, path, "the files from before the import, as with 'kafka finish'", "")
 		default:
-			r.block(n.path(e.Name), "it is not a known log, and Kafka does not start beside other directories", "move it out of the data directory")
+			r.block(path, "it is not a known log, and Kafka does not start beside other directories", "move it out of the data directory")
 		}
 	}
 	return err
@@ -233,7 +247,7 @@ func (n *Node) checkMetadataDir(r *report) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil && !regexp.MustCompile(`(?m)^directory\.id=`+n.Directory.String()+`$`).Match(p) {
+	if err == nil && !hasDirectoryID(p, n.Directory) {
 		r.block(n.dirs.Metadata, "it belongs to another node", "set metadata.log.dir to this node's directory, or to an empty one")
 	}
 	return err

@@ -93,6 +93,8 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 				remedy = "add " + flushMessages + "=1 to server.properties"
 			}
 			t.add(kafkadata.Changed, subject, "Kafka ignores write.caching=false", remedy)
+		case name == metadata.CordonedLogDirs && t.cordonsSome(resource, values[name]): // Kafka rejects a path that is not in its log.dirs
+			t.add(kafkadata.Dropped, subject, name+"="+values[name], "set it again in Kafka")
 		case p == nil || isOwn(p):
 			t.add(kafkadata.Dropped, subject, name+", which Kafka does not have", "")
 		case unusable[name] != "":
@@ -110,6 +112,13 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.apply(kraft.Config{ResourceType: int8(kind), ResourceName: resource, Name: name, Value: &value})
 		}
 	}
+}
+
+// cordonsSome reports whether a value of cordoned.log.dirs may leave some of a broker's directories open.
+func (t *translation) cordonsSome(broker, value string) bool {
+	id, err := strconv.ParseInt(broker, 10, 32)
+	b, paths := t.from.Broker(int32(id)), config.Items(value)
+	return err == nil && b != nil && b.HasSeveralDirectories() && len(paths) > 0 && !slices.Contains(paths, "*")
 }
 
 // kafkaValue returns the equivalent of a value that only Chronik accepts.

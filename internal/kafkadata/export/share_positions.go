@@ -88,7 +88,7 @@ func (n *Node) checkSharePartition(r *report, group string, state delivery.Snaps
 // commonEnd returns where a replica diverges from the log that a state describes. final is false if the replica has no
 // records of later epochs, so that a follower may only be behind.
 func (n *Node) commonEnd(l storage.ClosedLog, state delivery.Snapshot) (end int64, final bool) {
-	p, _ := vfs.ReadFile(n.fs, filepath.Join(n.path(l.ID.String()), "leader-epoch-checkpoint")) // Check blocks on a corrupt file
+	p, _ := vfs.ReadFile(n.fs, filepath.Join(n.logPath(l.ID), "leader-epoch-checkpoint")) // Check blocks on a corrupt file
 	epochs, _ := storage.ParseEpochs(p)
 	end, _ = state.CommonEnd(func(epoch int32) (int32, int64, error) { // fails only if this function does
 		end := l.End

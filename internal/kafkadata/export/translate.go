@@ -117,13 +117,13 @@ func (t *translation) voters(ids []int32, listener string) {
 		b := cmp.Or(t.from.Broker(id), &metadata.Broker{})
 		host, portText, _ := net.SplitHostPort(b.RaftAddr)
 		port, err := strconv.ParseUint(portText, 10, 16)
-		if err != nil || len(b.Directories) == 0 {
+		if err != nil || b.Identity() == (metadata.ID{}) {
 			t.block(fmt.Sprint("voter ", id), "it has no registered Raft address for a dynamic quorum",
 				"pass --controller-listener='', and set controller.quorum.voters in Kafka")
 			continue
 		}
 		t.to.Voters = append(t.to.Voters, kraft.Voter{
-			VoterID: id, VoterDirectoryID: b.Directories[0], KRaftVersionFeature: kraft.VersionRange{MaxSupportedVersion: 1},
+			VoterID: id, VoterDirectoryID: b.Identity(), KRaftVersionFeature: kraft.VersionRange{MaxSupportedVersion: 1},
 			Endpoints: []kraft.VoterEndpoint{{Name: listener, Host: host, Port: uint16(port)}},
 		})
 		t.add(kafkadata.Translated, fmt.Sprintf("%d@%s", id, b.RaftAddr), "voters of a dynamic quorum, on the listener "+listener, "")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"path/filepath"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -15,14 +14,23 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-// Dirs returns the directories that Kafka uses with a configuration.
-func Dirs(cfg *config.Config) kafkadata.Dirs {
-	if filepath.Clean(cfg.MetadataLogDir) == filepath.Clean(cfg.DataDir) {
-		return kafkadata.Dirs{Data: cfg.DataDir}
+// Dirs returns the directories of a configuration. Their content shows which is the metadata directory.
+func Dirs(fsys vfs.FS, cfg *config.Config) (kafkadata.Dirs, error) {
+	layout, err := datadir.Survey(fsys, cfg.MetadataDir, cfg.LogDirs, cfg.DiskStallTimeout)
+	return DirsAt(cfg, layout.Metadata), err
+}
+
+// DirsAt is Dirs for a known metadata directory.
+func DirsAt(cfg *config.Config, metadataDir string) kafkadata.Dirs {
+	others := slices.DeleteFunc(slices.Clone(cfg.LogDirs), func(p string) bool { return datadir.SamePath(p, metadataDir) })
+	d := kafkadata.Dirs{Data: metadataDir, Others: others, MetadataOnly: len(others) == len(cfg.LogDirs)}
+	if !slices.ContainsFunc(d.All(), func(p string) bool { return datadir.SamePath(p, cfg.MetadataLogDir) }) {
+		d.Metadata = cfg.MetadataLogDir
 	}
-	return kafkadata.Dirs{Data: cfg.DataDir, Metadata: cfg.MetadataLogDir}
+	return d
 }
 
 // Proposal is a node's copy of Kafka's metadata, translated.
@@ -33,8 +41,8 @@ type Proposal struct {
 }
 
 // Propose translates Kafka's metadata log.
-func Propose(fsys vfs.FS, cfg *config.Config, log *kraft.Log) (*Proposal, error) {
-	state, err := kafkadata.MetadataFile(fsys, Dirs(cfg), "quorum-state")
+func Propose(fsys vfs.FS, cfg *config.Config, dirs kafkadata.Dirs, log *kraft.Log) (*Proposal, error) {
+	state, err := kafkadata.MetadataFile(fsys, dirs, "quorum-state")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read Kafka's quorum state: %w", err)
 	}
@@ -46,14 +54,18 @@ func Propose(fsys vfs.FS, cfg *config.Config, log *kraft.Log) (*Proposal, error)
 // Check is kafkadata.Check with the findings about the metadata and the settings. It also returns the translated
 // metadata, which is nil if the metadata log cannot be read.
 func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata.Depth, log *slog.Logger) (*kafkadata.Plan, *metadata.Image, error) {
+	dirs, err := Dirs(fsys, cfg)
+	if err != nil {
+		return nil, nil, err
+	}
 	plan, err := kafkadata.Check(ctx, fsys, kafkadata.Options{
-		Dirs: Dirs(cfg), NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Depth: depth, Logger: log,
+		Dirs: dirs, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Depth: depth, Logger: log,
 		Defaults: kafkadata.Defaults{MinISR: cfg.MinInsyncReplicas, UncleanElection: cfg.UncleanLeaderElection},
 	})
 	if err != nil || plan.Metadata == nil {
 		return plan, nil, err
 	}
-	proposal, err := Propose(fsys, cfg, plan.Metadata)
+	proposal, err := Propose(fsys, cfg, dirs, plan.Metadata)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -140,10 +140,6 @@ func countReplicas(image *kraft.Image) map[int32]int {
 func (t *translator) brokers() {
 	for _, id := range sortedKeys(t.replicas) {
 		from, subject := t.from.Brokers[id], fmt.Sprint("broker ", id)
-		if len(from.LogDirs) > 1 && t.replicas[id] > 0 {
-			t.block(subject, fmt.Sprintf("it has %d log directories, but a node has only one", len(from.LogDirs)),
-				"move its replicas to one directory with kafka-reassign-partitions, and restart it with only that one in log.dirs")
-		}
 		b := &metadata.Broker{ID: id, Fenced: true, Features: metadata.SupportedFeatures()}
 		if from.Rack != nil {
 			b.Rack = *from.Rack

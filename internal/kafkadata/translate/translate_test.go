@@ -47,7 +47,6 @@ func TestBlocking(t *testing.T) {
 		"ZooKeeper migration":   kraft.ZkMigrationState{ZkMigrationState: 1},
 		"newer than Kafka 4.4":  kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: 34},
 		"delegation tokens":     kraft.DelegationToken{TokenID: "secret", ExpirationTimestamp: math.MaxInt64, MaxTimestamp: math.MaxInt64},
-		"2 log directories":     kraft.RegisterBroker{BrokerID: 2, LogDirs: []kraft.UUID{{1}, {2}}},
 		"__raft_metadata":       kraft.Topic{Name: "__raft_metadata", TopicID: kraft.UUID{2}},
 		"__share_group_state":   kraft.Topic{Name: "__share_group_state", TopicID: kraft.UUID{2}},
 		"__schema_registry":     kraft.Topic{Name: "__schema_registry", TopicID: kraft.UUID{2}},

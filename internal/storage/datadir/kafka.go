@@ -16,7 +16,10 @@ var (
 )
 
 // kafkaFiles identify a Kafka log directory that has no meta.properties.
-var kafkaFiles = []string{"__cluster_metadata-0", "bootstrap.checkpoint", ".kafka_cleanshutdown", "recovery-point-offset-checkpoint"}
+var kafkaFiles = []string{KafkaMetadataLog, "bootstrap.checkpoint", ".kafka_cleanshutdown", "recovery-point-offset-checkpoint"}
+
+// KafkaMetadataLog is the subdirectory with Kafka's metadata log.
+const KafkaMetadataLog = "__cluster_metadata-0"
 
 // OriginalName is the subdirectory in which an import keeps Kafka's files.
 const OriginalName = "kafka.original"

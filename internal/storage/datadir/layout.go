@@ -49,12 +49,15 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 		return y, nil
 	}
 	var primaries, candidates []string
+	strongest := noClaim
 	for i, s := range surveyAll(fsys, paths, timeout) {
-		path := paths[i]
+		path, separate := paths[i], listed < 0 && i == 0
 		switch {
-		case s.meta == nil && (listed >= 0 || i > 0 || !s.ofKafka):
+		case separate && s.leftToKafka(len(logDirs)):
+		case s.meta == nil && s.claim > strongest:
+			candidates, strongest = slices.Insert(candidates, 0, path), s.claim
+		case s.meta == nil:
 			candidates = append(candidates, path)
-		case s.meta == nil: // an import leaves Kafka's separate metadata directory to Kafka
 		case !s.meta.Secondary():
 			primaries = append(primaries, path)
 			fallthrough
@@ -81,8 +84,42 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 
 // surveyed is the result of reading one directory.
 type surveyed struct {
-	meta    *Meta // nil if there is none, or if it cannot be read
-	ofKafka bool  // Kafka uses the directory, or did so before an import
+	meta  *Meta // nil if there is none, or if it cannot be read
+	claim claim
+}
+
+// leftToKafka reports whether a separate metadata.log.dir remains Kafka's, as it does after the import of a single log
+// directory. The import then gives it an identity without a cluster, only to keep Kafka from starting.
+func (s surveyed) leftToKafka(logDirs int) bool {
+	if s.meta != nil {
+		return s.meta.Guarded && s.meta.ClusterID == "" && s.claim != inConversion
+	}
+	return logDirs == 1 && s.claim != noClaim && s.claim != inConversion
+}
+
+// claim ranks the directories without an identity, to choose the metadata directory among them.
+type claim int
+
+const (
+	noClaim claim = iota
+	kafkaLogs
+	kafkaMetadata
+	inConversion // it has the journal of an import, or its export was interrupted
+)
+
+func survey(fsys vfs.FS, path string) surveyed {
+	meta, err := LoadMeta(fsys, path)
+	phase, _ := ImportPhase(fsys, path)
+	switch {
+	case phase != NoImport || errors.Is(err, ErrExporting):
+		return surveyed{meta, inConversion}
+	case meta != nil || !IsKafka(fsys, path):
+		return surveyed{meta, noClaim}
+	}
+	if found, _ := vfs.Exists(fsys, filepath.Join(path, KafkaMetadataLog)); found {
+		return surveyed{nil, kafkaMetadata}
+	}
+	return surveyed{nil, kafkaLogs}
 }
 
 // surveyAll reads the directories concurrently. The goroutine of a stalled disk ends when that disk responds.
@@ -93,11 +130,7 @@ func surveyAll(fsys vfs.FS, paths []string, timeout time.Duration) []surveyed {
 	}
 	results := make(chan result, len(paths))
 	for i, path := range paths {
-		go func() {
-			meta, err := LoadMeta(fsys, path)
-			imported, _ := vfs.Exists(fsys, filepath.Join(path, OriginalName))
-			results <- result{surveyed{meta, imported || IsKafka(fsys, path) || errors.Is(err, ErrExporting)}, i}
-		}()
+		go func() { results <- result{survey(fsys, path), i} }()
 	}
 	all := make([]surveyed, len(paths))
 	expired := time.NewTimer(timeout)

@@ -69,9 +69,33 @@ func TestExport(t *testing.T) {
 	c.expect(want, report)
 }
 
-// Each stage finishes the work of the previous one, and starts its own on new topics.
+// importAndUndo runs Chronik on the directories of a stopped Kafka, and restores them byte for byte.
+func (c *cluster) importAndUndo() {
+	var before []facts
+	for _, n := range c.nodes {
+		before = append(before, checksums(c.t, n.Dir))
+	}
+	c.startImport()
+	c.workload("").finish()
+	c.stop(syscall.SIGTERM)
+	for i, n := range c.nodes {
+		if logs, _ := filepath.Glob(filepath.Join(n.Dir, "data*", "kafka.original", "__consumer_offsets-*")); len(logs) == 0 ||
+			filepath.Dir(logs[0]) == filepath.Dir(logs[len(logs)-1]) {
+			c.t.Errorf("node %d has not imported logs from both directories: %v", n.ID, logs)
+		}
+		c.offline(n, "undo", "--accept")
+		if changed := before[i].differences(checksums(c.t, n.Dir)); len(changed) > 0 {
+			c.t.Errorf("undo did not restore %v", changed)
+		}
+	}
+}
+
+// Each stage finishes the work of the previous one, and starts its own on new topics. Each broker has two directories.
 func TestRoundTrip(t *testing.T) {
 	c := newCluster(t, latest, 3)
+	for _, n := range c.nodes {
+		check(t, n.Configure("log.dirs=data,data2"))
+	}
 	toChronik := func() string {
 		report := c.offline(c.nodes[0], "check")
 		c.startImport()
@@ -88,7 +112,9 @@ func TestRoundTrip(t *testing.T) {
 	c.workload(prefix).start()
 	for stage, migrate := range []func() string{toChronik, toKafka, toChronik} {
 		want := c.observe()
-		c.stop(syscall.SIGTERM)
+		if c.stop(syscall.SIGTERM); stage == 0 {
+			c.importAndUndo()
+		}
 		c.expect(want, migrate())
 		c.workload(prefix).finish()
 		prefix = fmt.Sprintf("stage%d-", stage+2)

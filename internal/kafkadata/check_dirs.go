@@ -1,0 +1,153 @@
+package kafkadata
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+// dirPlan is one of the directories that an import converts. Hard links do not cross volumes, so each log stays in its
+// directory.
+type dirPlan struct {
+	path        string
+	id          kraft.UUID        // Kafka's; zero before Kafka 3.7
+	paths       map[string]string // the current location of each of Kafka's entries
+	points      checkpoints
+	clean       bool  // Kafka closed the directory cleanly
+	brokerEpoch int64 // of that shutdown, or -1
+}
+
+func (d *dirPlan) is(id kraft.UUID) bool { return id != kraft.UUID{} && d.id == id }
+
+// subject names the directory in a finding, unless it is the only one.
+func (p *Plan) subject(d *dirPlan, subject string) string {
+	if len(p.dirs) == 1 {
+		return subject
+	}
+	return subject + " in " + d.path
+}
+
+func (p *Plan) logsIn(d *dirPlan) []*logPlan {
+	return slices.DeleteFunc(slices.Clone(p.logs), func(l *logPlan) bool { return l.home != d })
+}
+
+// offlineRemedy continues the remedy for a directory that cannot be read.
+func (d Dirs) offlineRemedy(dir string) string {
+	if !slices.Contains(d.Others, dir) {
+		return ""
+	}
+	return "; if Kafka had marked the directory offline, remove it from log.dirs"
+}
+
+// identify records Kafka's ID of a directory.
+func (p *Plan) identify(path, text string) {
+	var id kraft.UUID
+	if raw, err := base64.RawURLEncoding.DecodeString(text); err == nil {
+		copy(id[:], raw)
+	}
+	at := slices.IndexFunc(p.dirs, func(d *dirPlan) bool { return d.path == path })
+	if at < 0 {
+		return
+	}
+	if twin := slices.IndexFunc(p.dirs, func(d *dirPlan) bool { return d.is(id) }); twin >= 0 {
+		p.Findings.block(path, "it has the same directory.id as "+p.dirs[twin].path, "one is a copy of the other or a link to it, so remove one from log.dirs")
+	}
+	p.dirs[at].id = id
+}
+
+// list locates Kafka's files. As in Kafka, the shutdown was clean only if all directories have the same marker.
+func (p *Plan) list() error {
+	for _, d := range p.dirs {
+		if err := p.listDir(d); err != nil {
+			return err
+		}
+		if d != p.dirs[0] && d.paths[metadataLogName] != "" {
+			p.Findings.block(d.paths[metadataLogName], "another directory has Kafka's metadata log too", "move the copy that Kafka does not use out of its directory")
+		}
+	}
+	listed := p.dirs
+	if p.options.MetadataOnly {
+		listed = listed[1:]
+	}
+	p.Clean = !slices.ContainsFunc(listed, func(d *dirPlan) bool { return !d.clean || d.brokerEpoch != listed[0].brokerEpoch })
+	if p.Clean {
+		p.BrokerEpoch = listed[0].brokerEpoch
+	}
+	return nil
+}
+
+func (p *Plan) listDir(d *dirPlan) error {
+	var dirs []string
+	if p.phase != datadir.NoImport {
+		dirs = append(dirs, originals(d.path))
+	}
+	if p.phase != datadir.Converting {
+		dirs = append(dirs, d.path)
+	}
+	for _, dir := range dirs {
+		entries, err := brokerEntries(p.fs, dir)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			d.paths[e.Name] = filepath.Join(dir, e.Name)
+			if e.Symlink {
+				p.Findings.block(p.subject(d, e.Name), "it is a symbolic link", "replace the link with its target")
+			}
+		}
+	}
+	if d.clean = d.paths[cleanShutdownName] != ""; !d.clean {
+		return nil
+	}
+	content, err := vfs.ReadFile(p.fs, d.paths[cleanShutdownName])
+	_ = json.Unmarshal(content, &struct{ BrokerEpoch *int64 }{&d.brokerEpoch}) // empty before Kafka 3.7
+	return err
+}
+
+// assigned returns the directory of this node's replica in Kafka's metadata, or zero.
+func (p *Plan) assigned(partition kraft.Partition) kraft.UUID {
+	if i := slices.Index(partition.Replicas, p.NodeID); i >= 0 && i < len(partition.Directories) {
+		return partition.Directories[i]
+	}
+	return kraft.UUID{}
+}
+
+// has reports whether a directory has a current log with a name.
+func (p *Plan) has(name string) bool {
+	return slices.ContainsFunc(p.dirs, func(d *dirPlan) bool { return d.paths[name] != "" })
+}
+
+// checkRegistration compares the directories with those that Kafka had online. If log.dirs omitted one of those, its
+// replicas would count as lost.
+func (p *Plan) checkRegistration() error {
+	online := p.image().Brokers[p.NodeID].LogDirs
+	for _, d := range p.dirs {
+		if len(p.dirs) > 1 && len(online) > 0 && d.id != (kraft.UUID{}) && !slices.Contains(online, d.id) && (d != p.dirs[0] || !p.options.MetadataOnly) {
+			p.Findings.note(Kept, d.path, "Kafka did not have the directory online; its logs are imported, and catch up with their leaders")
+		}
+	}
+	for _, id := range online {
+		if len(online) == 1 || slices.ContainsFunc(p.dirs, func(d *dirPlan) bool { return d.is(id) }) {
+			continue
+		}
+		var absent []string
+		for _, topic := range p.image().Topics {
+			for index, partition := range topic.Partitions {
+				if name := fmt.Sprintf("%s-%d", topic.Name, index); p.assigned(partition) == id && !p.has(name) {
+					absent = append(absent, name)
+				}
+			}
+		}
+		if slices.Sort(absent); len(absent) > 0 {
+			p.Findings.block("log.dirs", fmt.Sprintf("it lacks the directory with directory.id=%s, in which Kafka has %s", id, examples(absent)),
+				"mount and list that directory; if its disk is lost, run Kafka without it first")
+		}
+	}
+	return nil
+}
