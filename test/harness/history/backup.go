@@ -35,6 +35,21 @@ type Backup struct {
 // CopyBackup copies the store as it is at one instant, as if its cluster had been lost then, and picks one of its
 // complete points from after a time. The copy thus includes the effects of unfinished uploads, expiry and sweeps.
 func (s *Store) CopyBackup(ctx context.Context, to objectstore.Store, after time.Time, rng *rand.Rand) (*Backup, error) {
+	objects := map[string][]byte{}
+	points, err := s.snapshot(ctx, after, objects)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(objects)) { // after the snapshot, because a slow copy would be an outage of the store
+		if err := objectstore.PutBytes(ctx, to, key, objects[key]); err != nil {
+			return nil, err
+		}
+	}
+	return &Backup{to, points[rng.IntN(len(points))]}, nil
+}
+
+// snapshot reads all objects, if the store has complete points from after a time, and returns those points.
+func (s *Store) snapshot(ctx context.Context, after time.Time, objects map[string][]byte) ([]metadata.BackupPoint, error) {
 	s.direct.frozen.Lock()
 	defer s.direct.frozen.Unlock()
 	clusters, err := archive.Clusters(ctx, s.direct)
@@ -50,15 +65,11 @@ func (s *Store) CopyBackup(ctx context.Context, to objectstore.Store, after time
 		if err != nil {
 			return nil, err
 		}
-		content, err := objectstore.ReadAll(ctx, s.direct, object.Key, object.Size)
-		if err == nil {
-			err = objectstore.PutBytes(ctx, to, object.Key, content)
-		}
-		if err != nil {
+		if objects[object.Key], err = objectstore.ReadAll(ctx, s.direct, object.Key, object.Size); err != nil {
 			return nil, err
 		}
 	}
-	return &Backup{to, points[rng.IntN(len(points))]}, nil
+	return points, nil
 }
 
 // Time returns the time of the point.
