@@ -169,7 +169,8 @@ func (e election) leader(p *metadata.Partition) (leader int32, unclean bool) {
 	}
 	members := slices.Concat(p.ISR, p.ELR)
 	if available := without(inOrder(p.Replicas, members), func(b int32) bool { return !e.mayLead(p, b) }); len(available) > 0 {
-		return e.electComplete(p, available, len(members)-len(available))
+		offline := without(members, func(b int32) bool { return !e.offline(p, b) || !e.broker(b).Active() || e.absent[b] })
+		return e.electComplete(p, available, offline, len(members)-len(available)-len(offline))
 	}
 	if len(members) == 0 && len(p.LastKnownELR) == 1 && e.mayLead(p, p.LastKnownELR[0]) {
 		return e.electLongest(p, p.LastKnownELR)
@@ -199,17 +200,18 @@ func (e election) leaderDeposed(p *metadata.Partition) bool {
 }
 
 // electComplete elects a member of the ISR or ELR that has all records. available lists the members that may
-// lead, and down counts the others. If there is only one member, or e.logEnds is nil, it elects available[0].
+// lead, offline those whose brokers can report that their directories have failed, and down counts the others. If
+// there is only one member, or e.logEnds is nil, it elects available[0].
 //
 // Otherwise it returns no leader while the log ends are pending; with e.unclean, it does not wait for members
 // that are down. It then elects the best available member (see better), uncleanly unless Inquiry.Enough holds.
 // If that member has reported a failed log, it elects no leader, unless e.unclean allows it to fall back to
 // electLongest.
-func (e election) electComplete(p *metadata.Partition, available []int32, down int) (leader int32, unclean bool) {
-	if e.logEnds == nil || len(available)+down == 1 {
+func (e election) electComplete(p *metadata.Partition, available, offline []int32, down int) (leader int32, unclean bool) {
+	if e.logEnds == nil || len(available)+len(offline)+down == 1 {
 		return available[0], false
 	}
-	q := Inquiry{Replicas: available, Members: true, Patient: !e.unclean, Down: down}
+	q := Inquiry{Replicas: slices.Concat(available, offline), Members: true, Patient: !e.unclean, Down: down}
 	if e.unclean {
 		q.Down = 0
 	}

@@ -227,6 +227,25 @@ func TestOfflineReplicasStayEligible(t *testing.T) {
 	})
 }
 
+// After a power loss, the logs of the eligible replicas are compared. An offline one must not delay that.
+func TestAnElectionDoesNotWaitForAnOfflineReplica(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 2}, 1, "min.insync.replicas=2")
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		c.awaitHealthy()
+		c.write(2, 1)
+		c.PowerLoss()
+		n.Drive(disk1).Unmount()
+		c.StartAll()
+		time.Sleep(2 * time.Second)
+		if p := c.partitions()[0]; p.Leader != c.Nodes[1].ID || c.Counter("chronik_controller_unclean_elections_total") > 0 {
+			t.Errorf("the partition is %+v", p)
+		}
+	})
+}
+
 func TestPathsMayChange(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{}, 6)
