@@ -23,7 +23,7 @@ func (c *Config) complete() Errors {
 		return Errors{c.placed(e)}
 	}
 	var errs Errors
-	for _, check := range []func() *Error{c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights, c.checkRegistry, c.checkStore, c.checkRestore} {
+	for _, check := range []func() *Error{c.checkDirectories, c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights, c.checkRegistry, c.checkStore, c.checkRestore} {
 		if e := check(); e != nil {
 			errs = append(errs, c.placed(e))
 		}
@@ -92,6 +92,16 @@ func (c *Config) completeDirectories() {
 		c.MetadataDir = c.DataDir
 		c.fill("metadata.log.dir", "data.dir")
 	}
+}
+
+// checkDirectories rejects a data.dir that log.dirs would hide, unless log.dirs comes from a source that overrides it.
+func (c *Config) checkDirectories() *Error {
+	own, list := c.found["data.dir"], c.found["log.dirs"]
+	same := func(dir string) bool { return filepath.Clean(dir) == filepath.Clean(own.Text) }
+	if own.Text == "" || list.Text == "" || own.Origin.Kind < list.Origin.Kind || same(c.MetadataDir) || slices.ContainsFunc(c.LogDirs, same) {
+		return nil
+	}
+	return &Error{Name: "log.dirs", Why: "does not include data.dir (" + own.Origin.Place + ")", Hint: "add that directory to log.dirs, or remove data.dir"}
 }
 
 // completeMemory leaves a tenth of the granted memory for uses that the garbage collector does not count: the system's buffers for

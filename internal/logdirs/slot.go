@@ -286,8 +286,10 @@ func (s *slot) format(d *disk) (err error) {
 // and changes in a clone of the cluster.
 func (s *slot) writeMeta(d *disk) error {
 	m := s.m
-	want := &datadir.Meta{NodeID: m.node, ClusterID: m.o.Image().ClusterID(), DirectoryID: d.id, Owner: m.primary.id}
-	if meta, err := d.loadMeta(); err == nil && meta.ClusterID == want.ClusterID && meta.Owner == want.Owner {
+	img := m.o.Image()
+	want := &datadir.Meta{NodeID: m.node, ClusterID: img.ClusterID(), Generation: img.Generation(), DirectoryID: d.id, Owner: m.primary.id}
+	if meta, err := d.loadMeta(); err == nil && meta.ClusterID == want.ClusterID && meta.Owner == want.Owner &&
+		max(meta.Generation, 1) == max(want.Generation, 1) {
 		return nil
 	}
 	return datadir.SaveMeta(d.fs, s.path, want)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -54,6 +55,9 @@ func (n *Node) ownsDirectory(meta *datadir.Meta) error {
 func sameCluster(meta *datadir.Meta, own cluster.Identity) error {
 	if meta.ClusterID != "" && meta.ClusterID != own.ClusterID && !slices.Contains(own.ForkedFrom, meta.ClusterID) {
 		return fmt.Errorf("it belongs to cluster %s, but this is cluster %s", meta.ClusterID, own.ClusterID)
+	}
+	if meta.ClusterID != "" && max(meta.Generation, 1) != max(own.Generation, 1) { // a recovered cluster may have reused the leader epochs of its logs
+		return errors.New("its logs predate a recovery of the cluster from quorum loss")
 	}
 	return nil
 }

@@ -313,6 +313,20 @@ func TestANewClusterDoesNotTakeTheLogsOfALostOne(t *testing.T) {
 	})
 }
 
+func TestLogsFromBeforeAQuorumRecoveryAreRejected(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 3)
+		c.write(2, 1)
+		c.Kill()
+		survivor, left := c.Nodes[0], c.Nodes[1]
+		survivor.RecoverCluster()
+		c.StartNodes(survivor)
+		left.LoseDisk()
+		left.Start()
+		c.awaitExit(left, "predate a recovery")
+	})
+}
+
 func TestASeparateMetadataDirectory(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": disk1 + "," + disk2, "metadata.log.dir": disk0}}, 4)
