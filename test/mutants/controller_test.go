@@ -75,8 +75,8 @@ var controllerMutants = []mutant{
 		Tests: tests{"internal/replica": "TestReplicationModel"},
 		Edits: []edit{{
 			File: "internal/controller/partition.go",
-			Old:  `if e.logEnds == nil || len(available)+down == 1 {`,
-			New:  `if e.logEnds == nil || len(available)+down == 1 || MUTATED {`,
+			Old:  `if e.logEnds == nil || len(available)+len(offline)+down == 1 {`,
+			New:  `if e.logEnds == nil || len(available)+len(offline)+down == 1 || MUTATED {`,
 		}},
 	},
 	{
