@@ -39,6 +39,7 @@ type disk struct {
 	clean      bool  // the directory was closed cleanly
 	registered int64 // the broker epoch that it had recorded when it was opened
 
+	noted    atomic.Int64              // the broker epoch that it has recorded
 	joining  atomic.Bool               // it was opened while the node runs, and its replicas are not ready yet
 	probing  chan struct{}             // a mutex, locked by sending, because it is held across I/O
 	slowAt   atomic.Pointer[time.Time] // when the disk was last slow while another one was not
@@ -196,7 +197,10 @@ func (d *disk) writeProbe() error {
 // older copy, and its replicas leave their ISRs.
 func (d *disk) noteEpoch(epoch int64) {
 	err := d.reserve.Room(func() error { return datadir.SaveRegistration(d.fs, d.path, datadir.Registration{Epoch: epoch}) })
-	if err != nil && d.guard.Err() == nil {
+	if err == nil {
+		d.noted.Store(epoch)
+		d.saveExtent(false)
+	} else if d.guard.Err() == nil {
 		d.m.o.Logger.Warn("cannot record broker registration", "data_dir", d.path, "error", err)
 	}
 }

@@ -226,6 +226,9 @@ func (m *Manager) Close(ctx context.Context) error {
 		closing.Go(func() { errs[i] = d.close(ctx) })
 	}
 	closing.Wait()
+	for _, d := range disks[1:] {
+		d.saveExtent(true)
+	}
 	if errs[0] != nil {
 		return errs[0]
 	}

@@ -120,6 +120,7 @@ func (s *slot) takeOffline(ctx context.Context, d *disk) {
 	m.o.Replicas.DirectoriesChanged()
 	chans.Signal(m.changed)
 	_ = d.close(ctx) // it fails only for a directory that is online
+	d.saveExtent(true)
 	m.set.Remove(d.logs)
 	s.disk.Store(nil)
 	d.release()
@@ -320,11 +321,12 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	if err != nil {
 		return err
 	}
-	_, clean, err := datadir.LoadCleanShutdown(d.fs, s.path)
+	stoppedIn, clean, err := datadir.LoadCleanShutdown(d.fs, s.path)
 	if err != nil {
 		return err
 	}
 	d.registered, d.clean = registration.Epoch, clean && epoch == 0 // a log that returns later proves nothing by being intact
+	d.noted.Store(d.registered)
 	if err := datadir.RemoveCleanShutdown(d.fs, s.path); err != nil {
 		return err
 	}
@@ -333,7 +335,10 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	}
 	d.check(true)
 	d.startWatching()
-	if err = d.logs.Recover(ctx); err == nil && epoch > 0 {
+	if err = d.logs.Recover(ctx); err == nil {
+		err = d.checkExtent(stoppedIn)
+	}
+	if err == nil && epoch > 0 {
 		d.noteEpoch(epoch)
 		d.logs.SetCordoned(m.cordoned(s.path))
 		if err = s.writeMeta(d); vfs.OutOfSpace(err) {

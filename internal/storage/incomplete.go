@@ -57,3 +57,28 @@ func (d *Directory) abandonTail(l *Log) error {
 	}
 	return clearIncomplete(d.fs, l.dirPath())
 }
+
+// MarkIncomplete durably takes a log offline that was just recovered, because it is known to lack records.
+func (l *Log) MarkIncomplete(reason string) error {
+	if err := l.dir.reserve.Room(func() error { return markIncomplete(l.dir.fs, l.dirPath(), reason) }); err != nil {
+		return fmt.Errorf("mark log %s as incomplete: %w", l.id, err)
+	}
+	l.health.announced.Store(true) // as after a failed recovery, the caller checks Err
+	l.dir.logger.Error("log is offline: it lacks records", "log", l.id.String(), "data_dir", l.dir.path, "error", reason,
+		"advice", "if the node cannot copy it from other replicas, mount the current disk, or stop the node and run 'chronik-server repair-log DATA-DIR'")
+	_ = l.fence("recovery", fmt.Errorf("%w: %s", ErrIncomplete, reason))
+	return nil
+}
+
+// DurableEnd returns an offset that the next recovery of a closed log must reach, or 0 if the log is known to lack records.
+func (l *Log) DurableEnd() int64 {
+	if f := l.health.failure.Load(); f != nil && (errors.Is(f, ErrIncomplete) || errors.Is(f, ErrCorrupt)) {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.truncating {
+		return min(l.Flushed(), l.RetentionBound())
+	}
+	return l.Flushed()
+}

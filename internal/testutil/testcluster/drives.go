@@ -51,6 +51,14 @@ func (n *Node) Drive(path string) *Drive {
 	return nil
 }
 
+// Snapshot returns a drive that is not mounted, with the durable content of this one.
+func (d *Drive) Snapshot() *Drive {
+	s := d.n.NewDrive()
+	s.mem = d.mem.CrashClone(d.n.c.o.Rand)
+	s.connect()
+	return s
+}
+
 // Node returns the node that the drive belongs to.
 func (d *Drive) Node() *Node { return d.n }
 

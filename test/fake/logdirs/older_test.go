@@ -1,0 +1,71 @@
+package logdirs
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// The disk of the only ISR member returns as a snapshot that lacks acknowledged records.
+func TestAnOlderCopyOfADiskDoesNotLead(t *testing.T) {
+	offline := func(c *cluster, n *testcluster.Node) {
+		n.Drive(disk1).Unmount()
+		c.AwaitImage("the controller knows", func(img *metadata.Image) bool { return len(img.Broker(n.ID).Directories) == 2 })
+	}
+	for name, swap := range map[string]func(*cluster, *testcluster.Node, *testcluster.Drive){
+		"while the node runs": func(c *cluster, n *testcluster.Node, old *testcluster.Drive) {
+			offline(c, n)
+			old.Mount(disk1)
+		},
+		"after a clean shutdown": func(c *cluster, n *testcluster.Node, old *testcluster.Drive) {
+			c.Must(n.Stop())
+			old.Mount(disk1)
+			c.StartNodes(n)
+		},
+		"after a failure and a restart": func(c *cluster, n *testcluster.Node, old *testcluster.Drive) {
+			offline(c, n)
+			c.Must(n.Stop())
+			old.Mount(disk1)
+			c.StartNodes(n)
+		},
+		"after a crash and a start without it": func(c *cluster, n *testcluster.Node, old *testcluster.Drive) {
+			c.Must(n.Stop())
+			c.StartNodes(n)
+			n.Kill()
+			n.Drive(disk1).Unmount()
+			c.StartNodes(n)
+			old.Mount(disk1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{}, 1)
+				n := c.Nodes[0]
+				c.Must(c.move(n, disk1, 0))
+				c.awaitMoved(n, disk1, 0)
+				c.write(2, 1)
+				current := n.Drive(disk1)
+				old := current.Snapshot()
+				c.write(2, 1)
+				swap(c, n, old)
+				c.awaitOffline(n, disk1, false)
+				time.Sleep(5 * time.Second)
+				if p, err := n.Node().Replicas().ByName([]byte(orders), 0); err != nil || !p.Offline() {
+					t.Fatalf("the older log is in service (%v)", err)
+				}
+				if text := c.problems(n, problem.OfflineLog(orders, 0).Kind); !strings.Contains(text, "older copy") {
+					t.Errorf("the problems lack the cause: %s", text)
+				}
+				offline(c, n)
+				current.Mount(disk1)
+				c.awaitHealthy()
+				c.write(1, 1)
+				c.verify()
+			})
+		})
+	}
+}
