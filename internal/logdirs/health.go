@@ -93,7 +93,7 @@ type Status struct {
 // Describe returns the directories in the order of log.dirs, followed by the missing ones that are no longer listed.
 // A separate metadata directory comes first, if it has logs.
 func (m *Manager) Describe() (list []Status) {
-	if p := m.primary; p.logs.MetadataOnly() && len(p.logs.Logs()) > 0 {
+	if p := m.primary; !listsPath(m.o.Config().LogDirs, p.path) && len(p.logs.Logs()) > 0 {
 		list = append(list, Status{datadir.Absolute(p.path), p.logs})
 	}
 	for _, path := range m.o.Config().LogDirs {

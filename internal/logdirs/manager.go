@@ -29,6 +29,7 @@ type Primary struct {
 	Watch   *vfs.Watch // its file system
 	Reserve *datadir.Reserve
 	Clean   bool // the last shutdown was clean
+	Fresh   bool // the node has not joined a cluster yet
 	// Owns returns an error unless a secondary directory with this identity belongs to the node.
 	Owns func(*datadir.Meta) error
 }
@@ -92,7 +93,9 @@ func New(o Options) (*Manager, error) {
 	if m.members, err = loadMembers(m); err != nil {
 		return nil, err
 	}
-	if err := m.primary.open(len(m.slots) == len(c.LogDirs)); err != nil {
+	// A node that has had only this directory may need it until the cluster supports several. It is cordoned afterward.
+	separate := p.Fresh || m.members.several() || len(o.Layout.Secondaries()) > 0
+	if err := m.primary.open(separate && !listsPath(c.LogDirs, p.Path)); err != nil {
 		return nil, err
 	}
 	m.set.Add(m.primary.logs)
@@ -131,7 +134,7 @@ func (m *Manager) Recover(ctx context.Context) error {
 	errs := make([]error, len(m.slots)+1)
 	var opening sync.WaitGroup
 	for i, s := range m.slots {
-		// A node without logs needs one directory whatever the feature level. The others wait for Start.
+		// A new node needs one directory whatever the feature level. The others wait for Start.
 		first := i == 0 && m.primary.logs.MetadataOnly() && !m.members.several()
 		opening.Go(func() {
 			if err := s.open(ctx, first); errors.Is(err, vfs.ErrLocked) || errors.Is(err, errForeign) {

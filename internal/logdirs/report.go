@@ -166,7 +166,8 @@ func (m *Manager) Drained(path string) bool { return listsPath(m.o.Config().Drai
 
 func (m *Manager) cordoned(path string) bool {
 	list := m.o.Config().CordonedLogDirs
-	return slices.Contains(list, "*") || listsPath(list, path) || m.Drained(path)
+	replaced := !listsPath(m.o.Config().LogDirs, path) && m.members.several() // a separate metadata directory
+	return replaced || slices.Contains(list, "*") || listsPath(list, path) || m.Drained(path)
 }
 
 func (m *Manager) applyCordons() {

@@ -93,7 +93,9 @@ func (n *Node) noteEpoch(epoch int64) error {
 func (n *Node) buildDirectories(options storage.DirectoryOptions) (err error) {
 	n.dirs, err = logdirs.New(logdirs.Options{
 		FS: n.env.unwatchedFS, Layout: n.layout, Config: n.live.Config, Storage: options, Replicas: n.replicas,
-		Primary:    logdirs.Primary{Path: n.dir.path, ID: n.dir.id, Watch: n.watch, Reserve: n.reserve, Clean: n.dir.clean, Owns: n.ownsDirectory},
+		Primary: logdirs.Primary{
+			Path: n.dir.path, ID: n.dir.id, Watch: n.watch, Reserve: n.reserve, Clean: n.dir.clean, Fresh: n.dir.fresh, Owns: n.ownsDirectory,
+		},
 		NoCopyRoom: func(reserve int64) error { return mirror.NoRoomError{Node: n.cfg.NodeID, Reserve: reserve} },
 		Image:      n.cluster.Image, Submit: n.submit, Fail: n.storageFailed,
 		Opened: func(dir *storage.Directory) { n.mover.Resume(dir) },

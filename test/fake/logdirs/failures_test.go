@@ -342,6 +342,28 @@ func TestASeparateMetadataDirectory(t *testing.T) {
 	})
 }
 
+// Until it has registered, a node cannot know whether the cluster supports several directories.
+func TestAnExistingNodeGainsASeparateDirectoryOnlyAfterRegistering(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3, Properties: map[string]string{"log.dirs": disk0}}, 1)
+		n := c.Nodes[0]
+		c.write(1, 1)
+		c.Kill()
+		n.Properties = map[string]string{"log.dirs": disk1, "metadata.log.dir": disk0}
+		n.Start()
+		time.Sleep(5 * time.Second)
+		if files, _ := n.Drive(disk1).Files().ReadDir("/"); len(files) > 0 {
+			t.Errorf("the directory was formatted without a quorum: %v", files)
+		}
+		c.StartNodes(c.Nodes[1:]...)
+		c.Must(c.AwaitReady(c.Ctx))
+		c.awaitHealthy()
+		c.CreateTopic("later", 4, 3)
+		c.Await("new replicas avoid the metadata directory", func() bool { return len(c.describe(n)[disk1].Topics["later"]) == 4 })
+		c.verify()
+	})
+}
+
 func TestNewReplicasAvoidOfflineAndCordonedDirectories(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{}, 3)
