@@ -11,7 +11,8 @@ import (
 // ErrNoDirectory means that no data directory can take a new log.
 var ErrNoDirectory = errors.New("storage: no data directory is online for a new log")
 
-// A log is expected to grow to at least expectedLogBytes, or to 1/expectedLogShare of a smaller disk.
+// A log is expected to grow to at least expectedLogBytes, or to 1/expectedLogShare of the node's smallest disk.
+// All directories use the same size, or a small disk would attract the logs that exceed the room of all disks.
 const (
 	expectedLogBytes = 1 << 30
 	expectedLogShare = 100
@@ -24,13 +25,8 @@ const roomAge = time.Second
 type placement struct {
 	mu       ioMutex
 	measured time.Time
-	rooms    map[*Directory]*room
-}
-
-// room is the free space of a directory that its logs are not expected to take.
-type room struct {
-	bytes    int64
-	expected int64 // the expected size of a log
+	expected int64                // the expected size of a log
+	rooms    map[*Directory]int64 // the free space of each directory that its logs are not expected to take
 }
 
 // SetCordoned sets whether new logs avoid the directory.
@@ -56,17 +52,17 @@ func (s *Directories) Place(usable func(*Directory) bool) (*Directory, error) {
 	p := &s.placement
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Since(p.measured) >= roomAge {
-		p.measured, p.rooms = time.Now(), map[*Directory]*room{}
-	}
 	dirs := slices.DeleteFunc(slices.Clone(s.All()), func(d *Directory) bool { return d.metadataOnly || d.Err() != nil || !usable(d) })
 	if len(dirs) == 0 {
 		return nil, ErrNoDirectory
 	}
+	if time.Since(p.measured) >= roomAge {
+		p.measured, p.expected, p.rooms = time.Now(), expectedLogSize(dirs), map[*Directory]int64{}
+	}
 	rank := map[*Directory]int{}
 	for _, d := range dirs {
-		if p.rooms[d] == nil {
-			p.rooms[d] = d.measureRoom()
+		if _, measured := p.rooms[d]; !measured {
+			p.rooms[d] = d.measureRoom(p.expected)
 		}
 		if d.Cordoned() {
 			rank[d]++
@@ -76,19 +72,28 @@ func (s *Directories) Place(usable func(*Directory) bool) (*Directory, error) {
 		}
 	}
 	best := slices.MinFunc(dirs, func(a, b *Directory) int {
-		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(p.rooms[b].bytes, p.rooms[a].bytes))
+		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(p.rooms[b], p.rooms[a]))
 	})
-	p.rooms[best].bytes -= p.rooms[best].expected
+	p.rooms[best] -= p.expected
 	return best, nil
 }
 
-func (d *Directory) measureRoom() *room {
-	r := &room{expected: expectedLogBytes}
+func expectedLogSize(dirs []*Directory) int64 {
+	size := uint64(expectedLogBytes)
+	for _, d := range dirs {
+		if total, _, err := d.Usage(); err == nil && total > 0 {
+			size = min(size, total/expectedLogShare)
+		}
+	}
+	return int64(size)
+}
+
+func (d *Directory) measureRoom(expected int64) (room int64) {
 	if total, free, err := d.Usage(); err == nil && total > 0 {
-		r.bytes, r.expected = int64(min(free, math.MaxInt64)), int64(min(total/expectedLogShare, expectedLogBytes))
+		room = int64(min(free, math.MaxInt64))
 	}
 	for _, l := range d.Logs() {
-		r.bytes -= max(r.expected-l.Size(), 0)
+		room -= max(expected-l.Size(), 0)
 	}
-	return r
+	return room
 }
