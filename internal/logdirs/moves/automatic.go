@@ -2,7 +2,9 @@ package moves
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -17,6 +19,7 @@ func (m *Mover) plan(set *storage.Directories) {
 	if time.Since(m.failedAt) > problemAge {
 		m.failure.Store(nil)
 	}
+	maps.DeleteFunc(m.canceled, func(_ storage.MoveID, at time.Time) bool { return time.Since(at) > skipFailed })
 	dirs := set.All()
 	disks := make([]disk, len(dirs))
 	partitions := make([][]*replica.Partition, len(dirs))
@@ -25,7 +28,7 @@ func (m *Mover) plan(set *storage.Directories) {
 	}
 	balance := m.o.Balance()
 	for i, dir := range dirs {
-		if dir.Freeing() { // the free space does not show the last move yet
+		if dir.Freeing() && !disks[i].drained { // the free space does not show the last move yet
 			return
 		}
 		if needsLogs(disks, i, balance) {
@@ -74,13 +77,21 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 	}
 }
 
-// movable returns the replicas in a directory that can start to move, with the sizes of their logs.
+// movable returns the replicas in a directory that can start to move, with the sizes of their logs. It omits those whose
+// moves have failed, unless no other one is left.
 func (m *Mover) movable(dir *storage.Directory) (partitions []*replica.Partition, sizes []int64) {
 	for _, log := range dir.Logs() {
 		id := log.ID()
 		if p, err := m.o.Replicas.ByID(id.TopicID, id.Partition); err == nil && p.MovableLog() == log && m.find(id.MoveID()) == nil {
-			partitions, sizes = append(partitions, p), append(sizes, log.Size())
+			partitions = append(partitions, p)
 		}
+	}
+	failed := func(p *replica.Partition) bool { return !m.canceled[p.LocalLog().ID().MoveID()].IsZero() }
+	if others := slices.DeleteFunc(slices.Clone(partitions), failed); len(others) > 0 {
+		partitions = others
+	}
+	for _, p := range partitions {
+		sizes = append(sizes, p.LocalLog().Size())
 	}
 	return partitions, sizes
 }

@@ -33,6 +33,8 @@ const (
 	cancelWait = 2 * time.Second
 	// failurePause is how long automatic moves wait after one has failed.
 	failurePause = time.Minute
+	// skipFailed is how long they prefer other logs, so that an unreadable one does not keep them on a dying disk.
+	skipFailed = time.Hour
 )
 
 // ErrBusy means that an earlier move of the replica has not stopped yet.
@@ -63,9 +65,10 @@ type Mover struct {
 	mu   sync.Mutex
 	jobs []*job // in the order in which they run
 
-	failedAt time.Time              // when a move was last canceled after a failure; only Run uses it
-	failure  atomic.Pointer[string] // why, until a move succeeds
-	stuck    atomic.Pointer[string] // a drained directory whose replicas fit nowhere
+	canceled map[storage.MoveID]time.Time // when the move of each log last failed; only Run uses it
+	failedAt time.Time                    // when a move was last canceled after a failure; only Run uses it
+	failure  atomic.Pointer[string]       // why, until a move succeeds
+	stuck    atomic.Pointer[string]       // a drained directory whose replicas fit nowhere
 }
 
 // job is one move.
@@ -81,7 +84,7 @@ type job struct {
 
 // New returns a mover.
 func New(o Options) *Mover {
-	return &Mover{o: o, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1)}
+	return &Mover{o: o, canceled: map[storage.MoveID]time.Time{}, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1)}
 }
 
 func (m *Mover) list() []*job {
@@ -298,6 +301,7 @@ func (m *Mover) failed(j *job, log *storage.Log, err error) {
 	m.o.Logger.Error("cannot move log; it stays in its directory", "log", log.String(), "to", to, "error", err)
 	m.failure.Store(new(fmt.Sprintf("node %d canceled the move of %s to %s: %v", m.o.NodeID, log, to, err)))
 	m.failedAt = time.Now()
+	m.canceled[j.move.ID] = m.failedAt
 	m.end(j)
 }
 

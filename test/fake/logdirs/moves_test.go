@@ -170,6 +170,37 @@ func TestDrainADirectory(t *testing.T) {
 	})
 }
 
+func TestADrainDoesNotPauseBetweenLogs(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 30)
+		began := time.Now()
+		c.setConfig(c.Nodes[0], "drained.log.dirs", disk1)
+		c.awaitMoved(c.Nodes[0], disk1)
+		if took := time.Since(began); took > 4*time.Second {
+			t.Errorf("the drain of ten empty logs took %v", took)
+		}
+	})
+}
+
+func TestAnUnreadableLogDoesNotBlockADrain(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0, 1))
+		c.awaitMoved(n, disk1, 0, 1)
+		c.write(1, 1)
+		c.Must(c.writeNext(c.Kafka, 0, 1000)) // the largest log moves first
+		unreadable := n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "orders-0/*.log", Err: syscall.EIO})
+		c.setConfig(n, "drained.log.dirs", disk1)
+		time.Sleep(90 * time.Second)
+		if left := c.in(n, disk1, false); !slices.Equal(left, []int32{0}) {
+			t.Errorf("the drained directory has the partitions %v, want only the unreadable one", left)
+		}
+		unreadable.Heal()
+		c.awaitMoved(n, disk1)
+	})
+}
+
 func TestMovesRelieveAFillingDisk(t *testing.T) {
 	for _, balance := range []bool{false, true} {
 		t.Run(fmt.Sprint("balance=", balance), func(t *testing.T) {
