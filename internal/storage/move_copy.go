@@ -24,9 +24,10 @@ const (
 )
 
 // copiedSegment is how much of a segment's file a move has copied. Those bytes stay the same until the log is
-// truncated, or another segment replaces this one.
+// truncated, or the segment is repaired or replaced.
 type copiedSegment struct {
 	segment     *logSegment
+	repairs     int32
 	truncations uint64
 	bytes       int64
 }
@@ -125,14 +126,17 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	if now.segment = segments[findSegment(segments, base)]; now.segment.base != base {
 		return p.remove(f.Name) // the file is being added to the log or removed from it
 	}
+	now.repairs = now.segment.repairs.Load()
 	now.bytes, _ = now.segment.extent()
 	now.bytes = min(now.bytes, f.Size)
 	var from int64
-	switch before := p.copied[f.Name]; {
-	case stamped && (before == nil || before.segment == now.segment):
+	before := p.copied[f.Name]
+	same := before != nil && before.segment == now.segment && before.repairs == now.repairs
+	switch {
+	case stamped && (same || before == nil && now.repairs == 0): // a repair keeps the modification time
 		p.copied[f.Name] = now
 		return nil
-	case exists && before != nil && before.segment == now.segment && before.truncations == now.truncations:
+	case exists && same && before.truncations == now.truncations:
 		from = min(before.bytes, now.bytes)
 	}
 	delete(p.copied, f.Name)
@@ -177,6 +181,9 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64) error {
 	for at, synced := from, from; at < to; {
 		part := p.buffer[:min(moveChunk, to-at)]
 		if n, err := in.ReadAt(part, at); n < len(part) {
+			return err
+		}
+		if err := p.from.Err(); err != nil && !p.final { // for example, its topic was deleted
 			return err
 		}
 		if p.to.lack.Load() != nil || p.to.reserve.Full() {

@@ -28,7 +28,8 @@ func (l *Log) RepairLastEpoch(current int32) error {
 	}
 	epoch := all[len(all)-1].Epoch
 	segments := *l.segments.Load()
-	if err := segments[findSegment(segments, last.Start)].unshareSealed(); err != nil {
+	repaired := segments[findSegment(segments, last.Start)]
+	if err := repaired.unshareSealed(); err != nil {
 		return err
 	}
 	s, err := l.ReadVerified(last.Start, l.End(), 1, true)
@@ -40,6 +41,7 @@ func (l *Log) RepairLastEpoch(current int32) error {
 	if b, err = s.ReadBytes(nil); err != nil {
 		return err
 	}
+	defer repaired.repairs.Add(1)
 	b.SetFrame(b.BaseOffset(), epoch)
 	_, err = s.File.WriteAt(b[:record.HeaderSize], s.Off)
 	if err = cmp.Or(err, s.File.Datasync()); err != nil {

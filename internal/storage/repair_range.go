@@ -232,6 +232,7 @@ func (r *rangeRepair) overwrite() error {
 		return err
 	}
 	defer h.release()
+	defer s.repairs.Add(1)
 	written := s.written()
 	if err := copyRange(h, r.Pos, r.file, 0, r.patch.Size); err != nil {
 		return err

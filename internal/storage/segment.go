@@ -27,6 +27,7 @@ type logSegment struct {
 	dirty atomic.Bool // the file needs a sync after an append, a roll or a truncation, even if the WAL has the data
 	// pinned is set while the file is not under its final name, and so must stay open.
 	pinned      atomic.Bool
+	repairs     atomic.Int32  // how often bytes of the file were overwritten; rises after the write
 	headerTimes atomic.Int32  // flags; see header_times.go
 	elem        *list.Element // the segment's entry in the file cache; guarded by the cache's lock
 
