@@ -197,13 +197,13 @@ func (m *Manager) current(p *Partition, w *want) *storage.Log {
 		return best
 	}
 	// An operator may have moved the log's files while the node was stopped.
-	if home == nil || best.ID().TopicID != p.TopicID || best.Err() != nil {
+	if home == nil || best.ID().TopicID != p.TopicID || best.Err() != nil || p.LocalLog() != nil {
 		return nil
 	}
-	if expected, known := home.Expected(best.ID()); !known || best.End() < expected || p.LocalLog() != nil {
+	if err := home.HandOver(best); err != nil {
+		m.opts.Logger.Error("cannot use log that was found in another data directory", "log", best.String(), "data_dir", best.Directory().Path(), "error", err)
 		return nil
 	}
-	home.ForgetMissing(best.ID())
 	return best
 }
 

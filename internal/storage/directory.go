@@ -47,8 +47,9 @@ type Directory struct {
 	clean      bool
 	bootID     string
 	defaults   LogOptions
-	loaded     *checkpoint // the recovery points of the previous process; nil if missing or corrupt
-	pointsLost bool        // at startup, the recovery-point file was corrupt, or missing although logs existed
+	walEnds    map[wal.Key]int64 // where the WAL entries end that Recover could not replay
+	loaded     *checkpoint       // the recovery points of the previous process; nil if missing or corrupt
+	pointsLost bool              // at startup, the recovery-point file was corrupt, or missing although logs existed
 
 	// recovered is set once Recover has finished. Until then, Close must not write the recovery points, because
 	// those of the logs that are not open yet exist only in the file.
@@ -292,12 +293,6 @@ func (d *Directory) Missing() []LogID {
 		ids = append(ids, e.id)
 	}
 	return ids
-}
-
-// Expected returns the recovery point that a log had in this directory at startup, if the directory had the log.
-func (d *Directory) Expected(id LogID) (offset int64, known bool) {
-	e := d.loaded.line(id)
-	return e.point.offset, e.id == id
 }
 
 // ForgetMissing removes a log from Missing, because it was found elsewhere or a new log replaces it.

@@ -174,6 +174,13 @@ func (o *flushedOffsets) found(l *Log) int64 {
 	return e.offset
 }
 
+// left returns the flushed offset that the previous process stored for a log that is missing, or 0.
+func (o *flushedOffsets) left(id LogID) int64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.previous[id.flushedKey()].offset
+}
+
 // begin ensures, before a log is created, that the file has no offset of an older log with the same id.
 func (o *flushedOffsets) begin(l *Log) error {
 	if o.found(l) > 0 {

@@ -213,3 +213,21 @@ func (m *Move) takeName(l *Log) error {
 	}
 	return errors.Join(d.fs.SyncDir(d.path), d.fs.SyncDir(m.path))
 }
+
+// HandOver accepts a log of another directory as the one that is missing here, after an operator has moved its files.
+// The log's start offset and its newest records may be only in this directory's files. HandOver applies the offset, and
+// returns an error if records are missing.
+func (d *Directory) HandOver(l *Log) error {
+	e := d.loaded.line(l.id)
+	if e.id != l.id {
+		return fmt.Errorf("%s has no recovery point for it", d.path)
+	}
+	if end := max(e.point.offset, d.walEnds[l.id.walKey()], d.flushed.left(l.id)); l.End() < end {
+		return fmt.Errorf("it ends at offset %d instead of %d; stop the node, and move the log's files back to %s", l.End(), end, d.path)
+	}
+	if err := l.TrimBefore(min(e.start, l.End())); err != nil {
+		return err
+	}
+	d.ForgetMissing(l.id)
+	return d.forgetWAL(l.id)
+}

@@ -138,12 +138,14 @@ func (d *Directory) recoverWAL(removed map[string]bool) (map[wal.Key]*replayedLo
 	if err != nil {
 		return nil, fmt.Errorf("recover the write-ahead log: %w", err)
 	}
+	d.walEnds = map[wal.Key]int64{}
 	for key, l := range r.logs {
 		if l.err == nil && d.expects(l.id, removed) {
 			// Keep the entries of a log whose directory is missing, because its disk may not be mounted.
 			_, l.err = d.fs.Stat(filepath.Join(d.path, l.id.String()))
 		}
 		if l.err != nil {
+			d.walEnds[key] = l.end
 			d.logger.Error("cannot replay the write-ahead log; keeping it, and flushing segments directly", "log", key.String(), "error", l.err)
 			continue
 		}

@@ -1,12 +1,17 @@
 package logdirs
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -65,6 +70,51 @@ func TestAnOlderCopyOfADiskDoesNotLead(t *testing.T) {
 				c.awaitHealthy()
 				c.write(1, 1)
 				c.verify()
+			})
+		})
+	}
+}
+
+// copyLog copies the files of orders-0 from one drive to another.
+func (c *cluster) copyLog(to, from vfs.FS) {
+	c.T.Helper()
+	const dir = "/orders-0"
+	files, err := from.ReadDir(dir)
+	c.Must(errors.Join(err, vfs.MkdirAllDurable(to, dir)))
+	for _, f := range files {
+		content, err := vfs.ReadFile(from, dir+"/"+f.Name)
+		c.Must(errors.Join(err, vfs.ReplaceFileDurable(to, dir+"/"+f.Name, content)))
+	}
+}
+
+// The start offset of a log and its newest records can be in files of its data directory.
+func TestALogIsMovedByHand(t *testing.T) {
+	for _, complete := range []bool{true, false} {
+		t.Run(fmt.Sprint("complete=", complete), func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{}, 1)
+				n := c.Nodes[0]
+				c.Must(c.move(n, disk1, 0))
+				c.awaitMoved(n, disk1, 0)
+				c.write(2, 1)
+				_, err := c.Admin.DeleteRecords(c.Ctx, kadm.Offsets{orders: {0: {Topic: orders, At: 1}}})
+				c.Must(err)
+				c.copyLog(n.Drive(disk2).Files(), n.Drive(disk1).Files())
+				if !complete {
+					c.write(2, 1)
+				}
+				n.Kill()
+				c.Must(n.Drive(disk1).Files().RemoveAll("/orders-0"))
+				c.StartAll()
+				time.Sleep(5 * time.Second)
+				p, err := n.Node().Replicas().ByName([]byte(orders), 0)
+				c.Must(err)
+				if p.Offline() == complete {
+					t.Fatalf("the partition is offline: %t", p.Offline())
+				}
+				if complete && p.LocalLog().Start() != 1 {
+					t.Errorf("the log starts at %d, so deleted records have returned", p.LocalLog().Start())
+				}
 			})
 		})
 	}
