@@ -148,7 +148,7 @@ func follow(log history, a *LeaderLog, first int64) (action, int64) {
 
 // mayLackStart reports whether an empty log must restart at the leader's start offset before it takes a batch. It has no
 // last record whose epoch would reveal a divergence, so the offsets that it has deleted may have other records at the leader.
-// The high watermark shows that the replica is not in the ISR.
+// The high watermark shows that the replica is not in the ISR. Leaders up to version 0.4.0 do not check this themselves.
 func mayLackStart(log history, a *LeaderLog, first record.Batch) bool {
 	end := log.End()
 	return log.Start() == end && a.Start < end && end < a.Watermark && log.EpochAt(end) != first.LeaderEpoch()

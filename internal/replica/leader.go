@@ -57,9 +57,8 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 		return LeaderLog{}, storage.ErrCorrupt
 	case missed:
 		return recopy(l), nil
-	case q.End > max(l.Start, p.hw.Load()) && p.lead.emptyOutsider(q):
-		// The follower has deleted offsets that are not committed here, so they may have other records. Its claim would
-		// commit them, so it cannot be left to mayLackStart.
+	case q.End > l.Start && v.log.TieredEnd() == 0 && p.lead.unverified(q): // restartOffset covers a tiered log
+		// The offsets that the follower has deleted may have other records here, which its claim would commit.
 		return LeaderLog{Start: l.Start, End: l.Start, OutOfRange: true}, nil
 	}
 	if err := p.lead.note(q, &m); err != nil {
@@ -75,9 +74,12 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 	return l, nil
 }
 
-// emptyOutsider reports whether a follower has no records, and cannot win a clean election.
-func (l *leadership) emptyOutsider(q *FollowerFetch) bool {
-	return q.LastEpoch < 0 && q.Start == q.End &&
+// unverified reports whether nothing shows that a follower has had this log's records: it has none left to compare,
+// cannot win a clean election, and has not followed in this leader epoch. Without the last condition, a follower
+// whose retention keeps up with its copying would start over forever.
+func (l *leadership) unverified(q *FollowerFetch) bool {
+	f := l.find(q.Broker)
+	return q.LastEpoch < 0 && q.Start == q.End && f != nil && f.brokerEpoch != q.BrokerEpoch &&
 		!slices.Contains(l.isr, q.Broker) && !slices.Contains(l.proposed, q.Broker) && !slices.Contains(l.elr, q.Broker)
 }
 

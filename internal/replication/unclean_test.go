@@ -27,6 +27,7 @@ func TestAFormerLeaderCopiesTheRecordsBelowItsStart(t *testing.T) {
 		"no record remains":        {6, []int{1, 1, 1, 1, 1, 1, 1}},
 		"empty and inside a batch": {6, []int{2, 5}},
 		"empty and beyond the end": {6, []int{2}},
+		"empty at the leader end":  {6, []int{2, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			threeBrokers(t, func(t *testing.T, b *brokers) {
