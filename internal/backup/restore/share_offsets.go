@@ -45,10 +45,23 @@ func (s *source) shareOffsets(ctx context.Context, c *contents, topic string, lo
 // can also describe records that an unclean election has replaced, because a leader corrects it only when the group fetches.
 func (s *source) startIn(ctx context.Context, l *point.Log, state delivery.Snapshot) (int64, error) {
 	start := min(state.StartOffset, l.End)
-	if !state.Predates(l.LastEpoch) {
-		return start, nil
+	if len(state.Epochs) == 0 {
+		if !state.Predates(l.LastEpoch) {
+			return start, nil
+		}
+		return s.archive.LowerToEpoch(ctx, l, start, state.EpochBound)
 	}
-	return s.archive.LowerToEpoch(ctx, l, start, state.EpochBound)
+	return state.CommonEnd(func(epoch int32) (int32, int64, error) { // of the log below start
+		end, err := s.archive.LowerToEpoch(ctx, l, start, epoch+1)
+		if err != nil || end <= l.Start {
+			return epoch, end, err
+		}
+		begin, err := s.archive.LowerToEpoch(ctx, l, end, epoch)
+		if begin == end {
+			epoch = record.NoLeaderEpoch // CommonEnd only needs to know that the log lacks the epoch
+		}
+		return epoch, end, err
+	})
 }
 
 // shareStarts is the coordinatorState of a partition of sharestate.Topic, for one topic.
@@ -71,7 +84,7 @@ func (s *shareStarts) apply(_ record.Batch, r record.Record) error {
 		return nil
 	}
 	state, err := sharestate.ParseValue(r.Value)
-	s.states[key] = delivery.Snapshot{StartOffset: state.StartOffset, EpochBound: state.EpochBound}
+	s.states[key] = delivery.Snapshot{StartOffset: state.StartOffset, EpochBound: state.EpochBound, Epochs: state.Epochs}
 	return err
 }
 
@@ -82,7 +95,7 @@ func (s *shareStarts) applyUpdate(r record.Record) error {
 	}
 	update, err := sharestate.ParseUpdate(r.Value)
 	if err == nil && update.StartOffset != delivery.NoOffset {
-		s.states[key] = delivery.Snapshot{StartOffset: update.StartOffset, EpochBound: update.EpochBound}
+		s.states[key] = delivery.Snapshot{StartOffset: update.StartOffset, EpochBound: update.EpochBound, Epochs: update.Epochs}
 	}
 	return err
 }

@@ -20,10 +20,13 @@ import (
 
 // Initialize starts a state epoch at an offset, or at delivery.NoOffset. It creates __share_group_state if necessary.
 func (s *ShareState) Initialize(ctx context.Context, key sharestate.Key, stateEpoch int32, start int64) error {
-	_, leaderEpoch := s.leadership(key)
+	leader, leaderEpoch := s.leadership(key)
+	snapshot := delivery.Snapshot{StartOffset: start, EpochBound: leaderEpoch + 1}
+	if start > 0 && leader != metadata.NoLeader && sharestate.NeedsEpochs(s.ctl.Image(), key) {
+		snapshot.Epochs = s.recentEpochs(ctx, leader, leaderEpoch, key)
+	}
 	_, err := s.call(ctx, &shareRequest{
-		op: sharev1.Operation_OPERATION_INITIALIZE, key: key,
-		fence: sharestate.Fence{StateEpoch: stateEpoch}, snapshot: delivery.Snapshot{StartOffset: start, EpochBound: leaderEpoch + 1},
+		op: sharev1.Operation_OPERATION_INITIALIZE, key: key, fence: sharestate.Fence{StateEpoch: stateEpoch}, snapshot: snapshot,
 	})
 	return err
 }

@@ -56,16 +56,30 @@ func (s *ShareState) truncateToLog(ctx context.Context, leader int32, key shares
 	return snapshot.Truncate(resp.GetEndOffset())
 }
 
-// epochEnd serves the request of truncateToLog.
+// recentEpochs returns the delivery.Snapshot.Epochs of a partition's log, or none if its leader is unavailable. A reset
+// does not depend on that leader.
+func (s *ShareState) recentEpochs(ctx context.Context, leader, epoch int32, key sharestate.Key) []delivery.Epoch {
+	ctx, cancel := context.WithTimeout(ctx, epochEndTimeout)
+	defer cancel()
+	resp, err := s.send(ctx, leader, &shareRequest{op: sharev1.Operation_OPERATION_EPOCH_END, key: key, fence: sharestate.Fence{LeaderEpoch: epoch}})
+	if err != nil {
+		return nil
+	}
+	return decodeSnapshot(resp.GetSnapshot()).Epochs
+}
+
+// epochEnd serves the requests of truncateToLog and recentEpochs.
 func (s *ShareState) epochEnd(r *shareRequest) *sharev1.Response {
 	p, err := s.o.Replicas.ByID(r.key.Topic, r.key.Partition)
 	if err != nil {
 		return r.response(sharestate.State{}, err)
 	}
 	described := delivery.Snapshot{EpochBound: r.fence.LeaderEpoch + 1, Epochs: r.snapshot.Epochs}
-	end, err := described.CommonEnd(func(epoch int32) (int32, int64, error) { return p.EpochEnd(-1, epoch) })
+	epochEnd := func(epoch int32) (int32, int64, error) { return p.EpochEnd(-1, epoch) }
+	end, err := described.CommonEnd(epochEnd)
 	if err != nil {
 		return r.response(sharestate.State{}, err)
 	}
-	return &sharev1.Response{Status: sharev1.Status_STATUS_OK, EndOffset: end}
+	own := delivery.Snapshot{Epochs: delivery.RecentEpochs(r.fence.LeaderEpoch, epochEnd)}
+	return &sharev1.Response{Status: sharev1.Status_STATUS_OK, EndOffset: end, Snapshot: encodeSnapshot(own)}
 }

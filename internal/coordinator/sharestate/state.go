@@ -104,6 +104,12 @@ func hasDeadLetters(s delivery.Snapshot) bool {
 	return slices.ContainsFunc(s.Batches, func(b delivery.Batch) bool { return b.State == delivery.Archiving })
 }
 
+// NeedsEpochs reports whether a key's state must be stored with delivery.Snapshot.Epochs.
+func NeedsEpochs(img *metadata.Image, key Key) bool {
+	p := img.Partition(key.Topic, key.Partition)
+	return p != nil && len(p.ISR) < len(p.Replicas) && img.FeatureLevel(metadata.QueueVersion) > 0
+}
+
 // bytes estimates the memory of a key's state. Unwritten dead letters cost a goroutine in every sweep.
 func (s *State) bytes(key Key) int64 {
 	const entry, batch, epoch, reminder = 256, 24, 16, 4 << 10

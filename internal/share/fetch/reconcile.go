@@ -1,12 +1,9 @@
 package fetch
 
 import (
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
-	"github.com/chronik-stream/chronik/internal/metadata"
 )
-
-// maxStoredEpochs is how many leader epochs with records a replica can miss before its divergence is found too late.
-const maxStoredEpochs = 16
 
 // reconcile returns a stored snapshot without the state of records that the log has lost, as after an unclean
 // election. Their offsets are reused, so the group would otherwise skip the new records.
@@ -42,22 +39,15 @@ func (p *partition) commonEnd(s delivery.Snapshot) (int64, error) {
 	if !s.Predates(current) {
 		return -1, nil
 	}
-	return s.CommonEnd(func(epoch int32) (int32, int64, error) { return p.source.EpochEnd(-1, epoch) })
+	return s.CommonEnd(p.epochEnd)
 }
 
 // recentEpochs returns the delivery.Snapshot.Epochs of a write in a leader epoch.
-func (p *partition) recentEpochs(epoch int32) (epochs []delivery.Epoch) {
-	img := p.m.o.Image()
-	state := img.Partition(p.key.Topic, p.key.Partition)
-	if state == nil || len(state.ISR) == len(state.Replicas) || img.FeatureLevel(metadata.QueueVersion) == 0 {
+func (p *partition) recentEpochs(epoch int32) []delivery.Epoch {
+	if !sharestate.NeedsEpochs(p.m.o.Image(), p.key) {
 		return nil
 	}
-	for len(epochs) < maxStoredEpochs {
-		previous, start, err := p.source.EpochEnd(-1, epoch-1)
-		if n := len(epochs); err != nil || start < 0 || n > 0 && start >= epochs[n-1].Start {
-			break
-		}
-		epochs, epoch = append(epochs, delivery.Epoch{Epoch: epoch, Start: start}), previous
-	}
-	return epochs
+	return delivery.RecentEpochs(epoch, p.epochEnd)
 }
+
+func (p *partition) epochEnd(epoch int32) (int32, int64, error) { return p.source.EpochEnd(-1, epoch) }

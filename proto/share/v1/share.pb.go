@@ -46,7 +46,7 @@ const (
 	// To the leader of a dead-letter partition: append the records, and respond when they have committed.
 	Operation_OPERATION_APPEND Operation = 7
 	// To a partition leader: return the offset at which the leader epoch ends in its log, or the lower offset at
-	// which that log diverges from the snapshot's epochs.
+	// which that log diverges from the snapshot's epochs. The response's snapshot has the log's epochs up to that one.
 	Operation_OPERATION_EPOCH_END Operation = 8
 	// From a partition leader to a group coordinator: initialize the state if the group has lost it.
 	Operation_OPERATION_RESTORE Operation = 9

@@ -44,37 +44,80 @@ func TestAShareGroupContinuesInARestoredTopic(t *testing.T) {
 	})
 }
 
+// uncleanQueue is the partition of the topic jobs, whose first record the group workers has finished.
+type uncleanQueue struct {
+	*cluster
+	first, second *testcluster.Node // its replicas
+}
+
+func startUncleanQueue(t *testing.T) uncleanQueue {
+	c := start(t, setup{store: newStore("backups"), Options: testcluster.Options{Nodes: 3, Properties: map[string]string{
+		"share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1",
+	}}})
+	c.CreateTopic("jobs", 1, 2, "min.insync.replicas=1", "unclean.leader.election.enable=true")
+	c.Produce("jobs", 0, "done")
+	replicas := c.Image().TopicByName("jobs").Partitions[0].Replicas
+	q := uncleanQueue{c, c.Node(replicas[0]), c.Node(replicas[1])}
+	q.reset(1) // creates the internal topics while all nodes run
+	return q
+}
+
+func (q uncleanQueue) reset(offset int64) {
+	q.Must(restores.CommitOffsets(q.Ctx, q.NewClient(), &adminv1.RestoreTopicResponse{
+		Restore:      &adminv1.TopicRestore{Topic: "jobs"},
+		ShareOffsets: []*adminv1.RestoreTopicResponse_Offset{{Group: []byte("workers"), Offset: offset}},
+	})[0].Err)
+}
+
+func (q uncleanQueue) electUncleanly(leader, successor *testcluster.Node) {
+	leader.Kill()
+	successor.Start()
+	q.AwaitImage("the unclean election", func(img *metadata.Image) bool {
+		return img.TopicByName("jobs").Partitions[0].Leader == successor.ID
+	})
+}
+
+func (q uncleanQueue) wantRestoredStart(t *testing.T, want int64) {
+	t.Helper()
+	q.backUp()
+	offsets := q.startRestore(&restoreRequest{Topic: "jobs", NewName: "restored", Offsets: true}).GetShareOffsets()
+	if len(offsets) != 1 || offsets[0].GetOffset() != want {
+		t.Errorf("the start offsets are %v, want %d", offsets, want)
+	}
+}
+
 func TestARestoredShareGroupSkipsNoRecordsAfterAnUncleanElection(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
-		c := start(t, setup{store: newStore("backups"), Options: testcluster.Options{Nodes: 3, Properties: map[string]string{
-			"share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1",
-		}}})
-		c.CreateTopic("jobs", 1, 2, "min.insync.replicas=1", "unclean.leader.election.enable=true")
-		c.Produce("jobs", 0, "done")
-		replicas := c.Image().TopicByName("jobs").Partitions[0].Replicas
-		leader, follower := c.Node(replicas[0]), c.Node(replicas[1])
-		finishBelow := func(offset int64) {
-			c.Must(restores.CommitOffsets(c.Ctx, c.Kafka, &adminv1.RestoreTopicResponse{
-				Restore:      &adminv1.TopicRestore{Topic: "jobs"},
-				ShareOffsets: []*adminv1.RestoreTopicResponse_Offset{{Group: []byte("workers"), Offset: offset}},
-			})[0].Err)
-		}
-		finishBelow(1) // creates the internal topics while all nodes run
-		follower.Kill()
-		c.Produce("jobs", 0, "lost", "lost")
-		finishBelow(3)
-		leader.Kill()
-		follower.Start()
-		c.AwaitImage("the unclean election", func(img *metadata.Image) bool {
-			return img.TopicByName("jobs").Partitions[0].Leader == follower.ID
-		})
-		c.ProduceWith(c.NewClient(), "jobs", 0, "new", "new", "new")
-		leader.Start()
-		c.backUp()
-
-		offsets := c.startRestore(&restoreRequest{Topic: "jobs", NewName: "restored", Offsets: true}).GetShareOffsets()
-		if len(offsets) != 1 || offsets[0].GetOffset() != 1 {
-			t.Errorf("the start offsets are %v, want 1", offsets)
-		}
+		q := startUncleanQueue(t)
+		q.second.Kill()
+		q.Produce("jobs", 0, "lost", "lost")
+		q.reset(3)
+		q.electUncleanly(q.first, q.second)
+		q.ProduceWith(q.NewClient(), "jobs", 0, "new", "new", "new")
+		q.first.Start()
+		q.wantRestoredStart(t, 1)
 	})
+}
+
+// The group is reset beyond records of the second leader. The first one may then bring back others at those offsets.
+func TestARestoredShareGroupSkipsNoReturnedRecords(t *testing.T) {
+	for name, want := range map[string]int64{"returned": 1, "discarded": 3} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				q := startUncleanQueue(t)
+				q.second.Kill()
+				q.Produce("jobs", 0, "unseen", "unseen", "unseen")
+				q.electUncleanly(q.first, q.second)
+				q.ProduceWith(q.NewClient(), "jobs", 0, "skipped", "skipped")
+				q.reset(3)
+				if name == "returned" {
+					q.electUncleanly(q.second, q.first)
+					q.second.Start()
+				} else {
+					q.first.Start()
+				}
+				q.wantRestoredStart(t, want)
+			})
+		})
+	}
 }

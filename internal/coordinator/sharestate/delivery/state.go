@@ -67,6 +67,21 @@ type Epoch struct {
 	Start int64
 }
 
+// maxStoredEpochs is how many leader epochs with records a replica can miss before its divergence is found too late.
+const maxStoredEpochs = 16
+
+// RecentEpochs returns the Snapshot.Epochs of a log in a leader epoch. epochEnd is as in Snapshot.CommonEnd.
+func RecentEpochs(epoch int32, epochEnd func(epoch int32) (int32, int64, error)) (epochs []Epoch) {
+	for len(epochs) < maxStoredEpochs {
+		previous, start, err := epochEnd(epoch - 1)
+		if n := len(epochs); err != nil || start < 0 || n > 0 && start >= epochs[n-1].Start {
+			break
+		}
+		epochs, epoch = append(epochs, Epoch{Epoch: epoch, Start: start}), previous
+	}
+	return epochs
+}
+
 // CommonEnd returns the offset at which a log diverges from the log that the snapshot describes, or -1 if that is unknown.
 // The snapshot must predate the log's current epoch. epochEnd returns the log's greatest epoch at or below a given one,
 // and its end offset.
