@@ -89,6 +89,21 @@ func (p *Partition) Read(from, below int64, maxBytes int, minOne bool) (storage.
 	return s, err
 }
 
+// Verify replaces the records of a read from an offset with up to maxBytes of them that are intact. A read does not
+// verify recent records, but leaves that to the consumer. The caller releases r.Records, also after an error.
+func (p *Partition) Verify(r *ReadResult, from int64, maxBytes int) error {
+	log := p.LocalLog()
+	if log == nil || isRemote(log, from) {
+		return nil
+	}
+	intact, err := log.ReadVerified(from, r.Records.Next, maxBytes, true)
+	r.Records.Release()
+	if r.Records = intact; errors.Is(err, storage.ErrClosed) {
+		return ErrNotLeader
+	}
+	return err
+}
+
 // Suspect schedules a check of the batch at an offset, which a reader has found corrupt.
 func (p *Partition) Suspect(offset int64) {
 	if log := p.LocalLog(); log != nil && !isRemote(log, offset) {

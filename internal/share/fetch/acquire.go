@@ -113,9 +113,11 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	}
 	l := layouts.Get().(*layout)
 	defer layouts.Put(l)
-	if err := l.scan(&r, w); err != nil {
+	if err := p.describe(l, &r, w); err != nil {
 		r.Records.Release()
-		p.source.Suspect(w.first)
+		if errors.Is(err, storage.ErrOutOfRange) {
+			return acquired{retry: true}, nil
+		}
 		return acquired{}, err
 	}
 	a := p.lock(s, d.Demand, l.extents)
@@ -126,6 +128,23 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	}
 	p.m.metrics.countDeliveries(a)
 	return acquired{Acquisition: a, batches: l.narrow(r.Records, a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)}, nil
+}
+
+// describe scans the result of a read. No consumer checks the offsets that are archived as a gap, so a corrupt header
+// must not cause one: unless the headers are regular, describe limits the result to verified batches.
+func (p *partition) describe(l *layout, r *replica.ReadResult, w window) error {
+	err := l.scan(r, w)
+	if err == nil && !l.regular {
+		// The first read may have skipped empty batches, so the second one needs room for them.
+		if err := p.source.Verify(r, w.first, max(l.scanned, readAhead)); err != nil {
+			return err
+		}
+		err = l.scan(r, w)
+	}
+	if err != nil {
+		p.source.Suspect(w.first)
+	}
+	return err
 }
 
 // postponeTiered keeps retries that wait for the object store from holding up other records. It reports whether

@@ -29,6 +29,9 @@ const (
 type layout struct {
 	extents []delivery.Extent // contiguous
 	ends    []int             // the position after each extent
+	// regular reports that the headers describe consecutive offsets without a gap. scanned is the size of their batches.
+	regular bool
+	scanned int
 
 	buf   []byte
 	bufAt int
@@ -40,11 +43,13 @@ var layouts = sync.Pool{New: func() any { return new(layout) }}
 // Missing offsets are a gap only if a later batch proves it; compaction keeps the last batch of a log.
 func (l *layout) scan(r *replica.ReadResult, w window) error {
 	l.extents, l.ends, l.buf, l.bufAt = l.extents[:0], l.ends[:0], l.buf[:0], 0
+	l.regular, l.scanned = true, 0
 	next, pos := w.first, 0
 	add := func(last int64, gap bool, age time.Duration) {
 		if last < next {
 			return
 		}
+		l.regular = l.regular && !gap
 		if gap && next <= w.last {
 			w.last += last - next + 1
 		}
@@ -60,9 +65,14 @@ func (l *layout) scan(r *replica.ReadResult, w window) error {
 		}
 		if err != nil {
 			if pos > 0 {
-				break // the next read starts at this batch, and reports the error
+				l.regular = false // the batch before it may be the corrupt one
+				break             // the next read starts at this batch, and reports the error
 			}
 			return fmt.Errorf("read the batch at offset %d: %w", next, err)
+		}
+		l.scanned = pos + b.Length()
+		if pos > 0 && b.BaseOffset() < next || l.scanned == r.Records.Len && b.LastOffset()+1 != r.Records.Next {
+			l.regular = false
 		}
 		add(b.BaseOffset()-1, true, 0)
 		gap := aborts.aborted(b) || b.IsControl() || b.Count() == 0

@@ -35,6 +35,7 @@ type broker struct {
 	t           *testing.T
 	manager     *Manager
 	replicas    *replica.Manager
+	fs          *vfstest.Mem
 	coordinator *coordinator
 	letters     *letterbox
 	budget      memory.Budget
@@ -65,10 +66,10 @@ func onBroker(t *testing.T, test func(t *testing.T, b *broker)) {
 			Lease:      func() bool { return !b.leaseLost.Load() },
 		})
 		b.must(err)
-		fs := vfstest.NewMem()
-		b.must(fs.MkdirAll("/data"))
+		b.fs = vfstest.NewMem()
+		b.must(b.fs.MkdirAll("/data"))
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{
-			FS: fs, Path: "/data", Clock: clock.Wall{}, Logger: logger, ID: metadata.ID{15: 201}, OnFlush: b.replicas.NewOnFlush(), OnFail: b.replicas.OnFail,
+			FS: b.fs, Path: "/data", Clock: clock.Wall{}, Logger: logger, ID: metadata.ID{15: 201}, OnFlush: b.replicas.NewOnFlush(), OnFail: b.replicas.OnFail,
 		})
 		b.must(err)
 		b.must(dir.Recover(t.Context()))
