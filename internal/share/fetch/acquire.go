@@ -36,6 +36,8 @@ type acquired struct {
 type window struct {
 	first, last int64
 	retry       bool // the first record has returned from a backoff
+	final       bool // the first record has one delivery left
+	alone       bool // and no other record is acquired with it
 	committed   bool
 	leaderEpoch int32
 	nowMillis   int64 // the wall clock before the read
@@ -51,6 +53,7 @@ func (p *partition) window(s *session, maxRecords int) (w window, ok bool) {
 	p.confirmIfDueLocked()
 	w.first, w.last, ok = p.state.Wanted(maxRecords)
 	w.retry = p.state.Retrying(w.first)
+	w.final, w.alone = p.state.LastDelivery(w.first)
 	w.committed, w.leaderEpoch = p.settings.ReadCommitted, p.leaderEpoch.Load()
 	w.nowMillis = p.m.o.Clock.NowMillis()
 	return w, ok && w.first < p.source.HighWatermark() && !p.source.Opening()
@@ -130,13 +133,16 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	return acquired{Acquisition: a, batches: l.narrow(r.Records, a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)}, nil
 }
 
-// describe scans the result of a read. No consumer checks the offsets that are archived as a gap, so a corrupt header
-// must not cause one: unless the headers are regular, describe limits the result to verified batches.
+// describe scans the result of a read, which may be unverified. It limits the result to intact batches where corruption
+// would lose records: if the headers show a gap, which no consumer checks, and before a record's last delivery.
 func (p *partition) describe(l *layout, r *replica.ReadResult, w window) error {
 	err := l.scan(r, w)
-	if err == nil && !l.regular {
-		// The first read may have skipped empty batches, so the second one needs room for them.
-		if err := p.source.Verify(r, w.first, max(l.scanned, readAhead)); err != nil {
+	if err == nil && (!l.regular || w.final) {
+		size := max(l.scanned, readAhead) // with room for empty batches that the first read has skipped
+		if w.alone {
+			size = 1
+		}
+		if err := p.source.Verify(r, w.first, size); err != nil {
 			return err
 		}
 		err = l.scan(r, w)

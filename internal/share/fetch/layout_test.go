@@ -1,9 +1,12 @@
 package fetch
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // flip inverts bits of one byte in the log of partition 0.
@@ -41,6 +44,26 @@ func TestACorruptHeaderIsNoGap(t *testing.T) {
 				m := b.member("a")
 				m.join(0)
 				m.fetch().wantRecords("0:0-3x1")
+			})
+		})
+	}
+}
+
+// A consumer cannot process a batch whose checksum is wrong, but another replica may have an intact copy.
+func TestACorruptBatchKeepsItsLastDelivery(t *testing.T) {
+	for _, limit := range []int{2, 3} {
+		t.Run(fmt.Sprint(limit), func(t *testing.T) {
+			onBroker(t, func(t *testing.T, b *broker) {
+				b.group["share.delivery.count.limit"] = fmt.Sprint(limit)
+				b.produce(0, 4)
+				b.flip(record.HeaderSize+50, 1)
+				m := b.member("a")
+				m.join(0)
+				for delivery := 1; delivery < limit; delivery++ {
+					m.fetch().wantRecords(fmt.Sprintf("0:0-3x%d", delivery))
+					pass(31 * time.Second) // the locks expire
+				}
+				m.fetch().wantErrors(nil, storage.ErrCorrupt)
 			})
 		})
 	}

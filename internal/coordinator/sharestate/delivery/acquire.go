@@ -83,6 +83,17 @@ func (p *Partition) Wanted(n int) (first, last int64, ok bool) {
 	return first, last, ok
 }
 
+// LastDelivery reports whether the available record at an offset has one delivery left, and whether Acquire then takes
+// no other record with it.
+func (p *Partition) LastDelivery(offset int64) (last, alone bool) {
+	i := p.find(offset)
+	last = i < len(p.spans) && p.spans[i].Deliveries >= p.Rules.DeliveryLimit-1
+	return last, last && p.Rules.suspect(p.spans[i].Deliveries)
+}
+
+// suspect reports whether a record is near the delivery limit. The threshold is Kafka's.
+func (r Rules) suspect(deliveries int16) bool { return deliveries >= max(2, (r.DeliveryLimit+1)/2) }
+
 // Acquire locks available records in a contiguous part of the log, and archives the gaps that it passes.
 func (p *Partition) Acquire(now time.Duration, d Demand, log []Extent) Acquisition {
 	p.writer.due = 0 // a record may fail again before the next write
@@ -146,13 +157,12 @@ func (a *acquirer) takeBatch(e Extent) bool {
 // all spans, so it needs room under the lock limit.
 func (a *acquirer) allowance(run Batch, fresh bool) int64 {
 	// From half the delivery limit on, each attempt takes half of the records that failed together, and the last
-	// attempt takes one. This separates a poison record from its neighbors. The thresholds are Kafka's.
-	limit := a.p.Rules.DeliveryLimit
-	switch suspect := run.Deliveries >= max(2, (limit+1)/2); {
+	// attempt takes one. This separates a poison record from its neighbors.
+	switch suspect := a.p.Rules.suspect(run.Deliveries); {
 	case suspect && a.Records == 0:
 		a.Suspect, a.Strict = true, true
 		a.MaxRecords = int(min(int64(a.MaxRecords), (a.p.failedWith(run)+1)/2))
-		if run.Deliveries >= limit-1 {
+		if run.Deliveries >= a.p.Rules.DeliveryLimit-1 {
 			a.MaxRecords = 1
 		}
 	case (suspect || a.Suspect) && run.Deliveries+1 != a.Ranges[0].Deliveries:
