@@ -47,8 +47,8 @@ var shareDeliveryMutants = []mutant{
 		Tests: tests{"internal/coordinator/sharestate/delivery": "TestPoisonRecordIsArchivedAlone"},
 		Edits: []edit{{
 			File: "internal/coordinator/sharestate/delivery/acquire.go",
-			Old:  `run.Deliveries >= limit-1 {`,
-			New:  `run.Deliveries >= limit-1 && !MUTATED {`,
+			Old:  `run.Deliveries >= a.p.Rules.DeliveryLimit-1 {`,
+			New:  `run.Deliveries >= a.p.Rules.DeliveryLimit-1 && !MUTATED {`,
 		}},
 	},
 	{
