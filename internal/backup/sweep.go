@@ -84,7 +84,7 @@ func (m *Manager) Garbage(ctx context.Context, img *metadata.Image, keys []strin
 		return nil, nil, err
 	}
 	newestIsBroken := m.damage.affects(state.Complete) // so an earlier complete point may be the last intact one
-	if m.o.Replicas.Directory().ClockReliable() {
+	if m.o.Replicas.Directories().ClockReliable() {
 		for _, p := range point.Expired(points, m.o.Clock.NowMillis(), m.o.Settings().Retention) {
 			if !slices.Contains(pinned, p) && !kept.Has(p) && (p.Partial || !newestIsBroken) {
 				garbage = append(garbage, point.RootKey(p))

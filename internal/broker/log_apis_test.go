@@ -141,7 +141,7 @@ func TestDeleteRecordsSharesAWrite(t *testing.T) {
 			batches[i] = batchOf(t, nil, "a", "b")
 		}
 		produceTo(c, 9, produceOf(topic, acksAll, batches...))
-		b.must(b.broker.opts.Replicas.Directory().All()[0].Flush(t.Context()))
+		b.must(b.broker.opts.Replicas.Directories().All()[0].Flush(t.Context()))
 		time.Sleep(time.Minute) // until the checkpoints have come to rest
 		before := b.disk.Count(vfstest.OpSync)
 		got := deleted(c, 2, deleteRecordsOf("t", slices.Repeat([]int64{1}, n)...))

@@ -161,8 +161,8 @@ func (m *Manager) Open(dirs *storage.Directories) {
 	m.dirs = dirs
 }
 
-// Directory returns the data directories that hold the logs.
-func (m *Manager) Directory() *storage.Directories { return m.dirs }
+// Directories returns the data directories that hold the logs.
+func (m *Manager) Directories() *storage.Directories { return m.dirs }
 
 // Appended returns how many bytes of batches this broker has appended as leader.
 func (m *Manager) Appended() uint64 { return m.metrics.appendedBytes.Load() }

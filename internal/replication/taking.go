@@ -97,7 +97,7 @@ func (f *fetcher) take(ctx context.Context, a *response) {
 		f.all.acknowledge(records.partitions)
 		chans.Signal(flushed)
 	})
-	dirs := f.opts.Replicas.Directory()
+	dirs := f.opts.Replicas.Directories()
 	if waiting && a.bytes < bulkBytes {
 		dirs.RunRound()
 	} else {

@@ -66,7 +66,7 @@ func (m *Manager) runAudits(ctx context.Context) {
 
 // auditDue audits the suspected partitions, and optionally all others.
 func (m *Manager) auditDue(ctx context.Context, all bool, credit *atomic.Int64) error {
-	suspects, logs := m.ledger.takeDue(), slices.Clone(m.o.Replicas.Directory().Logs())
+	suspects, logs := m.ledger.takeDue(), slices.Clone(m.o.Replicas.Directories().Logs())
 	rand.Shuffle(len(logs), func(i, j int) { logs[i], logs[j] = logs[j], logs[i] }) // the first ones use the credit
 	audited := map[manifest.Partition]bool{}
 	var workers errgroup.Group

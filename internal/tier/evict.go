@@ -69,7 +69,7 @@ func (m *Manager) runEvictions(ctx context.Context) {
 // evictAll gives each log with a requested eviction one turn, and reports whether any needs another.
 func (m *Manager) evictAll(ctx context.Context) (more bool, err error) {
 	var due []*storage.Log
-	for _, log := range m.o.Replicas.Directory().Logs() {
+	for _, log := range m.o.Replicas.Directories().Logs() {
 		if log.EvictionEnd() > log.LocalStart() {
 			due = append(due, log)
 		}

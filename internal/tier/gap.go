@@ -62,7 +62,7 @@ func (m *Manager) checkLeader(ctx context.Context, id storage.LogID, tieredEnd i
 		return nil
 	}
 	var start int64
-	if log := m.o.Replicas.Directory().Log(id.Topic, id.Partition); log != nil && p.Leader == m.o.NodeID {
+	if log := m.o.Replicas.Directories().Log(id.Topic, id.Partition); log != nil && p.Leader == m.o.NodeID {
 		start = log.LocalStart() // a read would also find this broker's stray logs
 	} else {
 		batches, next, err := m.o.ReadReplica(ctx, p.Leader, id, tieredEnd)

@@ -145,7 +145,7 @@ func (l *leader) retain(ctx context.Context) error {
 	l.usage.Store(new(l.m.usageOf(l.id, v.log, p)))
 	start, remaining := p.Start, p.Bytes
 	now := l.m.o.Clock.NowMillis()
-	if v.settings.Deleting() && now >= v.log.Options().RetainUntil && l.m.o.Replicas.Directory().ClockReliable() {
+	if v.settings.Deleting() && now >= v.log.Options().RetainUntil && l.m.o.Replicas.Directories().ClockReliable() {
 		start = max(start, retainedStart(append(v.remoteSpans(), v.localSpans()...), v.settings, now))
 	}
 	if known := v.knownObjects(start); len(known) > 0 {

@@ -49,7 +49,7 @@ func (m *Manager) NeedsStray(s storage.StrayLog) bool {
 func (m *Manager) runStrays(ctx context.Context) {
 	for clock.Sleep(ctx, min(m.checkInterval(), failureGrace)) == nil {
 		known, checks := *m.strays.Load(), map[string]strayCheck{}
-		for _, s := range m.o.Replicas.Directory().Strays() {
+		for _, s := range m.o.Replicas.Directories().Strays() {
 			if c, found := known[s.Path]; found && (c.verified.IsZero() || !c.expired()) {
 				checks[s.Path] = c
 			} else if m.NeedsStray(s) {
@@ -120,7 +120,7 @@ func (m *Manager) verifyStray(ctx context.Context, s storage.StrayLog, settled m
 // nextInStray returns the first offset from another on at which a stray log has an intact batch, or math.MaxInt64.
 func (m *Manager) nextInStray(s storage.StrayLog, from int64) (int64, error) {
 	for from < math.MaxInt64 {
-		found, err := m.o.Replicas.Directory().ReadStray(s, from, math.MaxInt64)
+		found, err := m.o.Replicas.Directories().ReadStray(s, from, math.MaxInt64)
 		if err != nil || !found.Missing {
 			return from, err
 		}
@@ -171,7 +171,7 @@ func (m *Manager) rewriteFromStray(ctx context.Context, s storage.StrayLog, root
 // copyStray adds the batches below an offset to an object and its file, and returns the leader epoch of the last one.
 func (m *Manager) copyStray(s storage.StrayLog, below int64, b *object.Builder, file io.WriterAt) (lastEpoch int32, err error) {
 	for b.End() < below {
-		found, err := m.o.Replicas.Directory().ReadCopy(s.ID, b.End(), below) // the replica's new log may have the rest
+		found, err := m.o.Replicas.Directories().ReadCopy(s.ID, b.End(), below) // the replica's new log may have the rest
 		if err != nil {
 			return 0, err
 		}

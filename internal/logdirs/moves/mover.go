@@ -197,7 +197,7 @@ func (m *Mover) Progress(log *storage.Log) (to *storage.Directory, copied int64)
 
 // Run moves replicas until ctx ends. The partitions must have been reconciled with the metadata.
 func (m *Mover) Run(ctx context.Context) error {
-	dirs := m.o.Replicas.Directory()
+	dirs := m.o.Replicas.Directories()
 	for _, dir := range dirs.All() {
 		m.Resume(dir)
 	}

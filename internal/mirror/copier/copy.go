@@ -25,7 +25,7 @@ var errDiskFull = errors.New("the local disk is full; add space, or lower the re
 // fetch requests the records after the ends of the copies, and appends them.
 func (w *worker) fetch(connects uint64) error {
 	req := newFetchRequest(idleWait)
-	room := max(w.l.m.o.Replicas.Directory().CopyRoom(), smallestFetch) // a paused copy still follows the log starts
+	room := max(w.l.m.o.Replicas.Directories().CopyRoom(), smallestFetch) // a paused copy still follows the log starts
 	w.size = int(min(int64(min(w.size, w.sizeLimit())), room))
 	req.MaxBytes = int32(w.size)
 	var asked []*partition

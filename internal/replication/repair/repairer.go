@@ -104,7 +104,7 @@ func (r *Repairer) Run(ctx context.Context) error {
 // pass attempts the repairs that are due, and reports whether any remain.
 func (r *Repairer) pass(ctx context.Context) bool {
 	jobs := map[*storage.Log]job{}
-	for _, log := range r.opts.Replicas.Directory().Logs() {
+	for _, log := range r.opts.Replicas.Directories().Logs() {
 		if !log.NeedsRepair() {
 			continue
 		}

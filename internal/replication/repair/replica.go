@@ -16,7 +16,7 @@ import (
 func (r *Repairer) ReadReplica(ctx context.Context, node int32, id storage.LogID, from int64) (_ []record.Batch, next int64, err error) {
 	var c patch.Copy
 	if node == r.opts.NodeID {
-		c, err = r.opts.Replicas.Directory().ReadCopy(id, from, math.MaxInt64)
+		c, err = r.opts.Replicas.Directories().ReadCopy(id, from, math.MaxInt64)
 	} else {
 		c, err = r.read(ctx, node, &repairv1.ReadRequest{
 			Topic: id.Topic, TopicId: id.TopicID[:], Partition: id.Partition, From: from, To: math.MaxInt64,

@@ -43,7 +43,7 @@ func (s server) Read(q *repairv1.ReadRequest, out grpc.ServerStreamingServer[rep
 	if !s.repairer.running.Load() {
 		return status.Error(codes.Unavailable, "the node is recovering its logs")
 	}
-	c, err := s.repairer.opts.Replicas.Directory().ReadCopy(id, q.GetFrom(), q.GetTo())
+	c, err := s.repairer.opts.Replicas.Directories().ReadCopy(id, q.GetFrom(), q.GetTo())
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}

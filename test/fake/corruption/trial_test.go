@@ -167,7 +167,7 @@ func (t *trial) fill() {
 	t.written += 12
 	testcluster.Must(t, t.produce(1, prices))
 	testcluster.Must(t, eventually(func() error {
-		if t.cluster.Node(2).Node().Replicas().Directory().Log(prices.topic, prices.index).PurgeOffset() <= tombstone.Offset {
+		if t.cluster.Node(2).Node().Replicas().Directories().Log(prices.topic, prices.index).PurgeOffset() <= tombstone.Offset {
 			return errors.New("the tombstone is not purged")
 		}
 		return nil

@@ -123,7 +123,7 @@ func (c *cluster) verify() {
 	for _, n := range c.Nodes {
 		c.Await("each partition has one complete log on "+n.Name, func() bool {
 			ends := make([][]int, len(c.written))
-			for _, l := range n.Node().Replicas().Directory().Logs() {
+			for _, l := range n.Node().Replicas().Directories().Logs() {
 				if id := l.ID(); id.Topic == orders && l.Err() == nil {
 					ends[id.Partition] = append(ends[id.Partition], int(l.End()))
 				}

@@ -19,7 +19,7 @@ func (c *cluster) corrupt(topic string, batches []record.Batch) {
 	c.Must(err)
 	_, err = f.WriteAt([]byte("!"), int64(len(batches[0])+len(batches[1])-2))
 	c.Must(errors.Join(err, f.Datasync(), f.Close()))
-	c.Node(1).Node().Replicas().Directory().Log(topic, 0).Suspect(batches[1].BaseOffset())
+	c.Node(1).Node().Replicas().Directories().Log(topic, 0).Suspect(batches[1].BaseOffset())
 }
 
 func TestACorruptCopyIsRepairedFromItsSource(t *testing.T) {
@@ -47,7 +47,7 @@ func TestACorruptCopyIsRepairedFromItsSource(t *testing.T) {
 			time.Sleep(time.Minute)
 			var corrupt []string
 			for _, topic := range []string{"compacted", "cut-over", "plain"} {
-				if dst.Node(1).Node().Replicas().Directory().Log(topic, 0).NeedsRepair() {
+				if dst.Node(1).Node().Replicas().Directories().Log(topic, 0).NeedsRepair() {
 					corrupt = append(corrupt, topic)
 				}
 			}

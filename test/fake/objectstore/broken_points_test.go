@@ -104,7 +104,7 @@ func TestAKeptPointStaysBrokenAfterItsPartitionHasDroppedACorruptObject(t *testi
 		tiered, err := w.archive.Tiered(w.Ctx, w.log(kept, "history", 0))
 		w.Must(err)
 		key := tiered.Ranges[0].Key
-		w.Await("the eviction", func() bool { return w.Node(1).Node().Replicas().Directory().Log("history", 0).LocalStart() > 0 })
+		w.Await("the eviction", func() bool { return w.Node(1).Node().Replicas().Directories().Log("history", 0).LocalStart() > 0 })
 		w.store.corrupt(t, key)
 		w.awaitStored(".corrupt", 1)
 		_, err = w.Admin.DeleteTopics(w.Ctx, "history")

@@ -34,7 +34,7 @@ func TestSeveralRemovedReplicasAreVerifiedInASlowStore(t *testing.T) {
 		w.store.Inject(storetest.Rule{Mode: storetest.Slow, Delay: time.Second})
 		results, err := w.Admin.AlterPartitionAssignments(w.Ctx, request)
 		w.Must(errors.Join(err, results.Error()))
-		logs := w.Node(2).Node().Replicas().Directory()
+		logs := w.Node(2).Node().Replicas().Directories()
 		w.Await("the deletions", func() bool {
 			return !slices.ContainsFunc(partitions, func(partition int32) bool { return logs.Log(topic, partition) != nil })
 		})

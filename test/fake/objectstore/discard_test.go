@@ -61,7 +61,7 @@ func (c *lastCopy) assign(replicas ...int32) {
 }
 
 func (c *lastCopy) followerHasLog() bool {
-	return c.follower.Node().Replicas().Directory().Log(ledgerTopic, 0) != nil
+	return c.follower.Node().Replicas().Directories().Log(ledgerTopic, 0) != nil
 }
 
 const keptReplica = "outdated or removed replica"

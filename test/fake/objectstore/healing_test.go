@@ -74,7 +74,7 @@ func (l *ledger) configure(name, value string) {
 }
 
 func (l *ledger) localStart(node int32) int64 {
-	return l.Node(node).Node().Replicas().Directory().Log(ledgerTopic, 0).LocalStart()
+	return l.Node(node).Node().Replicas().Directories().Log(ledgerTopic, 0).LocalStart()
 }
 
 func (l *ledger) awaitUploaded() {

@@ -33,11 +33,11 @@ func withGap(t *testing.T, test func(c *lastCopy)) {
 		elect(second, first) // a leader epoch starts inside the gap
 		elect(first, second)
 		c.append(2)
-		log := w.Node(second).Node().Replicas().Directory().Log(ledgerTopic, 0)
+		log := w.Node(second).Node().Replicas().Directories().Log(ledgerTopic, 0)
 		w.Must(log.TrimBefore(3)) // as retention does on one replica before the other
 
 		c.configure("remote.copy.lag.ms", "3600000")
-		c.configure("remote.copy.lag.bytes", fmt.Sprint(w.Node(first).Node().Replicas().Directory().Log(ledgerTopic, 0).BytesFrom(1)))
+		c.configure("remote.copy.lag.bytes", fmt.Sprint(w.Node(first).Node().Replicas().Directories().Log(ledgerTopic, 0).BytesFrom(1)))
 		c.configure("remote.storage.enable", "true")
 		c.Await("the first upload", func() bool { return c.partition().Tier().End == 1 })
 		elect(second, first)
@@ -91,7 +91,7 @@ func TestConsumersSkipOnlyAGapThatTheOperatorHasAccepted(t *testing.T) {
 				if accepted {
 					s.acceptLostSegment(1)
 				} else {
-					s.Must(s.Nodes[0].Node().Replicas().Directory().Log(topic, 0).TrimBefore(2))
+					s.Must(s.Nodes[0].Node().Replicas().Directories().Log(topic, 0).TrimBefore(2))
 				}
 				s.configure("remote.log.copy.disable", "false")
 				s.upload(0)

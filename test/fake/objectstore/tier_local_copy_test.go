@@ -166,7 +166,7 @@ func TestAnAcceptedLossHidesNoUploadedRecords(t *testing.T) {
 		s.corruptSegment(1)
 		heal := s.store.Inject(storetest.Rule{Mode: storetest.Fail})
 		s.start()
-		s.Nodes[0].Node().Replicas().Directory().Log(topic, 0).Suspect(1)
+		s.Nodes[0].Node().Replicas().Directories().Log(topic, 0).Suspect(1)
 		s.awaitStatus("corrupt records that were uploaded", true)
 		s.awaitStatus("repair-log", false)
 		s.stop()
@@ -200,7 +200,7 @@ func TestTheFilesOfAFailedLogRepairLostObjects(t *testing.T) {
 				c.follower.Start()
 				c.awaitProblem(c.follower.ID, "the files of a failed log", true)
 				replicas := c.follower.Node().Replicas()
-				stray := replicas.Directory().Strays()[0]
+				stray := replicas.Directories().Strays()[0]
 				if !replicas.Needed(stray, true) || replicas.UnverifiedStrayBytes() == 0 {
 					c.T.Fatal("a full disk or the removal of the node may delete the last copy")
 				}

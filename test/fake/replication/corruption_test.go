@@ -115,7 +115,7 @@ func (c *corruptCluster) readEverywhere() {
 	}
 }
 
-func logOf(n *testcluster.Node) *storage.Log { return n.Node().Replicas().Directory().Log("t", 0) }
+func logOf(n *testcluster.Node) *storage.Log { return n.Node().Replicas().Directories().Log("t", 0) }
 
 func (c *corruptCluster) awaitRepair() {
 	c.T.Helper()

@@ -164,7 +164,7 @@ func (p *plan) checkDrives(t *testing.T, events *timeline) {
 	events.add(fmt.Sprintf("%d faults of drives, %d replacements, %d requested moves", p.drives.failed, p.drives.replaced, p.drives.moves))
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		wrong := slices.IndexFunc(p.c.Nodes, func(n *testcluster.Node) bool {
-			dirs := n.Node().Replicas().Directory()
+			dirs := n.Node().Replicas().Directories()
 			for _, log := range dirs.Logs() {
 				if len(dirs.Copies(log.ID().Topic, log.ID().Partition)) != 1 {
 					return true
