@@ -66,10 +66,12 @@ func (d *delivery) excludes(other *delivery) bool {
 	return other.requested.After(d.received) || other.lockedUntil.After(other.received) && other.lockedUntil.After(d.received)
 }
 
-// backsOff reports whether d is a confirmed release whose backoff had not ended when other was delivered.
+// backsOff reports whether d is a confirmed release whose backoff had not ended when other was delivered. A delivery
+// by an earlier leader can have a higher count, because a count is not durable until its delivery has ended.
 func (d *delivery) backsOff(other *delivery) bool {
 	released := d.ack == ackRelease && !d.confirmed.IsZero()
-	return released && other.count > d.count && other.received.Before(d.lockedUntil.Add(retryBackoff<<(d.count-1)))
+	later := other.count > d.count && other.leader.epoch >= d.leader.epoch && other.received.After(d.received)
+	return released && later && other.received.Before(d.lockedUntil.Add(retryBackoff<<(d.count-1)))
 }
 
 // deadLetter is a record of the dead-letter topic.

@@ -26,6 +26,8 @@ func TestShareCheckerFindsEachAnomaly(t *testing.T) {
 	retried := func(after time.Duration) *delivery {
 		return &delivery{value: "job", count: 2, ack: ackAccept, received: time.Unix(10, 0).Add(after)}
 	}
+	forgotten, repeated := delivered(1, 0), delivered(2, 5).acked(ackRelease, 8)
+	forgotten.count, repeated.leader.epoch = 2, 1
 	undelayed := &delivery{value: "job", ack: ackAccept, stamp: time.Unix(10, 0), received: time.Unix(10, 0).Add(deliveryDelay / 2)}
 	early, exhausted := []deadLetter{{"job", 1}}, []deadLetter{{"job", deliveryLimit}}
 
@@ -38,6 +40,7 @@ func TestShareCheckerFindsEachAnomaly(t *testing.T) {
 	}{
 		"released and accepted":         {deliveries: all{delivered(1, 0).acked(ackRelease, 10), accepted}},
 		"delivered after its backoff":   {deliveries: all{delivered(1, 0).acked(ackRelease, 10), retried(retryBackoff)}},
+		"a count that was not stored":   {deliveries: all{forgotten, repeated, accepted}},
 		"a consumer died":               {deliveries: all{delivered(1, 0), accepted}},
 		"a lost confirmation":           {deliveries: all{unconfirmed}},
 		"a failed acceptance":           {deliveries: all{unconfirmed, accepted}},
