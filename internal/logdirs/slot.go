@@ -80,8 +80,32 @@ func (s *slot) start(ctx context.Context) {
 			d.guard.Detach(err)
 		}
 	case errors.Is(s.cause(), errNoLevel), errors.Is(s.cause(), errEmpty):
+		if err := s.awaitUnknownDisk(); err != nil {
+			s.m.o.Fail(fmt.Errorf("record the data directory %s: %w", s.path, err))
+			return
+		}
 		_ = s.open(ctx, s.mayFormat()) // open logs the error
 	}
+}
+
+// awaitUnknownDisk lists an empty path on the root file system as missing, if the node has just replaced its metadata
+// directory. The list of its directories was lost with that one, and the path may be the mount point of a disk.
+func (s *slot) awaitUnknownDisk() error {
+	m := s.m
+	if c := m.o.Config(); !m.o.Primary.Fresh || !c.ReplaceDisk || c.ReplaceDiskAuto || !m.o.Image().HasDirectories() {
+		return nil
+	}
+	d, err := s.begin()
+	if err != nil {
+		return nil // a disk that stalls is mounted
+	}
+	defer d.release()
+	if top := s.mountPoint(d); top != filepath.Dir(top) {
+		return nil
+	}
+	var placeholder metadata.ID // giveUpObsolete removes it once the path has a directory
+	rand.Read(placeholder[:])
+	return m.members.found(placeholder, s.path, "")
 }
 
 // keep takes the directory offline when it fails, and opens the next one, until ctx ends.

@@ -298,6 +298,41 @@ func TestTheNodeNeedsItsMetadataDirectory(t *testing.T) {
 	})
 }
 
+func TestANewMetadataDirectoryDoesNotFormatAMountPoint(t *testing.T) {
+	for _, remedy := range []string{"mount", "replace-disk"} {
+		t.Run(remedy, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Nodes: 3}, 6)
+				n := c.Nodes[2]
+				c.write(2, 1)
+				c.Must(n.Stop())
+				drive := n.Drive(disk2)
+				drive.Unmount()
+				n.LoseDisk()
+				for range 2 { // the second start is not a replacement
+					c.StartAll()
+					time.Sleep(10 * time.Second)
+					if got := c.problems(n, problem.Logs); !strings.Contains(got, "its disk is not mounted") {
+						t.Fatalf("the problems are %q", got)
+					}
+					c.Must(n.Stop())
+				}
+				c.StartAll()
+				if remedy == "mount" {
+					drive.Mount(disk2)
+				} else {
+					_, err := c.replaceDisk(n, disk2)
+					c.Must(err)
+				}
+				c.awaitOffline(n, disk2, false)
+				c.Await("the node has no problem", func() bool { return c.problems(n, problem.Logs) == "" })
+				c.awaitHealthy()
+				c.verify()
+			})
+		})
+	}
+}
+
 func TestANewClusterDoesNotTakeTheLogsOfALostOne(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{Properties: map[string]string{"replace.disk.auto": "true"}}, 3)
