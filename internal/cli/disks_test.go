@@ -110,6 +110,7 @@ func TestReplaceADisk(t *testing.T) {
 	d.serve(1, func() {
 		d.expect("cluster disk", false, "offline")
 		d.await("cluster status", "repair or mount the offline data directory of node 0", 1)
+		d.await("topic describe orders", "repair or mount the offline data directory of node 0", 1)
 		d.expect("node replace-disk 0 @c --dry-run", true, "stay offline: orders:0 orders:1", "nothing was changed")
 		d.expect("cluster disk", false, "offline")
 		d.expect("node replace-disk 0 @c --format json", true, "last complete copy of orders:0 orders:1", `"replicas": 2`, `"dryRun": false`)

@@ -220,6 +220,7 @@ func (c *connection) topicDescribe() *cobra.Command {
 			ends, _ := c.Admin.ListEndOffsets(ctx, names...)
 			leaders := health.EligibleLeaders(ctx, c.Kafka, names)
 			origins, _ := mirrors.Origins(ctx, c.Kafka) // the broker may be Kafka, or the user may lack DESCRIBE on the cluster
+			cluster, _ := c.Admin.BrokerMetadata(ctx)   // only the advice for leaderless partitions needs it
 			list := []topicDescription{}
 			for _, name := range names {
 				d := describeTopic(topics[name], leaders[name], starts, ends)
@@ -232,7 +233,7 @@ func (c *connection) topicDescribe() *cobra.Command {
 				c.addTierUsage(ctx, &d, topics[name])
 				list = append(list, d)
 			}
-			return c.Print(command.Result{Value: list, Names: names, Table: func(t *command.Table) { topicTable(t, list) }})
+			return c.Print(command.Result{Value: list, Names: names, Table: func(t *command.Table) { topicTable(t, list, cluster.Brokers.NodeIDs()) }})
 		})
 	}
 	return cmd
@@ -278,7 +279,7 @@ func tierCells(u *client.TierUsage) []any {
 	return []any{u.LocalStart, text.FormatBytes(u.LocalBytes), text.FormatBytes(u.RemoteBytes), text.FormatBytes(u.LagBytes)}
 }
 
-func topicTable(t *command.Table, list []topicDescription) {
+func topicTable(t *command.Table, list []topicDescription, running []int32) {
 	text := func(n *int64) string {
 		if n == nil {
 			return "-"
@@ -316,7 +317,7 @@ func topicTable(t *command.Table, list []topicDescription) {
 			}
 			t.Row(row...)
 		}
-		for _, line := range health.Advice(d.leaderless()) {
+		for _, line := range health.Advice(d.leaderless(), running...) {
 			t.Line("%s", line)
 		}
 		if d.Configs != nil {
