@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/logdirs"
 	"github.com/chronik-stream/chronik/internal/logdirs/moves"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -49,6 +50,8 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 func (b *Broker) moveReplica(topic string, index int32, to logdirs.Status) int16 {
 	p, missing := b.opts.Replicas.ByName([]byte(topic), index)
 	switch {
+	case errors.Is(missing, replica.ErrUnknownPartition):
+		return code(missing)
 	case missing != nil || p.LocalLog() == nil && !p.Offline():
 		return codeReplicaNotAvailable // clients retry, since a reassignment may be adding the replica
 	case to.Logs == nil || p.Offline():

@@ -244,7 +244,7 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 					got = append(got, p.ErrorCode)
 				}
 			}
-			here := []int16{codeNone, codeReplicaNotAvailable}
+			here := []int16{codeNone, codeUnknownTopicOrPartition}
 			wantEqual(t, fmt.Sprint("version ", v), got, slices.Concat(here, here, []int16{codeLogDirNotFound, codeLogDirNotFound}))
 		}
 	})
