@@ -112,8 +112,16 @@ func (n *Node) build(ctx context.Context) (err error) {
 			n.cluster.Subscribe(c.images)
 		}
 	}
+	if n.env.AfterImage != nil {
+		n.cluster.Subscribe(afterImage(n.env.AfterImage))
+	}
 	return nil
 }
+
+// afterImage makes Env.AfterImage a metadata.Subscriber.
+type afterImage func()
+
+func (f afterImage) OnImage(*metadata.Image, *metadata.Delta) { f() }
 
 func (n *Node) startComponents(s stage) {
 	for _, c := range n.life.components {

@@ -35,6 +35,8 @@ type Env struct {
 	Ready func(*Node)
 	// NoQuorum, if not nil, is called at most once, when the start has waited a while for a Raft leader.
 	NoQuorum func()
+	// AfterImage, if not nil, is called when the components have received a metadata image, before it is published.
+	AfterImage func()
 	// ObjectStore, if not nil, replaces the store that remote.storage.url selects.
 	ObjectStore objectstore.Store
 	// RestoreStore, if not nil, replaces the store that restore.from selects.

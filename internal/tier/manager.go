@@ -168,12 +168,17 @@ func (m *Manager) RaiseStart(ctx context.Context, p *replica.Partition, leaderEp
 
 // EndState implements replica.Tier.
 func (m *Manager) EndState(ctx context.Context, p *replica.Partition) (replica.TieredState, error) {
-	current := m.o.Cluster.Image().Partition(p.TopicID, p.Index)
+	// Replicas receive an image before Image returns it. With an earlier pointer, the leader would reuse uploaded offsets.
+	img, err := m.currentImage(ctx)
+	if err != nil {
+		return replica.TieredState{}, err
+	}
+	current := img.Partition(p.TopicID, p.Index)
 	if current == nil {
 		return replica.TieredState{}, replica.ErrNotLeader
 	}
 	root, err := m.loadManifest(ctx, idOf(p), current.Tier())
-	if isFault(err) && !current.Tier().Adopting && !current.Tier().Borrows(m.o.Cluster.Image().ClusterID()) {
+	if isFault(err) && !current.Tier().Adopting && !current.Tier().Borrows(img.ClusterID()) {
 		err = fmt.Errorf("%w; this leader's log is too short to rebuild that manifest, so restore it from the bucket's versions, or "+
 			"start the previous leader, stop node %d, and run 'chronik-server partition elect --unclean'", err, m.o.NodeID)
 	}

@@ -110,6 +110,9 @@ type Node struct {
 	Standalone bool
 	// Properties override those of Options from the next start on.
 	Properties map[string]string
+	// ImageDelay is how long the node takes to publish a metadata image that its components have received, from the
+	// next start on.
+	ImageDelay time.Duration
 
 	c      *Cluster
 	first  string  // the host that the nodes' peers name
@@ -410,6 +413,9 @@ func (n *Node) Start() {
 		Ready:    func(ready *node.Node) { r.node.Store(ready) },
 
 		ObjectStore: n.c.o.Store, RestoreStore: n.c.o.Source, DialSource: r.net.DialContext,
+	}
+	if delay := n.ImageDelay; delay > 0 {
+		env.AfterImage = func() { time.Sleep(delay) }
 	}
 	if n.c.o.StoreOf != nil {
 		env.ObjectStore = n.c.o.StoreOf(n.ID)

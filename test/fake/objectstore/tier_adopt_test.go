@@ -146,6 +146,7 @@ func TestARevertToASnapshotOfARunningClusterIsDetected(t *testing.T) {
 		w.Nodes[0].Kill()
 
 		revert()
+		w.Nodes[0].ImageDelay = 3 * time.Millisecond // the replica learns of the adopted pointer before tiering does
 		w.Nodes[0].Start()
 		w.awaitProblem(1, "adopt-store", true)
 		_, err := health.AdoptStore(w.Ctx, w.Kafka, health.Adoption{})
