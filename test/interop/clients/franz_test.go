@@ -56,7 +56,8 @@ func (f *franz) produce(ctx context.Context, topic string, recs []record, o prod
 
 // stream implements streamer. The client is idempotent, and its records have no limit of attempts: the first error is one that a user would see.
 func (f *franz) stream(ctx context.Context, topic string, at pace, acked *atomic.Int64) (stop func() error, err error) {
-	k, err := f.open(kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(at.ahead))
+	// By default, franz-go fails its buffered records if a broker that shuts down closes a new connection.
+	k, err := f.open(kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(at.ahead), kgo.AlwaysRetryEOF())
 	if err != nil {
 		return nil, err
 	}

@@ -200,6 +200,9 @@ func testGroup(t *testing.T, cl *proctest.Cluster, f family, c testClient) {
 	}
 	produce(100)
 	s.wait(ctx, t, produced)
+	if _, ok := b.(*kcatMember); ok { // kcat commits in the background, and exits with 0 even if its last commit fails
+		checkCommitted(ctx, t, cl, group, topic, produced)
+	}
 	if err := b.leave(); err != nil {
 		t.Fatalf("leave: %v", err)
 	}
@@ -227,10 +230,11 @@ func checkCommitted(ctx context.Context, t *testing.T, cl *proctest.Cluster, gro
 	}
 	defer k.Close()
 	adm := kadm.NewClient(k)
+	var sum int64 // of the last response
 	for {
-		sum := int64(0)
 		offsets, err := adm.FetchOffsets(ctx, group)
 		if err == nil {
+			sum = 0
 			offsets.Each(func(o kadm.OffsetResponse) {
 				if o.Topic == topic && o.At > 0 {
 					sum += o.At

@@ -90,7 +90,15 @@ func (a *application) more(ctx context.Context, t *testing.T, i int) {
 	t.Helper()
 	for want := a.acked[i].Load() + 50; min(a.acked[i].Load(), int64(a.seen[i].distinct())) < want; time.Sleep(5 * time.Millisecond) {
 		if ctx.Err() != nil {
-			t.Fatalf("%s: %d records are acknowledged and %d are read, and no more", a.topic(i), a.acked[i].Load(), a.seen[i].distinct())
+			stopped := make(chan error, 1)
+			go func() { stopped <- a.stop() }()
+			err := errors.New("it does not stop")
+			select {
+			case err = <-stopped:
+			case <-time.After(10 * time.Second):
+			}
+			t.Fatalf("%s: %d records are acknowledged and %d are read, and no more; the producer's error: %v",
+				a.topic(i), a.acked[i].Load(), a.seen[i].distinct(), err)
 		}
 	}
 }
