@@ -228,7 +228,8 @@ func TestInventedTransactionalIDsStayWithinTheLimit(t *testing.T) {
 		topic, regular := topicRef{"t", b.topic("t", 1)}, newTxnClient(b.dial(), "regular")
 		invent := func(prefix string) (accepted int) {
 			for i := range 500 {
-				id := fmt.Sprint(prefix, i)
+				// All ids have one length, so that none fits into the room that was too small for another.
+				id := fmt.Sprintf("%s%03d", prefix, i)
 				req := &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 1000}
 				switch code := do[*kmsg.InitProducerIDResponse](regular.rawConn, req, 2).ErrorCode; code {
 				case codeNone:
@@ -240,6 +241,7 @@ func TestInventedTransactionalIDsStayWithinTheLimit(t *testing.T) {
 			}
 			return accepted
 		}
+		synctest.Wait() // A shard that is still loading answers like a full one.
 		first := invent("a-")
 		if first < 100 || first > 200 {
 			t.Fatalf("%d ids were accepted", first)
