@@ -23,6 +23,9 @@ func avroEncoding(text string, used []schema.Dependency) (appendFunc, error) {
 		if err != nil {
 			return nil, err
 		}
+		if half := loneSurrogate(document); half != nil { // the parser has replaced it with U+FFFD
+			return nil, fmt.Errorf("the escape %s is half of a surrogate pair, which UTF-8 cannot represent; complete or remove it", half)
+		}
 		// Defaults add work that the document does not pay for.
 		e := avroEncoder{out: to, steps: input.PayloadSteps(len(document)+len(text)) + 1<<20}
 		if err := e.value(parsed.Root(), v, 0); err != nil {

@@ -31,6 +31,21 @@ func Unescape(data []byte) []byte {
 	return append(out, data[copied:]...)
 }
 
+// loneSurrogate returns the first escape in valid JSON that is half of a surrogate pair without the other, or nil.
+func loneSurrogate(data []byte) []byte {
+	for {
+		at := bytes.IndexByte(data, '\\')
+		if at < 0 {
+			return nil
+		}
+		r, size := escapedRune(data[at:])
+		if utf16.IsSurrogate(r) {
+			return data[at : at+size]
+		}
+		data = data[at+size:]
+	}
+}
+
 // escapedRune reads \/ or \uXXXX, also as a surrogate pair. It returns 0 for other escapes.
 func escapedRune(escape []byte) (r rune, size int) {
 	const unitSize = len(`\u0000`)
