@@ -70,6 +70,9 @@ func newRigWithRetiredBill(t *testing.T) (_ *rig, guid string) {
 func TestAReferencedVersionKeepsItsSchemaAfterDeletion(t *testing.T) {
 	r, guid := newRigWithRetiredBill(t)
 	r.want(register("money", taxFirst), `{"version":2}`)
+	if got := r.send(register("line", lineAvro, avroReferences("Money:1"))).Body.String(); !strings.Contains(got, "use the version in that response") {
+		t.Errorf("a reference to the skipped number: %s", got)
+	}
 	r.want(`PUT /mode/money?force=true {"mode":"IMPORT"}`, `{}`)
 	r.want(register("money", `"int"`, `"id":9`, `"version":1`), 42205)
 	r.want(register("money", netFirst, `"id":1`, `"version":1`), `{"version":1}`)
@@ -88,6 +91,42 @@ func TestACopyOverAReferencedVersionRevivesNoID(t *testing.T) {
 		r.want("GET /schemas/guids/"+guid, 40403)
 		r.purge("bill")
 	}
+}
+
+func TestAReferencedVersionWithItsNumberInTheMetadataReturns(t *testing.T) {
+	for _, numbered := range []string{`"version":1`, `"version":-1`, `"metadata":{"properties":{"confluent:version":"1"}}`} {
+		r := newRig(t)
+		for range 2 {
+			r.want(register("money", netFirst, numbered), `{"version":1,"metadata":{"properties":{"confluent:version":"1"}}}`)
+			r.want(register("line", lineAvro, avroReferences("Money:1")), `{"version":1}`)
+			r.purge("line", "money")
+		}
+		r.want(register("money", taxFirst, `"version":-1`), `{"version":2,"metadata":{"properties":{"confluent:version":"2"}}}`)
+	}
+}
+
+func TestASchemaRetiredWithoutAClosureGetsNoOtherMeaning(t *testing.T) {
+	r, guid := newRigWithRetiredBill(t)
+	for key, value := range r.store.records { // as release 0.4.0 stores them
+		if rest, _, found := strings.Cut(string(value), `,"pins"`); found {
+			r.store.records[key] = []byte(rest + "}")
+		}
+	}
+	r.store.load(t)
+	r.want(register("money", taxFirst), `{"version":1}`)
+	r.want(`PUT /mode/line {"mode":"IMPORT"}`, `{}`)
+	r.want(register("line", lineAvro, avroReferences("Money:1"), `"id":2`), 42205)
+	r.want(`DELETE /mode/line`, `{}`)
+	r.want(register("line", lineAvro, avroReferences("Money:1")), `{"version":1}`)
+	r.want(register("revived", billAvro, avroReferences("Line:1"), `"id":3`), 42205)
+	r.want(register("bill", billAvro, avroReferences("Line:1")), `{"version":1}`)
+	r.want("GET /schemas/guids/"+guid, 40403)
+
+	r.purge("bill", "line", "money")
+	r.want(`PUT /mode {"mode":"IMPORT"}`, `{}`)
+	r.want(register("money", netFirst, `"id":1`, `"version":1`, `"copied":true`), `{"id":1}`)
+	r.want(register("line", lineAvro, avroReferences("Money:1"), `"id":2`), `{"version":1}`)
+	r.want(register("bill", billAvro, avroReferences("Line:1"), `"id":3`), `{"guid":"`+guid+`"}`)
 }
 
 func TestAReferenceThroughAnAliasKeepsItsSchema(t *testing.T) {

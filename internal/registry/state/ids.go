@@ -138,6 +138,10 @@ func (s *State) referenced(r Reference, f Filter, guard Guard) (*Version, error)
 			return nil, err
 		}
 	}
+	if err != nil && first(s.pins.under(r.key())) != nil {
+		return nil, invalidSchema("it references version %d of subject '%s', which was deleted permanently, and whose number goes to no "+
+			"other schema; register the referenced schema, and use the version in that response.", r.Version, r.Subject)
+	}
 	if err != nil {
 		return nil, invalidSchema("it references version %d of subject '%s', which does not exist; register that first.", r.Version, r.Subject)
 	}

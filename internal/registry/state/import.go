@@ -44,7 +44,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 	case old != nil:
 		r.version.Number, r.version.Millis = old.Number, cmp.Or(sub.Millis, old.Millis)
 	case sub.Version <= 0:
-		r.version.Number, err = s.nextVersion(sub.Subject, r.schema.digest)
+		r.version.Number, err = s.nextVersion(sub.Subject, func(int32) string { return r.schema.digest })
 	}
 	return r, err
 }
@@ -71,6 +71,9 @@ func (s *State) checkImport(wanted *Schema) error {
 	case s.differs(old, wanted):
 		return Errorf(CodeNotPermitted, "Overwrite new schema with id %d is not permitted: the ID was assigned to another schema, "+
 			"and IDs are never reused.", wanted.ID)
+	case s.predatesReferences(old, wanted):
+		return Errorf(CodeNotPermitted, "Schema %d was deleted permanently, and its references now lead to schemas with higher IDs, which "+
+			"may differ; first import the referenced versions with their former IDs.", wanted.ID)
 	case old.GUID != wanted.GUID:
 		return Errorf(CodeNotPermitted, "Schema %d has the GUID %s, which cannot change to %s.", wanted.ID, old.GUID, wanted.GUID)
 	}

@@ -37,16 +37,44 @@ func (s *State) closure(references []Reference) string {
 	if len(references) == 0 {
 		return ""
 	}
-	h, seen := hasher{Hash: sha256.New(), delimited: true}, map[string]bool{}
-	for pending := slices.Clone(references); len(pending) > 0; pending = pending[1:] {
-		r := pending[0]
-		if v := s.served(r, s.Target(r.Subject)); v != nil && !seen[r.key()] {
+	h := hasher{Hash: sha256.New(), delimited: true}
+	for r, used := range s.reached(references) {
+		h.text(r.key(), used.digest)
+	}
+	return hex.EncodeToString(h.Sum(nil))
+}
+
+// reached returns each direct or indirect reference with its schema. Closures are stored, so the order must never change.
+func (s *State) reached(references []Reference) iter.Seq2[Reference, *Schema] {
+	return func(yield func(Reference, *Schema) bool) {
+		seen := map[string]bool{}
+		for pending := slices.Clone(references); len(pending) > 0; pending = pending[1:] {
+			r := pending[0]
+			v := s.served(r, s.Target(r.Subject))
+			if v == nil || seen[r.key()] {
+				continue
+			}
+			if !yield(r, s.SchemaOf(v)) {
+				return
+			}
 			seen[r.key()] = true
-			h.text(r.key(), s.SchemaOf(v).digest)
 			pending = append(pending, s.SchemaOf(v).References...)
 		}
 	}
-	return hex.EncodeToString(h.Sum(nil))
+}
+
+// predatesReferences reports whether a schema, which may be nil, was retired without a closure, and a wanted one references a
+// later ID. Release 0.4.0 stores no closure, so only the order of the IDs shows that a referenced version was replaced.
+func (s *State) predatesReferences(assigned, wanted *Schema) bool {
+	if assigned == nil || assigned.Retired == "" || assigned.Closure != "" {
+		return false
+	}
+	for _, used := range s.reached(wanted.References) {
+		if used.ID > assigned.ID {
+			return true
+		}
+	}
+	return false
 }
 
 // differs reports whether an assigned schema has another meaning than a wanted one.

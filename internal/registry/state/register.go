@@ -56,15 +56,12 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	if err := cmp.Or(c.checkOrder(sub.Subject), s.checkReferences(c)); err != nil {
 		return nil, err
 	}
-	next, err := s.nextVersion(sub.Subject, c.digest())
+	next, err := s.assignVersion(&sub, c)
 	if err != nil {
 		return nil, err
 	}
 	if sub.Version > 0 && sub.Version != next {
 		return nil, invalidSchema("the next version of subject '%s' is %d, not %d.", sub.Subject, next, sub.Version)
-	}
-	if sub.Version != 0 || c.Metadata.property(versionProperty) != "" {
-		c.Metadata = c.Metadata.withVersion(strconv.Itoa(int(next)))
 	}
 	messages, err := s.conflicts(ctx, c, s.Config(sub.Subject), live)
 	if err != nil {
@@ -105,16 +102,32 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	return v, err
 }
 
-// nextVersion returns the number for a new version with a digest. It skips the numbers that unparsed or retired schemas
-// reference, because another schema there would change their meaning.
-func (s *State) nextVersion(subject, digest string) (int32, error) {
+// assignVersion returns the number for a candidate, and stores it in the metadata if the client uses versionProperty.
+func (s *State) assignVersion(sub *Submission, c *candidate) (int32, error) {
+	if sub.Version == 0 && c.Metadata.property(versionProperty) == "" {
+		digest := c.digest()
+		return s.nextVersion(sub.Subject, func(int32) string { return digest })
+	}
+	numbered := func(n int32) *Content {
+		content := c.Content
+		content.Metadata = c.Metadata.withVersion(strconv.Itoa(int(n)))
+		return &content
+	}
+	next, err := s.nextVersion(sub.Subject, func(n int32) string { return numbered(n).digest() })
+	c.Content = *numbered(next)
+	return next, err
+}
+
+// nextVersion returns the number for a new version, whose digest may depend on that number. It skips the numbers that unparsed
+// or retired schemas reference, because another schema there would change their meaning.
+func (s *State) nextVersion(subject string, digest func(n int32) string) (int32, error) {
 	var n int32
 	if v := last(s.Versions(subject, All)); v != nil {
 		n = v.Number
 	}
 	for n < math.MaxInt32 {
 		n++
-		if !s.isReferenced(subject, n) && !s.contradictsPin(subject, n, digest) {
+		if !s.isReferenced(subject, n) && !s.contradictsPin(subject, n, digest(n)) {
 			return n, nil
 		}
 	}
@@ -194,7 +207,7 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 
 // unambiguousGUID returns the schema's GUID or, if another content has that, the start of a digest.
 func (s *State) unambiguousGUID(wanted *Schema) string {
-	if !s.guidTaken(wanted.GUID, wanted) {
+	if !s.guidTaken(wanted.GUID, wanted) && !s.predatesReferences(first(s.guids.under(wanted.GUID)), wanted) {
 		return wanted.GUID
 	}
 	digest := wanted.digest
