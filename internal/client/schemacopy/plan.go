@@ -105,11 +105,7 @@ func newPlan(from, to *snapshot) *Plan {
 		}
 	}
 	slices.Reverse(p.Deletions)
-	reserved := from.maxID
-	if len(p.Imports) > 0 { // nothing proves that the source has stopped, and its producers write to the same topics
-		reserved = int(schema.RoomAbove(int32(from.maxID)))
-	}
-	if reserved > highest {
+	if reserved := p.reservation(); reserved > highest {
 		p.ReservedID = reserved
 	}
 	for _, name := range append([]string{subjects.Global}, from.names...) {
@@ -124,6 +120,24 @@ func newPlan(from, to *snapshot) *Plan {
 		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
 	}
 	return p
+}
+
+// reservation returns the ID up to which the destination must assign none. It leaves the source room, because nothing proves
+// that the source has stopped, and its producers write to the same topics.
+func (p *Plan) reservation() int {
+	from, to := p.from, p.to
+	switch {
+	case len(p.Imports) > 0:
+	case strings.HasPrefix(to.subjects[subjects.Global].mode, subjects.ReadOnly):
+		return from.maxID
+	case from.endsInReservation && int(schema.RoomAbove(int32(to.maxID))) <= from.maxID:
+		return 0 // the source has left room for the destination, and copies in both directions must not use up the IDs
+	}
+	reserved := schema.RoomAbove(int32(from.maxID))
+	if from.retired != nil { // Chronik continues at that very ID if it has the topic of another registry
+		reserved = schema.RoomAbove(reserved)
+	}
+	return int(reserved)
 }
 
 // Empty reports whether the plan has no writes.

@@ -1,6 +1,7 @@
 package schemacopy
 
 import (
+	"crypto/md5"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -86,13 +87,34 @@ func TestOnlyAReservedIDCanStillBeImported(t *testing.T) {
 }
 
 func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
-	v := avroVersion("a", 7, `"int"`)
-	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, v)
-	if plan, _ := planned(t, source); plan.ReservedID != 100_000 {
-		t.Errorf("reserves %d", plan.ReservedID)
+	registry := func(responses map[string]any) *subjects.Client {
+		responses["/subjects"] = []string{"a"}
+		return fixedRegistry(t, responses, avroVersion("a", 7, `"int"`))
 	}
-	if plan, err := Prepare(t.Context(), source, source); err != nil || !plan.Empty() {
-		t.Errorf("a repeated copy plans %+v, %v", plan, err)
+	reservation := subjects.Version{ID: 100_000, GUID: schema.GUID(md5.Sum([]byte(schema.Reservation(100_000)))).String()}
+	empty, confluent := fixedRegistry(t, map[string]any{"/subjects": []string{}}), registry(map[string]any{})
+	chronik := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}})
+	copied := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{reservation}})
+	for name, c := range map[string]struct {
+		from, to *subjects.Client
+		want     int
+	}{
+		"first copy":               {confluent, empty, 100_000},
+		"repeated copy":            {confluent, copied, 0},
+		"empty source":             {empty, empty, 100_000},
+		"after a copy of 0.4.0":    {confluent, chronik, 100_000},
+		"source that may jump":     {chronik, empty, 200_000},
+		"opposite direction":       {copied, chronik, 0},
+		"two copies of one source": {copied, copied, 300_000},
+		"read-only destination":    {confluent, registry(map[string]any{"/mode": map[string]string{"mode": subjects.ReadOnly}}), 0},
+	} {
+		plan, err := Prepare(t.Context(), c.from, c.to)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if plan.ReservedID != c.want || len(plan.Conflicts) > 0 {
+			t.Errorf("%s: reserves %d, want %d; conflicts %q", name, plan.ReservedID, c.want, plan.Conflicts)
+		}
 	}
 }
 

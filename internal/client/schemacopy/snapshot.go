@@ -45,6 +45,8 @@ type snapshot struct {
 	skipped  []string         // subjects of named contexts, which have separate IDs
 	foreign  []subjects.Entry // the versions of those subjects
 	warnings []string
+	// endsInReservation means that a copy has reserved maxID, and that the registry has assigned no ID since.
+	endsInReservation bool
 	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.
 	fromTopic bool
 	removed   []key   // the versions that remove has excluded
@@ -123,6 +125,7 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 	for id := range s.retired {
 		s.maxID = max(s.maxID, id)
 	}
+	s.endsInReservation = schema.IsReservation(s.maxID, s.retired[s.maxID])
 	maps.DeleteFunc(s.retired, schema.IsReservation)
 	return err
 }
