@@ -141,7 +141,7 @@ func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) 
 		if p.omitDependent(v) {
 			continue
 		}
-		if err := destination.Import(ctx, v); isRejection(err) {
+		if err := p.importVersion(ctx, destination, v); isRejection(err) {
 			p.omitVersion(v, err)
 		} else if err != nil {
 			return fmt.Errorf("cannot import %v: %w", keyOf(v), err)
@@ -154,6 +154,23 @@ func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) 
 			return fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
 		}
 	}
+	return nil
+}
+
+// importVersion keeps at least the ID of a version whose GUID had another meaning in the destination. A GUID covers only the numbers
+// of the referenced versions, which other registries reuse after a permanent deletion.
+func (p *Plan) importVersion(ctx context.Context, destination *subjects.Client, v subjects.Entry) error {
+	err := destination.Import(ctx, v)
+	if !isRejection(err) || !p.to.hasRetired(v.GUID) {
+		return err
+	}
+	guid := v.GUID
+	v.GUID = ""
+	if err := destination.Import(ctx, v); err != nil {
+		return err
+	}
+	p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) gets another GUID, because %s belongs to a permanently deleted schema "+
+		"in the destination; records that have the GUID instead of the ID do not decode", keyOf(v), v.ID, guid))
 	return nil
 }
 

@@ -165,7 +165,7 @@ func (p *Plan) compare(v, existing subjects.Entry) {
 		p.conflictf(v.Subject, "%v has ID %d in the source, and ID %d in the destination", keyOf(v), v.ID, existing.ID)
 	case !same:
 		p.conflictf(v.Subject, "%v (ID %d) is a different schema in the destination", keyOf(v), v.ID)
-	case differentGUIDs(v, existing):
+	case p.differentGUIDs(v, existing):
 		p.conflictf(v.Subject, "%v has GUID %s in the source, and GUID %s in the destination", keyOf(v), v.GUID, existing.GUID)
 	case existing.Deleted && !v.Deleted:
 		p.conflictf(v.Subject, "%v is soft-deleted in the destination, but not in the source", keyOf(v))
@@ -178,8 +178,9 @@ func (p *Plan) compare(v, existing subjects.Entry) {
 	}
 }
 
-func differentGUIDs(a, b subjects.Entry) bool {
-	return a.GUID != "" && b.GUID != "" && !strings.EqualFold(a.GUID, b.GUID)
+// differentGUIDs ignores a GUID that importVersion may have replaced.
+func (p *Plan) differentGUIDs(v, existing subjects.Entry) bool {
+	return v.GUID != "" && existing.GUID != "" && !strings.EqualFold(v.GUID, existing.GUID) && !p.to.hasRetired(v.GUID)
 }
 
 // add plans for a version that the destination lacks. The maps hold the destination's versions.
@@ -187,7 +188,7 @@ func (p *Plan) add(v subjects.Entry, byID map[int]subjects.Entry, byGUID map[str
 	if _, err := p.from.parse(v); err != nil {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
 	}
-	if other, taken := byID[v.ID]; taken && (!sameContent(p.from, v, p.to, other) || differentGUIDs(v, other)) {
+	if other, taken := byID[v.ID]; taken && (!sameContent(p.from, v, p.to, other) || p.differentGUIDs(v, other)) {
 		p.conflictf(v.Subject, "ID %d is %v in the source, but a different schema in the destination: %v", v.ID, keyOf(v), keyOf(other))
 	}
 	// keepChanges has removed the versions of a topic that match a retired ID.

@@ -86,6 +86,16 @@ func (s *snapshot) remove(v subjects.Entry) {
 	s.subjects[v.Subject] = one
 }
 
+// hasRetired reports whether a GUID belongs to a permanently deleted schema.
+func (s *snapshot) hasRetired(guid string) bool {
+	for _, retired := range s.retired {
+		if guid != "" && strings.EqualFold(retired, guid) {
+			return true
+		}
+	}
+	return false
+}
+
 func read(ctx context.Context, c *subjects.Client) (*snapshot, error) {
 	s := newSnapshot()
 	if err := s.load(ctx, c); err != nil {
