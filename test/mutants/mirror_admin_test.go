@@ -36,9 +36,9 @@ var mirrorAdminMutants = []mutant{
 		Bug:   "a drill is undone although the source has lost records that only the standby has",
 		Tests: tests{"test/fake/mirror": "TestUndoNeedsAnIntactSource"},
 		Edits: []edit{{
-			File: "internal/mirror/service/undo.go",
-			Old:  `|| requested &&`,
-			New:  `|| requested && !MUTATED &&`,
+			File: "internal/mirror/service/ends.go",
+			Old:  `case requested &&`,
+			New:  `case requested && !MUTATED &&`,
 		}},
 	},
 	{

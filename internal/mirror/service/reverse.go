@@ -51,7 +51,15 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, err
 	}
-	commands, result, err := planReverse(img, req, other, s.o.Clock.NowMillis())
+	topics, err := requestedCutovers(other, req.GetTopics())
+	if err != nil {
+		return nil, nil, err
+	}
+	shortened, err := findShortened(ctx, client, img, other, topics)
+	if err != nil {
+		return nil, nil, sourceError(name, err)
+	}
+	commands, result, err := planReverse(img, req, other, topics, shortened, s.o.Clock.NowMillis())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -123,13 +131,10 @@ func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string)
 	return cutovers, nil
 }
 
-func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *adminv1.DescribeCutoversResponse, now int64,
-) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
+func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *adminv1.DescribeCutoversResponse,
+	topics []*adminv1.MirroredTopic, shortened map[string]shortenedTopic, now int64,
+) (_ []*clusterv1.Command, _ *adminv1.ReverseMirrorResponse, err error) {
 	name, otherID := req.GetMirror().GetName(), other.GetClusterId()
-	topics, err := requestedCutovers(other, req.GetTopics())
-	if err != nil {
-		return nil, nil, err
-	}
 	result := &adminv1.ReverseMirrorResponse{SourceClusterId: otherID, Skipped: map[string]string{}}
 	var reversals []*clusterv1.Command
 	for _, remote := range topics {
@@ -138,12 +143,13 @@ func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *
 			result.Reversed = append(result.Reversed, local.Name)
 			continue
 		}
-		if reason := obstacle(img, local, remote, otherID); reason != "" {
+		short := shortened[remote.GetName()]
+		if reason := cmp.Or(obstacle(img, local, remote, otherID), short.reason); reason != "" {
 			if len(req.GetTopics()) > 0 {
 				return nil, nil, invalidf("topic %s cannot be reversed: %s", remote.GetName(), reason)
 			}
 			result.Skipped[remote.GetName()] = reason
-			if t := stranded(local, remote, otherID); t != nil {
+			if t := cmp.Or(short.shown, stranded(local, remote, otherID)); t != nil {
 				result.Stranded = append(result.Stranded, t)
 			}
 			continue

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -133,9 +132,8 @@ func deletedInDrill(img *metadata.Image, m *clusterv1.Mirror, names []string) ([
 
 // origins is what a source reports about the topics that were cut over from it.
 type origins struct {
-	topics    map[string]kmsg.MetadataResponseTopic
-	ends      kadm.ListedOffsets
-	epochEnds kadm.OffsetsForLeaderEpochs
+	logEnds
+	topics map[string]kmsg.MetadataResponseTopic
 	// copies has the topics that the source has in turn mirrored from this cluster.
 	copies map[string]*adminv1.MirroredTopic
 }
@@ -158,26 +156,16 @@ func readOrigins(ctx context.Context, client *source.Client, ownID string, topic
 			o.topics[*t.Topic] = t
 		}
 	}
-	var names []string
-	var epochs kadm.OffsetForLeaderEpochRequest
+	points := map[string][]*clusterv1.MirrorPoint{}
 	for _, t := range topics {
 		if o.metadataObstacle(t) != "" {
 			continue
 		}
-		names = append(names, t.Name)
 		for _, p := range t.Partitions {
-			if point := p.Mirror().GetPoint(); point != nil && point.GetLeaderEpoch() >= 0 {
-				epochs.Add(t.Name, p.Index, point.GetLeaderEpoch())
-			}
+			points[t.Name] = append(points[t.Name], p.Mirror().GetPoint())
 		}
 	}
-	admin := kadm.NewClient(client.Client)
-	if len(names) > 0 {
-		o.ends, err = admin.ListEndOffsets(ctx, names...)
-	}
-	if len(epochs) > 0 && err == nil {
-		o.epochEnds, err = admin.OffsetForLeaderEpoch(ctx, epochs)
-	}
+	o.logEnds, err = readLogEnds(ctx, client, points)
 	return o, err
 }
 
@@ -219,16 +207,11 @@ func (o *origins) obstacle(img *metadata.Image, t *metadata.Topic) string {
 	}
 	for _, p := range t.Partitions {
 		point := p.Mirror().GetPoint()
-		end, listed := o.ends.Lookup(t.Name, p.Index)
-		epoch, requested := o.epochEnds[t.Name][p.Index]
-		tail := mirror.Tail{End: point.GetOffset(), Epoch: point.GetLeaderEpoch(), Compacted: true} // tolerates epochs without records
-		switch err := cmp.Or(end.Err, epoch.Err); {
-		case !listed:
-			return fmt.Sprintf("the source does not report the end of partition %d; try again", p.Index)
+		switch kept, err := o.shortened(t.Name, p.Index, point); {
 		case err != nil:
-			return fmt.Sprintf("the source does not report the end of partition %d: %v", p.Index, err)
-		case end.Offset < tail.End || requested && tail.Continues(mirror.History{Epoch: epoch.LeaderEpoch, EpochEnd: epoch.EndOffset}) != nil:
-			return fmt.Sprintf("the source has lost records of partition %d below offset %d, which only this cluster has", p.Index, tail.End)
+			return fmt.Sprintf("the source does not report the end of partition %d: %v; try again", p.Index, err)
+		case kept != nil:
+			return fmt.Sprintf("the source has lost records of partition %d below offset %d, which only this cluster has", p.Index, point.GetOffset())
 		}
 	}
 	return ""

@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -111,6 +113,43 @@ func TestAFailbackShowsEveryLoss(t *testing.T) {
 		b.awaitSyncNote("LATE_WRITES paid", false)
 		_, err = b.undo(true, "paid")
 		wantText(t, err, "the source has become a copy of this cluster")
+	})
+}
+
+func TestAFailbackSkipsATopicThatTheOtherClusterHasLostRecordsOf(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Properties: map[string]string{
+			"default.replication.factor": "2", "min.insync.replicas": "1", "unclean.leader.election.enable": "true",
+		}})
+		a.CreateTopic("t", 1, -1, "cleanup.policy=compact")
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		p := b.Image().TopicByName("t").Partitions[0]
+		leader, stale := b.Node(p.Leader), b.Node(p.Replicas[1-slices.Index(p.Replicas, p.Leader)])
+		stale.Kill()
+		b.AwaitImage("the smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 1 })
+		a.Produce("t", 0, "lost")
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+		leader.Kill()
+		stale.Start()
+		b.AwaitImage("the unclean election", func(img *metadata.Image) bool { return img.TopicByName("t").Partitions[0].Leader == stale.ID })
+		b.StartAll()
+
+		for _, log := range []string{"short", "grown back"} {
+			var plan *adminv1.ReverseMirrorResponse
+			wait.For(t, "the failback", func() (err error) {
+				plan, err = a.reverse(true)
+				return err
+			})
+			wantText(t, plan.GetSkipped()["t"], "has lost offsets 1 to 1 of partition 0")
+			if got, want := a.losses(plan, losses.Aborted), "t-0 loses [lost] and revives 0\n"; got != want {
+				t.Fatalf("with a log that is %s, the preview has %q, want %q", log, got, want)
+			}
+			b.ProduceWith(b.NewClient(), "t", 0, "new", "newer")
+		}
+		a.expectCommitted("t", "shared", "lost")
 	})
 }
 
