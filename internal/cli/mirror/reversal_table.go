@@ -27,6 +27,9 @@ func (r *reversal) table(t *command.Table) {
 		for _, line := range slices.Concat(l.lossLines(), l.revivalLines()) {
 			t.Line("%s: %s", l.name(), line)
 		}
+		if l.Gone > 0 {
+			t.Line("%s: offsets %d to %d are lost and cannot be saved, because this cluster has already deleted them", l.name(), l.Cut, l.Start-1)
+		}
 		if l.Missing > 0 {
 			t.Line("%s: only the other cluster keeps offsets %d to %d, because this one has deleted them", l.name(), l.SourceStart, l.Start-1)
 		}
@@ -84,11 +87,12 @@ func (r *reversal) skippedTable(t *command.Table) {
 }
 
 func (r *reversal) summary(t *command.Table) {
-	var offsets, lost, deleted int64
+	var offsets, lost, deleted, gone int64
 	atLeast := ""
 	for _, l := range r.Partitions {
 		offsets += l.Offsets
 		deleted += l.Deleted
+		gone += l.Gone
 		if l.Records == nil {
 			atLeast = "at least "
 		} else {
@@ -103,6 +107,9 @@ func (r *reversal) summary(t *command.Table) {
 	records := atLeast + client.Plural(lost, "committed record")
 	if deleted > 0 {
 		records += fmt.Sprintf(" and the %s that the other cluster has deleted", client.Plural(deleted, "offset"))
+	}
+	if gone > 0 {
+		t.Line("The totals omit %s that the other cluster never had, and that this one has already deleted.", client.Plural(gone, "offset"))
 	}
 	switch offsets := client.Plural(offsets, "offset"); {
 	case r.Accepted:
@@ -160,6 +167,10 @@ func (l loss) revivalLines() (lines []string) {
 	}
 	if n := l.Records.Tombstones; n > 0 && l.Recopied {
 		lines = append(lines, fmt.Sprintf("revives deleted keys, because the loss includes %s", client.Plural(n, "tombstone")))
+	}
+	if n := l.Records.Compacted; n > 0 {
+		lines = append(lines, fmt.Sprintf("may revive deleted keys, because compaction has removed %s after the cut, which may include tombstones",
+			client.Plural(n, "offset")))
 	}
 	for _, txn := range l.Records.Transactions {
 		switch records := client.Plural(txn.Records, "record"); {

@@ -28,6 +28,8 @@ type Discard struct {
 	// those that it does not copy again, because a log grows only at its end.
 	Returning int64 `json:"returningOffsets"`
 	Missing   int64 `json:"missingOffsets"`
+	// Gone counts the offsets after the cut that this cluster has already deleted, so that neither cluster has them.
+	Gone int64 `json:"goneOffsets"`
 	// Recopied means that the log is compacted, so that all of it is replaced with the other cluster's.
 	Recopied bool `json:"recopied"`
 	// Expired means that the other cluster no longer has the records after the cut, so that the log is emptied.
@@ -87,6 +89,7 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 // count derives the other fields from the bounds of both logs, the cut, and the end of the mirrored records.
 func (d *Discard) count(point int64) {
 	d.Offsets = max(0, d.End-max(d.Cut, d.Start))
+	d.Gone = max(0, d.Start-d.Cut)
 	d.Deleted = max(0, min(d.SourceStart, d.Cut)-d.Start)
 	d.Returning = max(0, point-max(d.Cut, d.SourceStart))
 	deletedHere := max(0, min(d.Start, d.Cut)-d.SourceStart)

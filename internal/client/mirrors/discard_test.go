@@ -9,7 +9,7 @@ func TestDiscardCounts(t *testing.T) {
 		"deleted there":         {Start: 1, SourceStart: 4, Cut: 10, End: 10, Deleted: 3},
 		"deleted there, beyond": {Start: 1, SourceStart: 12, Cut: 10, End: 11, Offsets: 1, Deleted: 9, Expired: true},
 		"deleted here":          {Start: 4, SourceStart: 1, Cut: 10, End: 10, Missing: 3},
-		"deleted here, beyond":  {Start: 12, SourceStart: 1, Cut: 10, End: 15, Offsets: 3, Returning: 9},
+		"deleted here, beyond":  {Start: 12, SourceStart: 1, Cut: 10, End: 15, Offsets: 3, Returning: 9, Gone: 2},
 		"compacted":             {Start: 4, SourceStart: 1, Cut: 10, End: 10, Recopied: true, Returning: 3},
 		"lost here":             {Cut: 6, End: 8, Offsets: 2, Returning: 4},
 	} {

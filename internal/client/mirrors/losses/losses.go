@@ -36,6 +36,8 @@ type Records struct {
 	Lost int64 `json:"lost"`
 	// Tombstones counts those among the lost records. In a compacted topic, their keys return.
 	Tombstones int64 `json:"lostTombstones"`
+	// Compacted counts the offsets after the cut whose records compaction has removed. Any of them may have been a tombstone.
+	Compacted int64 `json:"compactedOffsets"`
 	// Revived counts the records below the cut whose transaction only the other cluster has committed.
 	Revived int64 `json:"revived"`
 	// Uncommitted counts the discarded records of open transactions.
@@ -86,6 +88,10 @@ func (p *Partition) Read(ctx context.Context, save func(*kgo.Record) error) (*Re
 		}
 	}
 	slices.SortFunc(result.Transactions, func(a, b *Transaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	result.Compacted, err = p.compacted(ctx)
+	if err != nil {
+		return nil, err
+	}
 	err = p.Local.records(ctx, max(from, p.Start), p.End, func(b record.Batch, r *kgo.Record) error {
 		if !p.count(result, all.of(b), r.Offset) {
 			return nil
@@ -97,6 +103,22 @@ func (p *Partition) Read(ctx context.Context, save func(*kgo.Record) error) (*Re
 		return save(r)
 	})
 	return result, err
+}
+
+// compacted counts the offsets after the cut that have neither a record nor a marker.
+func (p *Partition) compacted(ctx context.Context) (int64, error) {
+	if !p.Recopied {
+		return 0, nil
+	}
+	from := max(p.Cut, p.Start)
+	missing := p.End - from
+	for b, err := range p.Local.batches(ctx, from, p.End) {
+		if err != nil {
+			return 0, err
+		}
+		missing -= min(int64(b.Count()), b.LastOffset()+1-from)
+	}
+	return max(missing, 0), nil
 }
 
 // count reports whether the record at an offset is lost, and otherwise adds it to the count that applies. t may

@@ -105,6 +105,17 @@ func TestRead(t *testing.T) {
 	}
 }
 
+func TestCompactedOffsetsAfterTheCutAreCounted(t *testing.T) {
+	for here, want := range map[string]int64{"": 0, "1b 1+ -": 0, "_ b _ _ c": 3} {
+		p := partitionOf(t, "_ a", here, "")
+		p.Recopied = true
+		got, err := p.Read(t.Context(), collect(new(string)))
+		if err != nil || got.Compacted != want {
+			t.Errorf("%q: got %+v, %v, want %d compacted offsets", here, got, err, want)
+		}
+	}
+}
+
 func TestEachDeletedRecordIsSavedOnce(t *testing.T) {
 	p := partitionOf(t, "gone a 1b 2c 3d 1! e 2+", "3+ f", "3!")
 	p.Start, p.SourceStart, p.Deleted = 1, 5, 4

@@ -1,0 +1,28 @@
+package mirror
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+)
+
+func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
+	r := &reversal{Topics: []string{"events", "users"}, Partitions: []loss{
+		{Discard: mirrors.Discard{Topic: "events", Cut: 10, Start: 20, End: 20, Gone: 10}, Records: &losses.Records{}},
+		{Discard: mirrors.Discard{Topic: "users", Cut: 2, End: 5, Offsets: 3, Recopied: true}, Records: &losses.Records{Lost: 1, Compacted: 2}},
+	}}
+	var out strings.Builder
+	if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"events-0: offsets 10 to 19 are lost", "The totals omit 10 offsets", "users-0: may revive deleted keys, because compaction has removed 2 offsets",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the preview lacks %q:\n%s", want, &out)
+		}
+	}
+}
