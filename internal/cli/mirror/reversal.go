@@ -34,7 +34,7 @@ type reversal struct {
 	// SkippedPartitions has what the deletion of the skipped topics would lose.
 	SkippedPartitions []loss   `json:"skippedPartitions"`
 	LocalOnly         []string `json:"localOnlyTopics"`
-	// Deletions describes what the other cluster has deleted since its cutover, and this cluster still has.
+	// Deletions describes what one cluster has deleted since it was last copied, and the other still has.
 	Deletions []string `json:"deletions"`
 	// SchemaChanges describes the versions that leave their subjects.
 	SchemaChanges []string `json:"schemaChanges"`

@@ -55,6 +55,13 @@ func planDeletions(
 				"the other cluster has deleted the %v, but the mirror does not copy that; delete it here too, or it returns", e))
 		}
 	}
+	for _, message := range other.GetEntries() {
+		e := metadata.MirrorEntryOf(message)
+		if _, exists := img.Entry(e); !exists && m != nil && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) {
+			result.Deletions = append(result.Deletions, fmt.Sprintf(
+				"this cluster has deleted the %v since it was copied, and the mirror revives it; to keep it deleted, delete it in the other cluster", e))
+		}
+	}
 	entries := slices.DeleteFunc(slices.Concat(other.GetEntries(), other.GetDeletedEntries()), func(e *clusterv1.MirrorEntry) bool {
 		return !adoptable(metadata.MirrorEntryOf(e))
 	})

@@ -103,6 +103,32 @@ func TestAFailbackTakesDeletionsBack(t *testing.T) {
 	})
 }
 
+func TestAFailbackShowsTheACLsThatItRevives(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		secured := testcluster.Options{Properties: map[string]string{
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		}}
+		src, dst := startPair(t, secured, secured)
+		src.CreateTopic("orders", 1, -1)
+		_, err := src.Admin.CreateACLs(src.Ctx, readerOfOrders("contractor"))
+		src.Must(err)
+		m := everything()
+		m.Acls = true
+		dst.Must(dst.tryCreate(m))
+		dst.AwaitImage("the ACL", func(img *metadata.Image) bool { return img.ACLs().Len() == 1 })
+		awaitCopied(src, dst, "orders")
+		dst.failOver("orders")
+		_, err = src.Admin.DeleteACLs(src.Ctx, readerOfOrders("contractor"))
+		src.Must(err)
+
+		for m, want := range map[*clusterv1.Mirror]string{m: "contractor.* the mirror revives it", everything(): `^\[\]$`} {
+			plan, err := mirrors.Reverse(src.Ctx, src.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m})
+			src.Must(err)
+			wantText(t, plan.GetDeletions(), want)
+		}
+	})
+}
+
 func TestResyncCopiesADeletedTopicAgain(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
