@@ -28,7 +28,7 @@ func (d *decision) continueRetired(retired *metadata.RetiredTopic, from *cluster
 			Phase: clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING, Point: &clusterv1.MirrorPoint{LeaderEpoch: -1},
 			Unconfirmed: p.ISR, // the other replicas discard what they find when they open it
 		}
-		d.emitAndApply(d.phaseRecords(retired.ID, p, state, from.GetLeaderEpochs()[p.Index]+mirrorHeadroom)...)
+		d.emitAndApply(d.phaseRecords(retired.ID, p, state, from.GetLeaderEpochs()[p.Index]+metadata.MirrorHeadroom)...)
 		if retired.TierVersion > 0 {
 			d.emitAndApply(metadata.TierRecord(retired.ID, p.Index, metadata.TierPointer{Version: retired.TierVersion + 1}))
 		}

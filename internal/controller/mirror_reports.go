@@ -72,7 +72,7 @@ func (d *decision) reportCopying(t *metadata.Topic, p *metadata.Partition, r *cl
 	raise, raises := r.GetRequest().(*clusterv1.ReportMirror_Partition_RaiseEpoch)
 	switch {
 	case raises && raise.RaiseEpoch >= p.LeaderEpoch && raise.RaiseEpoch <= maxSourceEpoch:
-		d.emitAndApply(d.phaseRecords(t.ID, p, state, raise.RaiseEpoch+mirrorHeadroom)...)
+		d.emitAndApply(d.phaseRecords(t.ID, p, state, raise.RaiseEpoch+metadata.MirrorHeadroom)...)
 	case !proto.Equal(state, p.Mirror()):
 		d.emitAndApply(metadata.MirrorPartitionRecord(t.ID, p.Index, state))
 	}

@@ -14,10 +14,6 @@ import (
 )
 
 const (
-	// mirrorHeadroom is how far a mirrored partition's leader epoch is raised above the source's. Raising the
-	// epoch interrupts the consumers of this cluster, and the headroom avoids that for most elections at the
-	// source.
-	mirrorHeadroom = 100
 	// maxSourceEpoch is the highest leader epoch that is accepted from a source cluster. It leaves room for later
 	// cutovers and elections to raise the epoch without overflow.
 	maxSourceEpoch = math.MaxInt32 - 1_000_000
@@ -172,7 +168,7 @@ func (d *decision) sourceConfigs(from *clusterv1.MirrorSourceTopic, local map[st
 func (d *decision) startCopying(topic metadata.ID, first int, from *clusterv1.MirrorSourceTopic) {
 	for _, p := range slices.Clone(d.img.TopicByID(topic).Partitions[first:]) {
 		state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING}
-		d.emitAndApply(d.phaseRecords(topic, p, state, from.GetLeaderEpochs()[p.Index]+mirrorHeadroom)...)
+		d.emitAndApply(d.phaseRecords(topic, p, state, from.GetLeaderEpochs()[p.Index]+metadata.MirrorHeadroom)...)
 	}
 }
 

@@ -18,6 +18,10 @@ const MirrorVersion = "chronik.mirror.version"
 // cannot read.
 const LevelStandby int32 = 2
 
+// MirrorHeadroom is how far a mirrored partition's leader epoch is raised above the source's. Raising the epoch
+// interrupts the consumers of this cluster, and the headroom avoids that for most elections at the source.
+const MirrorHeadroom = 100
+
 // HasMirroring reports whether the cluster has reached level 1 of MirrorVersion.
 func (i *Image) HasMirroring() bool { return i.FeatureLevel(MirrorVersion) >= 1 }
 

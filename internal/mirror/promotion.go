@@ -134,24 +134,40 @@ func uncopied(end int64, s *mirrorv1.PartitionStatus, stalled bool) string {
 
 // LateWrites returns how many offsets the source has beyond the cutover points of t. If the source has recreated the
 // topic, all of its offsets count.
-//
-// A source that mirrors t gains t's own records. Its leader epochs reveal that: they have reached those of the cutover,
-// which are far above any that the source had.
 func LateWrites(t *metadata.Topic, ends Ends, recreated bool) (offsets int64) {
+	if FailedBack(t, ends) {
+		return 0
+	}
 	for i, end := range ends {
-		var p *clusterv1.MirrorPartition
-		if i < len(t.Partitions) {
-			if p = t.Partitions[i].Mirror(); p == nil {
-				continue // added here since, so a source that mirrors t has it too
-			}
+		switch {
+		case recreated || i >= len(t.Partitions):
+			offsets += end.GetOffset()
+		case t.Partitions[i].Mirror() == nil: // added here since, and at the source either separately or by a failback
+			offsets += ends[i : i+1].Original()
+		default:
+			offsets += max(end.GetOffset()-t.Partitions[i].Mirror().GetPoint().GetOffset(), 0)
 		}
-		if p != nil && end.GetLeaderEpoch() >= p.GetOwnEpoch() {
-			return 0
+	}
+	return offsets
+}
+
+// FailedBack reports whether the source has copied records that were written to t since its cutover. Its leader epochs
+// reveal that: they have reached those of the cutover, which are far above any that the source had.
+func FailedBack(t *metadata.Topic, ends Ends) bool {
+	for i, end := range ends[:min(len(ends), len(t.Partitions))] {
+		if p := t.Partitions[i].Mirror(); p != nil && end.GetLeaderEpoch() >= p.GetOwnEpoch() {
+			return true
 		}
-		if recreated {
-			p = nil
+	}
+	return false
+}
+
+// Original returns the offsets of the partitions that no mirror has created, because their leader epochs are too low.
+func (e Ends) Original() (offsets int64) {
+	for _, end := range e {
+		if end.GetLeaderEpoch() < metadata.MirrorHeadroom {
+			offsets += end.GetOffset()
 		}
-		offsets += max(end.GetOffset()-p.GetPoint().GetOffset(), 0)
 	}
 	return offsets
 }

@@ -3,6 +3,7 @@ package metasync
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -22,7 +23,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		return t.ReadOnly() || t.Mirror.GetState() == stateFailedOver && !p.selection.Topic(t.Name)
 	})
 	if len(topics) == 0 {
-		p.lateWrites = nil
+		p.lateWrites, p.lateTopics = nil, nil
 		return
 	}
 	listed, err := p.listTopics(ctx)
@@ -30,9 +31,12 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		return
 	}
 	ends, late := p.readEnds(ctx, topics, listed), map[metadata.ID]int64{}
+	failedOver, failedBack := false, false
 	for _, t := range topics {
+		failedOver = failedOver || t.Mirror.GetState() == stateFailedOver
 		switch e := ends[t.Name]; {
 		case e.err == nil:
+			failedBack = failedBack || mirror.FailedBack(t, e.Ends)
 			late[t.ID] = mirror.LateWrites(t, e.Ends, listed[t.Name].recreated(t))
 		case listed[t.Name] != nil:
 			late[t.ID] = p.lateWrites[t.ID]
@@ -42,9 +46,44 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		}
 	}
 	p.lateWrites = late
+	if failedOver && !failedBack && p.mirror.GetClosed() {
+		p.findLateTopics(ctx, listed)
+	} else {
+		p.lateTopics = nil
+	}
+}
+
+// findLateTopics finds the records of the selected topics that were created too late to be copied before the failover.
+func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopic) {
+	img := p.img.Load()
+	var uncopied []*metadata.Topic
+	for name, s := range listed {
+		t := img.TopicByName(name)
+		copied := t != nil && (t.Mirror.GetMirror() == p.name || t.ID == s.id) || img.DeletedAfterCutover(p.name, name, s.id[:])
+		if !copied && !s.internal && p.selection.Topic(name) {
+			uncopied = append(uncopied, &metadata.Topic{Name: name})
+		}
+	}
+	late := map[string]int64{}
+	for name, e := range p.readEnds(ctx, uncopied, listed) {
+		late[name] = p.lateTopics[name]
+		if e.err == nil {
+			late[name] = e.Original()
+		}
+		if late[name] > 0 && p.lateTopics[name] == 0 {
+			p.log.Warn("source has records after the cutover", "topic", name, "offsets", late[name])
+		}
+	}
+	p.lateTopics = late
 }
 
 func (p *pass) noteLateWrites() {
+	for _, name := range slices.Sorted(maps.Keys(p.lateTopics)) {
+		if n := p.lateTopics[name]; n > 0 && p.mirror.GetClosed() {
+			p.notes.add(note{kind: kindLateWrites, topic: name, message: fmt.Sprintf("the source has %s in this topic, which had no copy in the failover; "+
+				"run 'chronik-server mirror reverse' there, end a drill with 'mirror undo', or exclude the topic", client.Plural(n, "offset"))})
+		}
+	}
 	for _, t := range p.topics(statePromoted, stateFailedOver) {
 		n := p.lateWrites[t.ID]
 		if n == 0 {

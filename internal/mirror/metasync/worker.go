@@ -47,6 +47,7 @@ type worker struct {
 	nextConfigs string              // the topic whose configuration is read next
 	promotions  map[promotionKey]*mirror.Promotion
 	lateWrites  map[metadata.ID]int64
+	lateTopics  map[string]int64 // the offsets of the source's topics that had no copy in the failover
 	users       sourceUsers
 	denials     groupDenials
 	held        *checkpoint           // the oldest one that the topics have not reached, or nil

@@ -153,6 +153,36 @@ func TestAFailbackSkipsATopicThatTheOtherClusterHasLostRecordsOf(t *testing.T) {
 	})
 }
 
+func TestLateWritesIncludeNewTopicsAndPartitions(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("grown", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "grown")
+		b.failOver("grown")
+		for _, c := range []*cluster{b, a} {
+			_, err := c.Admin.UpdatePartitions(c.Ctx, 2, "grown")
+			testcluster.Must(t, err)
+			c.ProduceWith(c.NewClient(), "grown", 1, "separate")
+			c.CreateTopic("twice", 1, -1)
+			c.Produce("twice", 0, "separate")
+		}
+		a.CreateTopic("late", 1, -1)
+		a.Produce("late", 0, "a", "b")
+		b.CreateTopic("new", 1, -1)
+		b.Produce("new", 0, "a")
+		b.awaitSyncNote("LATE_WRITES grown: the source has 1 offset", true)
+		b.awaitSyncNote("LATE_WRITES twice: the source has 1 offset", true)
+		b.awaitSyncNote("LATE_WRITES late: the source has 2 offsets", true)
+
+		b.Produce("grown", 0, "new")
+		_, err := a.reverse(true)
+		testcluster.Must(t, err)
+		awaitCopied(b, a, "grown", "new")
+		b.awaitSyncNote("LATE_WRITES", false)
+	})
+}
+
 func TestADrillIsUndone(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
