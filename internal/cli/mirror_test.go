@@ -139,6 +139,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 		t.Errorf("reverse returned %+v", reversed)
 	}
 	a.expect(0, "already reversed: orders", "mirror reverse back --accept")
+	a.expect(0, "keeps its settings; apply --acls with", "mirror reverse back --acls --quotas=false --topics .*")
 	a.await(0, "^one\ntwo\nthree\n", "consume orders")
 	a.expect(1, "waiting: topic orders: .*idle(?s:.*)not finished within 3s", "mirror promote back --timeout 3s")
 	a.expect(0, `orders +promoted +1 +0 +0s +0`, "mirror promote back")

@@ -2,7 +2,9 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +42,12 @@ func (c *connection) reverse() *cobra.Command {
 			return err
 		}
 		r.send = func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
-			return mirrors.Reverse(ctx, c.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: topics, Accept: accept})
+			plan, err := mirrors.Reverse(ctx, c.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: topics, Accept: accept})
+			if ignored := settings.ignored(mirrors.SettingsOf(plan.GetMirror()), m); plan.GetMirror() != nil && !accept && len(ignored) > 0 {
+				c.Warn(fmt.Sprintf("mirror %s already exists, and keeps its settings; apply %s with 'chronik-server mirror alter'",
+					args[0], strings.Join(ignored, " and ")))
+			}
+			return plan, err
 		}
 		return r.execute(cmd, args[0], args[1:])
 	}

@@ -91,6 +91,24 @@ func (f *settingsFlags) apply(m *clusterv1.Mirror) error {
 	return nil
 }
 
+// ignored returns the flags whose values a mirror does not have. A new mirror may have further exclusions.
+func (f *settingsFlags) ignored(s mirrors.Settings, requested *clusterv1.Mirror) (flags []string) {
+	lacks := func(have, want []string) bool {
+		return slices.ContainsFunc(want, func(p string) bool { return !slices.Contains(have, p) })
+	}
+	differs := map[string]bool{
+		"topics": !slices.Equal(s.Topics, f.topics), "exclude-topics": lacks(s.ExcludeTopics, f.excludeTopics),
+		"groups": !slices.Equal(s.Groups, f.groups), "exclude-groups": lacks(s.ExcludeGroups, f.excludeGroups),
+		"acls": s.ACLs != f.acls, "quotas": s.Quotas != f.quotas, "max-rate": s.MaxBytesPerSecond != requested.GetMaxBytesPerSecond(),
+	}
+	for _, name := range settingsFlagNames {
+		if f.cmd.Flags().Changed(name) && differs[name] {
+			flags = append(flags, "--"+name)
+		}
+	}
+	return flags
+}
+
 // globStar matches a star that repeats a single character of a name.
 var globStar = regexp.MustCompile(`((?:^|[^\\])[\w-])\*`)
 

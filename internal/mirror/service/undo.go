@@ -182,7 +182,7 @@ func (o *origins) metadataObstacle(t *metadata.Topic) string {
 	case original.ErrorCode != 0:
 		return fmt.Sprintf("the source cannot describe it: %v", kerr.ErrorForCode(original.ErrorCode))
 	case len(known) > 0 && !bytes.Equal(known, original.TopicID[:]):
-		return "the source has deleted it and created it again"
+		return "the source has deleted it and created it again; to copy the new topic, delete this one and run 'chronik-server mirror resync'"
 	case copied != nil && (!isCutOver(copied) || !cutOverLater(t, copied)):
 		return failedBack
 	case len(t.Partitions) > len(original.Partitions):

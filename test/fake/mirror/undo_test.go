@@ -378,7 +378,7 @@ func TestUndoNeedsAnIntactSource(t *testing.T) {
 		plan, err := dst.undo(true)
 		testcluster.Must(t, err)
 		for topic, reason := range map[string]string{
-			"deleted": "has deleted it, or", "grown": "2 partitions here, but 1", "recreated": "created it again",
+			"deleted": "has deleted it, or", "grown": "2 partitions here, but 1", "recreated": "created it again; .* delete this one",
 			"replaced": "lost records of partition 0 below offset 2", "truncated": "lost records of partition 0 below offset 2",
 		} {
 			wantText(t, plan.GetSkipped()[topic], reason)
