@@ -36,7 +36,7 @@ type reversal struct {
 	LocalOnly         []string `json:"localOnlyTopics"`
 	// Deletions describes what one cluster has deleted since it was last copied, and the other still has.
 	Deletions []string `json:"deletions"`
-	// SchemaChanges describes the versions that leave their subjects.
+	// SchemaChanges describes the versions that leave their subjects, or return to them.
 	SchemaChanges []string `json:"schemaChanges"`
 	// RevertedGroups lose the commits of a drill. ActiveGroups must stop before an undo.
 	RevertedGroups []string `json:"revertedGroups"`

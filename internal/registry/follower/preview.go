@@ -10,7 +10,7 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-// Preview returns the versions that leave their subjects if some topics become copies of a source again. It changes
+// Preview returns the versions that leave their subjects or return to them if some topics become copies again. It changes
 // nothing, and succeeds only on the registry's leader.
 func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error) {
 	img := f.image.Load()
@@ -25,7 +25,7 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 	if err != nil {
 		return nil, err
 	}
-	var removed []string
+	var changes []string
 	for more := source != nil; more; {
 		merge, err := local.Merge(source, relation(img, req.GetSourceClusterId(), req.GetTopics()...))
 		if err != nil {
@@ -35,9 +35,9 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 		if err != nil {
 			return nil, err
 		}
-		removed, more = append(removed, merge.Removed...), merge.More
+		changes, more = append(changes, merge.Changes...), merge.More
 	}
-	return &mirrorv1.PreviewSchemasResponse{Changes: findings(removed)}, nil
+	return &mirrorv1.PreviewSchemasResponse{Changes: findings(changes)}, nil
 }
 
 // readSource returns the current state of a source's registry, or nil if the source has none.

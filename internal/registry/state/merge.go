@@ -48,8 +48,8 @@ type Merge struct {
 	Subjects, Versions int
 	// Conflicts describe the source's IDs that cannot be read here, and Notes the other differences.
 	Conflicts, Notes []string
-	// Removed describes the local versions that Records take out of their subjects.
-	Removed []string
+	// Changes describes the local versions that Records take out of their subjects, and the deleted ones that they revive.
+	Changes []string
 }
 
 type merger struct {

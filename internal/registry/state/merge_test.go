@@ -372,3 +372,24 @@ func TestEqualTextsWithOtherReferencedSchemasConflict(t *testing.T) {
 	}
 	wantFindings(t, b.mirror(a, Unclaimed, false).Conflicts, `subject "t" (ID 3) is not copied: its ID belongs to another schema`)
 }
+
+func TestAFailbackNamesTheVersionsThatItRevives(t *testing.T) {
+	a, b := newSites(t)
+	a.register("hard", "x")
+	a.register("soft", "y")
+	b.mirror(a, SourceClaim, false)
+	a.remove("hard", 1, false, true)
+	a.remove("soft", 1, false)
+	b.mirror(a, LocalClaim, false)
+	b.register("new", "z")
+
+	merge, err := a.Merge(b.State, MergeOptions{Pair: Pair{a.cluster, b.cluster}, Claim: func(string) Claim { return SourceClaim }, Failback: true})
+	a.write(nil, err)
+	want := []string{
+		`version 1 of subject "hard" (ID 1) was deleted here, and is revived because the other cluster has it`,
+		`version 1 of subject "soft" (ID 2) was deleted here, and is revived because the other cluster has it`,
+	}
+	if !slices.Equal(merge.Changes, want) {
+		t.Errorf("the changes are %q, want %q", merge.Changes, want)
+	}
+}

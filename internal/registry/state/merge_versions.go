@@ -62,20 +62,26 @@ func (m *merger) removeVersions() {
 		case m.local.isReferenced(v.Subject, v.Number): // another version in its place would change the referrer's meaning
 		case deleted:
 			m.write(m.deletion(v)...)
-			m.noteRemoved(v, "is deleted, as in the other cluster")
+			m.noteChange(v, "is deleted, as in the other cluster")
 		case m.from.has(v.Subject):
 			// The source never had it, or has lost it. Records and producers may still have its ID.
 			if moved := m.displace(v); moved != nil {
 				m.write(moved.record(), v.recordKey().tombstone())
-				m.noteRemoved(v, fmt.Sprintf("moves to subject %q, because the other cluster lacks it", moved.Subject))
+				m.noteChange(v, fmt.Sprintf("moves to subject %q, because the other cluster lacks it", moved.Subject))
 			}
 		}
 	}
 }
 
-func (m *merger) noteRemoved(v *Version, effect string) {
+func (m *merger) noteChange(v *Version, effect string) {
 	if !m.More {
-		m.Removed = append(m.Removed, fmt.Sprintf("version %d of subject %q (ID %d) %s", v.Number, v.Subject, v.ID, effect))
+		m.Changes = append(m.Changes, fmt.Sprintf("version %d of subject %q (ID %d) %s", v.Number, v.Subject, v.ID, effect))
+	}
+}
+
+func (m *merger) noteRevived(v *Version) {
+	if !v.Deleted {
+		m.noteChange(v, "was deleted here, and is revived because the other cluster has it")
 	}
 }
 
@@ -131,12 +137,18 @@ func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
 	case old != nil && old.ID == v.ID:
 		if m.follows[v.Subject] && old.Deleted != v.Deleted {
 			m.write(v.record())
+			m.noteRevived(v)
 		}
 		return ""
 	case !m.follows[v.Subject] && !m.isWanted(v):
 		return ""
 	case old == nil && !diverged:
-		return m.insert(v)
+		ours := m.local.Assigned(v.ID)
+		conflict = m.insert(v)
+		if conflict == "" && ours != nil && ours.Retired != "" {
+			m.noteRevived(v)
+		}
+		return conflict
 	case first(m.local.Uses(v.ID)) != nil:
 		return ""
 	}
