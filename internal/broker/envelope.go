@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -66,6 +68,29 @@ func (e envelopeCall) Submit(ctx context.Context, cmd *clusterv1.Command) (*clus
 		return response, submitError{err}
 	}
 	return response, nil
+}
+
+// maxConcurrentCommands bounds the commands in flight of one request.
+const maxConcurrentCommands = 64
+
+func (e envelopeCall) SubmitConcurrently(ctx context.Context, commands []*clusterv1.Command) error {
+	var submits errgroup.Group
+	var failed atomic.Bool // a cancellation would leave the outcome of the other commands unknown
+	submits.SetLimit(maxConcurrentCommands)
+	for _, cmd := range commands {
+		detached := envelopeCall{call: e.call.detach()}
+		submits.Go(func() error {
+			if failed.Load() {
+				return nil
+			}
+			_, err := detached.Submit(ctx, cmd)
+			if err != nil {
+				failed.Store(true)
+			}
+			return err
+		})
+	}
+	return submits.Wait()
 }
 
 func (e envelopeCall) Audit(action, name string, err error, details ...string) {

@@ -25,6 +25,9 @@ type Call interface {
 	Allowed(op acl.Operation, on acl.ResourceType, name string) bool
 	// Submit sends a command to the controller on the client's behalf, and audits it. A rejection is an error.
 	Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Answer, error)
+	// SubmitConcurrently is Submit for independent commands, which the controller can then store together. After an
+	// error, any of them may have been applied.
+	SubmitConcurrently(ctx context.Context, commands []*clusterv1.Command) error
 	// Audit records a change that needs ALTER on the cluster and is no command, unless err is a definite rejection.
 	// details has alternating keys and values.
 	Audit(action, name string, err error, details ...string)

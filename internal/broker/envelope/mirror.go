@@ -86,7 +86,7 @@ func (s *Server) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response
 		return s.Mirrors.PlanReverse(c.ctx, r)
 	})
 	if err == nil && r.GetAccept() {
-		err = c.submitAll(commands...)
+		err = c.submitReversal(commands)
 	}
 	return &adminv1.Response{Result: &adminv1.Response_ReverseMirror{ReverseMirror: result}}, err
 }
@@ -109,7 +109,20 @@ func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, 
 	if err := s.Mirrors.PrepareUndo(c.ctx, result); err != nil {
 		return nil, err
 	}
-	return resp, c.submitAll(commands...)
+	return resp, c.submitReversal(commands)
+}
+
+// submitReversal submits the commands that prepare the mirror, and then those of its topics. With one write of the
+// metadata log for each topic, a large mirror would outlast the request.
+func (c *call) submitReversal(commands []*clusterv1.Command) error {
+	first := slices.IndexFunc(commands, func(cmd *clusterv1.Command) bool { return cmd.GetReverseMirrorTopic() != nil })
+	if first < 0 {
+		return c.submitAll(commands...)
+	}
+	if err := c.submitAll(commands[:first]...); err != nil {
+		return err
+	}
+	return c.SubmitConcurrently(c.ctx, commands[first:])
 }
 
 // planReversal authorizes and plans a request that makes writable topics copies of another cluster's.

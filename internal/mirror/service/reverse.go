@@ -26,8 +26,8 @@ import (
 // maxPatternBytes is the controller's limit.
 const maxPatternBytes = 1000
 
-// PlanReverse returns the commands of a failback, in order. Any prefix of them may be applied, and the request
-// repeated. ctx must have a deadline.
+// PlanReverse returns the commands of a failback, in order. Those of the topics come last, and are independent. The
+// request may be repeated after any of them. ctx must have a deadline.
 func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 	img, err := s.image(ctx)
 	if err != nil {
