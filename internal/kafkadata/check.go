@@ -213,7 +213,7 @@ func (p *Plan) checkMetadata() (err error) {
 		p.Findings.block(metadataLogName, "Kafka's metadata log is empty, so the broker has never run in KRaft mode", migrateFirst)
 	case errors.Is(err, fs.ErrNotExist):
 		p.Findings.block(metadataLogName, "Kafka's metadata log is missing",
-			"set metadata.log.dir as for Kafka; if Kafka has never run on this directory, start it once or use an empty directory")
+			"set log.dirs and metadata.log.dir as for Kafka; if Kafka has never run on this directory, start it once or use an empty directory")
 	case ioError:
 		return err
 	case errors.Is(err, kraft.ErrUnknownType), errors.Is(err, kraft.ErrUnknownVersion):
@@ -230,7 +230,7 @@ func (p *Plan) checkMetadata() (err error) {
 // checkSpace assumes hard links, because only a write can show whether they work.
 func (p *Plan) checkSpace() (err error) {
 	for _, d := range p.dirs {
-		err = cmp.Or(err, p.requireSpace(d, true))
+		err = cmp.Or(err, ignoreMissing(p.requireSpace(d, true))) // checkState has reported a missing directory
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package kafkadata
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -48,7 +49,8 @@ type checkedCopy struct {
 // chooseCopy plans the conversion of the copy that becomes the partition's log. It returns nil if there is none.
 func (p *Plan) chooseCopy(ctx context.Context, name string, copies []logCopy, f *Findings) (*logPlan, error) {
 	topic, index, _ := datadir.ParseLogName(name)
-	assigned := p.assigned(p.image().Topics[p.image().TopicIDs[topic]].Partitions[index])
+	partition := p.image().Topics[p.image().TopicIDs[topic]].Partitions[index]
+	assigned := p.assigned(partition)
 	var current []checkedCopy
 	var promoted checkedCopy
 	for _, c := range copies {
@@ -69,7 +71,7 @@ func (p *Plan) chooseCopy(ctx context.Context, name string, copies []logCopy, f 
 			current = append(current, x)
 		}
 	}
-	chosen := chooseCurrent(name, current, assigned, f)
+	chosen := p.chooseCurrent(name, current, partition, f)
 	if promoted.logPlan != nil && promoted.replaces(chosen) {
 		f.note(Translated, name, "its move to %s is completed, as at a start of Kafka", promoted.home.path)
 		promoted.unconfirmed = chosen.logPlan == nil
@@ -84,8 +86,9 @@ func (p *Plan) chooseCopy(ctx context.Context, name string, copies []logCopy, f 
 	return chosen.logPlan, nil
 }
 
-// chooseCurrent lets the metadata decide between duplicates. They remain if a disk fails at the end of a move.
-func chooseCurrent(name string, copies []checkedCopy, assigned kraft.UUID, f *Findings) checkedCopy {
+// chooseCurrent lets the metadata decide between duplicates. They remain if a disk fails at the end of a move, or if
+// Kafka has run without a disk. It then recreates the logs empty, so the operator must decide about an unreplicated one.
+func (p *Plan) chooseCurrent(name string, copies []checkedCopy, partition kraft.Partition, f *Findings) checkedCopy {
 	switch len(copies) {
 	case 0:
 		return checkedCopy{}
@@ -94,14 +97,22 @@ func chooseCurrent(name string, copies []checkedCopy, assigned kraft.UUID, f *Fi
 	}
 	var paths []string
 	for _, c := range copies {
-		paths = append(paths, c.home.path)
+		paths = append(paths, fmt.Sprintf("%s (end offset %d)", c.home.path, c.End))
 	}
-	i := slices.IndexFunc(copies, func(c checkedCopy) bool { return c.home.is(assigned) })
+	i := slices.IndexFunc(copies, func(c checkedCopy) bool { return c.home.is(p.assigned(partition)) })
 	if i < 0 {
 		f.block(name, "it is in "+strings.Join(paths, " and ")+", and Kafka's metadata names none of them", "move the outdated copy out of its directory")
 		return copies[0]
 	}
-	f.note(Dropped, name, "the copy in %s, because Kafka's metadata names %s", strings.Join(slices.Delete(paths, i, i+1), " and "), copies[i].home.path)
+	online := p.image().Brokers[p.NodeID].LogDirs
+	differs := func(c checkedCopy) bool { return c.End > copies[i].End || !slices.Contains(online, c.home.id) }
+	if len(partition.Replicas) == 1 && slices.ContainsFunc(copies, differs) { // a running Kafka briefly has both copies of a move
+		f.block(name, "it is in "+strings.Join(paths, " and ")+", and has no other replica; Kafka last used "+copies[i].home.path+
+			", but each copy may have records that the other lacks", "move the copy that you do not want out of its directory")
+		return copies[i]
+	}
+	named := paths[i]
+	f.note(Dropped, name, "the copy in %s, because Kafka's metadata names %s", strings.Join(slices.Delete(paths, i, i+1), " and "), named)
 	return copies[i]
 }
 

@@ -118,6 +118,14 @@ func (p *Plan) assigned(partition kraft.Partition) kraft.UUID {
 	return kraft.UUID{}
 }
 
+// mayBeIn reports whether the metadata places this node's replica in a directory, or has yet to place it. After an export
+// or an upgrade to Kafka 3.7, it has placed none.
+func (p *Plan) mayBeIn(partition kraft.Partition, id kraft.UUID) bool {
+	migrating, unassigned := kraft.UUID{}, kraft.UUID{15: 1}
+	assigned := p.assigned(partition)
+	return assigned == id || slices.Contains(partition.Replicas, p.NodeID) && (assigned == migrating || assigned == unassigned)
+}
+
 // has reports whether a directory has a current log with a name.
 func (p *Plan) has(name string) bool {
 	return slices.ContainsFunc(p.dirs, func(d *dirPlan) bool { return d.paths[name] != "" })
@@ -139,14 +147,15 @@ func (p *Plan) checkRegistration() error {
 		var absent []string
 		for _, topic := range p.image().Topics {
 			for index, partition := range topic.Partitions {
-				if name := fmt.Sprintf("%s-%d", topic.Name, index); p.assigned(partition) == id && !p.has(name) {
+				if name := fmt.Sprintf("%s-%d", topic.Name, index); p.mayBeIn(partition, id) && !p.has(name) {
 					absent = append(absent, name)
 				}
 			}
 		}
 		if slices.Sort(absent); len(absent) > 0 {
 			p.Findings.block("log.dirs", fmt.Sprintf("it lacks the directory with directory.id=%s, in which Kafka has %s", id, examples(absent)),
-				"mount and list that directory; if its disk is lost, run Kafka without it first")
+				"mount and list that directory; if its disk is lost, list an empty directory instead, and give it a copy of another directory's "+
+					"meta.properties with this directory.id. Do not start Kafka, which would recreate these logs empty, and may truncate their other replicas")
 		}
 	}
 	return nil

@@ -202,16 +202,22 @@ func (p *Plan) summarize() {
 	if len(p.logs) > 0 && !p.Clean {
 		p.Findings.note(Translated, "unflushed records", "Kafka is running or did not shut down cleanly, so the segments from its recovery points on are verified")
 	}
-	var missing []string
+	var missing, last []string
 	for _, topic := range p.image().Topics {
 		for index, partition := range topic.Partitions {
 			if name := fmt.Sprintf("%s-%d", topic.Name, index); slices.Contains(partition.Replicas, p.NodeID) && !imported[name] && !p.has(name) {
-				missing = append(missing, name)
+				if missing = append(missing, name); len(partition.Replicas) == 1 {
+					last = append(last, name)
+				}
 			}
 		}
 	}
 	if slices.Sort(missing); len(missing) > 0 {
 		p.Findings.note(Dropped, "missing logs", "%s; these replicas count as lost, and are copied from other replicas if there are any", examples(missing))
+	}
+	if slices.Sort(last); len(last) > 0 {
+		p.Findings.note(Dropped, "offline partitions", "%s have no other replica; if you can recover their logs, do that first, because "+
+			"they cannot be imported later", examples(last))
 	}
 }
 

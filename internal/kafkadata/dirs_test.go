@@ -148,6 +148,47 @@ func TestDirectoriesThatBlockAnImport(t *testing.T) {
 	}
 }
 
+// Kafka has run without the second disk, and has recreated the log.
+func TestDuplicateOfAnUnreplicatedLog(t *testing.T) {
+	f := newTwoDisks(t, firstDir)
+	f.metadataSegment(4, kraft.Record{Version: 1, Data: kraft.PartitionChange{
+		TopicID: ordersID, Leader: -2, LeaderRecoveryState: -1, Replicas: []int32{1}, Directories: []kraft.UUID{kafkaIDs[firstDir]},
+	}})
+	f.putLog(firstDir, "orders-0", 2)
+	f.putLog(secondDir, "orders-0", 4)
+	_, err := f.tryImport()
+	f.wantError(err, "/data (end offset 2) and /disk2 (end offset 4), and has no other replica")
+
+	f.putLog(firstDir, "orders-0", 4) // as at the end of a move
+	f.mustImport()
+	f.wantCopies("/data/orders-0 0 [0 2] 4")
+}
+
+func TestOmittedDirectoryWithUnplacedReplicas(t *testing.T) {
+	f := newTwoDisks(t, "nowhere")
+	f.putLog(secondDir, "orders-0", 2)
+	f.putLog(firstDir, "orders-1", 2)
+	f.dirs.Others = nil
+	_, err := f.tryImport()
+	f.wantError(err, "in which Kafka has orders-0")
+}
+
+func TestDiskThatIsLostAfterKafkasShutdown(t *testing.T) {
+	f := newTwoDisks(t, firstDir)
+	f.putLog(firstDir, "orders-0", 2)
+	f.dirs.Others = []string{"/absent"}
+	_, err := f.tryImport()
+	f.wantError(err, "/absent: meta.properties is missing")
+	f.wantError(err, "meta.properties with this directory.id. Do not start Kafka")
+
+	f.dirs.Others = []string{"/new"}
+	f.write("/new/"+metaName, strings.Replace(f.read(metaName), kafkaIDs[firstDir].String(), kafkaIDs[secondDir].String(), 1))
+	if p := f.mustImport(); !strings.Contains(fmt.Sprint(p.Findings), "missing logs orders-1") {
+		t.Errorf("findings %v", p.Findings)
+	}
+	f.wantCopies("/data/orders-0 0 [0] 2")
+}
+
 func TestDirectoryThatKafkaHadOffline(t *testing.T) {
 	for _, readable := range []bool{true, false} {
 		f := newTwoDisks(t, firstDir)
@@ -299,6 +340,15 @@ func TestCorruptJournalOfTwoDisks(t *testing.T) {
 	f.mustImport()
 	f.corrupt(string(datadir.Imported), 20)
 	must(Undo(f.fs, Dirs{Data: firstDir}, accepted))
+	f.wantTree(before)
+}
+
+func TestUndoWithACorruptIdentityOfTheSecondDisk(t *testing.T) {
+	f := movingFixture(t)
+	before := f.tree()
+	f.mustImport()
+	f.write("/disk2/"+metaName, strings.Replace(f.read("/disk2/"+metaName), "node.id=1", "node.id=3", 1))
+	must(Undo(f.fs, f.dirs, UndoOptions{}))
 	f.wantTree(before)
 }
 

@@ -2,6 +2,7 @@ package kafkadata
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -45,6 +46,9 @@ func (j *journal) locate(paths []string) (rest []string, err error) {
 		})
 		if at < 0 {
 			at = slices.IndexFunc(rest, func(path string) bool {
+				if _, err := datadir.LoadMeta(j.fs, path); errors.Is(err, datadir.ErrIdentity) && !datadir.IsKafka(j.fs, path) {
+					path = originals(path) // Chronik's identity is corrupt, but the copy of Kafka's may be intact
+				}
 				content, _ := vfs.ReadFile(j.fs, filepath.Join(path, metaName))
 				return bytes.Equal(content, identities[i])
 			})
