@@ -67,6 +67,28 @@ func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, m
 	return l.mu.producers.UnmarkedBelow(producerID, l.importedEnd)
 }
 
+// ImportedSize returns the bytes of the segments that start below ImportedEnd.
+func (l *Log) ImportedSize() (bytes int64) {
+	for _, s := range *l.segments.Load() {
+		if !s.imported() {
+			break
+		}
+		size, _ := s.extent()
+		bytes += size
+	}
+	return bytes
+}
+
+// KeepsOriginals reports whether the directory still has Kafka's original files. Removing an imported segment then frees
+// no space.
+func (d *Directory) KeepsOriginals() bool {
+	if !d.imports.linked {
+		return false
+	}
+	found, err := vfs.Exists(d.fs, filepath.Join(d.path, datadir.OriginalName))
+	return found || err != nil
+}
+
 func (l *Log) hasImported() bool { return l.importedEnd > 0 && (*l.segments.Load())[0].imported() }
 
 func (s *logSegment) imported() bool { return s.base < s.log.importedEnd }

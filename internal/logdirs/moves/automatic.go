@@ -32,7 +32,7 @@ func (m *Mover) plan(set *storage.Directories) {
 			return
 		}
 		if needsLogs(disks, i, balance) {
-			partitions[i], disks[i].logs = m.movable(dir)
+			partitions[i], disks[i].logs = m.movable(dir, disks[i].drained)
 		}
 	}
 	m.stuck.Store(nil)
@@ -78,9 +78,14 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 }
 
 // movable returns the replicas in a directory that can start to move, with the sizes of their logs. It omits those whose
-// moves have failed, unless no other one is left.
-func (m *Mover) movable(dir *storage.Directory) (partitions []*replica.Partition, sizes []int64) {
+// moves have failed, unless no other one is left. Except in a drain, it also omits the logs whose space Kafka's original
+// files would mostly keep, because such moves only fill the destination.
+func (m *Mover) movable(dir *storage.Directory, drained bool) (partitions []*replica.Partition, sizes []int64) {
+	held := !drained && dir.KeepsOriginals()
 	for _, log := range dir.Logs() {
+		if held && log.ImportedSize() > log.Size()/2 {
+			continue
+		}
 		id := log.ID()
 		if p, err := m.o.Replicas.ByID(id.TopicID, id.Partition); err == nil && p.MovableLog() == log && m.find(id.MoveID()) == nil {
 			partitions = append(partitions, p)
