@@ -113,9 +113,9 @@ func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirect
 }
 
 // discardReplica returns the record that lets the only replica of a partition lead with a new log. It counts as an
-// unclean election.
+// unclean election. Only the broker knows whether an imported replica that it has never reported is lost.
 func (d *decision) discardReplica(t *metadata.Topic, p *metadata.Partition, b *metadata.Broker) (*metadatav1.Record, *metadata.Error) {
-	if dir, _ := p.Directory(b.ID); len(p.Replicas) > 1 || b.Online(dir) {
+	if dir, _ := p.Directory(b.ID); len(p.Replicas) > 1 || b.Online(dir) && dir != metadata.ImportedDirectory {
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "%s-%d has a replica that is not lost", t.Name, p.Index)
 	}
 	n := *p

@@ -22,15 +22,21 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	if req.GetAcceptLoss() {
 		affected = append(affected, m.orphans()...)
 	}
+	if req.GetAcceptLoss() || len(missing) > 0 {
+		affected = append(affected, m.unlocated()...)
+	}
 	if len(missing)+len(affected) == 0 {
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest,
 			"node %d has no offline data directory at %s; see 'chronik-server cluster disk'", m.node, path)
 	}
 	result := &adminv1.ReplaceDiskResponse{Replicas: int32(len(affected))}
 	discards := &clusterv1.AssignDirectories{BrokerId: m.node, BrokerEpoch: m.epoch.Load()}
+	othersMissing := len(m.members.missing()) > len(missing)
 	for _, r := range affected {
+		directory, _ := r.state.Directory(m.node)
+		mayReturn := directory == metadata.ImportedDirectory && othersMissing
 		switch name := fmt.Sprintf("%s:%d", r.topic.Name, r.state.Index); {
-		case req.GetAcceptLoss() && len(r.state.Replicas) == 1:
+		case req.GetAcceptLoss() && len(r.state.Replicas) == 1 && !mayReturn:
 			result.Emptied = append(result.Emptied, name)
 			discards.Assignments = append(discards.Assignments,
 				&clusterv1.AssignDirectories_Assignment{TopicId: r.topic.ID[:], Partition: r.state.Index, Discard: true})
@@ -86,6 +92,13 @@ func (m *Manager) orphans() []located {
 	return m.replicas(func(id metadata.ID) bool {
 		return !metadata.ReservedID(id) && indexOf(m.members.all(), id) < 0 && m.set.Online(id) == nil
 	})
+}
+
+// unlocated returns the partitions whose replicas on this node were imported from Kafka, and are in no online directory.
+// The metadata has never named their directories.
+func (m *Manager) unlocated() []located {
+	imported := m.replicas(func(id metadata.ID) bool { return id == metadata.ImportedDirectory })
+	return slices.DeleteFunc(imported, func(r located) bool { return len(m.set.Copies(r.topic.Name, r.state.Index)) > 0 })
 }
 
 func (m *Manager) replicas(in func(directory metadata.ID) bool) (list []located) {

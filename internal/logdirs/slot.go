@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -249,10 +250,7 @@ func (s *slot) claim(d *disk, format bool) error {
 	case errors.Is(err, datadir.ErrNoMeta):
 		return errNoLevel
 	case errors.Is(err, datadir.ErrIdentity), errors.Is(err, datadir.ErrExporting):
-		if kafka := datadir.CheckNotKafka(d.fs, s.path); kafka != nil {
-			return fmt.Errorf("%w: %w", errForeign, kafka)
-		}
-		return err
+		return cmp.Or(s.checkNotKafka(d), err)
 	case err != nil:
 		return err
 	}
@@ -270,13 +268,26 @@ func (s *slot) claim(d *disk, format bool) error {
 	return m.members.found(d.id, s.path, s.mountPoint(d))
 }
 
+// checkNotKafka has its own remedy, because kafka.import has no effect on a node that already has Chronik's metadata.
+func (s *slot) checkNotKafka(d *disk) error {
+	err := datadir.CheckNotKafka(d.fs, s.path)
+	if datadir.IsKafka(d.fs, s.path) {
+		err = fmt.Errorf("%s holds Apache Kafka's data, which a node imports only with all its other directories; remove the path from log.dirs, "+
+			"or, if it has the last copy of a partition, run 'chronik-server kafka undo' on all nodes and import again", s.path)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errForeign, err)
+	}
+	return nil
+}
+
 // checkEmpty returns an error unless the path can be formatted.
 func (s *slot) checkEmpty(d *disk) error {
 	if _, err := d.loadMeta(); !errors.Is(err, datadir.ErrNoMeta) {
 		return errors.Join(errors.New("the directory is not empty, or cannot be read"), err)
 	}
-	if err := datadir.CheckNotKafka(d.fs, s.path); err != nil {
-		return fmt.Errorf("%w: %w", errForeign, err)
+	if err := s.checkNotKafka(d); err != nil {
+		return err
 	}
 	for _, missing := range s.m.members.missingAt(s.path) {
 		if now := s.mountPoint(d); len(now) < len(missing.MountPoint) && strings.HasPrefix(missing.Path, missing.MountPoint) {

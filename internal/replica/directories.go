@@ -98,7 +98,7 @@ func (m *Manager) locate(p *Partition) bool {
 	if errors.Is(p.failure(), ErrDirectoryOffline) || stranded == w.directory && online || created(stranded) && !created(w.directory) {
 		p.setStranded(metadata.ID{}, nil)
 	}
-	if log == nil && !online && !metadata.ReservedID(w.directory) {
+	if log == nil && !online && (!metadata.ReservedID(w.directory) || w.directory == metadata.ImportedDirectory) {
 		p.mu.Lock()
 		p.strandedIn = w.directory // the disk may still return, with the last copy
 		p.mu.Unlock()

@@ -125,7 +125,11 @@ func (m *Manager) lost(p *Partition, w *want) error {
 			"To accept the loss, stop this node and run 'chronik-server partition move %s --from %d', then "+
 			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", name, m.opts.NodeID, name)
 		if m.dirs.Several() && m.dirs.Online(w.directory) == nil {
-			advice = fmt.Sprintf("mount its old disk at a path in log.dirs, or accept the loss with 'chronik-server node replace-disk %d PATH --accept-loss'", m.opts.NodeID)
+			remedy := "mount its old disk at a path in log.dirs"
+			if w.directory == metadata.ImportedDirectory {
+				remedy += " (if that disk was left out of the import from Kafka, undo the import first)"
+			}
+			advice = fmt.Sprintf("%s, or accept the loss with 'chronik-server node replace-disk %d PATH --accept-loss'", remedy, m.opts.NodeID)
 		}
 		m.opts.Logger.Error("partition log is missing; the partition is offline", append(attrs, "advice", advice)...)
 	}
