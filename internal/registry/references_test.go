@@ -126,6 +126,9 @@ func TestASchemaRetiredWithoutAClosureGetsNoOtherMeaning(t *testing.T) {
 	r.want(`PUT /mode {"mode":"IMPORT"}`, `{}`)
 	r.want(register("money", netFirst, `"id":1`, `"version":1`, `"copied":true`), `{"id":1}`)
 	r.want(register("line", lineAvro, avroReferences("Money:1"), `"id":2`), `{"version":1}`)
+	r.want(`PUT /mode/again {"mode":"READWRITE"}`, `{}`)
+	r.want(register("again", billAvro, avroReferences("Line:1")), `{"version":1}`)
+	r.want("GET /schemas/guids/"+guid, 40403) // lower IDs prove nothing
 	r.want(register("bill", billAvro, avroReferences("Line:1"), `"id":3`), `{"guid":"`+guid+`"}`)
 }
 

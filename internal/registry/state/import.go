@@ -71,7 +71,7 @@ func (s *State) checkImport(wanted *Schema) error {
 	case s.differs(old, wanted):
 		return Errorf(CodeNotPermitted, "Overwrite new schema with id %d is not permitted: the ID was assigned to another schema, "+
 			"and IDs are never reused.", wanted.ID)
-	case s.predatesReferences(old, wanted):
+	case s.mayDiffer(old, wanted):
 		return Errorf(CodeNotPermitted, "Schema %d was deleted permanently, and its references now lead to schemas with higher IDs, which "+
 			"may differ; first import the referenced versions with their former IDs.", wanted.ID)
 	case old.GUID != wanted.GUID:

@@ -63,14 +63,15 @@ func (s *State) reached(references []Reference) iter.Seq2[Reference, *Schema] {
 	}
 }
 
-// predatesReferences reports whether a schema, which may be nil, was retired without a closure, and a wanted one references a
-// later ID. Release 0.4.0 stores no closure, so only the order of the IDs shows that a referenced version was replaced.
-func (s *State) predatesReferences(assigned, wanted *Schema) bool {
+// mayDiffer reports whether a schema, which may be nil, was retired without a closure, as by release 0.4.0, and may have had
+// other references than a wanted one. A registration needs no former GUID, so any reference is a reason. An import must be able
+// to recover a deleted schema, so only a reference to a later ID is.
+func (s *State) mayDiffer(assigned, wanted *Schema) bool {
 	if assigned == nil || assigned.Retired == "" || assigned.Closure != "" {
 		return false
 	}
 	for _, used := range s.reached(wanted.References) {
-		if used.ID > assigned.ID {
+		if wanted.ID == 0 || used.ID > assigned.ID {
 			return true
 		}
 	}

@@ -207,7 +207,7 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 
 // unambiguousGUID returns the schema's GUID or, if another content has that, the start of a digest.
 func (s *State) unambiguousGUID(wanted *Schema) string {
-	if !s.guidTaken(wanted.GUID, wanted) && !s.predatesReferences(first(s.guids.under(wanted.GUID)), wanted) {
+	if !s.guidTaken(wanted.GUID, wanted) && !s.mayDiffer(first(s.guids.under(wanted.GUID)), wanted) {
 		return wanted.GUID
 	}
 	digest := wanted.digest
