@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -99,10 +100,8 @@ func (s service) Join(ctx context.Context, req *clusterv1.JoinRequest) (*cluster
 	}
 	ctx, cancel := untilEither(ctx, leaderCtx)
 	defer cancel()
-	forwarded := &clusterv1.JoinRequest{
-		NodeId: req.GetNodeId(), DirectoryId: req.GetDirectoryId(), RaftAddress: req.GetRaftAddress(), Features: req.GetFeatures(),
-		ReplaceDisk: req.GetReplaceDisk(), Roles: req.GetRoles(), Kafka: req.GetKafka(), Forwarded: true,
-	}
+	forwarded := proto.CloneOf(req)
+	forwarded.Forwarded = true
 	return clusterv1.NewClusterClient(s.cluster.conn(leader)).Join(ctx, forwarded)
 }
 

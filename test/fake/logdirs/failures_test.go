@@ -298,6 +298,30 @@ func TestTheNodeNeedsItsMetadataDirectory(t *testing.T) {
 	})
 }
 
+// Each node takes a turn, so that a follower forwards the request to join in some of them.
+func TestTheOnlyReplicaOutlastsTheMetadataDirectory(t *testing.T) {
+	for i := range 3 {
+		t.Run(fmt.Sprint("node", i+1), func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := &cluster{written: make([]int, 3), Fixture: testcluster.StartFixture(t, testcluster.Options{
+					Nodes: 3, Drives: 1, Properties: map[string]string{"log.dirs": disk1, "metadata.log.dir": disk0},
+				})}
+				c.CreateTopic(orders, 3, 1)
+				c.write(1, 1)
+				c.Nodes[i].Kill()
+				c.Nodes[i].LoseDisk()
+				c.StartAll()
+				c.write(1, 1)
+				for _, p := range c.partitions() {
+					if end := c.Node(p.Replicas[0]).Node().Replicas().Directories().Log(orders, p.Index).End(); end != 2 {
+						t.Errorf("partition %d ends at offset %d, want 2", p.Index, end)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestANewMetadataDirectoryDoesNotFormatAMountPoint(t *testing.T) {
 	for _, remedy := range []string{"mount", "replace-disk"} {
 		t.Run(remedy, func(t *testing.T) {
