@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
@@ -22,7 +23,8 @@ type pause struct {
 	reported bool  // the image has the controller's decision
 }
 
-// MovableLog returns the partition's log if it is in service, and in the directory that the metadata names.
+// MovableLog returns the partition's log if it is in service, and in the directory that the metadata names. That includes
+// a log that is being restored: its size was unknown when it was placed, and the restore continues in the new epoch.
 func (p *Partition) MovableLog() *storage.Log {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -32,7 +34,7 @@ func (p *Partition) MovableLog() *storage.Log {
 func (p *Partition) movableLogLocked() *storage.Log {
 	v := p.view.Load()
 	if p.log == nil || p.released || p.failed != nil || p.corrupt != nil || p.want.deleted || v.err == ErrOpening ||
-		!v.access.ServesReads() || p.log.Err() != nil || p.log.Directory().ID() != p.want.directory {
+		v.access == metadata.AccessTruncating || p.log.Err() != nil || p.log.Directory().ID() != p.want.directory {
 		return nil
 	}
 	return p.log

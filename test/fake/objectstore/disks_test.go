@@ -1,0 +1,42 @@
+package objectstore
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// largePoint returns a store with a point of the topic t, whose two partitions each have 12 MiB.
+func largePoint(t *testing.T) (s *store, keys []string) {
+	s = newStore("backups")
+	c := start(t, setup{store: s})
+	c.CreateTopic("t", 2, 1, "segment.bytes=1048576")
+	k, value := c.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression())), make([]byte, 512<<10)
+	for i := range 24 {
+		keys = append(keys, fmt.Sprint(i))
+		for p := range int32(2) {
+			c.Must(k.ProduceSync(c.Ctx, &kgo.Record{Topic: "t", Partition: p, Key: []byte(keys[i]), Value: value}).FirstErr())
+		}
+	}
+	c.backUp()
+	c.Node(1).Kill()
+	return s, keys
+}
+
+func TestARestoreMovesItsLogsOffAFullDisk(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		s, keys := largePoint(t)
+		first, second := testcluster.DrivePath(1), testcluster.DrivePath(2)
+		c := start(t, setup{from: s, Options: testcluster.Options{Drives: 2, Capacity: 22 << 20, Properties: map[string]string{
+			"metadata.log.dir": testcluster.DrivePath(0), "log.dirs": first + "," + second, "cordoned.log.dirs": second,
+		}}})
+		c.awaitProblem(1, "disk is full", true)
+		c.set("cordoned.log.dirs", "", 1)
+		c.awaitRestored()
+		c.wantKeys("t", 0, keys...)
+		c.wantKeys("t", 1, keys...)
+	})
+}
