@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +13,8 @@ import (
 // disks is a node with the data directories a, b and c.
 type disks struct {
 	*secured
-	addr string
+	addr    string
+	options []string // the node's further arguments
 }
 
 // expand replaces @ with the parent of the directories.
@@ -23,7 +26,7 @@ func (d *disks) expand(text string) string {
 func (d *disks) serve(offline int, use func()) {
 	d.t.Helper()
 	environ := []string{d.expand("CHRONIK_LOG_DIRS=@a,@b,@c"), "CHRONIK_NODE_ID=0", "CHRONIK_KAFKA_PORT=0", "CHRONIK_ADMIN_ADDR=127.0.0.1:0"}
-	code, log := withNode(d.t, environ, []string{"standalone"}, func(addr string) {
+	code, log := withNode(d.t, environ, append([]string{"standalone"}, d.options...), func(addr string) {
 		d.addr = addr
 		d.await("cluster disk --format json", `"offline": true`, offline)
 		use()
@@ -93,6 +96,38 @@ func TestDrainADirectory(t *testing.T) {
 	d.expect("config validate -o log.dirs=@b,@c", false, "has the node's metadata")
 }
 
+func TestADrainWaitsForAnUnverifiedTieredLog(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.options = strings.Fields(d.expand("-o remote.storage.url=file://@store -o remote.log.manager.task.interval.ms=100"))
+	if err := os.Mkdir(d.expand("@store"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	d.serve(0, func() {
+		d.createInB()
+		d.expect("topic alter orders -c remote.storage.enable=true -c segment.ms=1", true, "orders")
+		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+			d.run("a\n", nil, "produce", "orders", "-p", "0", "-b", d.addr)
+			if _, output := d.command("topic describe orders --format json"); uploaded.MatchString(output) {
+				break
+			}
+		}
+	})
+	// The node sets a second copy of a log aside, and cannot verify it without the store.
+	if err := errors.Join(os.CopyFS(d.expand("@c/orders-0"), os.DirFS(d.expand("@b/orders-0"))), os.RemoveAll(d.expand("@store"))); err != nil {
+		t.Fatal(err)
+	}
+	d.serve(0, func() {
+		d.expect("node uncordon 0 --dir @a", true, "is active")
+		d.await("cluster disk --partitions --topic orders", "@b", 3)
+		d.await("node drain 0 --dir @c --timeout 1s", "waiting: former replicas in the directory may have the last copy", 1)
+		d.expect("topic delete orders --yes --timeout 1m", true, "orders")
+		d.expect("node drain 0 --dir @c --timeout 1m", true, "@c on node 0 is drained")
+	})
+}
+
+var uploaded = regexp.MustCompile(`"tieredEnd": [1-9]`)
+
 func TestReplaceADisk(t *testing.T) {
 	t.Parallel()
 	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
@@ -116,7 +151,7 @@ func TestReplaceADisk(t *testing.T) {
 		d.expect("node replace-disk 0 @c --format json", true, "last complete copy of orders:0 orders:1", `"replicas": 2`, `"dryRun": false`)
 		d.await("cluster disk", "offline", 0)
 		d.expect("node replace-disk 0 @c --accept-loss", false, "all records of orders:0 orders:1 will be lost", "--yes")
-		d.expect("node replace-disk 0 @c --accept-loss --yes", true, "restart empty: orders:0 orders:1")
+		d.expect("node replace-disk 0 @c --accept-loss --yes", true, "restart empty: orders:0 orders:1", "a tiered partition keeps its uploaded records")
 		d.await("cluster disk --partitions --topic orders", "@c", 3)
 	})
 }

@@ -113,6 +113,21 @@ func (m *Manager) Describe() (list []Status) {
 	return list
 }
 
+// NeededLogs returns the partitions, as topic:index, for which an online directory must remain even if it has no
+// replicas; see replica.Manager.NeededLogs.
+func (m *Manager) NeededLogs(path string) (partitions []string) {
+	for _, d := range m.disks() {
+		if d.logs.Err() != nil || !datadir.SamePath(d.path, path) {
+			continue
+		}
+		for _, id := range m.o.Replicas.NeededLogs(d.logs) {
+			partitions = append(partitions, fmt.Sprintf("%s:%d", id.Topic, id.Partition))
+		}
+	}
+	slices.Sort(partitions)
+	return slices.Compact(partitions)
+}
+
 // Problems implements problem.Source.
 func (m *Manager) Problems() (problems []problem.Problem) {
 	add := func(kind problem.Kind, warning bool, format string, args ...any) {

@@ -57,6 +57,22 @@ func (m *Manager) UnverifiedStrayBytes() (bytes int64) {
 	return bytes
 }
 
+// NeededLogs returns the TieredLogs of a directory, and its stray logs that must be kept. No move takes a stray log or the
+// log of a removed replica to another directory.
+func (m *Manager) NeededLogs(dir *storage.Directory) (ids []storage.LogID) {
+	for _, log := range m.TieredLogs() {
+		if log.Directory() == dir {
+			ids = append(ids, log.ID())
+		}
+	}
+	for _, s := range dir.Strays() {
+		if m.Needed(s, false) {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
 // checkRestart is checkDiscard for a follower that its leader has told to continue at an offset.
 func (p *Partition) checkRestart(log *storage.Log, offset int64) error {
 	if log.LocalStart() < log.End() && p.TierPointer().End < min(log.End(), offset) {

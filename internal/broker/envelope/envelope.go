@@ -48,6 +48,8 @@ type Server struct {
 	Mirrors  Mirrors
 	// ReplaceDisk is logdirs.Manager.Replace.
 	ReplaceDisk func(context.Context, *adminv1.ReplaceDiskRequest) (*adminv1.ReplaceDiskResponse, error)
+	// NeededLogs is logdirs.Manager.NeededLogs.
+	NeededLogs func(path string) []string
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.
@@ -69,7 +71,9 @@ var Operations = map[string]Operation{
 	"describe_tier": {Needs: acl.Describe, handle: (*Server).describeTier, local: true},
 	"adopt_store":   {Needs: acl.Alter, handle: (*Server).adoptStore},
 	"finish_import": {Needs: acl.Alter, handle: (*Server).finishImport},
-	"replace_disk":  {Needs: acl.Alter, handle: (*Server).replaceDisk},
+
+	"replace_disk":     {Needs: acl.Alter, handle: (*Server).replaceDisk},
+	"list_needed_logs": {Needs: acl.Describe, handle: (*Server).listNeededLogs, local: true},
 
 	"restore_topic":     {Needs: acl.Alter, handle: (*Server).restoreTopic},
 	"skip_lost":         {Needs: acl.Alter, handle: (*Server).skipLost, local: true},

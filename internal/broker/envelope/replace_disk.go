@@ -21,3 +21,8 @@ func (s *Server) replaceDisk(c *call, req *adminv1.Request) (*adminv1.Response, 
 	}
 	return &adminv1.Response{Result: &adminv1.Response_ReplaceDisk{ReplaceDisk: result}}, nil
 }
+
+func (s *Server) listNeededLogs(_ *call, req *adminv1.Request) (*adminv1.Response, error) {
+	result := &adminv1.ListNeededLogsResponse{Partitions: s.NeededLogs(req.GetListNeededLogs().GetPath())}
+	return &adminv1.Response{Result: &adminv1.Response_ListNeededLogs{ListNeededLogs: result}}, nil
+}

@@ -178,6 +178,9 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir) (*clusterv1.Ba
 		return nil, err
 	}
 	work := dirWork(d, dirs, topics)
+	if work.GetPartitions() == 0 {
+		return c.neededLogs(ctx, d)
+	}
 	// The problems only explain a wait, so an error is ignored.
 	resp, _ := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{}}})
 	for _, p := range resp.GetListProblems().GetProblems() {
@@ -186,6 +189,20 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir) (*clusterv1.Ba
 		}
 	}
 	return work, nil
+}
+
+// neededLogs returns the work that remains in a directory without replicas.
+func (c *connection) neededLogs(ctx context.Context, d nodeDir) (*clusterv1.BalanceStatus_Work, error) {
+	resp, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListNeededLogs{
+		ListNeededLogs: &adminv1.ListNeededLogsRequest{Path: d.Path},
+	}})
+	needed := resp.GetListNeededLogs().GetPartitions()
+	work := &clusterv1.BalanceStatus_Work{Partitions: int32(len(needed))}
+	if len(needed) > 0 {
+		work.Waiting = []string{"former replicas in the directory may have the last copy of records, so keep its disk until they are " +
+			"verified; see 'chronik-server cluster status': " + metadata.Clip(strings.Join(needed, " "))}
+	}
+	return work, err
 }
 
 // awaitDirDrain shows the progress until the directory is empty. It outlasts a restart of the node.

@@ -72,7 +72,7 @@ func (c *connection) confirmReplacement(ctx context.Context, f consent, r replac
 	case f.yes:
 		return nil
 	case len(r.Emptied) > 0:
-		c.Warn(append(risks, "all records of "+strings.Join(r.Emptied, " ")+" will be lost")...)
+		c.Warn(append(risks, "all records of "+strings.Join(r.Emptied, " ")+" will be lost, except those in the object store")...)
 		return c.Confirm(ctx, "Continue?")
 	}
 	return c.Caution(ctx, risks...)
@@ -105,6 +105,8 @@ func (r replacedDisk) table(t *command.Table) {
 	}
 	if len(r.Emptied) > 0 {
 		t.Line("these partitions restart empty: %s", strings.Join(r.Emptied, " "))
+		t.Line("a tiered partition keeps its uploaded records; to recover records from a backup, run 'chronik-server backup restore' " +
+			"with --as, and with a --point from before the replacement")
 	}
 	if len(r.LastCopies) > 0 {
 		t.Line("no other node has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))

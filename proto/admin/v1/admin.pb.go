@@ -37,6 +37,7 @@ type Request struct {
 	//	*Request_AdoptStore
 	//	*Request_FinishImport
 	//	*Request_ReplaceDisk
+	//	*Request_ListNeededLogs
 	//	*Request_BackupStatus
 	//	*Request_CreateBackup
 	//	*Request_ListBackups
@@ -140,6 +141,15 @@ func (x *Request) GetReplaceDisk() *ReplaceDiskRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*Request_ReplaceDisk); ok {
 			return x.ReplaceDisk
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListNeededLogs() *ListNeededLogsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_ListNeededLogs); ok {
+			return x.ListNeededLogs
 		}
 	}
 	return nil
@@ -358,6 +368,10 @@ type Request_ReplaceDisk struct {
 	ReplaceDisk *ReplaceDiskRequest `protobuf:"bytes,21,opt,name=replace_disk,json=replaceDisk,proto3,oneof"`
 }
 
+type Request_ListNeededLogs struct {
+	ListNeededLogs *ListNeededLogsRequest `protobuf:"bytes,6,opt,name=list_needed_logs,json=listNeededLogs,proto3,oneof"`
+}
+
 type Request_BackupStatus struct {
 	BackupStatus *BackupStatusRequest `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
 }
@@ -452,6 +466,8 @@ func (*Request_FinishImport) isRequest_Operation() {}
 
 func (*Request_ReplaceDisk) isRequest_Operation() {}
 
+func (*Request_ListNeededLogs) isRequest_Operation() {}
+
 func (*Request_BackupStatus) isRequest_Operation() {}
 
 func (*Request_CreateBackup) isRequest_Operation() {}
@@ -507,6 +523,7 @@ type Response struct {
 	//	*Response_DescribeRestores
 	//	*Response_AdoptStore
 	//	*Response_ReplaceDisk
+	//	*Response_ListNeededLogs
 	//	*Response_BackupStatus
 	//	*Response_CreateBackup
 	//	*Response_ListBackups
@@ -622,6 +639,15 @@ func (x *Response) GetReplaceDisk() *ReplaceDiskResponse {
 	if x != nil {
 		if x, ok := x.Result.(*Response_ReplaceDisk); ok {
 			return x.ReplaceDisk
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetListNeededLogs() *ListNeededLogsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ListNeededLogs); ok {
+			return x.ListNeededLogs
 		}
 	}
 	return nil
@@ -745,6 +771,10 @@ type Response_ReplaceDisk struct {
 	ReplaceDisk *ReplaceDiskResponse `protobuf:"bytes,21,opt,name=replace_disk,json=replaceDisk,proto3,oneof"`
 }
 
+type Response_ListNeededLogs struct {
+	ListNeededLogs *ListNeededLogsResponse `protobuf:"bytes,6,opt,name=list_needed_logs,json=listNeededLogs,proto3,oneof"`
+}
+
 type Response_BackupStatus struct {
 	BackupStatus *BackupStatusResponse `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
 }
@@ -796,6 +826,8 @@ func (*Response_DescribeRestores) isResponse_Result() {}
 func (*Response_AdoptStore) isResponse_Result() {}
 
 func (*Response_ReplaceDisk) isResponse_Result() {}
+
+func (*Response_ListNeededLogs) isResponse_Result() {}
 
 func (*Response_BackupStatus) isResponse_Result() {}
 
@@ -1329,6 +1361,97 @@ func (x *AdoptStoreResponse) GetAdopted() bool {
 	return false
 }
 
+// ListNeededLogsRequest requests the logs in a data directory of the receiving node that may have the last copy of
+// records, although DescribeLogDirs may omit them: tiered logs, also of removed replicas, and logs that were set aside.
+type ListNeededLogsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNeededLogsRequest) Reset() {
+	*x = ListNeededLogsRequest{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNeededLogsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNeededLogsRequest) ProtoMessage() {}
+
+func (x *ListNeededLogsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNeededLogsRequest.ProtoReflect.Descriptor instead.
+func (*ListNeededLogsRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListNeededLogsRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+type ListNeededLogsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Their partitions, as topic:index. The list is empty if the directory is offline or unknown.
+	Partitions    []string `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNeededLogsResponse) Reset() {
+	*x = ListNeededLogsResponse{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNeededLogsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNeededLogsResponse) ProtoMessage() {}
+
+func (x *ListNeededLogsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNeededLogsResponse.ProtoReflect.Descriptor instead.
+func (*ListNeededLogsResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ListNeededLogsResponse) GetPartitions() []string {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
 // ReplaceDiskRequest gives up an offline data directory of the receiving node. Its replicas are copied from other
 // nodes. If the path is in log.dirs, it must be empty, and becomes a new directory.
 type ReplaceDiskRequest struct {
@@ -1344,7 +1467,7 @@ type ReplaceDiskRequest struct {
 
 func (x *ReplaceDiskRequest) Reset() {
 	*x = ReplaceDiskRequest{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1356,7 +1479,7 @@ func (x *ReplaceDiskRequest) String() string {
 func (*ReplaceDiskRequest) ProtoMessage() {}
 
 func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1369,7 +1492,7 @@ func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReplaceDiskRequest) GetPath() string {
@@ -1407,7 +1530,7 @@ type ReplaceDiskResponse struct {
 
 func (x *ReplaceDiskResponse) Reset() {
 	*x = ReplaceDiskResponse{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1542,7 @@ func (x *ReplaceDiskResponse) String() string {
 func (*ReplaceDiskResponse) ProtoMessage() {}
 
 func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1555,7 @@ func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReplaceDiskResponse) GetReplicas() int32 {
@@ -1460,14 +1583,15 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\x9b\x10\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xf0\x10\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
 	"\vadopt_store\x18\x03 \x01(\v2#.chronik.admin.v1.AdoptStoreRequestH\x00R\n" +
 	"adoptStore\x12L\n" +
 	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImport\x12I\n" +
-	"\freplace_disk\x18\x15 \x01(\v2$.chronik.admin.v1.ReplaceDiskRequestH\x00R\vreplaceDisk\x12L\n" +
+	"\freplace_disk\x18\x15 \x01(\v2$.chronik.admin.v1.ReplaceDiskRequestH\x00R\vreplaceDisk\x12S\n" +
+	"\x10list_needed_logs\x18\x06 \x01(\v2'.chronik.admin.v1.ListNeededLogsRequestH\x00R\x0elistNeededLogs\x12L\n" +
 	"\rbackup_status\x18E \x01(\v2%.chronik.admin.v1.BackupStatusRequestH\x00R\fbackupStatus\x12L\n" +
 	"\rcreate_backup\x18F \x01(\v2%.chronik.admin.v1.CreateBackupRequestH\x00R\fcreateBackup\x12I\n" +
 	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
@@ -1491,8 +1615,7 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\vread_source\x18w \x01(\v2#.chronik.admin.v1.ReadSourceRequestH\x00R\n" +
 	"readSource\x12I\n" +
 	"\fundo_cutover\x18( \x01(\v2$.chronik.admin.v1.UndoCutoverRequestH\x00R\vundoCutoverB\v\n" +
-	"\toperation\"\xf6\n" +
-	"\n" +
+	"\toperation\"\xcc\v\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
@@ -1503,7 +1626,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x11describe_restores\x18J \x01(\v2*.chronik.admin.v1.DescribeRestoresResponseH\x00R\x10describeRestores\x12G\n" +
 	"\vadopt_store\x18\x05 \x01(\v2$.chronik.admin.v1.AdoptStoreResponseH\x00R\n" +
 	"adoptStore\x12J\n" +
-	"\freplace_disk\x18\x15 \x01(\v2%.chronik.admin.v1.ReplaceDiskResponseH\x00R\vreplaceDisk\x12M\n" +
+	"\freplace_disk\x18\x15 \x01(\v2%.chronik.admin.v1.ReplaceDiskResponseH\x00R\vreplaceDisk\x12T\n" +
+	"\x10list_needed_logs\x18\x06 \x01(\v2(.chronik.admin.v1.ListNeededLogsResponseH\x00R\x0elistNeededLogs\x12M\n" +
 	"\rbackup_status\x18E \x01(\v2&.chronik.admin.v1.BackupStatusResponseH\x00R\fbackupStatus\x12M\n" +
 	"\rcreate_backup\x18F \x01(\v2&.chronik.admin.v1.CreateBackupResponseH\x00R\fcreateBackup\x12J\n" +
 	"\flist_backups\x18G \x01(\v2%.chronik.admin.v1.ListBackupsResponseH\x00R\vlistBackups\x12f\n" +
@@ -1554,7 +1678,13 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x06prefer\x18\x02 \x01(\tR\x06prefer\x12%\n" +
 	"\x0edelete_unknown\x18\x03 \x01(\bR\rdeleteUnknown\".\n" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
-	"\aadopted\x18\x01 \x01(\bR\aadopted\"n\n" +
+	"\aadopted\x18\x01 \x01(\bR\aadopted\"+\n" +
+	"\x15ListNeededLogsRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"8\n" +
+	"\x16ListNeededLogsResponse\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\tR\n" +
+	"partitions\"n\n" +
 	"\x12ReplaceDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
@@ -1580,7 +1710,7 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*Request)(nil),                      // 0: chronik.admin.v1.Request
 	(*Response)(nil),                     // 1: chronik.admin.v1.Response
@@ -1593,94 +1723,98 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*TierUsage)(nil),                    // 8: chronik.admin.v1.TierUsage
 	(*AdoptStoreRequest)(nil),            // 9: chronik.admin.v1.AdoptStoreRequest
 	(*AdoptStoreResponse)(nil),           // 10: chronik.admin.v1.AdoptStoreResponse
-	(*ReplaceDiskRequest)(nil),           // 11: chronik.admin.v1.ReplaceDiskRequest
-	(*ReplaceDiskResponse)(nil),          // 12: chronik.admin.v1.ReplaceDiskResponse
-	(*BackupStatusRequest)(nil),          // 13: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),          // 14: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),           // 15: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),          // 16: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),          // 17: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),      // 18: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),              // 19: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),            // 20: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),         // 21: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),  // 22: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),          // 23: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),           // 24: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),          // 25: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),          // 26: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),       // 27: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),      // 28: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),         // 29: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),          // 30: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),         // 31: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),            // 32: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),           // 33: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),         // 34: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),     // 35: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),         // 36: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),         // 37: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),          // 38: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil), // 39: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),         // 40: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),      // 41: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),     // 42: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),        // 43: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),        // 44: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),           // 45: chronik.admin.v1.ReadSourceResponse
+	(*ListNeededLogsRequest)(nil),        // 11: chronik.admin.v1.ListNeededLogsRequest
+	(*ListNeededLogsResponse)(nil),       // 12: chronik.admin.v1.ListNeededLogsResponse
+	(*ReplaceDiskRequest)(nil),           // 13: chronik.admin.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),          // 14: chronik.admin.v1.ReplaceDiskResponse
+	(*BackupStatusRequest)(nil),          // 15: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),          // 16: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),           // 17: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),          // 18: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),          // 19: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),      // 20: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),              // 21: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),            // 22: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),         // 23: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),  // 24: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),          // 25: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),           // 26: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),          // 27: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),          // 28: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),       // 29: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),      // 30: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),         // 31: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),          // 32: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),         // 33: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),            // 34: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),           // 35: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),         // 36: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),     // 37: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),         // 38: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),         // 39: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),          // 40: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil), // 41: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),         // 42: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),      // 43: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),     // 44: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),        // 45: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),        // 46: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),           // 47: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
 	6,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
 	9,  // 2: chronik.admin.v1.Request.adopt_store:type_name -> chronik.admin.v1.AdoptStoreRequest
 	4,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
-	11, // 4: chronik.admin.v1.Request.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskRequest
-	13, // 5: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
-	14, // 6: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
-	15, // 7: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
-	16, // 8: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	17, // 9: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
-	18, // 10: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	19, // 11: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
-	20, // 12: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	21, // 13: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	22, // 14: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	23, // 15: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	24, // 16: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	25, // 17: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	26, // 18: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	27, // 19: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	28, // 20: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	29, // 21: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	30, // 22: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	31, // 23: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	32, // 24: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	33, // 25: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
-	3,  // 26: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 27: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	34, // 28: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	35, // 29: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	10, // 30: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	12, // 31: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
-	36, // 32: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	37, // 33: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	38, // 34: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	39, // 35: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	40, // 36: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	41, // 37: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	42, // 38: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	43, // 39: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	44, // 40: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	45, // 41: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	5,  // 42: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 43: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 44: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 45: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	45, // [45:46] is the sub-list for method output_type
-	44, // [44:45] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	13, // 4: chronik.admin.v1.Request.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskRequest
+	11, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
+	15, // 6: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	16, // 7: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	17, // 8: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	18, // 9: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	19, // 10: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	20, // 11: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	21, // 12: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	22, // 13: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	23, // 14: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	24, // 15: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	25, // 16: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	26, // 17: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	27, // 18: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	28, // 19: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	29, // 20: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	30, // 21: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	31, // 22: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	32, // 23: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	33, // 24: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	34, // 25: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	35, // 26: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	3,  // 27: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	7,  // 28: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	36, // 29: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	37, // 30: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	10, // 31: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	14, // 32: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
+	12, // 33: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
+	38, // 34: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	39, // 35: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	40, // 36: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	41, // 37: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	42, // 38: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	43, // 39: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	44, // 40: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	45, // 41: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	46, // 42: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	47, // 43: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	5,  // 44: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	8,  // 45: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	2,  // 46: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 47: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	47, // [47:48] is the sub-list for method output_type
+	46, // [46:47] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1697,6 +1831,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_AdoptStore)(nil),
 		(*Request_FinishImport)(nil),
 		(*Request_ReplaceDisk)(nil),
+		(*Request_ListNeededLogs)(nil),
 		(*Request_BackupStatus)(nil),
 		(*Request_CreateBackup)(nil),
 		(*Request_ListBackups)(nil),
@@ -1726,6 +1861,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Response_DescribeRestores)(nil),
 		(*Response_AdoptStore)(nil),
 		(*Response_ReplaceDisk)(nil),
+		(*Response_ListNeededLogs)(nil),
 		(*Response_BackupStatus)(nil),
 		(*Response_CreateBackup)(nil),
 		(*Response_ListBackups)(nil),
@@ -1744,7 +1880,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
