@@ -11,14 +11,14 @@
 // the flush is slow, the follower requests more immediately and acknowledges later. Package replica decides
 // what happens to the logs.
 //
-// A follower has at most two streams to a leader: one for replicas that are in sync or nearly so, and one for
-// replicas that are catching up. Only the second is throttled, and new replicas leave the disk to clients most
-// of the time (joining.go). A partition that cannot be fetched does not affect the others; it is retried with a
-// growing backoff. A follower that receives nothing for a while opens a new stream.
+// For each of its data directories, a follower has at most two streams to a leader: one for replicas that are in
+// sync or nearly so, and one for replicas that are catching up. Only the second is throttled, and new replicas leave
+// the disk to clients most of the time (joining.go). A partition that cannot be fetched does not affect the others;
+// it is retried with a growing backoff. A follower that receives nothing for a while opens a new stream.
 //
-// The first kind of stream stays open between all active brokers, even without partitions, because writes wait
-// for the followers after a leader change. Its responses also show that the link between two brokers works
-// (replica/links.go).
+// For the first directory, the first kind of stream stays open between all active brokers, even without partitions,
+// because writes wait for the followers after a leader change. Its responses also show that the link between two
+// brokers works (replica/links.go).
 //
 // The leader sends new batches from its files without reading them, and verifies those for replicas that catch up.
 // The follower checks all batches and reports corrupt ones to the leader, which then repairs its log (package

@@ -34,10 +34,18 @@ const (
 )
 
 // source identifies a stream: the leader that it fetches from, and its kind. Replicas that are catching up use
-// a separate stream, so that their backlog never delays the records that producers wait for.
+// a separate stream, so that their backlog never delays the records that producers wait for. Each data directory
+// has separate streams too, because a write to a blocked disk stops its stream.
 type source struct {
 	leader  int32
 	catchUp bool
+	dir     [16]byte // zero for the node's first directory
+}
+
+// ofKind returns the source with the same leader and directory for replicas that are catching up, or for the others.
+func (s source) ofKind(catchUp bool) source {
+	s.catchUp = catchUp
+	return s
 }
 
 // fetcher follows the partitions of one source.

@@ -83,12 +83,15 @@ func (f *Fetchers) Follow(p *replica.Partition, leader, epoch int32) {
 		// fetch ensures that the leader learns of their flush.
 		p.WhenFlushed(func() { f.listNew(p) })
 	}
-	inSync := p.InISR(f.opts.NodeID)
+	inSync, from := p.InISR(f.opts.NodeID), source{leader: leader}
+	if log := p.LocalLog(); log != nil && log.Directory() != log.Directory().Set().All()[0] {
+		from.dir = log.Directory().ID()
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.openLocked(leader)
-	early := !inSync && f.fetchesLocked(p, source{leader: leader}) && f.fetcherLocked(p).early(p)
-	f.followLocked(p, source{leader, !inSync && !early}, epoch, early)
+	f.openLocked(from)
+	early := !inSync && f.fetchesLocked(p, from) && f.fetcherLocked(p).early(p)
+	f.followLocked(p, from.ofKind(!inSync && !early), epoch, early)
 }
 
 // OnImage implements metadata.Subscriber. It keeps a stream open to each broker that may become a leader, so that writes do not wait for a connection and
@@ -105,18 +108,18 @@ func (f *Fetchers) OnImage(img *metadata.Image, d *metadata.Delta) {
 	defer f.mu.Unlock()
 	for _, b := range img.Brokers() {
 		if standBy(b.ID) {
-			f.openLocked(b.ID)
+			f.openLocked(source{leader: b.ID})
 		}
 	}
 	for from, fetch := range f.sources {
-		fetch.standBy(!from.catchUp && standBy(from.leader))
+		fetch.standBy(from == source{leader: from.leader} && standBy(from.leader))
 	}
 }
 
-// openLocked creates both fetchers of a leader, unless they exist, and has Run start them.
-func (f *Fetchers) openLocked(leader int32) {
-	for _, from := range []source{{leader, false}, {leader, true}} {
-		if leader != metadata.NoLeader && f.sources[from] == nil {
+// openLocked creates both fetchers of a leader and a directory, unless they exist, and has Run start them.
+func (f *Fetchers) openLocked(of source) {
+	for _, from := range []source{of.ofKind(false), of.ofKind(true)} {
+		if from.leader != metadata.NoLeader && f.sources[from] == nil {
 			f.sources[from] = newFetcher(f, from)
 			f.waiting = append(f.waiting, f.sources[from])
 			chans.Signal(f.start)
@@ -155,7 +158,7 @@ func (f *Fetchers) move(p *replica.Partition, from source, epoch int32) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.fetchesLocked(p, from) && f.sources[from].in(p, epoch) {
-		f.followLocked(p, source{from.leader, !from.catchUp}, epoch, from.catchUp)
+		f.followLocked(p, from.ofKind(!from.catchUp), epoch, from.catchUp)
 	}
 }
 

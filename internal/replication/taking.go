@@ -103,7 +103,7 @@ func (f *fetcher) take(ctx context.Context, a *response) {
 	} else {
 		dirs.StartRound()
 	}
-	if waiting && (f.catchUp || !dirs.Several()) { // a slow disk must not delay the next records for another one
+	if waiting {
 		f.awaitFlush(ctx, flushed)
 	}
 }

@@ -56,27 +56,13 @@ func (s *Directories) StartRound() {
 	}
 }
 
-// RunRound is Directory.RunRound for the directory that has work. If several have, it only starts their rounds, so
-// that the caller does not wait for one disk while another one is done.
+// RunRound is Directory.RunRound if there is one directory. Otherwise it only starts the rounds, so that the caller
+// does not wait for a disk that it has not written to.
 func (s *Directories) RunRound() {
-	all := s.All()
-	if len(all) == 1 {
+	if all := s.All(); len(all) == 1 {
 		all[0].RunRound()
-		return
-	}
-	var busy *Directory
-	for _, d := range all {
-		switch {
-		case !d.committer.hasWork():
-		case busy != nil:
-			s.StartRound()
-			return
-		default:
-			busy = d
-		}
-	}
-	if busy != nil {
-		busy.RunRound()
+	} else {
+		s.StartRound()
 	}
 }
 
