@@ -45,8 +45,8 @@ func (l *Log) purgeLimit() int64 {
 	return math.MaxInt64
 }
 
-// restorePurges sets the purge offset of a recovered log.
-func (d *Directory) restorePurges(l *Log) {
+// restorePurges sets the purge offset of a recovered log. known means that it had a recovery point.
+func (d *Directory) restorePurges(l *Log, known bool) {
 	purged := l.cleaning.point.Load()
 	if purged == 0 {
 		// A clean point of 0 means that the log may have offset gaps, but no pass is known to have completed
@@ -54,8 +54,13 @@ func (d *Directory) restorePurges(l *Log) {
 		// was lost. Assume purges up to the high watermark.
 		purged = l.RetentionBound()
 	}
+	inherited := d.inheritedPurges.stored(l.id.String())
+	if l.cleaning.point.Load() == 0 && inherited < 0 && !known {
+		// The log's files were moved or restored without the directory's offsets, so any gap may be a purge.
+		inherited = l.End()
+	}
 	l.cleaning.purged.Store(purged)
-	l.cleaning.inherited.Store(d.inheritedPurges.stored(l.id.String()))
+	l.cleaning.inherited.Store(inherited)
 	if l.Err() == nil {
 		l.lowerPurges(l.End())
 	}

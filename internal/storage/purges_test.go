@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 )
@@ -40,6 +41,37 @@ func TestPurgeOffset(t *testing.T) {
 	l.wants("2 b=1")
 	wantPurgeOffset(t, l.Log, 2)
 	wantPurgeOffset(t, afterPowerLoss(t, l.mem), l.cleaning.point.Load())
+}
+
+func TestPurgeOffsetOfALogFromAnotherDirectory(t *testing.T) {
+	for name, batches := range map[string][][]string{
+		"a gap between batches": {{"a=1"}, {"a"}, {"b=1"}},
+		"a gap inside a batch":  {{"a=1", "a", "b=1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newCleanable(t, LogOptions{}, CleanerOptions{})
+			for _, records := range batches {
+				l.put(records...)
+			}
+			l.clean()
+			l.clean()
+			l.wants("2 b=1")
+			l.dir.checkpoints.saveEpochs(t.Context(), []*Log{l.Log})
+			disk := vfstest.NewMem()
+			memDirectory(t, disk)
+			files, err := l.mem.ReadDir(l.dirPath())
+			err = errors.Join(err, vfs.MkdirAllDurable(disk, l.dirPath()))
+			for _, f := range files {
+				err = errors.Join(err, vfs.ReplaceFileDurable(disk, l.file(f.Name), fileContent(t, l.mem, l.file(f.Name))))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			disk = disk.CrashClone(rand.New(rand.NewPCG(1, 2)))
+			wantPurgeOffset(t, memDirectory(t, disk).Log("a", 0), l.End())
+			wantPurgeOffset(t, afterPowerLoss(t, disk), l.End())
+		})
+	}
 }
 
 // copyOf returns the batches of a log that has purged a tombstone at offset 1, and an empty log on another disk.

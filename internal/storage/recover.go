@@ -237,7 +237,7 @@ func (d *Directory) open(r *recovery, clean bool) (opened bool, err error) {
 	l.recovered.flushed = r.flushed
 	l.health.trust.reset(l.End())
 	d.watermarks.restore(l)
-	d.restorePurges(l)
+	d.restorePurges(l, r.known)
 	l.recovered.intact = r.how == recoveredClean
 	l.mu.Lock()
 	l.countProducersLocked()

@@ -286,7 +286,7 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 	interval := int64(r.log.options.Load().IndexIntervalBytes)
 	for {
 		b, err := w.Next()
-		if err == nil && b.Header.BaseOffset() > end && r.older {
+		if err == nil && r.older && int64(b.Header.Count()) < b.NextOffset()-end { // compaction has removed records
 			r.log.cleaning.point.CompareAndSwap(-1, 0)
 		}
 		if err == nil && b.Header.BaseOffset() != end && !s.mayLackOffsets(end, b.Header.BaseOffset()) {
