@@ -122,7 +122,9 @@ func (d *decision) discardReplica(t *metadata.Topic, p *metadata.Partition, b *m
 	n.Directories, n.Leader, n.ISR, n.ELR, n.LastKnownELR = make([]metadata.ID, 1), metadata.NoLeader, []int32{b.ID}, nil, nil
 	n, _ = d.election(t, &n).next(&n)
 	n.Recovering, n.LeaderEpoch, n.PartitionEpoch = true, p.LeaderEpoch+1, p.PartitionEpoch+1
-	return d.changeRecord(t.ID, p, n), nil
+	before := *p
+	before.Recovering = false // this is another unclean election, even if the partition still recovers from one
+	return d.changeRecord(t.ID, &before, n), nil
 }
 
 func replaced(p *metadata.Partition, broker int32, dir metadata.ID) []metadata.ID {

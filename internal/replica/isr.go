@@ -130,7 +130,8 @@ func (m *Manager) scanISRs(keep bool) {
 	n, slow := new(Notifications), m.opts.Slow()
 	for _, p := range m.all() {
 		p.mu.Lock()
-		if v := p.view.Load(); p.lead != nil && len(p.lead.followers) > 0 && v.err == nil {
+		// With several directories, a sole replica may be recovering from the loss of its disk, and must end that.
+		if v := p.view.Load(); p.lead != nil && (len(p.lead.followers) > 0 || p.lead.recovering && m.dirs.Several()) && v.err == nil {
 			moment := p.momentLocked(v)
 			moment.slow = slow
 			p.lead.noteEarly(&moment)

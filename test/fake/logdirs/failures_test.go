@@ -2,11 +2,15 @@ package logdirs
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
@@ -188,9 +192,47 @@ func TestAcceptTheLossOfTheOnlyReplica(t *testing.T) {
 				c.written[lost] = 0
 				c.write(1, 1)
 				c.verify()
+				// Otherwise every later leader epoch would reject the open transactions.
+				c.Await("the recovery has ended", func() bool { return !c.partitions()[lost].Recovering })
 			})
 		})
 	}
+}
+
+func TestEachLossOfTheSchemasSkipsTheirIDs(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		// The long lag keeps the partition recovering until the second loss.
+		properties := map[string]string{"registry.listeners": testcluster.RegistryListener, "replica.lag.time.max.ms": "3600000"}
+		c := start(t, testcluster.Options{Properties: properties}, 1)
+		n := c.Nodes[0]
+		c.Await("a schema is registered", func() bool {
+			resp, err := c.HTTPClient("app").Post(n.RegistryURL()+"/subjects/s/versions", "application/json", strings.NewReader(`{"schema":"\"int\""}`))
+			return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+		})
+		for losses := int32(1); losses <= 2; losses++ {
+			var schemas kadm.TopicsSet
+			schemas.Add(metadata.SchemaRegistryTopic, 0)
+			c.Await("the schemas are on "+disk1, func() bool {
+				_, err := c.Admin.AlterBrokerReplicaLogDirs(c.Ctx, n.ID, kadm.AlterReplicaLogDirsReq{disk1: schemas})
+				p, missing := n.Node().Replicas().ByName([]byte(metadata.SchemaRegistryTopic), 0)
+				if err != nil || missing != nil {
+					return false
+				}
+				log := p.MovableLog()
+				return log != nil && log.Directory().Path() == disk1
+			})
+			n.NewDrive().Mount(disk1)
+			c.awaitOffline(n, disk1, true)
+			_, err := c.call(n, &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
+				ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: disk1, AcceptLoss: true},
+			}})
+			c.Must(err)
+			c.Await("the IDs continue in the next range", func() bool {
+				epoch := c.Image().TopicByName(metadata.SchemaRegistryTopic).Partitions[0].LeaderEpoch
+				return metadata.SchemaIDFloor(epoch) == losses*metadata.SchemaIDRange
+			})
+		}
+	})
 }
 
 // The two replicas in sync go offline in turn. The first one to return has all records, and the third replica does not.
@@ -470,5 +512,35 @@ func TestASlowDiskDelaysNoOtherDisk(t *testing.T) {
 		if after := median(); after > before*6/5 {
 			t.Errorf("the median rose from %v to %v", before, after)
 		}
+	})
+}
+
+func TestABlockedDiskDelaysNoFollowerOnAnotherDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 2}, 6)
+		n := c.Nodes[1]
+		var followed []int32
+		for _, p := range c.partitions() {
+			if p.Leader != n.ID {
+				followed = append(followed, p.Index)
+			}
+		}
+		blocked, other := followed[0], followed[1]
+		for path, p := range map[string]int32{disk1: blocked, disk2: other} {
+			c.Must(c.move(n, path, p))
+			c.Await("the move has finished", func() bool { return slices.Contains(c.in(n, path, false), p) })
+		}
+		c.awaitHealthy()
+		c.write(5, 1)
+		time.Sleep(time.Second)
+		n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: flushes, Stall: true})
+		c.NewClient().Produce(c.Ctx, &kgo.Record{Topic: orders, Partition: blocked}, nil)
+		time.Sleep(500 * time.Millisecond)
+		began := time.Now()
+		c.Produce(orders, other, "x")
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("a write to the other disk took %v", took)
+		}
+		n.Drive(disk1).Heal()
 	})
 }
