@@ -35,9 +35,16 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	for _, r := range affected {
 		directory, _ := r.state.Directory(m.node)
 		mayReturn := directory == metadata.ImportedDirectory && othersMissing
-		switch name := fmt.Sprintf("%s:%d", r.topic.Name, r.state.Index); {
+		name, log := fmt.Sprintf("%s:%d", r.topic.Name, r.state.Index), m.set.Log(r.topic.Name, r.state.Index)
+		found := len(r.state.Replicas) == 1 && log != nil && log.ID().TopicID == r.topic.ID // probably moved there by hand
+		if found {
+			result.Found = append(result.Found, name)
+		}
+		switch {
 		case req.GetAcceptLoss() && len(r.state.Replicas) == 1 && !mayReturn:
-			result.Emptied = append(result.Emptied, name)
+			if !found {
+				result.Emptied = append(result.Emptied, name)
+			}
 			discards.Assignments = append(discards.Assignments,
 				&clusterv1.AssignDirectories_Assignment{TopicId: r.topic.ID[:], Partition: r.state.Index, Discard: true})
 		case r.state.LastCopy(m.node):
@@ -46,6 +53,7 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	}
 	slices.Sort(result.LastCopies)
 	slices.Sort(result.Emptied)
+	slices.Sort(result.Found)
 	if s := m.slotAt(path); s != nil && len(missing) > 0 {
 		if err := s.requestReplacement(ctx, req.GetValidateOnly()); err != nil {
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or run "+

@@ -19,8 +19,9 @@ type replacedDisk struct {
 	Replicas   int32    `json:"replicas"`   // in the old directory
 	LastCopies []string `json:"lastCopies"` // no other node can supply them, so they stay offline
 	Emptied    []string `json:"emptied"`    // they had no other replica, and restart empty
+	Found      []string `json:"found"`      // they have no other replica, but a log in another directory
 
-	drained bool
+	drained, acceptLoss bool
 }
 
 func (c *connection) nodeReplaceDisk() *cobra.Command {
@@ -93,11 +94,17 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 		ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: d.Path, ValidateOnly: dryRun, AcceptLoss: acceptLoss},
 	}})
 	r := resp.GetReplaceDisk()
-	return replacedDisk{d, dryRun, r.GetReplicas(), client.NonNil(r.GetLastCopies()), client.NonNil(r.GetEmptied()), drained.has(d)}, err
+	return replacedDisk{
+		d, dryRun, r.GetReplicas(), client.NonNil(r.GetLastCopies()), client.NonNil(r.GetEmptied()), client.NonNil(r.GetFound()), drained.has(d), acceptLoss,
+	}, err
 }
 
 func (r replacedDisk) table(t *command.Table) {
-	copied := client.Plural(int(r.Replicas)-len(r.LastCopies)-len(r.Emptied), "replica")
+	remaining := int(r.Replicas) - len(r.LastCopies) - len(r.Emptied)
+	if r.acceptLoss {
+		remaining -= len(r.Found)
+	}
+	copied := client.Plural(remaining, "replica")
 	if r.DryRun {
 		t.Line("%s can be replaced: %s to copy from other nodes", r.nodeDir, copied)
 	} else {
@@ -112,6 +119,11 @@ func (r replacedDisk) table(t *command.Table) {
 		t.Line("no other node has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))
 		t.Line("add the old disk to log.dirs, or abandon the records: with --accept-loss if a partition has one replica, " +
 			"and otherwise with 'chronik-server partition elect --unclean'")
+	}
+	if found := strings.Join(r.Found, " "); found != "" && r.acceptLoss {
+		t.Line("these partitions continue with logs in other directories, which may lack records or contain deleted ones: %s", found)
+	} else if found != "" {
+		t.Line("these partitions have logs in other directories, which the node can verify only with the old disk in log.dirs: %s", found)
 	}
 	if r.drained {
 		t.Line("the directory stays drained until you run 'chronik-server node uncordon %d --dir %s'", r.Node, r.Path)

@@ -1523,7 +1523,10 @@ type ReplaceDiskResponse struct {
 	// The partitions among them, as topic:index, of which no other node is known to have all records. They stay offline.
 	LastCopies []string `protobuf:"bytes,2,rep,name=last_copies,json=lastCopies,proto3" json:"last_copies,omitempty"`
 	// With accept_loss: the partitions that start again. They are not in last_copies.
-	Emptied       []string `protobuf:"bytes,3,rep,name=emptied,proto3" json:"emptied,omitempty"`
+	Emptied []string `protobuf:"bytes,3,rep,name=emptied,proto3" json:"emptied,omitempty"`
+	// The partitions with one replica that have a log in another directory of the node. With accept_loss, they continue
+	// with that log, and are not in emptied. Otherwise they are in last_copies too.
+	Found         []string `protobuf:"bytes,4,rep,name=found,proto3" json:"found,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1575,6 +1578,13 @@ func (x *ReplaceDiskResponse) GetLastCopies() []string {
 func (x *ReplaceDiskResponse) GetEmptied() []string {
 	if x != nil {
 		return x.Emptied
+	}
+	return nil
+}
+
+func (x *ReplaceDiskResponse) GetFound() []string {
+	if x != nil {
+		return x.Found
 	}
 	return nil
 }
@@ -1689,12 +1699,13 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
 	"\vaccept_loss\x18\x03 \x01(\bR\n" +
-	"acceptLoss\"l\n" +
+	"acceptLoss\"\x82\x01\n" +
 	"\x13ReplaceDiskResponse\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\x05R\breplicas\x12\x1f\n" +
 	"\vlast_copies\x18\x02 \x03(\tR\n" +
 	"lastCopies\x12\x18\n" +
-	"\aemptied\x18\x03 \x03(\tR\aemptied2f\n" +
+	"\aemptied\x18\x03 \x03(\tR\aemptied\x12\x14\n" +
+	"\x05found\x18\x04 \x03(\tR\x05found2f\n" +
 	"\x05Relay\x12]\n" +
 	"\fListProblems\x12%.chronik.admin.v1.ListProblemsRequest\x1a&.chronik.admin.v1.ListProblemsResponseB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
