@@ -38,8 +38,8 @@ type disk struct {
 
 	clean      bool  // the directory was closed cleanly
 	registered int64 // the broker epoch that it had recorded when it was opened
+	extent     extent
 
-	noted    atomic.Int64              // the broker epoch that it has recorded
 	joining  atomic.Bool               // it was opened while the node runs, and its replicas are not ready yet
 	probing  chan struct{}             // a mutex, locked by sending, because it is held across I/O
 	slowAt   atomic.Pointer[time.Time] // when the disk was last slow while another one was not
@@ -111,6 +111,9 @@ func (d *disk) startWatching() {
 
 func (d *disk) startServing() {
 	d.serving.start(func(ctx context.Context) { _ = d.logs.Run(ctx) }) // it returns no error
+	if d.guard != nil {
+		d.serving.start(d.runExtent)
+	}
 }
 
 // logFailed handles a log that a disk error has fenced. If the whole disk has failed, the directory goes offline
@@ -197,10 +200,7 @@ func (d *disk) writeProbe() error {
 // older copy, and its replicas leave their ISRs.
 func (d *disk) noteEpoch(epoch int64) {
 	err := d.reserve.Room(func() error { return datadir.SaveRegistration(d.fs, d.path, datadir.Registration{Epoch: epoch}) })
-	if err == nil {
-		d.noted.Store(epoch)
-		d.saveExtent(false)
-	} else if d.guard.Err() == nil {
+	if err != nil && d.guard.Err() == nil {
 		d.m.o.Logger.Warn("cannot record broker registration", "data_dir", d.path, "error", err)
 	}
 }

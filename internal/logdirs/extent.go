@@ -1,60 +1,176 @@
 package logdirs
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"time"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // A secondary disk can return as an older copy of itself, such as a snapshot of its volume. The controller cannot
 // detect that: the node has not restarted, or its metadata directory shows a clean shutdown. An outdated log would then
-// lead and truncate the other replicas. So the metadata directory records how far the logs of the disk reached.
+// lead and truncate the other replicas. So the disk gets a rising sequence number, and the metadata directory then
+// records that number and the ends of the disk's logs. The current disk never has a lower number, unless it has failed.
 
-// saveExtent records the directory's broker epoch and, if it is closed, the ends of its logs.
-func (d *disk) saveExtent(closed bool) {
-	e := datadir.Extent{Epoch: d.noted.Load(), Closed: closed}
-	if closed {
-		for _, l := range d.logs.Logs() {
-			if end := l.DurableEnd(); end > 0 {
-				e.Ends = append(e.Ends, datadir.LogEnd{TopicID: l.ID().TopicID, Partition: l.ID().Partition, Offset: end})
-			}
-		}
-	}
-	p := d.m.primary
-	if err := p.reserve.Room(func() error { return datadir.SaveExtent(p.fs, p.path, d.id, e) }); err != nil {
-		d.m.o.Logger.Warn("cannot record the state of data directory; an older copy of it may go unnoticed", "data_dir", d.path, "error", err)
-	}
+// extentInterval is how often the extent of a disk is saved while its logs change. After a crash, a copy that is more
+// recent than the last save passes for the current disk.
+const extentInterval = 10 * time.Second
+
+// extent is the state of a secondary directory's datadir.Extent. It is used during the recovery, by one goroutine
+// while the directory serves, and after it is closed.
+type extent struct {
+	stamped int64            // the sequence number on the disk
+	issued  int64            // the highest one that any copy of the disk may have
+	saved   []datadir.LogEnd // the ends in the last save, without sequence numbers
+	warned  bool
+	// owed has the earlier entries of the logs that the recovery found missing or unusable. They still apply to the next
+	// copy of the disk, which may be just as outdated.
+	owed []owedEnd
 }
 
-// checkExtent marks the recovered logs that lack records as incomplete. It then removes the record, because the logs
-// may be truncated once they serve. stoppedIn is the broker epoch of the directory's clean shutdown marker.
-func (d *disk) checkExtent(stoppedIn int64) error {
-	p := d.m.primary
-	e, err := datadir.LoadExtent(p.fs, p.path, d.id)
+type owedEnd struct {
+	datadir.LogEnd
+	log *storage.Log // nil if it is missing
+}
+
+func moveID(e datadir.LogEnd) storage.MoveID {
+	return storage.MoveID{TopicID: e.TopicID, Partition: e.Partition}
+}
+
+func byLog(ends []datadir.LogEnd) map[storage.MoveID]datadir.LogEnd {
+	found := make(map[storage.MoveID]datadir.LogEnd, len(ends))
+	for _, e := range ends {
+		found[moveID(e)] = e
+	}
+	return found
+}
+
+// checkExtent marks the recovered logs that lack records as incomplete, and gives the disk a new sequence number.
+func (d *disk) checkExtent() error {
+	recorded, err := datadir.LoadExtent(d.m.primary.fs, d.m.primary.path, d.id)
 	if err != nil {
 		return err
 	}
-	ends := map[storage.MoveID]int64{}
-	for _, l := range e.Ends {
-		ends[storage.MoveID{TopicID: l.TopicID, Partition: l.Partition}] = l.Offset
+	own, err := datadir.LoadExtent(d.fs, d.path, d.id)
+	if err != nil {
+		return err
 	}
-	// With the marker of the last shutdown, a log is shorter only if the operator has accepted a loss with repair-log.
-	comparable := d.registered > 0 && d.registered <= e.Epoch && stoppedIn != e.Epoch
+	x := &d.extent
+	x.stamped, x.issued = own.Sequence, max(own.Sequence, recorded.Sequence)
+	ends, accepted := byLog(recorded.Ends), byLog(own.Ends)
 	for _, l := range d.logs.Logs() {
-		var reason string
-		switch end := ends[l.ID().MoveID()]; {
-		case !comparable || l.Err() != nil:
-		case l.End() < end:
-			reason = fmt.Sprintf("its disk returned without offsets %d to %d, so it is probably an older copy", l.End(), end-1)
-		case !e.Closed && d.registered < e.Epoch:
-			reason = fmt.Sprintf("its disk is an older copy, and may lack the offsets from %d on", l.End())
+		id := l.ID().MoveID()
+		want, listed := ends[id]
+		if delete(ends, id); !listed {
+			want = datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Sequence: recorded.Sequence, Exact: recorded.Closed}
 		}
-		if reason != "" {
-			if err := l.MarkIncomplete(reason); err != nil {
+		complete := want.Exact && max(l.End(), accepted[id].Offset) >= want.Offset
+		if older := own.Sequence > 0 && own.Sequence < want.Sequence; older && !complete && l.Err() == nil {
+			if err := markOlder(l, want); err != nil {
 				return err
 			}
 		}
+		if l.Err() != nil {
+			x.owed = append(x.owed, owedEnd{want, l})
+		}
 	}
-	return datadir.RemoveExtent(p.fs, p.path, d.id)
+	for _, want := range recorded.Ends {
+		if _, missing := ends[moveID(want)]; missing {
+			x.owed = append(x.owed, owedEnd{want, nil})
+		}
+	}
+	d.saveExtent(d.logEnds((*storage.Log).Flushed), false)
+	return nil
+}
+
+func markOlder(l *storage.Log, want datadir.LogEnd) error {
+	reason := fmt.Sprintf("its disk is an older copy, and may lack the offsets from %d on", l.End())
+	if want.Exact {
+		reason = fmt.Sprintf("its disk returned without offsets %d to %d, so it is probably an older copy", l.End(), want.Offset-1)
+	}
+	return l.MarkIncomplete(reason, storage.MissingTail{End: want.Offset, Open: !want.Exact})
+}
+
+// runExtent saves the extent whenever the logs have changed, until ctx ends.
+func (d *disk) runExtent(ctx context.Context) {
+	ticker := time.NewTicker(extentInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if ends := d.logEnds((*storage.Log).Flushed); !slices.Equal(ends, d.extent.saved) {
+			d.saveExtent(ends, false)
+		}
+	}
+}
+
+// closeExtent saves the final ends of a directory that has failed or was closed.
+func (d *disk) closeExtent() { d.saveExtent(d.logEnds((*storage.Log).DurableEnd), true) }
+
+// logEnds returns the ends of the logs that have records. It forgets the owed entries of logs that were replaced.
+func (d *disk) logEnds(end func(*storage.Log) int64) (ends []datadir.LogEnd) {
+	x := &d.extent
+	unusable := make(map[*storage.Log]bool, len(x.owed))
+	for _, o := range x.owed {
+		unusable[o.log] = true
+	}
+	serving := map[storage.MoveID]bool{}
+	for _, l := range d.logs.Logs() {
+		if id := l.ID().MoveID(); !unusable[l] {
+			serving[id] = true
+			if offset := end(l); offset > 0 {
+				ends = append(ends, datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Offset: offset})
+			}
+		}
+	}
+	x.owed = slices.DeleteFunc(x.owed, func(o owedEnd) bool { return serving[moveID(o.LogEnd)] || !d.mayHold(o.LogEnd) })
+	return ends
+}
+
+// mayHold reports whether a replica may still get its log from this directory.
+func (d *disk) mayHold(e datadir.LogEnd) bool {
+	if d.m.epoch.Load() == 0 { // the image may be outdated
+		return true
+	}
+	p := d.m.o.Image().Partition(e.TopicID, e.Partition)
+	if p == nil {
+		return false
+	}
+	dir, here := p.Directory(d.m.node)
+	return here && (dir == d.id || metadata.ReservedID(dir))
+}
+
+// saveExtent writes the next sequence number to the disk, and then the extent to the metadata directory.
+func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
+	x, p := &d.extent, d.m.primary
+	x.issued++
+	err := d.reserve.Room(func() error { return datadir.SaveExtent(d.fs, d.path, d.id, datadir.Extent{Sequence: x.issued}) })
+	if err == nil {
+		x.stamped, x.saved = x.issued, ends
+	}
+	e := datadir.Extent{Sequence: x.stamped, Closed: closed}
+	if closed { // a disk that lacks the last number is judged by its logs
+		e.Sequence = x.issued
+	}
+	for _, end := range ends {
+		end.Sequence, end.Exact = e.Sequence, closed
+		e.Ends = append(e.Ends, end)
+	}
+	for _, o := range x.owed {
+		e.Ends = append(e.Ends, o.LogEnd)
+	}
+	if err = p.reserve.Room(func() error { return datadir.SaveExtent(p.fs, p.path, d.id, e) }); err != nil {
+		x.saved = nil
+		if !x.warned {
+			d.m.o.Logger.Warn("cannot record the state of data directory; an older copy of it may go unnoticed", "data_dir", d.path, "error", err)
+		}
+	}
+	x.warned = err != nil
 }

@@ -230,7 +230,7 @@ func (m *Manager) Close(ctx context.Context) error {
 	}
 	closing.Wait()
 	for _, d := range disks[1:] {
-		d.saveExtent(true)
+		d.closeExtent()
 	}
 	if errs[0] != nil {
 		return errs[0]

@@ -145,7 +145,7 @@ func (s *slot) takeOffline(ctx context.Context, d *disk) {
 	m.o.Replicas.DirectoriesChanged()
 	chans.Signal(m.changed)
 	_ = d.close(ctx) // it fails only for a directory that is online
-	d.saveExtent(true)
+	d.closeExtent()
 	m.set.Remove(d.logs)
 	s.disk.Store(nil)
 	d.release()
@@ -356,12 +356,11 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	if err != nil {
 		return err
 	}
-	stoppedIn, clean, err := datadir.LoadCleanShutdown(d.fs, s.path)
+	_, clean, err := datadir.LoadCleanShutdown(d.fs, s.path)
 	if err != nil {
 		return err
 	}
 	d.registered, d.clean = registration.Epoch, clean && epoch == 0 // a log that returns later proves nothing by being intact
-	d.noted.Store(d.registered)
 	if err := datadir.RemoveCleanShutdown(d.fs, s.path); err != nil {
 		return err
 	}
@@ -371,7 +370,7 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	d.check(true)
 	d.startWatching()
 	if err = d.logs.Recover(ctx); err == nil {
-		err = d.checkExtent(stoppedIn)
+		err = d.checkExtent()
 	}
 	if err == nil && epoch > 0 {
 		d.noteEpoch(epoch)
@@ -397,6 +396,8 @@ func (s *slot) advice() string {
 		return "upgrade all nodes, then run 'chronik-server cluster upgrade'"
 	case errors.Is(cause, errForeign):
 		return "mount the right disk"
+	case errors.Is(cause, datadir.ErrIdentity) && len(s.m.members.missingAt(s.path)) == 0:
+		return "a new directory must be empty; if you have moved logs into it, move them back while the node is stopped"
 	case s.disk.Load() == nil && len(s.m.members.missingAt(s.path)) == 0:
 		return "check the disk and the permissions of the directory"
 	}

@@ -11,12 +11,31 @@ import (
 )
 
 // incompleteName is the file that marks a log whose segments look intact, but may lack acknowledged records. It
-// holds the reason.
+// holds the reason, and may have a MissingTail in a second line.
 const incompleteName = "incomplete"
 
 // ErrIncomplete means that a log may lack acknowledged records. The log stays offline across restarts, until
 // Reopen truncates it so that it can follow a leader, or until the operator accepts the loss.
 var ErrIncomplete = errors.New("log is incomplete")
+
+// MissingTail describes the records that an incomplete log lacks after its end.
+type MissingTail struct {
+	End  int64 // the log had reached this offset
+	Open bool  // it may have had later records too
+}
+
+const (
+	missingTailPrefix = "\nend="
+	missingTailFormat = "%d open=%t"
+)
+
+// readMissingTail returns the zero value unless the log in logDir was marked with a MissingTail.
+func readMissingTail(fsys vfs.FS, logDir string) (t MissingTail) {
+	p, _ := vfs.ReadFile(fsys, filepath.Join(logDir, incompleteName)) // checkComplete reports an error
+	_, line, _ := strings.Cut(string(p), missingTailPrefix)
+	_, _ = fmt.Sscanf(line, missingTailFormat, &t.End, &t.Open)
+	return t
+}
 
 func markIncomplete(fsys vfs.FS, logDir, reason string) error {
 	return vfs.ReplaceFileDurable(fsys, filepath.Join(logDir, incompleteName), []byte(reason+"\n"))
@@ -24,14 +43,15 @@ func markIncomplete(fsys vfs.FS, logDir, reason string) error {
 
 // checkComplete returns an ErrIncomplete if logDir has the file incompleteName.
 func checkComplete(fsys vfs.FS, logDir string) error {
-	reason, err := vfs.ReadFile(fsys, filepath.Join(logDir, incompleteName))
+	p, err := vfs.ReadFile(fsys, filepath.Join(logDir, incompleteName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %s", ErrIncomplete, strings.ToValidUTF8(strings.TrimSpace(string(reason)), "?"))
+	reason, _, _ := strings.Cut(string(p), missingTailPrefix)
+	return fmt.Errorf("%w: %s", ErrIncomplete, strings.ToValidUTF8(strings.TrimSpace(reason), "?"))
 }
 
 // clearIncomplete durably removes the file incompleteName, if it exists.
@@ -59,8 +79,9 @@ func (d *Directory) abandonTail(l *Log) error {
 }
 
 // MarkIncomplete durably takes a log offline that was just recovered, because it is known to lack records.
-func (l *Log) MarkIncomplete(reason string) error {
-	if err := l.dir.reserve.Room(func() error { return markIncomplete(l.dir.fs, l.dirPath(), reason) }); err != nil {
+func (l *Log) MarkIncomplete(reason string, lost MissingTail) error {
+	text := reason + missingTailPrefix + fmt.Sprintf(missingTailFormat, lost.End, lost.Open)
+	if err := l.dir.reserve.Room(func() error { return markIncomplete(l.dir.fs, l.dirPath(), text) }); err != nil {
 		return fmt.Errorf("mark log %s as incomplete: %w", l.id, err)
 	}
 	l.health.announced.Store(true) // as after a failed recovery, the caller checks Err
@@ -70,11 +91,8 @@ func (l *Log) MarkIncomplete(reason string) error {
 	return nil
 }
 
-// DurableEnd returns an offset that the next recovery of a closed log must reach, or 0 if the log is known to lack records.
+// DurableEnd returns an offset that the next recovery of a closed log must reach.
 func (l *Log) DurableEnd() int64 {
-	if f := l.health.failure.Load(); f != nil && (errors.Is(f, ErrIncomplete) || errors.Is(f, ErrCorrupt)) {
-		return 0
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.truncating {

@@ -29,6 +29,7 @@ type CorruptLog struct {
 	Start, End int64                // the intact offsets, from the local start to the first defect in a segment file
 	Ranges     []segment.RangeError // the lost offsets
 	Lost       int64                // the greater of End and the end of the last lost range
+	OpenEnd    bool                 // offsets from Lost on may be lost too
 	Bytes      int64                // the total size of the corrupt byte ranges
 	Intact     int64                // the number of intact records after End
 	Reason     error
@@ -76,8 +77,12 @@ func FindCorruptLogs(fsys vfs.FS, dir string, names ...string) ([]*CorruptLog, e
 		e := entries[name]
 		e.id = points.identify(fsys, dir, e.id)
 		d := &CorruptLog{ID: e.id, Start: e.start, edits: map[int64][]edit{}}
-		if err := d.scan(fsys, filepath.Join(dir, name), max(e.point.offset, flushed.previous[e.id.flushedKey()].offset)); err != nil {
+		tail := readMissingTail(fsys, filepath.Join(dir, name))
+		if err := d.scan(fsys, filepath.Join(dir, name), max(e.point.offset, flushed.previous[e.id.flushedKey()].offset, tail.End)); err != nil {
 			return nil, fmt.Errorf("read log %s: %w", name, err)
+		}
+		if d.OpenEnd = tail.Open; tail.Open {
+			d.Lost = max(d.Lost, d.next)
 		}
 		if d.Reason = cmp.Or(checkComplete(fsys, filepath.Join(dir, name)), d.Reason); d.Reason != nil {
 			found = append(found, d)
@@ -200,6 +205,9 @@ func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
 				return fmt.Errorf("rewrite %s: %w", s.name(), err)
 			}
 		}
+	}
+	if err := datadir.AcceptLoss(fsys, dir, datadir.LogEnd{TopicID: d.ID.TopicID, Partition: d.ID.Partition, Offset: d.Lost}); err != nil {
+		return err
 	}
 	if err := d.forgetFlushed(fsys, dir); err != nil {
 		return err

@@ -47,11 +47,14 @@ func RepairLogCommand(g *command.Globals) *cobra.Command {
 	return cmd
 }
 
-// lostOffsets lists the lost ranges with their first and last offsets.
+// lostOffsets lists the lost ranges with their first and last offsets. An unknown last offset is a question mark.
 func lostOffsets(x *storage.CorruptLog) string {
 	var list []string
 	for _, r := range x.Ranges {
 		list = append(list, fmt.Sprintf("%d-%d", r.From, r.To-1))
+	}
+	if x.OpenEnd {
+		list = append(list, fmt.Sprintf("%d-?", x.Lost))
 	}
 	return strings.Join(list, ",")
 }

@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	extentTitle  = "version=1\nbroker.epoch=%d\nclosed=%t\n"
-	logEndFormat = "%s %d %d\n"
+	extentTitle  = "version=1\nsequence=%d\nclosed=%t\n"
+	logEndFormat = "%s %d %d %d %t\n"
 )
 
 // Extent is what the metadata directory knows of the content of a secondary directory. It reveals a disk that was
-// replaced with an older copy of itself.
+// replaced with an older copy of itself. The secondary directory has an extent too, with its own sequence number and
+// the ends of the logs whose losses were accepted.
 type Extent struct {
-	Epoch  int64 // the broker epoch that the directory has recorded
-	Closed bool  // the directory has not been in service since Ends was taken
-	Ends   []LogEnd
+	Sequence int64
+	Closed   bool // the directory has not been in service since, so logs that Ends lacks are empty
+	Ends     []LogEnd
 }
 
 // LogEnd is the offset below which the records of a log were durable.
@@ -29,15 +30,17 @@ type LogEnd struct {
 	TopicID   [16]byte
 	Partition int32
 	Offset    int64
+	Sequence  int64 // a disk with a lower sequence number may lack records of the log
+	Exact     bool  // the log had no later records
 }
 
-func extentPath(metadataDir string, id [16]byte) string {
-	return filepath.Join(metadataDir, MembersName+"."+hex.EncodeToString(id[:]))
+func extentPath(dir string, id [16]byte) string {
+	return filepath.Join(dir, MembersName+"."+hex.EncodeToString(id[:]))
 }
 
 // LoadExtent reads the extent of the directory with an ID. A corrupt file counts as missing, and the result is then zero.
-func LoadExtent(fsys vfs.FS, metadataDir string, id [16]byte) (e Extent, err error) {
-	p, err := vfs.ReadFile(fsys, extentPath(metadataDir, id))
+func LoadExtent(fsys vfs.FS, dir string, id [16]byte) (e Extent, err error) {
+	p, err := vfs.ReadFile(fsys, extentPath(dir, id))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return e, fmt.Errorf("read the log ends of the data directory: %w", err)
 	}
@@ -46,34 +49,41 @@ func LoadExtent(fsys vfs.FS, metadataDir string, id [16]byte) (e Extent, err err
 		return e, nil
 	}
 	body := strings.NewReader(string(p[:end]))
-	_, err = fmt.Fscanf(body, extentTitle, &e.Epoch, &e.Closed)
+	_, err = fmt.Fscanf(body, extentTitle, &e.Sequence, &e.Closed)
 	for err == nil && body.Len() > 0 {
 		var l LogEnd
 		var topic string
-		if _, err = fmt.Fscanf(body, logEndFormat, &topic, &l.Partition, &l.Offset); err == nil {
+		if _, err = fmt.Fscanf(body, logEndFormat, &topic, &l.Partition, &l.Offset, &l.Sequence, &l.Exact); err == nil {
 			l.TopicID, err = decodeID(topic)
 		}
 		e.Ends = append(e.Ends, l)
 	}
 	if err != nil {
-		return Extent{}, fmt.Errorf("read %s: %w", extentPath(metadataDir, id), err)
+		return Extent{}, fmt.Errorf("read %s: %w", extentPath(dir, id), err)
 	}
 	return e, nil
 }
 
 // SaveExtent durably writes the extent of the directory with an ID.
-func SaveExtent(fsys vfs.FS, metadataDir string, id [16]byte, e Extent) error {
-	p := fmt.Appendf(nil, extentTitle, e.Epoch, e.Closed)
+func SaveExtent(fsys vfs.FS, dir string, id [16]byte, e Extent) error {
+	p := fmt.Appendf(nil, extentTitle, e.Sequence, e.Closed)
 	for _, l := range e.Ends {
-		p = fmt.Appendf(p, logEndFormat, encodeID(l.TopicID), l.Partition, l.Offset)
+		p = fmt.Appendf(p, logEndFormat, encodeID(l.TopicID), l.Partition, l.Offset, l.Sequence, l.Exact)
 	}
-	return vfs.ReplaceFileDurable(fsys, extentPath(metadataDir, id), append(p, checksumLine(p)...))
+	return vfs.ReplaceFileDurable(fsys, extentPath(dir, id), append(p, checksumLine(p)...))
 }
 
-// RemoveExtent durably removes the extent of the directory with an ID, if there is one.
-func RemoveExtent(fsys vfs.FS, metadataDir string, id [16]byte) error {
-	if err := fsys.Remove(extentPath(metadataDir, id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// AcceptLoss durably records in a secondary directory that the operator has abandoned a log's missing records below an
+// offset, so that the shorter log is not mistaken for an older copy. It does nothing in a metadata directory.
+func AcceptLoss(fsys vfs.FS, dir string, end LogEnd) error {
+	meta, _ := LoadMeta(fsys, dir) // the node reports a directory without an identity
+	if meta == nil || !meta.Secondary() {
+		return nil
+	}
+	e, err := LoadExtent(fsys, dir, meta.DirectoryID)
+	if err != nil {
 		return err
 	}
-	return fsys.SyncDir(metadataDir)
+	e.Ends = append(e.Ends, end)
+	return SaveExtent(fsys, dir, meta.DirectoryID, e)
 }

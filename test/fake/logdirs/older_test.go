@@ -3,6 +3,7 @@ package logdirs
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +13,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // The disk of the only ISR member returns as a snapshot that lacks acknowledged records.
@@ -37,6 +40,30 @@ func TestAnOlderCopyOfADiskDoesNotLead(t *testing.T) {
 			old.Mount(disk1)
 			c.StartNodes(n)
 		},
+		"after a crash": func(c *cluster, n *testcluster.Node, old *testcluster.Drive) {
+			time.Sleep(11 * time.Second) // the extent is saved
+			n.Kill()
+			old.Mount(disk1)
+			c.StartNodes(n)
+		},
+		"after another older copy": func(c *cluster, n *testcluster.Node, old *testcluster.Drive) {
+			c.Must(n.Stop())
+			old.Snapshot().Mount(disk1)
+			c.StartNodes(n)
+			c.Must(n.Stop())
+			old.Mount(disk1)
+			c.StartNodes(n)
+		},
+		"after a copy without the log": func(c *cluster, n *testcluster.Node, old *testcluster.Drive) {
+			c.Must(n.Stop())
+			without := old.Snapshot()
+			c.Must(without.Files().RemoveAll("/orders-0"))
+			without.Mount(disk1)
+			c.StartNodes(n)
+			c.Must(n.Stop())
+			old.Mount(disk1)
+			c.StartNodes(n)
+		},
 		"after a crash and a start without it": func(c *cluster, n *testcluster.Node, old *testcluster.Drive) {
 			c.Must(n.Stop())
 			c.StartNodes(n)
@@ -48,11 +75,7 @@ func TestAnOlderCopyOfADiskDoesNotLead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.Run(t, func(t *testing.T) {
-				c := start(t, testcluster.Options{}, 1)
-				n := c.Nodes[0]
-				c.Must(c.move(n, disk1, 0))
-				c.awaitMoved(n, disk1, 0)
-				c.write(2, 1)
+				c, n := onDisk1(t)
 				current := n.Drive(disk1)
 				old := current.Snapshot()
 				c.write(2, 1)
@@ -75,6 +98,98 @@ func TestAnOlderCopyOfADiskDoesNotLead(t *testing.T) {
 	}
 }
 
+// onDisk1 starts a node whose partition has two records on disk1.
+func onDisk1(t *testing.T, settings ...string) (*cluster, *testcluster.Node) {
+	c := start(t, testcluster.Options{}, 1, settings...)
+	n := c.Nodes[0]
+	c.Must(c.move(n, disk1, 0))
+	c.awaitMoved(n, disk1, 0)
+	c.write(2, 1)
+	return c, n
+}
+
+// acceptLoss does what repair-log does to the partition's log on a drive of a stopped node.
+func (c *cluster) acceptLoss(d *testcluster.Drive) *storage.CorruptLog {
+	c.T.Helper()
+	c.Must(storage.ReplayWAL(d.Files(), "/"))
+	found, err := storage.FindCorruptLogs(d.Files(), "/", "orders-0")
+	if err != nil || len(found) != 1 {
+		c.T.Fatalf("found %d corrupt logs (%v)", len(found), err)
+	}
+	c.Must(found[0].Repair(d.Files(), "/"))
+	return found[0]
+}
+
+// awaitEnd waits until the partition serves, and demands its end offset.
+func (c *cluster) awaitEnd(n *testcluster.Node, want int64) {
+	c.T.Helper()
+	c.Await("the log is opened", func() bool {
+		p, err := n.Node().Replicas().ByName([]byte(orders), 0)
+		if err == nil && p.Offline() {
+			c.T.Fatalf("the log is offline: %s", c.problems(n, problem.Logs))
+		}
+		return err == nil && p.MovableLog() != nil
+	})
+	if got := n.Node().Replicas().Directories().Log(orders, 0).End(); got != want {
+		c.T.Errorf("the log ends at %d, want %d", got, want)
+	}
+}
+
+func TestAcceptTheLossOfAnOlderCopy(t *testing.T) {
+	for _, crash := range []bool{false, true} {
+		t.Run(fmt.Sprint("crash=", crash), func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := onDisk1(t)
+				old := n.Drive(disk1).Snapshot()
+				c.write(3, 1)
+				if time.Sleep(11 * time.Second); crash {
+					n.Kill()
+				} else {
+					c.Must(n.Stop())
+				}
+				old.Mount(disk1)
+				c.StartNodes(n)
+				c.Must(n.Stop())
+				if x := c.acceptLoss(old); len(x.Ranges) != 1 || x.Ranges[0].From != 2 || x.Lost != 5 || x.OpenEnd != crash {
+					t.Errorf("the lost offsets are %v up to %d, and later ones: %t", x.Ranges, x.Lost, x.OpenEnd)
+				}
+				c.StartNodes(n)
+				c.awaitEnd(n, 2)
+			})
+		})
+	}
+}
+
+func TestTheCurrentDiskIsNoOlderCopy(t *testing.T) {
+	t.Run("a corrupt registration", func(t *testing.T) {
+		testcluster.Run(t, func(t *testing.T) {
+			c, n := onDisk1(t)
+			n.Kill()
+			c.Must(vfs.ReplaceFileDurable(n.Drive(disk1).Files(), "/registration", []byte("garbage")))
+			c.StartNodes(n)
+			c.awaitEnd(n, 2)
+		})
+	})
+	t.Run("a repair after a failure", func(t *testing.T) {
+		testcluster.Run(t, func(t *testing.T) {
+			c, n := onDisk1(t)
+			drive := n.Drive(disk1)
+			drive.Unmount()
+			c.AwaitImage("the controller knows", func(img *metadata.Image) bool { return len(img.Broker(n.ID).Directories) == 2 })
+			c.Must(n.Stop())
+			const segment = "/orders-0/00000000000000000000.log"
+			c.Must(storage.ReplayWAL(drive.Files(), "/"))
+			content, err := vfs.ReadFile(drive.Files(), segment)
+			c.Must(err)
+			c.Must(vfs.ReplaceFileDurable(drive.Files(), segment, content[:len(content)-1]))
+			c.acceptLoss(drive)
+			drive.Mount(disk1)
+			c.StartNodes(n)
+			c.awaitEnd(n, 1)
+		})
+	})
+}
+
 // copyLog copies the files of orders-0 from one drive to another.
 func (c *cluster) copyLog(to, from vfs.FS) {
 	c.T.Helper()
@@ -92,11 +207,7 @@ func TestALogIsMovedByHand(t *testing.T) {
 	for _, complete := range []bool{true, false} {
 		t.Run(fmt.Sprint("complete=", complete), func(t *testing.T) {
 			testcluster.Run(t, func(t *testing.T) {
-				c := start(t, testcluster.Options{}, 1)
-				n := c.Nodes[0]
-				c.Must(c.move(n, disk1, 0))
-				c.awaitMoved(n, disk1, 0)
-				c.write(2, 1)
+				c, n := onDisk1(t)
 				_, err := c.Admin.DeleteRecords(c.Ctx, kadm.Offsets{orders: {0: {Topic: orders, At: 1}}})
 				c.Must(err)
 				c.copyLog(n.Drive(disk2).Files(), n.Drive(disk1).Files())
@@ -118,4 +229,22 @@ func TestALogIsMovedByHand(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestALogIsMovedByHandFromADiskThatIsRemoved(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Stop())
+		c.copyLog(n.Drive(disk2).Files(), n.Drive(disk1).Files())
+		n.NewDrive().Mount(disk1)
+		c.StartAll()
+		resp, err := c.call(n, &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
+			ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: disk1, AcceptLoss: true},
+		}})
+		if got := resp.GetReplaceDisk(); err != nil || len(got.GetEmptied()) > 0 || !slices.Equal(got.GetFound(), []string{"orders:0"}) {
+			t.Fatalf("replace-disk returned %v, %v", got, err)
+		}
+		c.awaitHealthy()
+		c.verify()
+	})
 }
