@@ -102,7 +102,8 @@ func (p *Plan) listDir(d *dirPlan) error {
 			}
 		}
 	}
-	if d.clean = d.paths[cleanShutdownName] != ""; !d.clean {
+	d.clean = d.paths[cleanShutdownName] != ""
+	if !d.clean {
 		return nil
 	}
 	content, err := vfs.ReadFile(p.fs, d.paths[cleanShutdownName])
@@ -152,7 +153,8 @@ func (p *Plan) checkRegistration() error {
 				}
 			}
 		}
-		if slices.Sort(absent); len(absent) > 0 {
+		if len(absent) > 0 {
+			slices.Sort(absent)
 			p.Findings.block("log.dirs", fmt.Sprintf("it lacks the directory with directory.id=%s, in which Kafka has %s", id, examples(absent)),
 				"mount and list that directory; if its disk is lost, list an empty directory instead, and give it a copy of another directory's "+
 					"meta.properties with this directory.id. Do not start Kafka, which would recreate these logs empty, and may truncate their other replicas")

@@ -52,7 +52,8 @@ func (c *connection) drainDir(cmd *cobra.Command, f moveFlags, d nodeDir) error 
 		if err != nil {
 			return err
 		}
-		if plan.DryRun = f.dryRun; f.dryRun || c.Format == "table" {
+		plan.DryRun = f.dryRun
+		if f.dryRun || c.Format == "table" {
 			if err := c.Print(plan.result()); err != nil || f.dryRun {
 				return err
 			}

@@ -115,7 +115,8 @@ func (c *connection) dirList(ctx context.Context, node int32, name string) (dirL
 		return list, err
 	}
 	for path := range strings.SplitSeq(*entries[0].Value, ",") {
-		if path = strings.TrimSpace(path); path != "" {
+		path = strings.TrimSpace(path)
+		if path != "" {
 			list.paths = append(list.paths, path)
 		}
 	}

@@ -94,7 +94,8 @@ func (s Snapshot) CommonEnd(epochEnd func(epoch int32) (int32, int64, error)) (i
 	}
 	for _, e := range s.Epochs {
 		found, end, err := epochEnd(e.Epoch)
-		if common = min(common, end); err != nil || found == e.Epoch {
+		common = min(common, end)
+		if err != nil || found == e.Epoch {
 			return common, err
 		}
 		common = min(common, e.Start)
