@@ -86,6 +86,7 @@ tests:
       - {series: 'chronik_controller_unclean_elections_total{job="chronik", instance="a1"}', values: 0 1x30}
       - {series: 'chronik_data_dir_offline{job="chronik", instance="a1", path="/a"}', values: 0x30}
       - {series: 'chronik_data_dir_offline{job="chronik", instance="a1", path="/b"}', values: 1x30}
+      - {series: 'chronik_zone_relay_failed_paths{job="chronik", instance="a1"}', values: 1x30}
       - {series: 'chronik_log_dir_free_bytes{job="chronik", instance="a1"}', values: 10x30}
       - {series: 'chronik_log_dir_total_bytes{job="chronik", instance="a1"}', values: 100x30}
       - {series: 'chronik_log_partitions_unreadable{job="chronik", instance="a1"}', values: 1x30}
@@ -123,6 +124,7 @@ tests:
           - {labels: '{alertname="ChronikDiskProblem"}', value: 1}
           - {labels: '{alertname="ChronikObjectStoreFailing"}', value: 1}
           - {labels: '{alertname="ChronikTieredRecordsLost"}', value: 1}
+          - {labels: '{alertname="ChronikZoneRelayFailing"}', value: 1}
           - {labels: '{alertname="ChronikRemoteReadsFailing"}', value: 1}
           - {labels: '{alertname="ChronikSlowFlushes"}', value: 1}
           - {labels: '{alertname="ChronikQuorumRackRisk"}', value: 1}

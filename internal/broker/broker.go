@@ -23,7 +23,8 @@
 // # Goroutines
 //
 // Timers expire waiting requests and unused fetch sessions. A short-lived goroutine completes a waiting fetch
-// that needs I/O, and another creates the internal topics of a streams group.
+// that needs I/O, and another creates the internal topics of a streams group. A connection has one more while its
+// batches wait for the zone relay.
 package broker
 
 import (
@@ -53,6 +54,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/registry/validation"
+	"github.com/chronik-stream/chronik/internal/relay"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -125,6 +127,9 @@ type Options struct {
 	// Transactions connects partition leaders to the transaction coordinators. If it is nil, transactional
 	// batches and markers are rejected.
 	Transactions Transactions
+
+	// Relay carries the batches of topics with zone.relay.enable to other zones. It may be nil.
+	Relay *relay.Relay
 
 	// TxnCoordinator serves the requests of transactional producers and admin clients.
 	TxnCoordinator *binding.Transactions

@@ -214,6 +214,8 @@ var codes = []struct {
 	{replica.ErrOpening, codeNotLeaderOrFollower},
 	{replica.ErrRemote, codeKafkaStorageError},
 	{replica.ErrTimedOut, codeRequestTimedOut},
+	{errHeldTooLong, codeRequestTimedOut},
+	{errProducerLeft, codeRequestTimedOut},
 	{replica.ErrOffsetNotAvailable, codeOffsetNotAvailable},
 	{errReplicaFetch, codeTopicAuthorizationFailed},
 	{errForbidden, codeTopicAuthorizationFailed},

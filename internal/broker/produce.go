@@ -64,6 +64,7 @@ type pendingProduce struct {
 	numRequests int
 	groups      []appendGroup // the first numGroups are in use, one for each partition
 	numGroups   int
+	held        []*heldGroups // the groups of the pending requests that wait for the zone relay
 	notify      replica.Notifications
 	bytes       int           // total size of the pending requests' bodies
 	rebuilt     int           // bytes of recompressed batches, reserved from the memory account
@@ -267,17 +268,8 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 	if s.broker.ctl.Image().IsInternalTopic(p.Topic) {
 		return nil, errInternal
 	}
-	if err := p.CheckWritable(); err != nil {
-		invariant.Sometimes(p.Shared(), "a broker that does not lead any more refuses records")
+	if err := s.checkLeader(p, r.body.Acks); err != nil {
 		return nil, err
-	}
-	switch acks := r.body.Acks; {
-	case acks != acksNone && acks != acksLeader && acks != acksAll:
-		return nil, errAcks
-	case acks == acksAll && !p.InSync():
-		return nil, replica.ErrNotEnoughReplicas
-	case acks != acksAll && p.Shared() && s.broker.opts.CutOff():
-		return nil, replica.ErrNotLeader // another broker may be the leader, and no follower would confirm these records
 	}
 	t := p.Config()
 	l := s.limits(t, r.body.Version)
@@ -291,6 +283,23 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 		return nil, errNoTransactionalID
 	}
 	return s.checkRecords(r, p.Topic, t, l, b)
+}
+
+// checkLeader returns an error unless this broker can append to p now, and acknowledge the records as requested.
+func (s *session) checkLeader(p *replica.Partition, acks int16) error {
+	if err := p.CheckWritable(); err != nil {
+		invariant.Sometimes(p.Shared(), "a broker that does not lead any more refuses records")
+		return err
+	}
+	switch {
+	case acks != acksNone && acks != acksLeader && acks != acksAll:
+		return errAcks
+	case acks == acksAll && !p.InSync():
+		return replica.ErrNotEnoughReplicas
+	case acks != acksAll && p.Shared() && s.broker.opts.CutOff():
+		return replica.ErrNotLeader // another broker may be the leader, and no follower would confirm these records
+	}
+	return nil
 }
 
 // limits returns the topic's rules for batches. The clock is read only if they depend on it.
@@ -380,7 +389,11 @@ func (s *session) settleProduce() {
 	s.begun = time.Since(p.start) // the pending requests arrived in one read, so they share a start time
 	p.local = s.begun - p.queue - p.remote
 	s.throttleProduce(p.requests[:p.numRequests])
-	s.respondToProduce(p.requests[:p.numRequests])
+	if len(p.held) > 0 {
+		s.respondAfterHeld(p.requests[:p.numRequests])
+	} else {
+		s.respondToProduce(p.requests[:p.numRequests])
+	}
 	s.broker.metrics.arrived(produceKey, p.bytes)
 	p.bytes, p.remote, p.verify = 0, 0, false
 	for i := range p.requests[:p.numRequests] {
@@ -401,8 +414,10 @@ func (s *session) appendGroups() {
 	if p.verify {
 		s.verifyGroups()
 	}
-	for i := range p.groups[:p.numGroups] {
-		s.appendGroup(&p.groups[i])
+	if !s.holdGroups() {
+		for i := range p.groups[:p.numGroups] {
+			s.appendGroup(&p.groups[i])
+		}
 	}
 	if p.rebuilt > 0 {
 		s.broker.opts.Memory.Give(int64(p.rebuilt))
@@ -416,9 +431,15 @@ func (s *session) appendGroup(g *appendGroup) {
 	if len(g.appends) > 0 {
 		err = g.partition.AppendLeader(g.appends, &s.pending.notify)
 	}
+	s.recordResults(s.pending.requests, g, err)
+}
+
+// recordResults writes the results of a group into its requests, and empties it. err applies to the batches without an
+// error of their own.
+func (s *session) recordResults(requests []produceRequest, g *appendGroup, err error) {
 	for i := range g.appends {
 		a := &g.appends[i]
-		r := &s.pending.requests[g.origins[i].request]
+		r := &requests[g.origins[i].request]
 		position := g.origins[i].position
 		switch {
 		case a.Err != nil:

@@ -132,7 +132,7 @@ func (s *session) verifyGroups() {
 	}
 	s.pending.notify.Send() // consumers of earlier appends must not wait for the coordinator
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(s.broker.ctx, min(max(time.Duration(r.body.TimeoutMillis)*time.Millisecond, leastWait), maxVerifyWait))
+	ctx, cancel := context.WithTimeout(s.broker.ctx, min(r.timeout(), maxVerifyWait))
 	defer cancel()
 	for i, err := range s.broker.opts.Transactions.Verify(ctx, txn, partitions) {
 		if err != nil {

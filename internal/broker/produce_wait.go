@@ -14,6 +14,19 @@ import (
 // not apply to the write to the leader's own log, so some clients send 0, or less than a disk may need.
 const leastWait = time.Second
 
+// timeout returns how long the request may wait for its acknowledgment.
+func (r *produceRequest) timeout() time.Duration {
+	return max(time.Duration(r.body.TimeoutMillis)*time.Millisecond, leastWait)
+}
+
+// produceTimes has the pendingProduce fields of the same names.
+type produceTimes struct {
+	start        time.Time
+	queue, local time.Duration
+}
+
+func (p *pendingProduce) times() produceTimes { return produceTimes{p.start, p.queue, p.local} }
+
 // respondToProduce responds to the pending requests in order, either immediately or through a deferred slot.
 // Consecutive requests to the same partitions with the same acks and timeout share a slot and a wait.
 func (s *session) respondToProduce(requests []produceRequest) {
@@ -93,13 +106,12 @@ func (r *produceRequest) waitsLike(o *produceRequest) bool {
 // responses are encoded into a slot as successes, and the result of a partition that fails is patched
 // afterward. While mu is held, no other lock is acquired and no I/O is done.
 type produceWait struct {
-	session      *session
-	slot         *listener.Slot
-	start        time.Time     // when the requests were read
-	queue, local time.Duration // copied from the pendingProduce fields of the same names
-	numRequests  int           // the number of requests whose responses are in slot
-	all          bool          // the requests have acks=all
-	timer        *time.Timer
+	session *session
+	slot    *listener.Slot
+	produceTimes
+	numRequests int  // the number of requests whose responses are in slot
+	all         bool // the requests have acks=all
+	timer       *time.Timer
 
 	mu      sync.Mutex
 	left    int // undecided entries, plus one while the reader is registering them
@@ -142,10 +154,15 @@ func (s *session) wait() *produceWait {
 func (s *session) deferResponses(requests []produceRequest) {
 	s.linger(&requests[0])
 	s.pending.awaited = len(requests) == 1 && s.cadence.synchronous()
+	s.awaitAcks(requests, s.client.Defer(), s.pending.times(), requests[0].timeout()) // the reader flushes the connection next
+}
+
+// awaitAcks completes a slot when all partitions of the requests are acknowledged, or after the timeout. If they
+// already are, it returns the connection, which the caller must flush.
+func (s *session) awaitAcks(requests []produceRequest, slot *listener.Slot, times produceTimes, timeout time.Duration) replica.Flusher {
 	w := s.wait()
-	first := &requests[0]
-	w.slot, w.numRequests, w.all, w.ended = s.client.Defer(), len(requests), first.body.Acks == acksAll, false
-	w.start, w.queue, w.local = s.pending.start, s.pending.queue, s.pending.local
+	w.slot, w.numRequests, w.all, w.ended = slot, len(requests), requests[0].body.Acks == acksAll, false
+	w.produceTimes = times
 	for i := range requests {
 		r := &requests[i]
 		w.slot.Buf = r.encode(w.slot.Buf)
@@ -165,9 +182,9 @@ func (s *session) deferResponses(requests []produceRequest) {
 	}
 	// Start the timer only after all entries are registered. If the timer fired earlier, expire could not
 	// cancel the later registrations, and they would leak.
-	w.timer.Reset(max(time.Duration(first.body.TimeoutMillis)*time.Millisecond, leastWait))
+	w.timer.Reset(timeout)
 	w.mu.Lock()
-	w.countDownLocked() // the returned Flusher is not needed: the reader flushes the connection next
+	return w.countDownLocked()
 }
 
 // Reached implements replica.Waiter.

@@ -53,6 +53,7 @@ type session struct {
 
 	pending          *pendingProduce    // nil while there is nothing to append
 	lastPartition    *replica.Partition // the target of the last append, which the next request is likely to share
+	delayed          delayed            // the batches that wait for the zone relay
 	cadence          cadence            // estimates the producer's linger time
 	writes, reads    grantCache         // the topics that the client may write and read
 	transactionalIDs grantCache         // the transactional ids that the client may write with
@@ -153,6 +154,7 @@ func (s *session) Serve(frame []byte) (func(), error) {
 	}
 	if h.Key != produceKey {
 		s.settleProduce() // the requests of a connection are served in order
+		s.awaitHeld()
 	}
 	s.beginRequest()
 	if string(h.ClientID) != s.clientID {
@@ -353,8 +355,11 @@ func (s *session) Written() {
 	}
 }
 
-// Close implements listener.Session. It completes the waiting fetches with whatever records are available.
+// Close implements listener.Session. It waits for the held batches, and completes the waiting fetches with whatever
+// records are available.
 func (s *session) Close() {
+	s.delayed.closed.Store(true)
+	s.delayed.queue.Wait()
 	if s.telemetry != nil {
 		s.telemetry.Close()
 	}

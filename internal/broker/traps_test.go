@@ -196,7 +196,7 @@ func TestTrap16_FeaturesWithoutAZeroMinimum(t *testing.T) {
 			for _, f := range resp.SupportedFeatures {
 				names = append(names, f.Name)
 			}
-			want := []any{metadata.MetadataVersion, metadata.MembershipVersion, metadata.StorageVersion, metadata.TieredVersion, metadata.BackupVersion, metadata.RegistryVersion, metadata.MirrorVersion, metadata.QueueVersion, metadata.GroupVersion, metadata.StreamsVersion, metadata.TransactionVersion, metadata.ShareVersion, metadata.ELRVersion}
+			want := []any{metadata.MetadataVersion, metadata.MembershipVersion, metadata.StorageVersion, metadata.TieredVersion, metadata.BackupVersion, metadata.RegistryVersion, metadata.MirrorVersion, metadata.QueueVersion, metadata.RelayVersion, metadata.GroupVersion, metadata.StreamsVersion, metadata.TransactionVersion, metadata.ShareVersion, metadata.ELRVersion}
 			finalized := len(want)
 			if v == 3 {
 				want = want[:1]

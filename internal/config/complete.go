@@ -23,7 +23,7 @@ func (c *Config) complete() Errors {
 		return Errors{c.placed(e)}
 	}
 	var errs Errors
-	for _, check := range []func() *Error{c.checkDirectories, c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights, c.checkRegistry, c.checkStore, c.checkRestore} {
+	for _, check := range []func() *Error{c.checkDirectories, c.checkMode, c.checkRoles, c.checkPeers, c.checkPorts, c.checkTimeouts, c.checkLog, c.checkGroups, c.checkRights, c.checkRegistry, c.checkStore, c.checkRelay, c.checkRestore} {
 		if e := check(); e != nil {
 			errs = append(errs, c.placed(e))
 		}

@@ -84,7 +84,8 @@ func TestEveryFieldHasOneProperty(t *testing.T) {
 	maps.Copy(left, fields(&s.Backup))
 	maps.Copy(left, fields(&s.Tiering))
 	maps.Copy(left, fields(&s.Tiering.Options))
-	for _, derived := range []any{&s.Backup, &s.Tiering, &s.Tiering.Options, &s.Tiering.Untranslated, &s.Tiering.Options.CreateDir} {
+	maps.Copy(left, fields(&s.Relay))
+	for _, derived := range []any{&s.Backup, &s.Relay, &s.Tiering, &s.Tiering.Options, &s.Tiering.Untranslated, &s.Tiering.Options.CreateDir} {
 		delete(left, derived)
 	}
 	maps.Copy(left, fields(&s.Restore))

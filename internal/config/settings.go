@@ -157,6 +157,7 @@ type Settings struct {
 	RemoteCopyLagBytes       int64         // log.remote.copy.lag.bytes
 
 	Tiering Tiering
+	Relay   Relay
 	Backup  Backup
 
 	MirrorSourceDir    string        // mirror.source.dir
@@ -268,6 +269,7 @@ type Topic struct {
 	LeaderThrottledSet, FollowerThrottledSet map[string]struct{}
 
 	BackupExclude bool // backup.exclude
+	ZoneRelay     bool // zone.relay.enable
 
 	RemoteStorageEnable      bool  // remote.storage.enable
 	RemoteLogCopyDisable     bool  // remote.log.copy.disable

@@ -39,6 +39,7 @@ var sections = []struct {
 	{"Topic creation", creationProperties},
 	{"Retention", retentionProperties},
 	{"Tiered storage", concat(storeProperties, uploadProperties, remoteReadProperties)},
+	{"Zone relay", relayProperties},
 	{"Backup", backupProperties},
 	{"Cluster restore", concat(restoreProperties, restoreAccessProperties)},
 	{"Cluster mirroring", mirrorProperties},

@@ -235,6 +235,12 @@ func topicReplicaProperties() []Property {
 			topic: func(t *Topic) any { return &t.BackupExclude },
 		},
 		{
+			Name: "zone.relay.enable", Type: Boolean, Default: "false", Own: true,
+			Doc: "Whether new records reach followers in other racks through the object store, which avoids the charges for " +
+				"traffic between zones. Each write then takes about 300 ms longer.",
+			topic: func(t *Topic) any { return &t.ZoneRelay },
+		},
+		{
 			Name: "remote.log.copy.disable", Type: Boolean, Default: "false",
 			Doc:   "Whether a tiered topic stops copying segments to remote storage.",
 			topic: func(t *Topic) any { return &t.RemoteLogCopyDisable },

@@ -77,6 +77,9 @@ func (d *decision) alterResource(r *clusterv1.AlterConfigs_Resource) (*metadatav
 	if err := d.checkTiering(r.GetName(), before, after); err != nil {
 		return nil, err
 	}
+	if err := d.checkRelay(r.GetName(), before, after); err != nil {
+		return nil, err
+	}
 	if err := d.checkMirrorConfigs(r.GetName(), after); err != nil {
 		return nil, err
 	}

@@ -106,6 +106,9 @@ func (d *decision) createTopic(
 	if err := d.checkTiering(t.GetName(), nil, configs); err != nil {
 		return err
 	}
+	if err := d.checkRelay(t.GetName(), nil, configs); err != nil {
+		return err
+	}
 	if err := d.checkValidation(t.GetName(), nil, configs); err != nil {
 		return err
 	}

@@ -77,6 +77,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: RegistryVersion, Max: LevelUnparsedSchemas},
 		{Name: MirrorVersion, Max: LevelStandby},
 		{Name: QueueVersion, Max: 1},
+		{Name: RelayVersion, Max: 1},
 		{Name: GroupVersion, Max: 1},
 		{Name: StreamsVersion, Max: 1},
 		{Name: TransactionVersion, Max: 2},

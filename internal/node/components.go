@@ -86,6 +86,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 			{images: n.quotas},
 
 			{images: n.dirs},
+			{name: "zone relay", stage: recovered, run: n.relay.Run, images: n.relay, problems: n.relay.Problems},
 			{name: "replication", stage: recovered, run: n.fetchers.Run},
 			{name: "replicas", stage: recovered, run: n.runReplicas, images: n.replicas, problems: n.replicas.Problems},
 			{name: "repair", stage: recovered, run: n.repairer.Run, problems: n.repairer.Problems},
@@ -152,6 +153,9 @@ func (n *Node) buildPartitions() (err error) {
 		options.OnRound = n.anchor.Round
 	}
 	if err := n.buildDirectories(options); err != nil {
+		return err
+	}
+	if err := n.buildRelay(); err != nil {
 		return err
 	}
 	n.replicate()

@@ -47,6 +47,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/registry/loss"
+	"github.com/chronik-stream/chronik/internal/relay"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/replication"
 	"github.com/chronik-stream/chronik/internal/replication/repair"
@@ -98,6 +99,7 @@ type Node struct {
 	replicas *replica.Manager
 	fetchers *replication.Fetchers
 	repairer *repair.Repairer
+	relay    *relay.Relay
 	groups   *binding.Groups
 	txns     *binding.Transactions
 	broker   *broker.Broker

@@ -262,6 +262,7 @@ func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 		Shares:         n.shares.delivery,
 		StuckQueues:    n.shares.deadLetters.Stuck,
 		Transactions:   n.txns,
+		Relay:          n.relay,
 
 		Envelope: envelope.Server{
 			NodeID: c.NodeID, Image: n.cluster.Image, Clock: n.env.Clock,

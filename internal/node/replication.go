@@ -29,14 +29,14 @@ func (n *Node) replicate() {
 	})
 	n.repairer.Register(n.cluster)
 	n.fetchers = replication.NewFetchers(replication.Options{
-		NodeID: n.cfg.NodeID, Replicas: n.replicas, Open: n.cluster.OpenStream, BrokerEpoch: n.brokerEpoch,
+		NodeID: n.cfg.NodeID, Replicas: n.replicas, Relay: n.relay, Open: n.cluster.OpenStream, BrokerEpoch: n.brokerEpoch,
 		MaxBytes: int(n.cfg.ReplicaFetchResponseMaxBytes), MaxPartitionBytes: int(n.cfg.ReplicaFetchMaxBytes),
 		Memory: n.cfg.ReplicaFetchMemory, Backoff: n.cfg.ReplicaFetchBackoff,
 		Throttle: quota.NewThrottle(func() int64 { return n.live.Config().FollowerThrottledRate }),
 		CopyRate: n.copyRate, ReadCommitted: n.repairer.ReadCommitted, Logger: logger, Registerer: n.env.Registry,
 	})
 	leader := replication.NewLeader(replication.LeaderOptions{
-		NodeID: n.cfg.NodeID, Replicas: n.replicas,
+		NodeID: n.cfg.NodeID, Replicas: n.replicas, Relay: n.relay,
 		Throttle: quota.NewThrottle(func() int64 { return n.live.Config().LeaderThrottledRate }),
 		Logger:   logger, Registerer: n.env.Registry,
 	})

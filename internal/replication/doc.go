@@ -24,6 +24,8 @@
 // The follower checks all batches and reports corrupt ones to the leader, which then repairs its log (package
 // repair). A follower that stays stalled reads from another follower (corrupt.go).
 //
+// A batch that the follower has downloaded from the object store travels as a ticket (tickets.go).
+//
 // The leader needs no memory for records. The follower holds the records of one message per stream, all charged
 // to one account (buffers.go), and sizes its requests so that they fit in it together.
 //

@@ -232,6 +232,7 @@ func (f *fetcher) stream(ctx context.Context) error {
 	defer cancel()
 	defer c.Close() // first: the other goroutine may be writing
 	r := newReader(c, f.all.buffers, func(quiet time.Duration) { f.probe(c, quiet) })
+	r.redeem = func(t *replicav1.Ticket, payload []byte) bool { return f.opts.Relay.Redeem(f.leader, t, payload) }
 	running.Go(func() { f.sendUpdates(updates, c, r) })
 
 	for err = f.sendFetch(c, true); err == nil; err = f.sendFetch(c, true) {

@@ -21,6 +21,7 @@ import (
 type Options struct {
 	NodeID   int32
 	Replicas *replica.Manager
+	Relay    Relay
 	// Open opens a stream to a broker.
 	Open func(ctx context.Context, broker int32) (net.Conn, error)
 	// ReadCommitted returns committed batches from a replica other than the leader, or none.

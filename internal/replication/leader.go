@@ -53,6 +53,7 @@ const (
 type LeaderOptions struct {
 	NodeID   int32
 	Replicas *replica.Manager
+	Relay    Relay
 	// Throttle limits the rate sent to out-of-sync replicas, for the partitions whose topics list this leader
 	// as throttled.
 	Throttle   *quota.Throttle

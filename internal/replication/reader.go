@@ -11,6 +11,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
 
 const (
@@ -25,7 +27,8 @@ const (
 // reader reads the responses of a stream in sequence.
 type reader struct {
 	conn     net.Conn
-	probe    func(quiet time.Duration) // probes a leader that has been quiet for the given time
+	probe    func(quiet time.Duration)                      // probes a leader that has been quiet for the given time
+	redeem   func(t *replicav1.Ticket, payload []byte) bool // see Relay.Redeem
 	in       *bufio.Reader
 	buffers  *buffers
 	buf      []byte // the buffer of the last message, for reuse
@@ -98,15 +101,23 @@ func (r *reader) readRecords(ctx context.Context, share int) (err error) {
 		return err
 	}
 	for i := range a.parts {
-		p := &a.parts[i]
-		for read := p.begin; read < p.end; {
-			n := min(checkEvery, p.end-read)
-			if _, err := io.ReadFull(r.in, a.buffer[read:read+n]); err != nil {
-				return err
-			}
-			read += n
-			a.check(p, read)
+		if err := r.readPart(&a.parts[i], a.message.GetPartitions()[i].GetTickets()); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// readRange reads a range of the buffer from the stream, and validates the batches of p that it completes.
+func (r *reader) readRange(p *part, from, to int) error {
+	a := &r.response
+	for read := from; read < to; {
+		n := min(checkEvery, to-read)
+		if _, err := io.ReadFull(r.in, a.buffer[read:read+n]); err != nil {
+			return err
+		}
+		read += n
+		a.check(p, read)
 	}
 	return nil
 }

@@ -168,8 +168,9 @@ func (b *brokers) start(id int32, fsys *vfstest.Mem) {
 	b.must(n.dir.Recover(b.t.Context()))
 	n.replicas.Open(n.dir.Set())
 	throttle := func(rate *int64) *quota.Throttle { return quota.NewThrottle(func() int64 { return *rate }) }
-	n.leader = NewLeader(LeaderOptions{NodeID: id, Replicas: n.replicas, Throttle: throttle(&b.leaderRate), Logger: logger, Registerer: n.registry})
+	n.leader = NewLeader(LeaderOptions{NodeID: id, Replicas: n.replicas, Relay: noRelay{}, Throttle: throttle(&b.leaderRate), Logger: logger, Registerer: n.registry})
 	n.fetchers = NewFetchers(Options{
+		Relay:         noRelay{},
 		ReadCommitted: func(context.Context, *replica.Partition, int32, int64) []record.Batch { return nil },
 		CopyRate:      func() int64 { return 0 },
 		MaxBytes:      4 << 20, MaxPartitionBytes: 1 << 20, Memory: b.memory, Backoff: time.Second, Throttle: throttle(&b.followerRate), Registerer: n.registry,

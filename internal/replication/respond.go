@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	replicav1 "github.com/chronik-stream/chronik/proto/replica/v1"
 )
@@ -160,7 +161,7 @@ func (s *stream) compose(beat bool) (outgoing, error) {
 		m.Partitions = append(m.Partitions, a)
 		total += len(a.GetPrefix().GetProducers())
 		if records.Len > 0 {
-			slices = append(slices, records)
+			slices = appendUnstaged(slices, records, a.GetTickets())
 			total += records.Len
 			if count != nil {
 				count(records.Len)
@@ -185,8 +186,23 @@ func (s *stream) compose(beat bool) (outgoing, error) {
 	if total > 0 {
 		s.busy.Store(total > busyBytes)
 	}
-	s.leader.sent.Add(float64(total))
+	s.count(m, total)
 	return s.encode(m, slices)
+}
+
+// count records a message with total bytes of records.
+func (s *stream) count(m *replicav1.Records, total int) {
+	if total == 0 {
+		return
+	}
+	staged := 0
+	for _, a := range m.GetPartitions() {
+		for _, t := range a.GetTickets() {
+			staged += record.Batch(t.GetHeader()).Length() - record.HeaderSize
+		}
+	}
+	s.leader.sent.Add(float64(total))
+	s.leader.opts.Relay.Sent(s.broker, total-staged, staged)
 }
 
 // later schedules another check of a throttled partition. It counts as listed until then, so that nothing else
@@ -247,6 +263,9 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 		more = !p.listed // an append may have listed it again
 		p.listed, p.hasNews = true, p.hasNews || hasNews
 		return nil, records, more
+	}
+	if records.Len > 0 {
+		a.Tickets = s.leader.opts.Relay.Tickets(partition, s.broker, records)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -26,6 +26,7 @@ type part struct {
 	checked    int            // the end of the validated batches in the buffer
 	batches    []record.Batch // the validated batches
 	err        error          // why the next batch is invalid
+	incomplete bool           // the next batch has a ticket, but is not staged
 }
 
 // layOut assigns each partition's records a range in the buffer, and returns the buffer's size. Large ranges
@@ -48,7 +49,7 @@ func (a *response) layOut() (size int) {
 // have been checked.
 func (a *response) check(p *part, read int) {
 	first := len(a.batches) - len(p.batches)
-	for p.err == nil && p.checked < read {
+	for p.err == nil && !p.incomplete && p.checked < read {
 		b, _, err := record.Next(a.buffer[p.checked:read])
 		if errors.Is(err, record.ErrIncomplete) && read < p.end {
 			return

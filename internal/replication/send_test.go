@@ -33,7 +33,7 @@ func TestSendLeavesWhatDoesNotFitToTheWriter(t *testing.T) {
 		defer peer.Close()
 		socket := &narrowSocket{room: room}
 		s := &stream{
-			leader: NewLeader(LeaderOptions{Registerer: prometheus.NewRegistry()}), conn: conn, out: socket,
+			leader: NewLeader(LeaderOptions{Relay: noRelay{}, Registerer: prometheus.NewRegistry()}), conn: conn, out: socket,
 			wake: make(chan struct{}, 1), writing: make(chan struct{}, 1), maxBytes: messageBytes,
 		}
 		for number := range uint32(2) { // the second message must not overtake the rest of the first

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // Produce is key 0. What the versions from 3 on (the first with record batches v2) added:
@@ -100,6 +101,18 @@ func (p *Produce) Forget() {
 	clear(p.Topics)
 	clear(p.Partitions)
 	p.TransactionalID, p.Topics, p.Partitions = nil, p.Topics[:0], p.Partitions[:0]
+}
+
+// CloneWithoutRecords returns a copy that has what AppendProduceResponse needs, and does not alias the frame.
+func (p *Produce) CloneWithoutRecords() Produce {
+	c := Produce{Version: p.Version, Acks: p.Acks, TimeoutMillis: p.TimeoutMillis, Topics: slices.Clone(p.Topics), Partitions: slices.Clone(p.Partitions)}
+	for i := range c.Topics {
+		c.Topics[i].Name = slices.Clone(c.Topics[i].Name)
+	}
+	for i := range c.Partitions {
+		c.Partitions[i].Records = nil
+	}
+	return c
 }
 
 // ProduceResult is the part of a response for one partition.

@@ -15,7 +15,7 @@ var layers = [][]string{
 	{"config", "listener", "metadata", "raftstore", "rpc", "storage", "wire"},
 	{"quota", "raftrpc", "replica", "sasl"},
 	{"client", "controller", "coordinator", "logdirs", "replication", "tier"},
-	{"backup", "cluster", "console", "kafkadata", "mirror", "registry", "share"},
+	{"backup", "cluster", "console", "kafkadata", "mirror", "registry", "relay", "share"},
 	{"broker"},
 	{"node"},
 	{"cli", "testutil"},

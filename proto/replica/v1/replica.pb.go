@@ -290,6 +290,78 @@ func (x *Prefix) GetProducers() []byte {
 	return nil
 }
 
+// Ticket stands in for a batch whose payload the follower has downloaded from the object store.
+type Ticket struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The batch's position among the partition's `bytes`.
+	At uint32 `protobuf:"varint,1,opt,name=at,proto3" json:"at,omitempty"`
+	// As it is in the leader's log.
+	Header []byte `protobuf:"bytes,2,opt,name=header,proto3" json:"header,omitempty"`
+	// The leader's object, and the payload's position in it.
+	Object        uint64 `protobuf:"fixed64,3,opt,name=object,proto3" json:"object,omitempty"`
+	Position      int64  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ticket) Reset() {
+	*x = Ticket{}
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ticket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ticket) ProtoMessage() {}
+
+func (x *Ticket) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ticket.ProtoReflect.Descriptor instead.
+func (*Ticket) Descriptor() ([]byte, []int) {
+	return file_chronik_replica_v1_replica_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Ticket) GetAt() uint32 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
+func (x *Ticket) GetHeader() []byte {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *Ticket) GetObject() uint64 {
+	if x != nil {
+		return x.Object
+	}
+	return 0
+}
+
+func (x *Ticket) GetPosition() int64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
 type Fetch_Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The follower's number for the partition on this stream.
@@ -319,7 +391,7 @@ type Fetch_Partition struct {
 
 func (x *Fetch_Partition) Reset() {
 	*x = Fetch_Partition{}
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -331,7 +403,7 @@ func (x *Fetch_Partition) String() string {
 func (*Fetch_Partition) ProtoMessage() {}
 
 func (x *Fetch_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[3]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +519,7 @@ type Records_Partition struct {
 	Diverges bool  `protobuf:"varint,8,opt,name=diverges,proto3" json:"diverges,omitempty"`
 	Epoch    int32 `protobuf:"zigzag32,9,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	EpochEnd int64 `protobuf:"varint,10,opt,name=epoch_end,json=epochEnd,proto3" json:"epoch_end,omitempty"`
-	// How many bytes of records follow the message for this partition.
+	// The size of the partition's batches. They follow the message, except those in `tickets`.
 	Bytes uint32 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Where they lie in the leader's file. That tells the follower where in its memory they are copied fastest; any value gives the same records.
 	Position int64 `protobuf:"varint,13,opt,name=position,proto3" json:"position,omitempty"`
@@ -456,14 +528,16 @@ type Records_Partition struct {
 	// Compaction may have left offset gaps in the leader's log. Versions before 0.4.0 never set it.
 	Sparse bool `protobuf:"varint,15,opt,name=sparse,proto3" json:"sparse,omitempty"`
 	// With out_of_range, for a tiered log: the follower empties its log and continues after the prefix.
-	Prefix        *Prefix `protobuf:"bytes,16,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Prefix *Prefix `protobuf:"bytes,16,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// The batches that the follower has staged (chronik.relay.v1), in log order.
+	Tickets       []*Ticket `protobuf:"bytes,17,rep,name=tickets,proto3" json:"tickets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Records_Partition) Reset() {
 	*x = Records_Partition{}
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[4]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +549,7 @@ func (x *Records_Partition) String() string {
 func (*Records_Partition) ProtoMessage() {}
 
 func (x *Records_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[4]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,6 +677,13 @@ func (x *Records_Partition) GetPrefix() *Prefix {
 	return nil
 }
 
+func (x *Records_Partition) GetTickets() []*Ticket {
+	if x != nil {
+		return x.Tickets
+	}
+	return nil
+}
+
 type Prefix_Epoch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         int32                  `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -613,7 +694,7 @@ type Prefix_Epoch struct {
 
 func (x *Prefix_Epoch) Reset() {
 	*x = Prefix_Epoch{}
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[5]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +706,7 @@ func (x *Prefix_Epoch) String() string {
 func (*Prefix_Epoch) ProtoMessage() {}
 
 func (x *Prefix_Epoch) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_replica_v1_replica_proto_msgTypes[5]
+	mi := &file_chronik_replica_v1_replica_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,12 +764,12 @@ const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\awatched\x18\n" +
 	" \x01(\bR\awatched\x12\x18\n" +
 	"\adamaged\x18\v \x01(\bR\adamaged\x12!\n" +
-	"\fskips_tiered\x18\f \x01(\bR\vskipsTiered\"\xce\x05\n" +
+	"\fskips_tiered\x18\f \x01(\bR\vskipsTiered\"\x84\x06\n" +
 	"\aRecords\x12E\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2%.chronik.replica.v1.Records.PartitionR\n" +
 	"partitions\x12#\n" +
-	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xf3\x03\n" +
+	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xa9\x04\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\x03R\x05asked\x12!\n" +
@@ -707,7 +788,8 @@ const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\bposition\x18\r \x01(\x03R\bposition\x12!\n" +
 	"\fpurge_offset\x18\x0e \x01(\x03R\vpurgeOffset\x12\x16\n" +
 	"\x06sparse\x18\x0f \x01(\bR\x06sparse\x122\n" +
-	"\x06prefix\x18\x10 \x01(\v2\x1a.chronik.replica.v1.PrefixR\x06prefix\"a\n" +
+	"\x06prefix\x18\x10 \x01(\v2\x1a.chronik.replica.v1.PrefixR\x06prefix\x124\n" +
+	"\atickets\x18\x11 \x03(\v2\x1a.chronik.replica.v1.TicketR\atickets\"a\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x16\n" +
 	"\x12REFUSAL_NOT_LEADER\x10\x01\x12\x17\n" +
@@ -719,7 +801,12 @@ const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\tproducers\x18\x03 \x01(\fR\tproducers\x1a3\n" +
 	"\x05Epoch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x03R\x05startB>Z<github.com/chronik-stream/chronik/proto/replica/v1;replicav1b\x06proto3"
+	"\x05start\x18\x02 \x01(\x03R\x05start\"d\n" +
+	"\x06Ticket\x12\x0e\n" +
+	"\x02at\x18\x01 \x01(\rR\x02at\x12\x16\n" +
+	"\x06header\x18\x02 \x01(\fR\x06header\x12\x16\n" +
+	"\x06object\x18\x03 \x01(\x06R\x06object\x12\x1a\n" +
+	"\bposition\x18\x04 \x01(\x03R\bpositionB>Z<github.com/chronik-stream/chronik/proto/replica/v1;replicav1b\x06proto3"
 
 var (
 	file_chronik_replica_v1_replica_proto_rawDescOnce sync.Once
@@ -734,27 +821,29 @@ func file_chronik_replica_v1_replica_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_replica_v1_replica_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_replica_v1_replica_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chronik_replica_v1_replica_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_chronik_replica_v1_replica_proto_goTypes = []any{
 	(Records_Refusal)(0),      // 0: chronik.replica.v1.Records.Refusal
 	(*Fetch)(nil),             // 1: chronik.replica.v1.Fetch
 	(*Records)(nil),           // 2: chronik.replica.v1.Records
 	(*Prefix)(nil),            // 3: chronik.replica.v1.Prefix
-	(*Fetch_Partition)(nil),   // 4: chronik.replica.v1.Fetch.Partition
-	(*Records_Partition)(nil), // 5: chronik.replica.v1.Records.Partition
-	(*Prefix_Epoch)(nil),      // 6: chronik.replica.v1.Prefix.Epoch
+	(*Ticket)(nil),            // 4: chronik.replica.v1.Ticket
+	(*Fetch_Partition)(nil),   // 5: chronik.replica.v1.Fetch.Partition
+	(*Records_Partition)(nil), // 6: chronik.replica.v1.Records.Partition
+	(*Prefix_Epoch)(nil),      // 7: chronik.replica.v1.Prefix.Epoch
 }
 var file_chronik_replica_v1_replica_proto_depIdxs = []int32{
-	4, // 0: chronik.replica.v1.Fetch.partitions:type_name -> chronik.replica.v1.Fetch.Partition
-	5, // 1: chronik.replica.v1.Records.partitions:type_name -> chronik.replica.v1.Records.Partition
-	6, // 2: chronik.replica.v1.Prefix.epochs:type_name -> chronik.replica.v1.Prefix.Epoch
+	5, // 0: chronik.replica.v1.Fetch.partitions:type_name -> chronik.replica.v1.Fetch.Partition
+	6, // 1: chronik.replica.v1.Records.partitions:type_name -> chronik.replica.v1.Records.Partition
+	7, // 2: chronik.replica.v1.Prefix.epochs:type_name -> chronik.replica.v1.Prefix.Epoch
 	0, // 3: chronik.replica.v1.Records.Partition.refusal:type_name -> chronik.replica.v1.Records.Refusal
 	3, // 4: chronik.replica.v1.Records.Partition.prefix:type_name -> chronik.replica.v1.Prefix
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	4, // 5: chronik.replica.v1.Records.Partition.tickets:type_name -> chronik.replica.v1.Ticket
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_chronik_replica_v1_replica_proto_init() }
@@ -768,7 +857,7 @@ func file_chronik_replica_v1_replica_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_replica_v1_replica_proto_rawDesc), len(file_chronik_replica_v1_replica_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,174 @@
+package broker
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/relay"
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// The batches of a topic with zone.relay.enable are validated as usual, but appended only after they have passed
+// through the object store (package relay). The reader continues meanwhile. The connection's queue appends them and
+// starts the waits for their responses. While it is busy, the batches of all topics join it, and other requests wait
+// for it, so that the connection's order is kept.
+
+var (
+	errHeldTooLong  = errors.New("the request timed out before its records were appended")
+	errProducerLeft = errors.New("the connection closed before its transactional records were appended")
+)
+
+// delayed is the part of a session that concerns held batches.
+type delayed struct {
+	queue  relay.Queue
+	closed atomic.Bool // the reader has exited
+}
+
+// heldGroups is what one call of appendGroups has left to the queue.
+type heldGroups struct {
+	groups []appendGroup // with the results, after the queue has appended them
+	errs   []error       // parallel to groups
+	terms  []terms       // parallel to the requests that were pending
+}
+
+// terms are the conditions under which the held batches of a request are appended.
+type terms struct {
+	acks    int16
+	expires time.Time
+}
+
+// holdGroups leaves the pending groups to the queue, if one of them is relayed or earlier ones are still held.
+// Otherwise it returns false, and the queue is empty.
+func (s *session) holdGroups() bool {
+	p, r := s.pending, s.broker.opts.Relay
+	groups := p.groups[:p.numGroups]
+	if r == nil || len(groups) == 0 {
+		return false
+	}
+	if !slices.ContainsFunc(groups, func(g appendGroup) bool { return r.Wants(g.partition) }) && !s.delayed.queue.Busy() {
+		return false
+	}
+	batches := make([]relay.Group, len(groups))
+	for i, g := range groups {
+		batches[i] = relay.Group{Partition: g.partition, Appends: g.appends}
+	}
+	held := r.Hold(batches)
+	if held == nil {
+		s.awaitHeld()
+		return false
+	}
+	h := &heldGroups{errs: make([]error, len(groups))}
+	for i := range groups {
+		g := &groups[i]
+		h.groups = append(h.groups, appendGroup{g.partition, held.Groups[i].Appends, slices.Clone(g.origins)})
+		clear(g.appends)
+		g.partition = nil
+	}
+	shortest := p.requests[0].timeout()
+	for i := range p.requests[:p.numRequests] {
+		q := &p.requests[i]
+		h.terms, shortest = append(h.terms, terms{q.body.Acks, p.start.Add(q.timeout())}), min(shortest, q.timeout())
+	}
+	p.held = append(p.held, h)
+	deadline := p.start.Add(shortest / 2) // the other half remains for replicating the batches directly
+	s.delayed.queue.Add(func() {
+		defer held.Release()
+		held.Wait(deadline)
+		s.appendHeld(held, h)
+	})
+	return true
+}
+
+// awaitHeld blocks the reader until the connection's held batches are appended.
+func (s *session) awaitHeld() {
+	if s.delayed.queue.Busy() {
+		s.Waits()
+		s.delayed.queue.Wait()
+		s.begun, s.wall = time.Since(s.read), 0
+	}
+}
+
+// appendHeld appends held batches, except those whose conditions no longer hold. It runs on the queue.
+func (s *session) appendHeld(held *relay.Held, h *heldGroups) {
+	var notify replica.Notifications
+	defer notify.Send()
+	closed := s.delayed.closed.Load() || s.client.HungUp()
+	for i := range h.groups {
+		g := &h.groups[i]
+		// A group is dropped as a whole, because later batches must not overtake one that their producer sends again.
+		for j := 0; j < len(g.appends) && h.errs[i] == nil; j++ {
+			h.errs[i] = s.checkHeld(g.partition, &g.appends[j], h.terms[g.origins[j].request], closed)
+		}
+		switch {
+		case len(g.appends) == 0:
+		case h.errs[i] != nil:
+			reserveSequence(g.partition, g.appends[0].Batch)
+		default:
+			h.errs[i] = held.Append(i, &notify)
+		}
+	}
+}
+
+// checkHeld returns an error if a held batch must not be appended anymore. Its producer may have continued on another
+// connection, and a late transactional batch could then become part of the next transaction.
+func (s *session) checkHeld(p *replica.Partition, a *storage.Append, t terms, closed bool) error {
+	switch {
+	case closed && a.Batch.IsTransactional():
+		return errProducerLeft
+	case t.acks != acksNone && time.Now().After(t.expires):
+		return errHeldTooLong
+	}
+	return s.checkLeader(p, t.acks)
+}
+
+// respondAfterHeld responds to the pending requests once the queue has appended their held batches.
+func (s *session) respondAfterHeld(pending []produceRequest) {
+	p := s.pending
+	held, requests, slots := p.held, make([]produceRequest, len(pending)), make([]*listener.Slot, len(pending))
+	p.held = nil
+	for i := range pending {
+		requests[i] = pending[i].detach()
+		if requests[i].body.Acks != acksNone {
+			slots[i] = s.client.Defer()
+			s.cadence.request(p.start, 0)
+		}
+	}
+	times := p.times()
+	s.delayed.queue.Add(func() {
+		for _, h := range held {
+			for i := range h.groups {
+				s.recordResults(requests, &h.groups[i], h.errs[i])
+			}
+		}
+		for i := range requests {
+			s.respondLate(requests[i:i+1], slots[i], times)
+		}
+	})
+}
+
+// respondLate starts the wait for the response to one request. slot is nil with acks=0.
+func (s *session) respondLate(request []produceRequest, slot *listener.Slot, times produceTimes) {
+	r := &request[0]
+	if slot == nil {
+		s.broker.Responded(&listener.Timing{Key: produceKey, Requests: 1, Queue: times.queue, Local: times.local}, times.queue+times.local)
+		if r.rejected != nil {
+			s.client.Close(r.rejected)
+		}
+		return
+	}
+	if c := s.awaitAcks(request, slot, times, r.timeout()-time.Since(times.start)); c != nil {
+		c.Flush()
+	}
+}
+
+// detach returns a copy of the request that has what its response needs, and refers to neither the frame nor the pool.
+func (r *produceRequest) detach() produceRequest {
+	return produceRequest{
+		correlationID: r.correlationID, throttle: r.throttle, rejected: r.rejected, body: r.body.CloneWithoutRecords(),
+		results: slices.Clone(r.results), targets: slices.Clone(r.targets), endpoints: slices.Clone(r.endpoints),
+	}
+}

@@ -1,0 +1,231 @@
+package relay
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	relayv1 "github.com/chronik-stream/chronik/proto/relay/v1"
+)
+
+const (
+	// maxFailures is the number of consecutive failures after which a follower gets its records directly, and after which
+	// failed deletions are reported.
+	maxFailures = 3
+	// probeInterval is the pause between attempts to use a failed path again.
+	probeInterval = 10 * time.Second
+	// probePiece is the size of the part of a probe that followers download.
+	probePiece = 16 << 10
+)
+
+// health records which paths through the store have failed.
+type health struct {
+	mu        sync.Mutex
+	store     error // why no batches are uploaded; nil while uploads work
+	probeSize int64 // of the upload that has failed, because a smaller one might succeed on a link that is too slow
+	followers map[int32]*failure
+	deletions failure
+}
+
+// failure is a run of consecutive failures.
+type failure struct {
+	count int
+	last  error
+}
+
+func (f *failure) persists() bool { return f != nil && f.count >= maxFailures }
+
+func (h *health) storeFailure() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.store
+}
+
+// reachable removes the followers whose path through the store has failed.
+func (h *health) reachable(followers []int32) []int32 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.DeleteFunc(followers, func(id int32) bool { return h.store != nil || h.followers[id].persists() })
+}
+
+// bypassed returns the number of failed paths.
+func (h *health) bypassed() (n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.store != nil {
+		n++
+	}
+	for _, f := range h.followers {
+		if f.persists() {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *Relay) uploadFailed(err error, size int64) {
+	r.metrics.failures.WithLabelValues(stepUpload).Inc()
+	r.health.mu.Lock()
+	defer r.health.mu.Unlock()
+	if r.health.store == nil {
+		r.opts.Logger.Warn("cannot upload to the zone relay; replicating directly", "error", err)
+	}
+	r.health.store, r.health.probeSize = err, min(size, objectBytes)
+}
+
+func (r *Relay) uploadSucceeded() {
+	r.health.mu.Lock()
+	defer r.health.mu.Unlock()
+	if r.health.store != nil {
+		r.opts.Logger.Info("uploads to the zone relay work again")
+	}
+	r.health.store, r.health.probeSize = nil, 0
+}
+
+// recordStaging records the result of a follower's download.
+func (r *Relay) recordStaging(follower int32, err error) {
+	h := &r.health
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := h.followers[follower]
+	if err == nil {
+		if f.persists() {
+			r.opts.Logger.Info("follower downloads from the zone relay again", "follower", follower)
+		}
+		delete(h.followers, follower)
+		return
+	}
+	r.metrics.failures.WithLabelValues(stepStage).Inc()
+	if f == nil {
+		f = &failure{}
+		h.followers[follower] = f
+	}
+	f.count, f.last = f.count+1, err
+	if f.count == maxFailures {
+		r.opts.Logger.Warn("follower cannot download from the zone relay; replicating directly", "follower", follower, "error", err)
+	}
+}
+
+func (r *Relay) recordDeletion(err error) {
+	h := &r.health
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err == nil {
+		h.deletions = failure{}
+		return
+	}
+	r.metrics.failures.WithLabelValues(stepDelete).Inc()
+	h.deletions = failure{h.deletions.count + 1, err}
+}
+
+func (r *Relay) runProbes(ctx context.Context) {
+	for clock.Sleep(ctx, probeInterval) == nil {
+		if r.health.bypassed() > 0 {
+			r.probe(ctx)
+		}
+	}
+}
+
+// probe sends an object of zeros along the failed paths that are still needed.
+func (r *Relay) probe(ctx context.Context) {
+	followers, size := r.health.toProbe(r.neededFollowers())
+	if r.health.bypassed() == 0 {
+		return
+	}
+	zeros, c := make([]byte, probePiece), &content{}
+	for c.size < max(size, 1) {
+		c.add(zeros)
+	}
+	id, tried, err := r.upload(ctx, c, 1)
+	defer r.discard(ctx, tried)
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		r.uploadFailed(err, c.size)
+		return
+	}
+	r.uploadSucceeded()
+	ranges := map[int32][]*relayv1.StageRequest_Range{}
+	for _, follower := range followers {
+		ranges[follower] = []*relayv1.StageRequest_Range{{Size: probePiece, Crc: crc32.Checksum(zeros, castagnoli)}}
+	}
+	for follower, err := range r.stage(ctx, id, ranges, true) {
+		r.recordStaging(follower, err)
+	}
+}
+
+// toProbe forgets the failures of paths that are not needed, and returns the failed followers and the size of a probe.
+func (h *health) toProbe(needed map[int32]bool) (followers []int32, size int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(needed) == 0 {
+		h.store, h.probeSize = nil, 0
+	}
+	maps.DeleteFunc(h.followers, func(id int32, _ *failure) bool { return !needed[id] })
+	return slices.Collect(maps.Keys(h.followers)), h.probeSize
+}
+
+// neededFollowers returns the followers in other zones of the relayed partitions that this broker leads.
+func (r *Relay) neededFollowers() map[int32]bool {
+	img, needed := r.opts.Image(), map[int32]bool{}
+	for t, p := range img.BrokerPartitions(r.opts.NodeID, metadata.RoleLeader) {
+		if metadata.Relayed(t.Configs) {
+			for _, id := range r.remoteFollowers(img, p) {
+				needed[id] = true
+			}
+		}
+	}
+	return needed
+}
+
+// Problems implements problem.Source. All are warnings, because the records are replicated anyway.
+func (r *Relay) Problems() (problems []problem.Problem) {
+	report := func(format string, args ...any) {
+		problems = append(problems, problem.Problem{Kind: problem.ZoneRelay, Warning: true, Message: fmt.Sprintf(format, args...)})
+	}
+	if r.used.Load() {
+		if why := r.unusable(); why != "" {
+			report("zone.relay.enable has no effect, because %s", why)
+		}
+	}
+	h := &r.health
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.store != nil {
+		report("relayed topics are replicated directly between zones until the object store recovers: %v", h.store)
+	}
+	for _, id := range slices.Sorted(maps.Keys(h.followers)) {
+		if f := h.followers[id]; f.persists() {
+			report("relayed topics are replicated directly to broker %d, which cannot download them: %v", id, f.last)
+		}
+	}
+	if h.store == nil && h.deletions.persists() {
+		report("objects of the zone relay accumulate; allow their deletion, or set zone.relay.url to a bucket without a lock: %v", h.deletions.last)
+	}
+	return problems
+}
+
+// unusable returns why this broker can relay nothing, or "".
+func (r *Relay) unusable() string {
+	img := r.opts.Image()
+	self := img.Broker(r.opts.NodeID)
+	switch {
+	case self == nil:
+		return ""
+	case self.Rack == "":
+		return "this broker has no rack; set broker.rack to its zone"
+	case r.opts.Store == nil:
+		return "this broker has no object store; set zone.relay.url or remote.storage.url"
+	case !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return r.inOtherZone(img, b.ID) }):
+		return "no broker is in another rack; set broker.rack to each broker's zone"
+	}
+	return ""
+}

@@ -1,0 +1,147 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	relayv1 "github.com/chronik-stream/chronik/proto/relay/v1"
+)
+
+const (
+	// uploadAttempts is how many uploads of an object start, one per requestTimeout, before the store counts as failed.
+	uploadAttempts = 3
+	// deleteTimeout bounds the deletion of an object. The sweeps remove those that remain.
+	deleteTimeout = 10 * time.Second
+)
+
+// carry takes an object from its first batch to its deletion.
+func (r *Relay) carry(ctx context.Context, o *object) {
+	linger := time.NewTimer(time.Until(o.due))
+	defer linger.Stop()
+	select {
+	case <-linger.C:
+	case <-o.full:
+	case <-ctx.Done():
+	}
+	r.mu.Lock()
+	if r.open == o {
+		r.open = nil
+	}
+	r.mu.Unlock()
+
+	tried := r.transfer(ctx, o)
+	for _, h := range o.held {
+		h.Release()
+	}
+	o.held = nil
+	if o.previous != nil {
+		<-o.previous
+	}
+	close(o.ready)
+	r.discard(ctx, tried)
+}
+
+// transfer uploads an object and has its followers stage it. It returns the ids under which the object may exist.
+func (r *Relay) transfer(ctx context.Context, o *object) (tried []uint64) {
+	c, ranges := o.layOut()
+	if ctx.Err() != nil || r.health.storeFailure() != nil {
+		return nil
+	}
+	id, tried, err := r.upload(ctx, c, uploadAttempts)
+	if ctx.Err() != nil {
+		return tried
+	}
+	if err != nil {
+		r.uploadFailed(err, c.size)
+		return tried
+	}
+	o.id = id
+	for follower, err := range r.stage(ctx, id, ranges, false) {
+		if ctx.Err() == nil {
+			r.recordStaging(follower, err)
+		}
+		for _, s := range o.sections {
+			if err == nil && slices.Contains(s.followers, follower) {
+				s.staged = append(s.staged, follower)
+			}
+		}
+	}
+	return tried
+}
+
+// upload stores c, and returns the id of the first upload that succeeds. Stores have rare slow requests, so another
+// upload starts after each requestTimeout. upload does not read c after it returns.
+func (r *Relay) upload(ctx context.Context, c *content, attempts int) (id uint64, tried []uint64, err error) {
+	type result struct {
+		id  uint64
+		err error
+	}
+	results := make(chan result, attempts)
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	slow := time.NewTicker(requestTimeout)
+	defer slow.Stop()
+	for range attempts {
+		next := rand.Uint64()
+		tried = append(tried, next)
+		r.metrics.requests.WithLabelValues("put").Inc()
+		running.Go(func() { results <- result{next, r.opts.Store.Put(ctx, r.ownName(next), c, c.size)} })
+		select {
+		case first := <-results: // the store has already repeated a request whose failure may pass
+			return first.id, tried, first.err
+		case <-slow.C:
+		}
+	}
+	return 0, tried, fmt.Errorf("an upload of %d bytes did not succeed within %s", c.size, time.Duration(attempts)*requestTimeout)
+}
+
+// stage returns the result of each follower's download.
+func (r *Relay) stage(ctx context.Context, id uint64, ranges map[int32][]*relayv1.StageRequest_Range, probe bool) map[int32]error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	results := map[int32]error{}
+	var running sync.WaitGroup
+	for follower, needed := range ranges {
+		running.Go(func() {
+			_, err := relayv1.NewRelayClient(r.opts.Conn(follower)).Stage(ctx, &relayv1.StageRequest{Object: id, Ranges: needed, Probe: probe})
+			switch {
+			case err != nil && ctx.Err() != nil:
+				err = fmt.Errorf("its download did not succeed within %s", requestTimeout)
+			case err != nil:
+				err = errors.New(status.Convert(err).Message())
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			results[follower] = err
+		})
+	}
+	running.Wait()
+	return results
+}
+
+// discard deletes this broker's objects. At shutdown it tries only briefly.
+func (r *Relay) discard(ctx context.Context, ids []uint64) {
+	deleting, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
+	defer cancel()
+	grace := time.AfterFunc(deleteTimeout, cancel)
+	defer grace.Stop()
+	defer context.AfterFunc(ctx, func() { grace.Reset(requestTimeout) })()
+	for _, id := range ids {
+		r.metrics.requests.WithLabelValues("delete").Inc()
+		r.recordDeletion(r.opts.Store.Delete(deleting, r.ownName(id)))
+	}
+}
+
+func (r *Relay) ownName(id uint64) string {
+	return objectKey{r.opts.NodeID, id}.name(r.opts.Image().ClusterID())
+}

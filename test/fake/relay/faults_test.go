@@ -1,0 +1,152 @@
+package relay
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+func TestAFailingStoreCostsNoAvailability(t *testing.T) {
+	const uploads, downloads = "until the object store recovers", "which cannot download them"
+	for name, fault := range map[string]struct {
+		rule    *storetest.Rule // nil: the store corrupts objects
+		problem string
+	}{
+		"hangs":          {&storetest.Rule{Mode: storetest.Hang}, uploads},
+		"fails":          {&storetest.Rule{Mode: storetest.Fail}, uploads},
+		"completes late": {&storetest.Rule{Ops: storetest.Put, Mode: storetest.Late}, uploads},
+		"downloads hang": {&storetest.Rule{Ops: storetest.Get, Mode: storetest.Hang}, downloads},
+		"loses objects":  {&storetest.Rule{Ops: storetest.Get, Mode: storetest.Fail, Err: objectstore.ErrNotFound}, downloads},
+		"corrupts":       {nil, "corrupt data"},
+		"locks objects":  {&storetest.Rule{Ops: storetest.Delete, Mode: storetest.Fail, Err: objectstore.ErrLocked}, "accumulate"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Properties: map[string]string{"remote.storage.sweep.interval.ms": "4000"}}, 1, relayOn)
+				stop := c.stream(200 * time.Millisecond)
+				time.Sleep(time.Second)
+				if fault.rule != nil {
+					c.store.Inject(*fault.rule)
+				}
+				c.bucket.corrupts.Store(fault.rule == nil)
+				time.Sleep(12 * time.Second)
+				if got := c.problems(c.leader(0)); !strings.Contains(got, fault.problem) {
+					t.Errorf("got the problems %q, want %q", got, fault.problem)
+				}
+				if longest := stop(); longest > 5*time.Second {
+					t.Errorf("a record waited for %v", longest)
+				}
+				c.store.Heal()
+				c.bucket.corrupts.Store(false)
+				time.Sleep(12 * time.Second)
+				if got := c.problems(c.leader(0)); got != "" {
+					t.Errorf("after the recovery: %s", got)
+				}
+				c.wantRelayed()
+				c.check()
+				c.awaitClean()
+			})
+		})
+	}
+}
+
+func TestASlowUploadIsRepeated(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1, relayOn)
+		c.store.Inject(storetest.Rule{Ops: storetest.Put, Mode: storetest.Hang, Times: 2})
+		c.wantRelayed()
+		if puts := c.store.Count(storetest.Put); puts != 3 {
+			t.Errorf("got %d PUTs, want 3", puts)
+		}
+		c.check()
+		c.awaitClean()
+	})
+}
+
+func TestAShortRequestTimeoutOutlastsAHangingStore(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1, relayOn)
+		c.store.Inject(storetest.Rule{Mode: storetest.Hang})
+		if took := c.write(c.NewClient(kgo.ProduceRequestTimeout(time.Second))); took > 900*time.Millisecond {
+			t.Errorf("the write took %v", took)
+		}
+		c.check()
+	})
+}
+
+func TestAFollowerThatLostItsTicketsGetsTheBytes(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1, relayOn)
+		follower := c.Node(c.leader(0).ID%3 + 1)
+		// The other follower's slow download delays the append until this one has restarted.
+		c.Slow(c.leader(0).Name, c.Node(follower.ID%3+1).Name, 900*time.Millisecond)
+		done := make(chan error)
+		c.Kafka.Produce(c.Ctx, &kgo.Record{Topic: orders, Value: value(0, 0)}, func(_ *kgo.Record, err error) { done <- err })
+		c.written[0]++
+		c.Await("the follower has staged the batch", func() bool { return follower.Counter("chronik_zone_relay_memory_bytes") > 0 })
+		time.Sleep(50 * time.Millisecond) // its answer reaches the leader
+		follower.Kill()
+		follower.Start()
+		c.Must(<-done)
+		c.Heal()
+		c.Must(c.AwaitReady(c.Ctx))
+		c.check()
+		if got := c.metric("chronik_zone_relay_failures_total", "redeem"); got != 1 {
+			t.Errorf("%v tickets were not staged, want 1", got)
+		}
+	})
+}
+
+func TestLeadersChangeWhileBatchesAreHeld(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{"remote.storage.sweep.interval.ms": "4000"}}, 2, relayOn)
+		stop := c.stream(150 * time.Millisecond)
+		time.Sleep(time.Second)
+		leader := c.leader(0)
+		c.Must(leader.Stop())
+		c.StartNodes(leader)
+		c.awaitHealthy()
+
+		c.store.Inject(storetest.Rule{Ops: storetest.Delete, Mode: storetest.Hang})
+		time.Sleep(time.Second)
+		leader = c.leader(0)
+		leader.Kill()
+		c.store.Heal()
+		time.Sleep(time.Second)
+		c.StartNodes(leader)
+		stop()
+		c.awaitHealthy()
+		c.check()
+		c.awaitClean()
+	})
+}
+
+func TestSweepsRemoveTheObjectsOfADeadLeader(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const interval = 5 * time.Second
+		c := start(t, testcluster.Options{Properties: map[string]string{"remote.storage.sweep.interval.ms": "5000"}}, 1, relayOn)
+		c.store.Inject(storetest.Rule{Ops: storetest.Delete, Mode: storetest.Fail, Times: 1})
+		c.write(c.Kafka)
+		c.Must(c.setRelay(orders, false))
+		c.leader(0).Kill()
+		if got := c.objects(); len(got) != 1 {
+			t.Fatalf("got the objects %q, want one", got)
+		}
+		time.Sleep(2 * interval)
+		if got := c.objects(); len(got) != 0 {
+			t.Errorf("after two sweeps: %q", got)
+		}
+		time.Sleep(2 * interval)
+		lists := c.store.Count(storetest.List)
+		time.Sleep(2 * interval)
+		if more := c.store.Count(storetest.List) - lists; more != 0 {
+			t.Errorf("%d sweeps ran long after the relay was disabled", more)
+		}
+	})
+}
