@@ -88,13 +88,13 @@ race: ## 12 min | C compiler | run the short tests with the race detector; PACKA
 ##@ Faults
 
 # In the folder of the package, so that its summary is shown while it passes too.
-sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1, TEST_MIRROR=1, TEST_QUEUE_WAITS=1, TEST_DRIVES=1
+sim: ## 15 min | - | simulate faults in fake time; TEST_SEEDS=N or A-B (200), TEST_SEED=N, TEST_TIMES=M, TEST_SECONDS (30), TEST_LOAD=registry, TEST_BACKUP=1, TEST_MIRROR=1, TEST_QUEUE_WAITS=1, TEST_DRIVES=1, TEST_RELAY=1
 	cd test/fake/sim && TEST_SEEDS=$${TEST_SEEDS:-200} $(TEST) -timeout 0 -tags $(TAGS) -run 'TestSchedules$$' $(TESTFLAGS) .
 
 corruption: ## 15 min | - | corrupt every field of every file in a data directory; ROWS=file/fault/role/stop
 	TEST_SWEEP=1 $(TEST) -timeout 0 -tags $(TAGS) -run 'TestSweep/$(ROWS)' $(TESTFLAGS) ./test/fake/corruption
 
-chaos: build ## 3 min | root | inject faults into three nodes in network namespaces; duration per seed; TEST_SEEDS or TEST_SEED, TEST_LOAD=registry, TEST_MIRROR=1, TEST_DRIVES=1
+chaos: build ## 3 min | root | inject faults into three nodes in network namespaces; duration per seed; TEST_SEEDS or TEST_SEED, TEST_LOAD=registry, TEST_MIRROR=1, TEST_DRIVES=1, TEST_RELAY=1
 	$(TEST) -timeout 24h -tags chaos -run TestChaos -v $(TESTFLAGS) ./test/process/chaos
 
 power: build ## 5 min | root | cut the power of a loop-mounted file system, and kill -9 all nodes

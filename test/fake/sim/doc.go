@@ -25,6 +25,8 @@
 // record and commit that was acknowledged before the point, atomic transactions of which none hangs, no group ahead of its data,
 // and the keys that a compacted topic had.
 //
+// In two of seven seeds, and in all with TEST_RELAY=1, each node has its own zone, and topics switch the zone relay on and off.
+//
 // In two of five seeds, and in all with TEST_DRIVES=1, each node has three data directories. Their drives fail, stall,
 // and are unmounted or replaced, and replicas of all topics keep moving between them.
 //

@@ -135,7 +135,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	store := newStoreSchedule(seed)
 	defer store.Heal()
 	c := testcluster.New(t, testcluster.Options{
-		FromZero: seed%2 == 0, SharedPeers: seed%4 < 2, Store: store, Drives: drivesOf(seed),
+		FromZero: seed%2 == 0, SharedPeers: seed%4 < 2, Store: store, Drives: drivesOf(seed), Racks: zonesOf(seed),
 		Nodes: 3, Latency: time.Duration(50+rng.IntN(2000)) * time.Microsecond, Rand: rand.New(rand.NewPCG(seed, 2)),
 		Flush: time.Duration(rng.IntN(5000)) * time.Microsecond, RaftWrite: time.Duration(rng.IntN(5000)) * time.Microsecond,
 		Properties: history.WithGroupProperties(history.WithTierProperties(map[string]string{
@@ -146,6 +146,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 			"offsets.topic.num.partitions": "4",
 			"log.cleaner.backoff.ms":       "500",
 			"registry.listeners":           history.RegistryListener,
+			"zone.relay.linger.ms":         history.RelayLinger,
 
 			"transaction.state.log.num.partitions": "2",
 
@@ -188,6 +189,8 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 	inv.supervise = func() { restartEnded(t, c, events) }
 	load := startLoad(w)
 	defer load.end()
+	stopSwitching := switchRelay(w, seed)
+	defer stopSwitching()
 	mover := newMover(c, w)
 	defer mover.end()
 	faults := newPlan(rng, c, w, mover, func(n *testcluster.Node) {
@@ -261,6 +264,7 @@ func schedule(t *testing.T, seed uint64, duration time.Duration) {
 		return
 	}
 	drill.await(t, events)
+	stopSwitching()
 	load.end()
 	deleted.end()
 	mover.end()

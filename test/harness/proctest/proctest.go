@@ -40,6 +40,8 @@ type Config struct {
 	Listeners []string
 	RaftTLS   bool // mutual TLS between the nodes; every cluster has it with TEST_RAFT_TLS=1
 
+	Racks []string // of the nodes, in their order; nil if they have none
+
 	Places []Place              // one a node, for nodes that do not share this machine's loopback and Dir
 	Attr   *syscall.SysProcAttr // of every process
 }
@@ -141,6 +143,9 @@ func New(c Config) (*Cluster, error) {
 				all += fmt.Sprintf(",%s://%s:%d", name, n.Host, n.Ports[name])
 			}
 			args = append(args, "-o", all)
+		}
+		if c.Racks != nil {
+			args = append(args, "-o", "broker.rack="+c.Racks[i])
 		}
 		args = append(append(args, c.Args...), places[i].Args...)
 		if c.Nodes == 1 {

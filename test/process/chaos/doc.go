@@ -11,6 +11,7 @@
 //	make chaos TEST_SEEDS=20
 //	make chaos TEST_SEED=7 TEST_SECONDS=60 TEST_LOGS=/tmp/logs
 //	make chaos TEST_DRIVES=1       three disks for each node, which fail singly while replicas move between them
+//	make chaos TEST_RELAY=1        three zones, and topics that switch the zone relay on and off
 //	make chaos TEST_MIRROR=1       two clusters that mirror each other in turn; see package cutover
 //
 // Power is about loss of power and a frozen disk under single nodes, and kill -9 of everything.

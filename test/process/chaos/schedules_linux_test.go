@@ -80,6 +80,9 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	if withDrives {
 		layOut, settings["replace.disk.auto"] = hosts.NewWithDrives, "true"
 	}
+	if withRelay {
+		layOut, settings["zone.relay.linger.ms"] = inZones(layOut), history.RelayLinger
+	}
 	m := startOn(t, layOut, fmt.Sprintf("seed-%d", seed), nodes, history.WithGroupProperties(history.WithBackupProperties(settings)))
 	events := &timeline{t: t, began: time.Now()}
 	w := &history.Workload{
@@ -113,6 +116,9 @@ func schedule(t *testing.T, seed int, duration time.Duration) {
 	load.Go(func() { disturbStore(disturbed, store, rand.New(rand.NewPCG(uint64(seed), 2)), events) })
 	if withDrives {
 		load.Go(func() { m.moveBetweenDrives(disturbed, rand.New(rand.NewPCG(uint64(seed), 4))) })
+	}
+	if withRelay {
+		load.Go(func() { w.SwitchRelay(disturbed, rand.New(rand.NewPCG(uint64(seed), 5))) })
 	}
 	drill := startRestoreDrill(loading, t, store, seed, duration)
 	for disturbed.Err() == nil {
