@@ -83,9 +83,13 @@ func TestAShortRequestTimeoutOutlastsAHangingStore(t *testing.T) {
 func TestAFollowerThatLostItsTicketsGetsTheBytes(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{}, 1, relayOn)
-		follower := c.Node(c.leader(0).ID%3 + 1)
+		replicas := c.Image().TopicByName(orders).Partitions[0].Replicas
+		follower, other := c.Node(replicas[1]), replicas[2]
+		if controller, _ := c.Image().Controller(); follower.ID == controller {
+			follower, other = c.Node(replicas[2]), replicas[1]
+		}
 		// The other follower's slow download delays the append until this one has restarted.
-		c.Slow(c.leader(0).Name, c.Node(follower.ID%3+1).Name, 900*time.Millisecond)
+		c.storeOf[other].Inject(storetest.Rule{Ops: storetest.Get, Delay: 900 * time.Millisecond})
 		done := make(chan error)
 		c.Kafka.Produce(c.Ctx, &kgo.Record{Topic: orders, Value: value(0, 0)}, func(_ *kgo.Record, err error) { done <- err })
 		c.written[0]++
@@ -94,7 +98,6 @@ func TestAFollowerThatLostItsTicketsGetsTheBytes(t *testing.T) {
 		follower.Kill()
 		follower.Start()
 		c.Must(<-done)
-		c.Heal()
 		c.Must(c.AwaitReady(c.Ctx))
 		c.check()
 		if got := c.metric("chronik_zone_relay_failures_total", "redeem"); got != 1 {

@@ -41,8 +41,9 @@ const (
 type cluster struct {
 	*testcluster.Fixture
 	bucket  *bucket
-	store   *storetest.Faults // wraps bucket
-	written []int             // the number of acknowledged records of each partition
+	store   *storetest.Faults           // wraps bucket
+	storeOf map[int32]*storetest.Faults // wraps store for each node
+	written []int                       // the number of acknowledged records of each partition
 }
 
 // bucket is a store that can corrupt the data that it returns.
@@ -68,9 +69,14 @@ func start(t *testing.T, o testcluster.Options, partitions int32, settings ...st
 	if o.Nodes == 0 {
 		o.Nodes, o.Racks = 3, []string{"a", "b", "c"}
 	}
+	c.storeOf = map[int32]*storetest.Faults{}
+	for id := range int32(o.Nodes) {
+		c.storeOf[id+1] = storetest.NewFaults(c.store)
+	}
+	o.StoreOf = func(node int32) objectstore.Store { return c.storeOf[node] }
 	properties := map[string]string{"zone.relay.url": "file:///relay", "cluster.balance.auto": "false"}
 	maps.Copy(properties, o.Properties)
-	o.Store, o.Properties, o.Flush, o.RaftWrite = c.store, properties, time.Millisecond, time.Millisecond
+	o.Properties, o.Flush, o.RaftWrite = properties, time.Millisecond, time.Millisecond
 	o.ClientOptions = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
 	c.Fixture = testcluster.StartFixture(t, o)
 	t.Cleanup(c.store.Heal)
