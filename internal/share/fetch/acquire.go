@@ -133,11 +133,26 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	return acquired{Acquisition: a, batches: l.narrow(r.Records, a.Ranges[0].First, a.Ranges[len(a.Ranges)-1].Last)}, nil
 }
 
-// describe scans the result of a read, which may be unverified. It limits the result to intact batches where corruption
-// would lose records: if the headers show a gap, which no consumer checks, and before a record's last delivery.
+// verifiedFor is how long fetches rely on a verification, so that many small ones do not each verify the same batches.
+const verifiedFor = time.Second
+
+// verifiedRange is offsets whose batches were intact at a time.
+type verifiedRange struct {
+	from, end int64
+	at        time.Time
+}
+
+func (v verifiedRange) covers(l *layout) bool {
+	n := len(l.extents)
+	return n > 0 && v.from <= l.extents[0].First && l.extents[n-1].Last < v.end && time.Since(v.at) < verifiedFor
+}
+
+// describe scans the result of a read, which may be unverified, and limits it to intact batches. Corruption would lose
+// records: Java's consumer rejects a corrupt batch, and no consumer checks a gap that the headers show. A gap and a record's
+// last delivery never rely on an earlier verification.
 func (p *partition) describe(l *layout, r *replica.ReadResult, w window) error {
 	err := l.scan(r, w)
-	if err == nil && (!l.regular || w.final) {
+	if err == nil && (!l.regular || w.final || !p.verified.covers(l)) {
 		size := max(l.scanned, readAhead) // with room for empty batches that the first read has skipped
 		if w.alone {
 			size = 1
@@ -145,6 +160,7 @@ func (p *partition) describe(l *layout, r *replica.ReadResult, w window) error {
 		if err := p.source.Verify(r, w.first, size); err != nil {
 			return err
 		}
+		p.verified = verifiedRange{w.first, r.Records.Next, time.Now()}
 		err = l.scan(r, w)
 	}
 	if err != nil {

@@ -49,20 +49,19 @@ func TestACorruptHeaderIsNoGap(t *testing.T) {
 	}
 }
 
-// A consumer cannot process a batch whose checksum is wrong, but another replica may have an intact copy.
-func TestACorruptBatchKeepsItsLastDelivery(t *testing.T) {
-	for _, limit := range []int{2, 3} {
-		t.Run(fmt.Sprint(limit), func(t *testing.T) {
+// Java's consumer rejects a batch whose checksum is wrong, but another replica may have an intact copy.
+func TestACorruptBatchIsNotDelivered(t *testing.T) {
+	for intactDeliveries := range 3 {
+		t.Run(fmt.Sprint(intactDeliveries), func(t *testing.T) {
 			onBroker(t, func(t *testing.T, b *broker) {
-				b.group["share.delivery.count.limit"] = fmt.Sprint(limit)
 				b.produce(0, 4)
-				b.flip(record.HeaderSize+50, 1)
 				m := b.member("a")
 				m.join(0)
-				for delivery := 1; delivery < limit; delivery++ {
-					m.fetch().wantRecords(fmt.Sprintf("0:0-3x%d", delivery))
+				for delivery := range intactDeliveries {
+					m.fetch().wantRecords(fmt.Sprintf("0:0-3x%d", delivery+1))
 					pass(31 * time.Second) // the locks expire
 				}
+				b.flip(record.HeaderSize+50, 1)
 				m.fetch().wantErrors(nil, storage.ErrCorrupt)
 			})
 		})

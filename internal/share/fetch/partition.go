@@ -23,10 +23,11 @@ type partition struct {
 	leaderEpoch atomic.Int32 // as of the last call of live
 	jitterSeed  uint64
 
-	ctx     context.Context // ends when the partition is unloaded
-	unload  context.CancelFunc
-	work    signal        // wakes run
-	reading chan struct{} // a semaphore: concurrent fetches would all read the same batches
+	ctx      context.Context // ends when the partition is unloaded
+	unload   context.CancelFunc
+	work     signal        // wakes run
+	reading  chan struct{} // a semaphore: concurrent fetches would all read the same batches
+	verified verifiedRange // guarded by reading
 
 	// These belong to run, which sets stateEpoch together with state.
 	stateEpoch int32
