@@ -554,6 +554,7 @@ func (b *brokers) untilInSync(topic metadata.ID) time.Duration {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
+	synctest.Wait() // the brokers apply the image
 	return time.Since(began)
 }
 
