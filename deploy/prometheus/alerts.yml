@@ -88,8 +88,8 @@ groups:
         annotations: {summary: "{{ $labels.instance }} cannot upload to the object store or read uploads back, so tiered topics grow on disk"}
       - alert: ChronikZoneRelayFailing
         expr: >-
-          chronik_zone_relay_failed_paths > 0
-          or sum without (step) (rate(chronik_zone_relay_failures_total{step=~"hold|delete"}[5m])) > 0.1
+          max_over_time(chronik_zone_relay_failed_paths[5m]) > 0
+          or sum without (step) (rate(chronik_zone_relay_failures_total[5m])) > 0.1
         for: 15m
         labels: {severity: ticket}
         annotations: {summary: "{{ $labels.instance }} replicates relayed topics directly between zones, or cannot delete their objects"}

@@ -79,6 +79,17 @@ tests:
           - exp_labels: {severity: ticket, job: chronik, consumergroup: h, topic: t}
             exp_annotations: {summary: Group h is 20m 0s behind on t}
 
+  - name: a relay whose probes succeed between its failures
+    interval: 1m
+    input_series:
+      - {series: 'chronik_zone_relay_failed_paths{job="chronik", instance="a1"}', values: 1x8 0 1x8 0 1x8}
+      - {series: 'chronik_zone_relay_failures_total{job="chronik", instance="a2", step="stage"}', values: 0+60x30}
+    promql_expr_test:
+      - expr: count(ALERTS{alertstate="firing", alertname="ChronikZoneRelayFailing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{}', value: 2}
+
   - name: the alerts of a node fire
     interval: 1m
     input_series:
