@@ -71,7 +71,7 @@ type pendingProduce struct {
 	start       time.Time     // when the requests were read
 	queue       time.Duration // time from start until the first request was served
 	local       time.Duration // processing time, from the end of queue until the batches were appended
-	remote      time.Duration // time waiting for a transaction coordinator or the schema registry; not in local
+	remote      time.Duration // time waiting for a coordinator, the schema registry or held batches; not in local
 	awaited     bool          // the producer sends nothing more until it has the response to the last request
 	verify      bool          // the only pending request opens a transaction, so verifyGroups must run
 	responded   int           // requests that got an immediate response and are not in the metrics yet

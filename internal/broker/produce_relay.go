@@ -41,8 +41,17 @@ type terms struct {
 	expires time.Time
 }
 
+// terms returns the terms of each pending request.
+func (p *pendingProduce) terms() []terms {
+	all := make([]terms, p.numRequests)
+	for i := range all {
+		all[i] = terms{p.requests[i].body.Acks, p.start.Add(p.requests[i].timeout())}
+	}
+	return all
+}
+
 // holdGroups leaves the pending groups to the queue, if one of them is relayed or earlier ones are still held.
-// Otherwise it returns false, and the queue is empty.
+// Otherwise it returns false, and the caller appends them.
 func (s *session) holdGroups() bool {
 	p, r := s.pending, s.broker.opts.Relay
 	groups := p.groups[:p.numGroups]
@@ -58,21 +67,17 @@ func (s *session) holdGroups() bool {
 	}
 	held := r.Hold(batches)
 	if held == nil {
-		s.awaitHeld()
+		s.followHeld(groups)
 		return false
 	}
-	h := &heldGroups{errs: make([]error, len(groups))}
+	h := &heldGroups{errs: make([]error, len(groups)), terms: p.terms()}
 	for i := range groups {
 		g := &groups[i]
 		h.groups = append(h.groups, appendGroup{g.partition, held.Groups[i].Appends, slices.Clone(g.origins)})
 		clear(g.appends)
 		g.partition = nil
 	}
-	shortest := p.requests[0].timeout()
-	for i := range p.requests[:p.numRequests] {
-		q := &p.requests[i]
-		h.terms, shortest = append(h.terms, terms{q.body.Acks, p.start.Add(q.timeout())}), min(shortest, q.timeout())
-	}
+	shortest := slices.MinFunc(h.terms, func(a, b terms) int { return a.expires.Compare(b.expires) }).expires.Sub(p.start)
 	p.held = append(p.held, h)
 	deadline := p.start.Add(shortest / 2) // the other half remains for replicating the batches directly
 	s.delayed.queue.Add(func() {
@@ -83,13 +88,33 @@ func (s *session) holdGroups() bool {
 	return true
 }
 
-// awaitHeld blocks the reader until the connection's held batches are appended.
-func (s *session) awaitHeld() {
-	if s.delayed.queue.Busy() {
-		s.Waits()
-		s.delayed.queue.Wait()
-		s.begun, s.wall = time.Since(s.read), 0
+// followHeld prepares the direct append of groups for which the relay has no memory. They wait for the held batches,
+// and are then as late as those.
+func (s *session) followHeld(groups []appendGroup) {
+	p, began := s.pending, time.Now()
+	if !s.awaitHeld() {
+		return
 	}
+	p.remote += time.Since(began)
+	conditions, closed := p.terms(), s.client.HungUp()
+	for i := range groups {
+		g := &groups[i]
+		if err := s.checkGroup(g, conditions, closed); err != nil {
+			s.recordResults(p.requests, g, err)
+			g.appends = g.appends[:0]
+		}
+	}
+}
+
+// awaitHeld blocks the reader until the connection's held batches are appended. It reports whether there were any.
+func (s *session) awaitHeld() bool {
+	if !s.delayed.queue.Busy() {
+		return false
+	}
+	s.Waits()
+	s.delayed.queue.Wait()
+	s.wall = 0
+	return true
 }
 
 // appendHeld appends held batches, except those whose conditions no longer hold. It runs on the queue.
@@ -99,18 +124,23 @@ func (s *session) appendHeld(held *relay.Held, h *heldGroups) {
 	closed := s.delayed.closed.Load() || s.client.HungUp()
 	for i := range h.groups {
 		g := &h.groups[i]
-		// A group is dropped as a whole, because later batches must not overtake one that their producer sends again.
-		for j := 0; j < len(g.appends) && h.errs[i] == nil; j++ {
-			h.errs[i] = s.checkHeld(g.partition, &g.appends[j], h.terms[g.origins[j].request], closed)
-		}
-		switch {
-		case len(g.appends) == 0:
-		case h.errs[i] != nil:
-			reserveSequence(g.partition, g.appends[0].Batch)
-		default:
+		h.errs[i] = s.checkGroup(g, h.terms, closed)
+		if h.errs[i] == nil && len(g.appends) > 0 {
 			h.errs[i] = held.Append(i, &notify)
 		}
 	}
+}
+
+// checkGroup returns an error if a late group must be dropped. It is dropped as a whole, because later batches must not
+// overtake one that their producer sends again.
+func (s *session) checkGroup(g *appendGroup, conditions []terms, closed bool) error {
+	for i := range g.appends {
+		if err := s.checkHeld(g.partition, &g.appends[i], conditions[g.origins[i].request], closed); err != nil {
+			reserveSequence(g.partition, g.appends[0].Batch)
+			return err
+		}
+	}
+	return nil
 }
 
 // checkHeld returns an error if a held batch must not be appended anymore. Its producer may have continued on another
@@ -133,7 +163,7 @@ func (s *session) respondAfterHeld(pending []produceRequest) {
 	for i := range pending {
 		requests[i] = pending[i].detach()
 		if requests[i].body.Acks != acksNone {
-			slots[i] = s.client.Defer()
+			slots[i] = s.client.DeferSmall(len(requests[i].results))
 			s.cadence.request(p.start, 0)
 		}
 	}

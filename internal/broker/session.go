@@ -154,9 +154,11 @@ func (s *session) Serve(frame []byte) (func(), error) {
 	}
 	if h.Key != produceKey {
 		s.settleProduce() // the requests of a connection are served in order
-		s.awaitHeld()
 	}
 	s.beginRequest()
+	if h.Key != produceKey && s.awaitHeld() { // after beginRequest, so that the wait is queue time and uses no quota
+		s.begun = time.Since(s.read)
+	}
 	if string(h.ClientID) != s.clientID {
 		s.clientID = string(h.ClientID)
 	}

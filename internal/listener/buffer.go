@@ -12,6 +12,8 @@ const (
 	// maxInFlight bounds the slots of a connection: requests in progress, and complete responses that the
 	// client has not read.
 	maxInFlight = 16
+	// fullWeight is the weight of an ordinary slot. A slot from DeferSmall may weigh less.
+	fullWeight = 256
 	// maxRun is how many bytes of responses may accumulate before they are written, even if the buffer has more
 	// requests.
 	maxRun = 64 << 10

@@ -78,7 +78,7 @@ type Client struct {
 	speedTaken                    int64 // Conn.Taken at the last checkSpeed
 	idleTicks, idleTaken          int64 // consecutive ticks for which Conn.Taken of a backlogged client has stayed at idleTaken
 
-	queued     atomic.Int32 // slots in the queue; changed under mu
+	queued     atomic.Int32 // total weight of the slots in the queue; changed under mu
 	fast       atomic.Bool  // the client reads fast, and counts in the listener's fastReaders
 	writerRuns atomic.Bool  // a goroutine is writing what could not be sent without blocking; changed under mu
 
@@ -298,7 +298,7 @@ func (c *Client) paused() bool { return c.mutedUntil.Load() != 0 || c.backlogged
 // backlogged reports whether too many requests are in flight, the client is not reading its responses, or there
 // is no memory for them.
 func (c *Client) backlogged() bool {
-	return c.queued.Load() >= maxInFlight || c.writerRuns.Load() || c.overdrawn.Load()
+	return c.queued.Load() >= maxInFlight*fullWeight || c.writerRuns.Load() || c.overdrawn.Load()
 }
 
 // waitInFlight waits until one more request may be served.

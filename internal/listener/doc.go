@@ -29,7 +29,7 @@
 //
 // In-flight requests and buffer memory are limited. At a limit the reader stops reading, and TCP applies
 // back-pressure to the client. Memory for a frame is reserved as its bytes arrive, never from the size that it
-// declares.
+// declares. Requests with small responses that wait long count as fractions of a request (DeferSmall).
 //
 //   - After a grace period of 30 s, a frame must arrive, and a response must be read, at 64 KiB/s.
 //   - While requests wait for memory, a frame or response that holds memory has no grace period. It must move

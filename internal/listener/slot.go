@@ -47,7 +47,8 @@ type Slot struct {
 
 	client *Client
 	next   *Slot
-	done   bool // guarded by c.mu
+	weight int32 // its share of the requests in flight
+	done   bool  // guarded by c.mu
 }
 
 // maxKeptBuf is the largest buffer that a free slot keeps. It is also how much a connection's complete
@@ -58,7 +59,7 @@ var slots = sync.Pool{New: func() any { return new(Slot) }}
 
 func newSlot(c *Client) *Slot {
 	s := slots.Get().(*Slot)
-	s.client = c
+	s.client, s.weight = c, fullWeight
 	return s
 }
 
@@ -157,8 +158,13 @@ func (c *Client) SetOut(b []byte) { c.run.Buf = b }
 
 // Defer queues a slot for the request that is being served, and returns it. Only Session.Serve and Session.Settle may call
 // it.
-func (c *Client) Defer() *Slot {
+func (c *Client) Defer() *Slot { return c.DeferSmall(fullWeight) }
+
+// DeferSmall is Defer for a request that waits long, and whose response has only a number of small items. Many such
+// requests may be in flight, so that a client that pipelines them is not limited to maxInFlight for each wait.
+func (c *Client) DeferSmall(items int) *Slot {
 	s := newSlot(c)
+	s.weight = int32(min(max(items, 1), fullWeight))
 	c.mu.Lock()
 	c.queueRunLocked()
 	c.queueLocked(s)
@@ -188,5 +194,5 @@ func (c *Client) queueLocked(s *Slot) {
 		c.tail.next = s
 	}
 	c.tail = s
-	c.queued.Add(1)
+	c.queued.Add(s.weight)
 }

@@ -43,7 +43,7 @@ func (c *Client) flushRun() {
 // sending is a chain of slots that is being written, and the progress of that write.
 type sending struct {
 	head        *Slot
-	n           int32 // slots that were taken from the queue
+	weight      int32 // of the slots that were taken from the queue
 	size        int   // the memory that they hold
 	at          int   // bytes of head.Buf that are written
 	file        int   // file ranges of head that are sent
@@ -100,7 +100,7 @@ func (c *Client) writer() {
 // sent finishes a chain and releases its memory. After an error, it also frees the unwritten slots and closes
 // the connection.
 func (c *Client) sent(err error) {
-	n, size := c.sending.n, c.sending.size
+	weight, size := c.sending.weight, c.sending.size
 	for s := c.sending.head; s != nil; {
 		next := s.next
 		s.free()
@@ -117,7 +117,7 @@ func (c *Client) sent(err error) {
 	c.mu.Lock()
 	c.responseBytes -= size
 	c.chargeLocked()
-	c.queued.Add(-n)
+	c.queued.Add(-weight)
 	c.changed.Broadcast()
 	c.mu.Unlock()
 }
@@ -133,10 +133,10 @@ func (c *Client) takeDoneLocked() bool {
 		return false
 	}
 	first, last := c.head, c.head
-	n, size := int32(1), first.size()
+	weight, size := first.weight, first.size()
 	for last.next != nil && last.next.done {
 		last = last.next
-		n++
+		weight += last.weight
 		size += last.size()
 	}
 	c.head = last.next
@@ -144,7 +144,7 @@ func (c *Client) takeDoneLocked() bool {
 		c.tail = nil
 	}
 	last.next = nil
-	c.sending = sending{head: first, n: n, size: size}
+	c.sending = sending{head: first, weight: weight, size: size}
 	return true
 }
 
@@ -157,8 +157,8 @@ func (c *Client) freeDoneLocked() {
 		switch {
 		case s.done:
 			c.responseBytes -= s.size()
+			c.queued.Add(-s.weight)
 			s.free()
-			c.queued.Add(-1)
 		case tail == nil:
 			head, tail = s, s
 		default:
