@@ -1,6 +1,7 @@
 package node
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -10,12 +11,13 @@ import (
 
 // buildRelay creates the zone relay.
 func (n *Node) buildRelay() error {
-	store, err := n.relayStore()
+	var versioned atomic.Bool
+	store, err := n.relayStore(&versioned)
 	if err != nil {
 		return err
 	}
 	n.relay = relay.New(relay.Options{
-		NodeID: n.cfg.NodeID, Image: n.cluster.Image, Conn: n.cluster.Conn, Store: store,
+		NodeID: n.cfg.NodeID, Image: n.cluster.Image, Conn: n.cluster.Conn, Store: store, Versioned: versioned.Load,
 		Linger: func() time.Duration { return n.live.Config().Relay.Linger },
 		Memory: relayMemory(n.cfg.MemoryLimit), SweepInterval: n.cfg.Tiering.SweepInterval,
 		Logger: n.loggers.Logger("replica"), Registerer: n.env.Registry,
@@ -34,7 +36,7 @@ func relayMemory(limit int64) int64 {
 
 // relayStore returns nil if the node has no store for the relay. The relay opens the node's object store a second time,
 // so that it does not compete with tiered storage for idle connections.
-func (n *Node) relayStore() (objectstore.Store, error) {
+func (n *Node) relayStore(versioned *atomic.Bool) (objectstore.Store, error) {
 	options := n.cfg.RelayStore()
 	if options.URL == "" {
 		options, _ = n.cfg.Tiering.Store() // the URL stays empty if there is no usable store
@@ -42,6 +44,7 @@ func (n *Node) relayStore() (objectstore.Store, error) {
 	if options.URL == "" || n.roles() == metadata.ControllerOnly {
 		return nil, nil
 	}
+	options.Versioned = versioned
 	store, release, err := n.openStore(options, n.env.ObjectStore)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,6 +28,9 @@ type Options struct {
 	CreateDir  bool   // the first upload creates the directory of a file URL
 
 	Timeout time.Duration // without progress; see WithRetries
+
+	// Versioned, if not nil, records whether the last upload got a version, which outlives its deletion. Only S3 reports that.
+	Versioned *atomic.Bool
 
 	// Without these, the driver uses the identity that the environment provides.
 	AccessKeyID string

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -16,22 +17,27 @@ import (
 )
 
 const (
-	// maxFailures is the number of consecutive failures after which a follower gets its records directly, and after which
-	// failed deletions are reported.
+	// maxFailures is the number of consecutive failures after which a follower gets its records directly, slow uploads
+	// count as failed, and failed deletions are reported.
 	maxFailures = 3
 	// probeInterval is the pause between attempts to use a failed path again.
 	probeInterval = 10 * time.Second
 	// probePiece is the size of the part of a probe that followers download.
 	probePiece = 16 << 10
+	// shortageReport is how long a lack of memory is reported.
+	shortageReport = time.Minute
 )
 
 // health records which paths through the store have failed.
 type health struct {
+	slowUploads atomic.Int32 // consecutive objects whose upload was repeated
+
 	mu        sync.Mutex
 	store     error // why no batches are uploaded; nil while uploads work
 	probeSize int64 // of the upload that has failed, because a smaller one might succeed on a link that is too slow
 	followers map[int32]*failure
 	deletions failure
+	shortage  time.Time // when batches last did not fit into the memory
 }
 
 // failure is a run of consecutive failures.
@@ -70,6 +76,13 @@ func (h *health) bypassed() (n int) {
 	return n
 }
 
+func (r *Relay) holdFailed() {
+	r.metrics.failures.WithLabelValues(stepHold).Inc()
+	r.health.mu.Lock()
+	defer r.health.mu.Unlock()
+	r.health.shortage = time.Now()
+}
+
 func (r *Relay) uploadFailed(err error, size int64) {
 	r.metrics.failures.WithLabelValues(stepUpload).Inc()
 	r.health.mu.Lock()
@@ -80,11 +93,24 @@ func (r *Relay) uploadFailed(err error, size int64) {
 	r.health.store, r.health.probeSize = err, min(size, objectBytes)
 }
 
+// recordSpeed records whether a successful upload was slow. A store that is always slow counts as failed, because it
+// would cut the throughput of producers, which have few requests in flight.
+func (r *Relay) recordSpeed(slow bool, size int64) {
+	switch {
+	case !slow:
+		r.health.slowUploads.Store(0)
+	case r.health.slowUploads.Add(1) >= maxFailures:
+		r.uploadFailed(fmt.Errorf("%d uploads in a row took more than %s", maxFailures, requestTimeout), size)
+	}
+}
+
 func (r *Relay) uploadSucceeded() {
 	r.health.mu.Lock()
 	defer r.health.mu.Unlock()
 	if r.health.store != nil {
 		r.opts.Logger.Info("uploads to the zone relay work again")
+		r.health.shortage = time.Time{}
+		r.health.slowUploads.Store(0)
 	}
 	r.health.store, r.health.probeSize = nil, 0
 }
@@ -195,6 +221,10 @@ func (r *Relay) Problems() (problems []problem.Problem) {
 		if why := r.unusable(); why != "" {
 			report("zone.relay.enable has no effect, because %s", why)
 		}
+		if r.opts.Versioned() {
+			report("the bucket of the zone relay has versioning, so it keeps a copy of every relayed record; " +
+				"set zone.relay.url to a bucket without versioning, and delete the versions below zone.relay/")
+		}
 	}
 	h := &r.health
 	h.mu.Lock()
@@ -207,6 +237,10 @@ func (r *Relay) Problems() (problems []problem.Problem) {
 			report("relayed topics are replicated directly to broker %d, which cannot download them: %v", id, f.last)
 		}
 	}
+	if h.store == nil && time.Since(h.shortage) < shortageReport { // a failing store also fills the memory
+		report("some records of relayed topics are replicated directly, because the %d MiB for held records were full; raise memory.limit",
+			r.memory.limit/2>>20)
+	}
 	if h.store == nil && h.deletions.persists() {
 		report("objects of the zone relay accumulate; allow their deletion, or set zone.relay.url to a bucket without a lock: %v", h.deletions.last)
 	}
@@ -218,13 +252,13 @@ func (r *Relay) unusable() string {
 	img := r.opts.Image()
 	self := img.Broker(r.opts.NodeID)
 	switch {
-	case self == nil:
+	case self == nil || self.ControllerOnly():
 		return ""
 	case self.Rack == "":
 		return "this broker has no rack; set broker.rack to its zone"
 	case r.opts.Store == nil:
 		return "this broker has no object store; set zone.relay.url or remote.storage.url"
-	case !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return r.inOtherZone(img, b.ID) }):
+	case !slices.ContainsFunc(img.DataBrokers(), func(b *metadata.Broker) bool { return r.inOtherZone(img, b.ID) }):
 		return "no broker is in another rack; set broker.rack to each broker's zone"
 	}
 	return ""

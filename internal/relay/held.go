@@ -52,8 +52,8 @@ func (r *Relay) Hold(groups []Group) *Held {
 		}
 	}
 	h := &Held{relay: r, bytes: int64(size + count*batchOverhead)}
-	if !r.memory.takeHeld(h.bytes) {
-		r.metrics.failures.WithLabelValues(stepHold).Inc()
+	if !r.takeHeld(h.bytes) {
+		r.holdFailed()
 		return nil
 	}
 	h.owners.Store(1)
@@ -144,6 +144,6 @@ func (h *Held) Append(group int, n *replica.Notifications) error {
 // Release frees the batches.
 func (h *Held) Release() {
 	if h.owners.Add(-1) == 0 {
-		h.relay.memory.give(h.bytes)
+		h.relay.memory.giveHeld(h.bytes)
 	}
 }

@@ -34,6 +34,8 @@ type Options struct {
 	Conn   func(node int32) grpc.ClientConnInterface
 	// Store is nil if the node has none.
 	Store objectstore.Store
+	// Versioned reports whether the store keeps deleted objects.
+	Versioned func() bool
 	// Linger returns the time between two uploads.
 	Linger func() time.Duration
 	// Memory limits the bytes of held and staged batches together.
@@ -173,24 +175,47 @@ func (r *Relay) runExpiry(ctx context.Context) {
 type budget struct {
 	limit int64
 	used  atomic.Int64
+	held  atomic.Int64 // the part of used that this broker has as a leader
 }
 
 // takeHeld reserves memory for a leader's batches. It leaves half of the budget to staged records, because an object
 // that followers cannot stage was uploaded in vain.
-func (b *budget) takeHeld(n int64) bool { return b.take(n, b.limit/2) }
+func (r *Relay) takeHeld(n int64) bool {
+	if !addUpTo(&r.memory.held, n, r.memory.limit/2) {
+		return false
+	}
+	if !r.take(n) {
+		r.memory.held.Add(-n)
+		return false
+	}
+	return true
+}
 
-func (b *budget) takeStaged(n int64) bool { return b.take(n, b.limit) }
+// take reserves memory. If necessary, it frees staged records that will probably never be claimed.
+func (r *Relay) take(n int64) bool {
+	if addUpTo(&r.memory.used, n, r.memory.limit) {
+		return true
+	}
+	r.evictStaged()
+	return addUpTo(&r.memory.used, n, r.memory.limit)
+}
 
-func (b *budget) take(n, limit int64) bool {
+// addUpTo adds n to a counter, unless that would exceed a limit.
+func addUpTo(counter *atomic.Int64, n, limit int64) bool {
 	for {
-		used := b.used.Load()
-		if n > limit-used {
+		old := counter.Load()
+		if n > limit-old {
 			return false
 		}
-		if b.used.CompareAndSwap(used, used+n) {
+		if counter.CompareAndSwap(old, old+n) {
 			return true
 		}
 	}
 }
 
 func (b *budget) give(n int64) { b.used.Add(-n) }
+
+func (b *budget) giveHeld(n int64) {
+	b.held.Add(-n)
+	b.give(n)
+}

@@ -24,6 +24,13 @@ var (
 	errRanges   = errors.New("the leader sent invalid ranges")
 )
 
+// Tickets never claim the batches that the leader rejects, or recognizes as duplicates, but those occupy the memory of
+// their whole object. An object can be evicted if no ticket has claimed any of it for this long.
+const (
+	firstClaimWait = 2 * requestTimeout // the leader may still wait for other followers
+	nextClaimWait  = 200 * time.Millisecond
+)
+
 // staging holds the payloads that this broker has downloaded as a follower.
 type staging struct {
 	mu      sync.Mutex
@@ -36,6 +43,7 @@ type staged struct {
 	bytes  int64
 	left   int64 // bytes that no ticket has claimed yet
 	since  time.Time
+	stale  time.Time // from when the object can be evicted
 }
 
 type stagedRange struct {
@@ -61,7 +69,7 @@ func (s server) Stage(ctx context.Context, q *relayv1.StageRequest) (*relayv1.St
 	if err != nil {
 		return nil, err
 	}
-	if !r.memory.takeStaged(size) {
+	if !r.take(size) {
 		return nil, errNoMemory
 	}
 	caller, _ := rpc.CallerFrom(ctx)
@@ -74,7 +82,7 @@ func (s server) Stage(ctx context.Context, q *relayv1.StageRequest) (*relayv1.St
 	r.staging.mu.Lock()
 	defer r.staging.mu.Unlock()
 	r.unstageLocked(key)
-	r.staging.objects[key] = &staged{ranges: ranges, bytes: size, left: size, since: time.Now()}
+	r.staging.objects[key] = &staged{ranges: ranges, bytes: size, left: size, since: time.Now(), stale: time.Now().Add(firstClaimWait)}
 	chans.Signal(r.expiring)
 	return &relayv1.StageResponse{}, nil
 }
@@ -147,7 +155,7 @@ func (r *Relay) claim(key objectKey, position, size int64) []byte {
 	if from > int64(len(data))-size {
 		return nil
 	}
-	s.left -= size
+	s.left, s.stale = s.left-size, time.Now().Add(nextClaimWait)
 	if s.left <= 0 {
 		r.unstageLocked(key)
 	}
@@ -158,6 +166,18 @@ func (r *Relay) unstageLocked(key objectKey) {
 	if s := r.staging.objects[key]; s != nil {
 		delete(r.staging.objects, key)
 		r.memory.give(s.bytes)
+	}
+}
+
+// evictStaged frees the objects whose remaining tickets are overdue.
+func (r *Relay) evictStaged() {
+	r.staging.mu.Lock()
+	defer r.staging.mu.Unlock()
+	now := time.Now()
+	for key, s := range r.staging.objects {
+		if now.After(s.stale) {
+			r.unstageLocked(key)
+		}
 	}
 }
 

@@ -63,6 +63,7 @@ func (r *Relay) transfer(ctx context.Context, o *object) (tried []uint64) {
 		return tried
 	}
 	o.id = id
+	r.recordSpeed(len(tried) > 1, c.size)
 	for follower, err := range r.stage(ctx, id, ranges, false) {
 		if ctx.Err() == nil {
 			r.recordStaging(follower, err)

@@ -133,7 +133,7 @@ func (s *store) explain(err error) error {
 	case code == bloberror.BlobImmutableDueToPolicy || code == "BlobImmutableDueToLegalHold":
 		return fmt.Errorf("%w (%s); it cannot change until the lock ends", objectstore.ErrLocked, code)
 	case code == bloberror.ContainerNotFound:
-		return fmt.Errorf("%w; create the container %s, or correct remote.storage.url", objectstore.ErrNoBucket, s.container)
+		return fmt.Errorf("%w; create the container %s, or correct its name in the store's URL", objectstore.ErrNoBucket, s.container)
 	case status == http.StatusRequestedRangeNotSatisfiable:
 		return fmt.Errorf("%w: it ends before the requested range", objectstore.ErrTruncated)
 	case code == "":

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -27,6 +28,7 @@ type store struct {
 	bucket     string
 	region     string
 	encryption encrypt.ServerSide
+	versioned  *atomic.Bool // may be nil
 }
 
 var addressing = map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}
@@ -38,6 +40,9 @@ func Open(u objectstore.URL, o objectstore.Options, fsys vfs.FS) (objectstore.St
 		return nil, err
 	}
 	s := &store{bucket: u.Bucket, region: region}
+	if u.Scheme == objectstore.SchemeS3 { // in Google Cloud Storage, every object has a generation
+		s.versioned = o.Versioned
+	}
 	if s.transport, err = httpstore.NewTransport(fsys, o.CAFile); err != nil {
 		return nil, err
 	}
@@ -82,7 +87,10 @@ func (s *store) Put(ctx context.Context, key string, src io.ReaderAt, size int64
 	}
 	// The signature covers the checksum, so the payload needs no second hash.
 	options := minio.PutObjectOptions{ServerSideEncryption: s.encryption, DisableContentSha256: true}
-	_, err = s.client.PutObject(ctx, s.bucket, key, io.NewSectionReader(src, 0, size), size, base64.StdEncoding.EncodeToString(sum), "", options)
+	info, err := s.client.PutObject(ctx, s.bucket, key, io.NewSectionReader(src, 0, size), size, base64.StdEncoding.EncodeToString(sum), "", options)
+	if err == nil && s.versioned != nil {
+		s.versioned.Store(info.VersionID != "" && info.VersionID != "null")
+	}
 	// MinIO also responds with AccessDenied if a concurrent deletion removes the directory of the new object.
 	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
 		return objectstore.Transient(s.explain(err))
@@ -174,7 +182,7 @@ func (s *store) explain(err error) error {
 		// These are the codes of Google Cloud Storage and Cloudflare R2. S3's Object Lock adds a version or a delete marker.
 		return fmt.Errorf("%w (%s); it cannot change until the lock ends", objectstore.ErrLocked, code)
 	case code == minio.NoSuchBucket:
-		return fmt.Errorf("%w; create the bucket %s, or correct remote.storage.url", objectstore.ErrNoBucket, s.bucket)
+		return fmt.Errorf("%w; create the bucket %s, or correct its name in the store's URL", objectstore.ErrNoBucket, s.bucket)
 	case status == http.StatusRequestedRangeNotSatisfiable:
 		return fmt.Errorf("%w: it ends before the requested range", objectstore.ErrTruncated)
 	case status <= http.StatusBadRequest && response.Region != "" && response.Region != s.region:

@@ -312,6 +312,18 @@ func TestUploadHeaders(t *testing.T) {
 	}
 }
 
+func TestAnUploadRevealsVersioning(t *testing.T) {
+	for id, want := range map[string]bool{"": false, "null": false, "3HL4kqtJ": true} {
+		o := staticKey
+		o.Versioned = new(atomic.Bool)
+		o.Versioned.Store(!want)
+		s := open(t, o, "", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X-Amz-Version-Id", id) })
+		if err := objectstore.PutBytes(t.Context(), s, "a", []byte("abc")); err != nil || o.Versioned.Load() != want {
+			t.Errorf("version %q: got %v and %v", id, o.Versioned.Load(), err)
+		}
+	}
+}
+
 func TestErrorsNameTheRemedy(t *testing.T) {
 	for _, c := range []struct {
 		status     int

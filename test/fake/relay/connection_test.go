@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -130,7 +132,7 @@ func TestTransactionalBatchesAreDroppedWithTheirConnection(t *testing.T) {
 func TestBatchesBeyondTheMemoryLimitKeepTheirOrder(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const limit, size, count = 64 << 20, 512 << 10, 20
-		c := start(t, testcluster.Options{Properties: map[string]string{"memory.limit": "67108864"}}, 1, relayOn)
+		c := start(t, smallMemory, 1, relayOn)
 		conn := c.dial()
 		for range count {
 			conn.send(produce(-1, time.Minute, c.batch(make([]byte, size))))
@@ -146,6 +148,121 @@ func TestBatchesBeyondTheMemoryLimitKeepTheirOrder(t *testing.T) {
 		if c.metric("chronik_zone_relay_failures_total", "hold") == 0 {
 			t.Error("the limit was not reached")
 		}
+		if got := c.problems(c.leader(0)); !strings.Contains(got, "raise memory.limit") {
+			t.Errorf("got the problems %q", got)
+		}
 		c.awaitClean()
+	})
+}
+
+// librdkafka sends a request for each partition, however small its batch is.
+func TestManyRequestsOfAConnectionShareAnObject(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		const partitions, count = 17, 17 * 20 // more partitions than the broker appends together
+		c := start(t, testcluster.Options{}, 3*partitions, relayOn)
+		var led []int32
+		for p := range int32(len(c.written)) {
+			if c.leader(p) == c.leader(0) {
+				led = append(led, p)
+			}
+		}
+		conn, began := c.dial(), time.Now()
+		for n := range count {
+			req := produce(-1, time.Minute, c.batch(nil))
+			req.Topics[0].Partitions[0].Partition = led[n%len(led)]
+			conn.send(req)
+		}
+		for n := range count {
+			if got := conn.produced(); got.ErrorCode != 0 || got.BaseOffset != int64(n/len(led)) {
+				t.Fatalf("request %d got code %d and offset %d", n, got.ErrorCode, got.BaseOffset)
+			}
+		}
+		if took, puts := time.Since(began), c.store.Count(storetest.Put); took > time.Second || puts != 1 {
+			t.Errorf("the requests took %v and %d uploads", took, puts)
+		}
+	})
+}
+
+// smallMemory lets a leader hold 8 MiB, which is less than sixteen large batches.
+var smallMemory = testcluster.Options{Properties: map[string]string{"memory.limit": "67108864"}}
+
+func (c *cluster) largeBatch() record.Batch { return c.batch(make([]byte, 512<<10)) }
+
+// fillMemory sends as many large batches as a leader with smallMemory can hold, and returns their number.
+func (conn connection) fillMemory() int {
+	const count = 15
+	for range count {
+		conn.send(produce(-1, time.Minute, conn.c.largeBatch()))
+	}
+	time.Sleep(10 * time.Millisecond)
+	return count
+}
+
+func TestWaitingForHeldBatchesUsesNoQuota(t *testing.T) {
+	for name, next := range map[string]func(connection){
+		"another API":      func(conn connection) { conn.send(&kmsg.ApiVersionsRequest{}) },
+		"a further record": func(conn connection) { conn.send(produce(-1, time.Minute, conn.c.largeBatch())) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, smallMemory, 1, relayOn)
+				_, err := c.Admin.AlterClientQuotas(c.Ctx, []kadm.AlterClientQuotaEntry{{
+					Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "request_percentage", Value: 1}},
+				}})
+				c.Must(err)
+				c.store.Inject(storetest.Rule{Ops: storetest.Put, Delay: 900 * time.Millisecond})
+				conn := c.dial()
+				conn.fillMemory()
+				next(conn)
+				time.Sleep(2 * time.Second)
+				if seconds := c.metric("chronik_client_throttle_seconds_total", "request_percentage"); seconds != 0 {
+					t.Errorf("the client was throttled for %v s", seconds)
+				}
+			})
+		})
+	}
+}
+
+func TestARequestThatTimedOutWithoutMemoryIsDropped(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, smallMemory, 1, relayOn)
+		c.store.Inject(storetest.Rule{Mode: storetest.Hang})
+		conn := c.dial()
+		held := conn.fillMemory()
+		conn.send(produce(-1, time.Second, c.largeBatch()))
+		for range held {
+			conn.produced()
+		}
+		if code, end := conn.produced().ErrorCode, conn.end(); code != kerr.RequestTimedOut.Code || end != int64(held) {
+			t.Errorf("got code %d, and the log ends at %d, want %d", code, end, held)
+		}
+	})
+}
+
+// No ticket claims a batch that the leader does not append, so followers keep its whole object.
+func TestRepeatedBatchesDoNotExhaustTheFollowersMemory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, smallMemory, 1, relayOn)
+		b := record.NewBuilder()
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence = 7, 0, 0
+		b.Add(time.Now().UnixMilli(), nil, nil)
+		repeated, err := b.Build()
+		c.Must(err)
+		conn := c.dial()
+		share := c.directShare(func() {
+			for range 7 {
+				const large = 6
+				conn.send(produce(-1, time.Minute, repeated))
+				for range large {
+					conn.send(produce(-1, time.Minute, c.largeBatch()))
+				}
+				for range 1 + large {
+					conn.produced()
+				}
+			}
+		})
+		if !(share < 0.01) {
+			t.Errorf("%.3f of the bytes traveled directly", share)
+		}
 	})
 }

@@ -21,6 +21,7 @@ func TestAFailingStoreCostsNoAvailability(t *testing.T) {
 		"hangs":          {&storetest.Rule{Mode: storetest.Hang}, uploads},
 		"fails":          {&storetest.Rule{Mode: storetest.Fail}, uploads},
 		"completes late": {&storetest.Rule{Ops: storetest.Put, Mode: storetest.Late}, uploads},
+		"is slow":        {&storetest.Rule{Ops: storetest.Put, Delay: 2500 * time.Millisecond}, uploads},
 		"downloads hang": {&storetest.Rule{Ops: storetest.Get, Mode: storetest.Hang}, downloads},
 		"loses objects":  {&storetest.Rule{Ops: storetest.Get, Mode: storetest.Fail, Err: objectstore.ErrNotFound}, downloads},
 		"corrupts":       {nil, "corrupt data"},

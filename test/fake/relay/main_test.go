@@ -64,6 +64,12 @@ func (b *bucket) Get(ctx context.Context, key string, off, length int64) (io.Rea
 }
 
 func start(t *testing.T, o testcluster.Options, partitions int32, settings ...string) *cluster {
+	c := newCluster(t, o, partitions)
+	c.start(settings...)
+	return c
+}
+
+func newCluster(t *testing.T, o testcluster.Options, partitions int32) *cluster {
 	c := &cluster{bucket: &bucket{Store: storetest.NewMem()}, written: make([]int, partitions)}
 	c.store = storetest.NewFaults(c.bucket)
 	if o.Nodes == 0 {
@@ -78,11 +84,15 @@ func start(t *testing.T, o testcluster.Options, partitions int32, settings ...st
 	maps.Copy(properties, o.Properties)
 	o.Properties, o.Flush, o.RaftWrite = properties, time.Millisecond, time.Millisecond
 	o.ClientOptions = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
-	c.Fixture = testcluster.StartFixture(t, o)
-	t.Cleanup(c.store.Heal)
-	c.CreateTopic(orders, partitions, 3, settings...)
-	c.awaitHealthy()
+	c.Fixture = testcluster.NewFixture(t, o)
 	return c
+}
+
+func (c *cluster) start(settings ...string) {
+	c.StartAll()
+	c.T.Cleanup(c.store.Heal)
+	c.CreateTopic(orders, int32(len(c.written)), 3, settings...)
+	c.awaitHealthy()
 }
 
 // awaitHealthy waits until every replica is in sync, and the replication streams have settled.
@@ -256,7 +266,7 @@ func (c *cluster) awaitClean() {
 func (c *cluster) problems(n *testcluster.Node) (text string) {
 	c.T.Helper()
 	request := &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{NodeId: &n.ID}}}
-	resp, err := client.Call(c.Ctx, c.Kafka.Broker(int(n.ID)), request)
+	resp, err := client.Call(c.Ctx, c.Kafka.Broker(int(c.leader(0).ID)), request)
 	c.Must(err)
 	for _, p := range resp.GetListProblems().GetProblems() {
 		if p.GetKind() == string(problem.ZoneRelay) {

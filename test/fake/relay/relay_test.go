@@ -144,3 +144,18 @@ func TestTheRelaySaysWhyItHasNoEffect(t *testing.T) {
 		})
 	}
 }
+
+func TestADedicatedControllerIsNoZone(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := newCluster(t, testcluster.Options{Nodes: 4, InitialVoters: 3, Racks: []string{"a", "a", "b", "a"}}, 1)
+		controller := c.Node(3)
+		controller.Properties = map[string]string{"process.roles": "controller"}
+		c.start(relayOn)
+		if got := c.problems(c.leader(0)); !strings.Contains(got, "no broker is in another rack") {
+			t.Errorf("a broker has the problems %q", got)
+		}
+		if got := c.problems(controller); got != "" {
+			t.Errorf("the controller has the problems %q", got)
+		}
+	})
+}
