@@ -94,6 +94,7 @@ type produceRequest struct {
 	endpoints []wire.Endpoint
 	rejected  error // with acks=0: why the connection is closed
 	schemas   validation.Request
+	reserved  int64 // bytes of the zone relay's memory that the request has until its response is complete
 }
 
 // target is an offset that must be acknowledged before the response is sent. position is the partition's index

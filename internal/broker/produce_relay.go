@@ -22,6 +22,12 @@ var (
 	errProducerLeft = errors.New("the connection closed before its transactional records were appended")
 )
 
+// requestOverhead estimates the memory of a request that waits, and resultOverhead that of each of its partitions.
+const (
+	requestOverhead = 1536
+	resultOverhead  = 128
+)
+
 // delayed is the part of a session that concerns held batches.
 type delayed struct {
 	queue  relay.Queue
@@ -162,10 +168,7 @@ func (s *session) respondAfterHeld(pending []produceRequest) {
 	p.held = nil
 	for i := range pending {
 		requests[i] = pending[i].detach()
-		if requests[i].body.Acks != acksNone {
-			slots[i] = s.client.DeferSmall(len(requests[i].results))
-			s.cadence.request(p.start, 0)
-		}
+		slots[i] = s.admitLate(&requests[i])
 	}
 	times := p.times()
 	s.delayed.queue.Add(func() {
@@ -180,10 +183,34 @@ func (s *session) respondAfterHeld(pending []produceRequest) {
 	})
 }
 
+// admitLate returns the slot for a request with held batches, or nil with acks=0. A connection may have many such
+// requests in flight, as long as the relay's memory covers them.
+func (s *session) admitLate(r *produceRequest) *listener.Slot {
+	if n := int64(requestOverhead + resultOverhead*len(r.results)); s.broker.opts.Relay.Reserve(n) {
+		r.reserved = n
+	}
+	if r.body.Acks == acksNone {
+		return nil
+	}
+	s.cadence.request(s.pending.start, 0)
+	if r.reserved == 0 {
+		return s.client.Defer()
+	}
+	return s.client.DeferSmall(len(r.results))
+}
+
+// unreserve releases the memory that admitLate has reserved.
+func (s *session) unreserve(n int64) {
+	if n > 0 {
+		s.broker.opts.Relay.Unreserve(n)
+	}
+}
+
 // respondLate starts the wait for the response to one request. slot is nil with acks=0.
 func (s *session) respondLate(request []produceRequest, slot *listener.Slot, times produceTimes) {
 	r := &request[0]
 	if slot == nil {
+		s.unreserve(r.reserved)
 		s.broker.Responded(&listener.Timing{Key: produceKey, Requests: 1, Queue: times.queue, Local: times.local}, times.queue+times.local)
 		if r.rejected != nil {
 			s.client.Close(r.rejected)

@@ -112,6 +112,7 @@ type produceWait struct {
 	numRequests int  // the number of requests whose responses are in slot
 	all         bool // the requests have acks=all
 	timer       *time.Timer
+	reserved    int64 // see produceRequest
 
 	mu      sync.Mutex
 	left    int // undecided entries, plus one while the reader is registering them
@@ -162,7 +163,7 @@ func (s *session) deferResponses(requests []produceRequest) {
 func (s *session) awaitAcks(requests []produceRequest, slot *listener.Slot, times produceTimes, timeout time.Duration) replica.Flusher {
 	w := s.wait()
 	w.slot, w.numRequests, w.all, w.ended = slot, len(requests), requests[0].body.Acks == acksAll, false
-	w.produceTimes = times
+	w.produceTimes, w.reserved = times, requests[0].reserved
 	for i := range requests {
 		r := &requests[i]
 		w.slot.Buf = r.encode(w.slot.Buf)
@@ -232,6 +233,7 @@ func (w *produceWait) complete() replica.Flusher {
 		}
 	}
 	w.nameLeaders()
+	w.session.unreserve(w.reserved)
 	now := time.Now()
 	w.session.cadence.response(now)
 	w.slot.Time(listener.Timing{

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// batchOverhead estimates the memory of a held batch's request, result and bookkeeping.
+	// batchOverhead estimates the memory of a held batch's bookkeeping.
 	batchOverhead = 512
 	// leastLingerShare divides the linger time for an object after a pause, so that a burst of requests still shares it.
 	leastLingerShare = 10
@@ -52,7 +52,7 @@ func (r *Relay) Hold(groups []Group) *Held {
 		}
 	}
 	h := &Held{relay: r, bytes: int64(size + count*batchOverhead)}
-	if !r.takeHeld(h.bytes) {
+	if !r.Reserve(h.bytes) {
 		r.holdFailed()
 		return nil
 	}
@@ -144,6 +144,6 @@ func (h *Held) Append(group int, n *replica.Notifications) error {
 // Release frees the batches.
 func (h *Held) Release() {
 	if h.owners.Add(-1) == 0 {
-		h.relay.memory.giveHeld(h.bytes)
+		h.relay.Unreserve(h.bytes)
 	}
 }

@@ -178,9 +178,9 @@ type budget struct {
 	held  atomic.Int64 // the part of used that this broker has as a leader
 }
 
-// takeHeld reserves memory for a leader's batches. It leaves half of the budget to staged records, because an object
-// that followers cannot stage was uploaded in vain.
-func (r *Relay) takeHeld(n int64) bool {
+// Reserve reports whether it has reserved memory for a leader's batches or requests. It leaves half of the budget to
+// staged records, because an object that followers cannot stage was uploaded in vain.
+func (r *Relay) Reserve(n int64) bool {
 	if !addUpTo(&r.memory.held, n, r.memory.limit/2) {
 		return false
 	}
@@ -189,6 +189,12 @@ func (r *Relay) takeHeld(n int64) bool {
 		return false
 	}
 	return true
+}
+
+// Unreserve releases memory from Reserve.
+func (r *Relay) Unreserve(n int64) {
+	r.memory.held.Add(-n)
+	r.memory.give(n)
 }
 
 // take reserves memory. If necessary, it frees staged records that will probably never be claimed.
@@ -214,8 +220,3 @@ func addUpTo(counter *atomic.Int64, n, limit int64) bool {
 }
 
 func (b *budget) give(n int64) { b.used.Add(-n) }
-
-func (b *budget) giveHeld(n int64) {
-	b.held.Add(-n)
-	b.give(n)
-}

@@ -172,6 +172,10 @@ func TestManyRequestsOfAConnectionShareAnObject(t *testing.T) {
 			req.Topics[0].Partitions[0].Partition = led[n%len(led)]
 			conn.send(req)
 		}
+		time.Sleep(10 * time.Millisecond)
+		if held := c.leader(0).Counter("chronik_zone_relay_memory_bytes"); held < count*2000 {
+			t.Errorf("the requests count as %v bytes", held)
+		}
 		for n := range count {
 			if got := conn.produced(); got.ErrorCode != 0 || got.BaseOffset != int64(n/len(led)) {
 				t.Fatalf("request %d got code %d and offset %d", n, got.ErrorCode, got.BaseOffset)
@@ -180,6 +184,7 @@ func TestManyRequestsOfAConnectionShareAnObject(t *testing.T) {
 		if took, puts := time.Since(began), c.store.Count(storetest.Put); took > time.Second || puts != 1 {
 			t.Errorf("the requests took %v and %d uploads", took, puts)
 		}
+		c.awaitClean()
 	})
 }
 
