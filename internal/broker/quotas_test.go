@@ -163,8 +163,8 @@ func TestClientQuotas(t *testing.T) {
 			wantEqual(t, "filters that cannot be", []string{describe(false, "user", "user=a"), describe(false, "ip", "user"), describe(false, "what"), describe(false, "")},
 				[]string{"42 true true", "42 true true", "35 true true", "42 true true"})
 			wantEqual(t, "refused", alter(false, "user=a user=b producer_byte_rate=1", "what=a producer_byte_rate=1", "producer_byte_rate=1", `user="" producer_byte_rate=1`,
-				"user=a producer_byte_rate=-1", "user=a client-id=b no_such=1", `ip="not an address" connection_creation_rate=1`, "client-id=twice producer_byte_rate=1", "client-id=twice consumer_byte_rate=1"),
-				"user=a,user=b 42; what=a 42;  42; user= 42; user=a 42; user=a,client-id=b 42; ip=not an address 42; client-id=twice 42; client-id=twice 42")
+				"user=a producer_byte_rate=-1", "user=a client-id=b no_such=1", `ip="not/an/address" connection_creation_rate=1`, "client-id=twice producer_byte_rate=1", "client-id=twice consumer_byte_rate=1"),
+				"user=a,user=b 42; what=a 42;  42; user= 42; user=a 42; user=a,client-id=b 42; ip=not/an/address 42; client-id=twice 42; client-id=twice 42")
 			wantEqual(t, "taken away", alter(false, "user=alice -producer_byte_rate -request_percentage -no_such", "user=alice client-id=app -consumer_byte_rate",
 				"client-id= -producer_byte_rate", "user= client-id= -producer_byte_rate", "ip=10.0.0.1 -connection_creation_rate"),
 				"user=alice 0; user=alice,client-id=app 0; client-id=default 0; user=default,client-id=default 0; ip=10.0.0.1 0")

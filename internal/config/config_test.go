@@ -126,6 +126,8 @@ func TestEveryFieldHasOneProperty(t *testing.T) {
 			}
 		}
 	}
+	delete(left, &s.Tiering.Options.Versioned) // the store reports these two
+	delete(left, &s.Restore.Source.Versioned)
 	delete(topicLeft, &topic.LeaderThrottledSet) // these two are made of lists that have one
 	delete(topicLeft, &topic.FollowerThrottledSet)
 	for _, name := range left {
